@@ -1,21 +1,15 @@
 //! The actions that the engine returns.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{OwnInterface, VrrpScript};
 use vrrpd_model::units::{Family, IfIndex, Instant};
 
-use super::{Make, ToStore};
-use crate::takeover::fence;
-use crate::takeover::services as takeover;
+use crate::takeover::coordinator::ToStore;
+use crate::takeover::{fence, services as takeover};
 use crate::track::ScriptAction;
-use crate::vrrp::{self, Announcement, HeldResources};
-
-/// Identifies an instance or a sync group. An ID is not reused after a reload has removed its owner.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct InstanceId(pub u32);
+use crate::vrrp::{self, Announcement, HeldResources, InstanceId};
 
 /// Identifies a `vrrp_script` check. An ID is not reused after a reload has removed its check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -87,4 +81,18 @@ pub enum ListenTo {
     /// Any unicast address of this host, because peers may send to another address than the source of its
     /// adverts.
     Unicast,
+}
+
+/// A VMAC or ipvlan interface to create, or to correct if it exists.
+#[derive(Clone, Debug, PartialEq, Eq)]
+//=> InterfaceRequest
+pub struct Make {
+    /// The configuration of the interface.
+    pub interface: Arc<OwnInterface>,
+    /// The index of the parent interface.
+    pub parent: IfIndex,
+    /// The VRF of the parent, which the new interface must join too.
+    pub vrf: Option<IfIndex>,
+    /// The parent's link-local address, if the interface gets a copy of it.
+    pub link_local: Option<Ipv6Addr>,
 }

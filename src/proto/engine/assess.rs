@@ -3,79 +3,33 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use rustc_hash::{FxHashMap, FxHashSet};
-use vrrpd_model::config::{Authentication, Route, Rule, Transport, VirtualAddress, VrrpInstance};
+use rustc_hash::FxHashSet;
+use vrrpd_model::config::{Route, Rule, Transport, VirtualAddress, VrrpInstance};
 use vrrpd_model::units::{IfIndex, IfName, Priority, Weight};
 
-use super::{Listen, ListenTo};
+use super::index::Index;
+use super::tracking::{Track, Tracking, Tracks};
 use crate::track::{Effect, Interfaces, Link, Verdict, effect_of_file};
 use crate::vrrp::{
     Announcement, Circumstances, Duty, Fault, HeldResources, InterfaceAddress, InterfaceRoute, Path, Routing,
     WayOut,
 };
 
-/// A tracked script as one instance sees it.
-#[derive(Clone, Debug)]
-pub(super) struct TrackedScript {
-    pub(super) name: String,
-    /// Slot of the check.
-    pub(super) check: usize,
-    pub(super) weight: Weight,
-    pub(super) reverse: bool,
-}
-
-/// A tracked file as one instance sees it.
-#[derive(Clone, Debug)]
-pub(super) struct TrackedFile {
-    pub(super) name: String,
-    pub(super) path: Arc<str>,
-    pub(super) weight: Weight,
-    pub(super) reverse: bool,
-}
-
-/// Tracked processes as one instance sees them.
-#[derive(Clone, Debug)]
-pub(super) struct TrackedProcess {
-    pub(super) name: String,
-    /// Slot of the quorum.
-    pub(super) quorum: usize,
-    pub(super) weight: Weight,
-    pub(super) reverse: bool,
-}
-
-/// Everything but interfaces that one instance tracks.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Tracks {
-    pub(super) scripts: Box<[TrackedScript]>,
-    pub(super) files: Box<[TrackedFile]>,
-    pub(super) processes: Box<[TrackedProcess]>,
-}
-
-/// Everything that an assessment looks at.
+/// The state of the host that one instance's conditions depend on.
+//=> HostView
 pub(super) struct Facts<'a> {
     pub(super) interfaces: &'a Interfaces,
-    /// By which interface its adverts left until now.
-    pub(super) leaves_by: Option<IfIndex>,
-    /// Virtual addresses of all instances: none of them is a source.
-    pub(super) virtual_addresses: &'a FxHashMap<IpAddr, usize>,
-    /// Verdict of the check in each slot.
-    pub(super) verdict: &'a dyn Fn(usize) -> Verdict,
-    /// Number in the file at each path.
-    pub(super) number: &'a dyn Fn(&str) -> i32,
-    /// Whether the processes in each slot have their quorum.
-    pub(super) is_met: &'a dyn Fn(usize) -> bool,
-    /// Whether the `bfd_instance` of each name is up.
-    pub(super) is_connected: &'a dyn Fn(&str) -> bool,
+    pub(super) index: &'a Index,
+    pub(super) tracking: &'a Tracking,
+    /// The objects that the instance tracks.
+    pub(super) tracks: &'a Tracks,
+    /// The interface that the instance has used for adverts until now.
+    pub(super) last_interface: Option<IfIndex>,
 }
 
 /// Returns the conditions of an instance without the effects of its sync group, takeover and administrative
 /// state.
-pub(super) fn assess(
-    settings: &VrrpInstance,
-    tracks: &Tracks,
-    has_socket_failed: bool,
-    facts: &Facts<'_>,
-) -> Circumstances {
+pub(super) fn assess(settings: &VrrpInstance, has_socket_failed: bool, facts: &Facts<'_>) -> Circumstances {
     let mut assessment = Assessment { faults: Vec::new(), weights: 0, waiting: false };
     let own = settings.interface.as_ref().map(|name| (name, facts.interfaces.named(name)));
     if let Some((name, link)) = own {
@@ -95,22 +49,22 @@ pub(super) fn assess(
         let fault = || Fault::InterfaceDown(tracked.name.clone());
         assessment.weigh(up, tracked.weight, tracked.reverse, fault);
     }
-    for script in &tracks.scripts {
-        assessment.script(script, (facts.verdict)(script.check));
+    for script in &facts.tracks.scripts {
+        assessment.script(script, facts.tracking.verdict(script.key));
     }
-    for file in &tracks.files {
-        match effect_of_file((facts.number)(&file.path), file.weight, file.reverse) {
+    for file in &facts.tracks.files {
+        match effect_of_file(facts.tracking.file_value(&file.key), file.weight, file.reverse) {
             Effect::Fault => assessment.faults.push(Fault::File(file.name.clone())),
             Effect::Adds(weight) => assessment.weights += weight,
         }
     }
-    for process in &tracks.processes {
-        let met = (facts.is_met)(process.quorum);
+    for process in &facts.tracks.processes {
+        let met = facts.tracking.quorums()[process.key].is_met();
         let fault = || Fault::Process(process.name.clone());
         assessment.weigh(met, process.weight, process.reverse, fault);
     }
     for session in &settings.track_bfds {
-        let up = (facts.is_connected)(&session.name);
+        let up = facts.tracking.is_session_up(&session.name);
         let fault = || Fault::Bfd { name: session.name.clone(), up };
         assessment.weigh(up, session.weight, session.reverse, fault);
     }
@@ -147,20 +101,10 @@ fn way_out(settings: &VrrpInstance, facts: &Facts<'_>) -> Option<WayOut> {
     if named == [None, None] {
         return Some(WayOut { interface: None });
     }
-    let before = facts.leaves_by.and_then(|index| facts.interfaces.numbered(index));
+    let before = facts.last_interface.and_then(|index| facts.interfaces.numbered(index));
     let named = named.into_iter().flatten().filter_map(|name| facts.interfaces.named(name));
     let open = before.into_iter().chain(named).find(|link| link.up)?;
     Some(WayOut { interface: Some(open.index) })
-}
-
-/// Where an instance with this path receives.
-pub(super) fn listen(settings: &VrrpInstance, path: &Path) -> Listen {
-    let to = match settings.transport {
-        Transport::Multicast { group } => ListenTo::Group(group),
-        Transport::Unicast(_) => ListenTo::Unicast,
-    };
-    let sealed = matches!(settings.authentication, Authentication::Ah(_));
-    Listen { family: settings.family, sealed, interface: path.interface, to }
 }
 
 /// Returns the `dev` interfaces of addresses, routes and rules without `no_track`. The interfaces of next
@@ -232,7 +176,7 @@ impl Assessment {
         }
     }
 
-    fn script(&mut self, script: &TrackedScript, verdict: Verdict) {
+    fn script(&mut self, script: &Track<usize>, verdict: Verdict) {
         let fault = || Fault::Script(script.name.clone());
         match verdict {
             Verdict::Up => self.weigh(true, script.weight, script.reverse, fault),
@@ -269,7 +213,7 @@ fn source(settings: &VrrpInstance, link: Option<&Link>, facts: &Facts<'_>) -> Op
         Some(source) if settings.track_source => facts.interfaces.holding(source).map(|_| source),
         Some(source) => Some(source),
         None => {
-            let is_virtual = |address: IpAddr| facts.virtual_addresses.contains_key(&address);
+            let is_virtual = |address: IpAddr| facts.index.is_vip(address);
             facts.interfaces.source(link?.index, settings.family, is_virtual)
         }
     }

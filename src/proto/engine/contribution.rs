@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::Weight;
 
-use super::assess::{Facts, Tracks, added};
+use super::assess::{Facts, added};
 use crate::track::{Effect, Verdict, effect_of_file};
 
 /// The amount that one tracked object adds to an instance's priority.
@@ -33,11 +33,7 @@ pub enum Tracked {
 }
 
 /// Returns the adjustments that make the effective priority differ from the configured one.
-pub(super) fn contributions(
-    settings: &VrrpInstance,
-    tracks: &Tracks,
-    facts: &Facts<'_>,
-) -> Vec<Contribution> {
+pub(super) fn contributions(settings: &VrrpInstance, facts: &Facts<'_>) -> Vec<Contribution> {
     let weighed = |good, weight: Weight, reverse| {
         if weight.is_fault() { 0 } else { added(good, weight, reverse) }
     };
@@ -45,27 +41,27 @@ pub(super) fn contributions(
         let up = facts.interfaces.named(&tracked.name).is_some_and(|link| link.up);
         (Tracked::Interface(tracked.name.to_string()), weighed(up, tracked.weight, tracked.reverse))
     });
-    let scripts = tracks.scripts.iter().map(|script| {
-        let weight = match (facts.verdict)(script.check) {
+    let scripts = facts.tracks.scripts.iter().map(|script| {
+        let weight = match facts.tracking.verdict(script.key) {
             Verdict::Up => weighed(true, script.weight, script.reverse),
             Verdict::Down => weighed(false, script.weight, script.reverse),
             Verdict::Unknown | Verdict::Unproven => 0,
         };
         (Tracked::Script(script.name.clone()), weight)
     });
-    let files = tracks.files.iter().map(|file| {
-        let weight = match effect_of_file((facts.number)(&file.path), file.weight, file.reverse) {
+    let files = facts.tracks.files.iter().map(|file| {
+        let weight = match effect_of_file(facts.tracking.file_value(&file.key), file.weight, file.reverse) {
             Effect::Adds(weight) => weight,
             Effect::Fault => 0,
         };
         (Tracked::File(file.name.clone()), weight)
     });
-    let processes = tracks.processes.iter().map(|process| {
-        let met = (facts.is_met)(process.quorum);
+    let processes = facts.tracks.processes.iter().map(|process| {
+        let met = facts.tracking.quorums()[process.key].is_met();
         (Tracked::Process(process.name.clone()), weighed(met, process.weight, process.reverse))
     });
     let sessions = settings.track_bfds.iter().map(|session| {
-        let up = (facts.is_connected)(&session.name);
+        let up = facts.tracking.is_session_up(&session.name);
         (Tracked::Bfd(session.name.clone()), weighed(up, session.weight, session.reverse))
     });
     let all = interfaces.chain(scripts).chain(files).chain(processes).chain(sessions);

@@ -1,480 +1,1608 @@
-//! Everything that runs, and which of it an event concerns.
+//! The engine: routes each event to the component that it concerns, and applies the effects that the components request.
 
 use std::cmp::Reverse;
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustc_hash::FxHashMap;
-use tracing::info;
-use vrrpd_model::config::virtual_server::Service;
-use vrrpd_model::config::{Model, OwnInterface, Test, TrackProcess};
-use vrrpd_model::units::{IfName, Instant, LogLimit};
+use tracing::{debug, info, warn};
+use vrrpd_model::config::{InstanceKey, Model, OwnInterface, Test};
+use vrrpd_model::units::{IfIndex, IfName, Instant, LogLimit, Priority};
 
-use super::absence;
-use super::assess::Tracks;
-use super::check_turns::CheckTurns;
-use super::group::{Group, Trouble};
+use super::action::{Action, Listen};
+use super::assess::{self, Facts};
+use super::check_queue::CheckTurns;
+use super::commands::{
+    AdminStates, CommandEffect, CommandView, Commands, Ending, Ordered, ServiceCommands, Steer, Steered,
+    Task, Unmanaged,
+};
+use super::contribution::{Contribution, contributions};
+use super::event::{Balanced, Event, Unserved};
+use super::foreign_routers::ForeignRouters;
+use super::group::SyncGroups;
 use super::index::Index;
-use super::lost::SWEPT_INTERVAL;
 use super::own_interfaces::{OwnInterfaces, own_address_again};
 use super::pacing::Pacing;
-use super::readiness::Readiness;
-use super::reload::Step;
+use super::reload::{ReloadPlan, ReloadStep};
 use super::removals::Removals;
-use super::schedule::Schedule;
-use super::service_commands::ServiceCommands;
-use super::statics;
-use super::steering::{Ordered, Steering};
-use super::strangers::Strangers;
-use super::takeovers::Takeovers;
-use super::{Action, Balanced, Event, InstanceId, Listen, ScriptId};
-use crate::track::{Check, Interfaces, LinkDelays, Quorum, ScriptAction};
-use crate::vrrp::{self, HeldResources, Instance, InterfaceAddress, NoticeKind, Routing};
+use super::routers::{Recipient, Router, Routers};
+use super::snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
+use super::statics::StaticResources;
+use super::takeover_status::TakeoverStatus;
+use super::tracking::Tracking;
+use crate::bfd;
+use crate::packet::vrrp::vrid;
+use crate::packet::{Claim, Datagram};
+use crate::takeover::coordinator::{
+    Coordinator, InstanceView, KnownLease, MemberCommand, SavedTakeover, TakeoverEffect, TakeoverEntry,
+    TakeoverStep,
+};
+use crate::takeover::lease::Obstacle;
+use crate::takeover::services::Condition;
+use crate::track::{Check, Interfaces, Link, LinkAddress, LinkDelays};
+use crate::vrrp::{
+    self, Announcement, Circumstances, Duty, Fault, Instance, InstanceId, InterfaceAddress, NoticeKind, Past,
+    Routing, State, StepDown,
+};
 
-/// The rules with everything they own.
+/// A smaller change of the wall clock may be slewing: fast slewing moves it by a tenth of the time between two readings,
+/// which are at most 2 s apart.
+const MIN_CLOCK_JUMP: Duration = Duration::from_millis(500);
+
+/// Minimum time between two log messages about clock jumps, or about restored VIPs on one interface.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The VRRP state of one node. It takes [`Event`]s and returns [`Action`]s, and does no I/O.
 #[derive(Debug)]
 pub struct Engine {
-    /// Shared with the snapshots of it.
-    pub(super) model: Arc<Model>,
-    pub(super) interfaces: Interfaces,
-    pub(super) link_delays: LinkDelays,
-    pub(super) routers: Vec<Router>,
-    pub(super) groups: Vec<Group>,
-    pub(super) checks: Vec<CheckSlot>,
-    pub(super) own_interfaces: OwnInterfaces,
-    /// Processes that are tracked.
-    pub(super) quorums: Vec<Quorum>,
-    /// Counts of processes that the next configuration asks for.
-    pub(super) counted_ahead: Vec<(Arc<TrackProcess>, u32)>,
-    /// Number in each tracked file that was read; 0 in others.
-    pub(super) numbers: FxHashMap<Box<str>, i32>,
-    /// Whether each `bfd_instance` that was told is up.
-    pub(super) sessions: FxHashMap<String, bool>,
-    pub(super) next_instance: u32,
-    pub(super) next_script: u32,
-    pub(super) quiet_until: Instant,
-    pub(super) unix_at_zero: Duration,
-    /// Static entries that have been put in place.
-    pub(super) statics: HeldResources,
-    pub(super) pacing: Pacing,
-    pub(super) stage: Stage,
-    /// What was said of clocks that were set.
-    pub(super) clock_lines: LogLimit<()>,
-    /// By slot of the router.
-    pub(super) instance_timers: Schedule,
-    /// By slot of the quorum.
-    pub(super) process_timers: Schedule,
-    /// When something else than an instance is due; of the last event that was more than adverts.
-    pub(super) others_due: Option<Instant>,
-    /// The event at hand has changed no more than when an instance has something to do.
-    pub(super) has_only_heard: bool,
-    pub(super) check_turns: CheckTurns,
-    pub(super) index: Index,
-    /// How many routers listen there.
-    pub(super) listeners: FxHashMap<Listen, usize>,
-    pub(super) strangers: Strangers,
-    pub(super) removals: Removals,
-    /// Log lines about addresses that went with others.
-    pub(super) swept: LogLimit<IfName>,
-    pub(super) malformed: u64,
-    /// What has succeeded for the first time and counts from now on.
-    pub(super) proven: Vec<Test>,
-    /// Whether the kernel serves the virtual servers.
-    pub(super) balanced: Balanced,
-    /// See [`Self::set_services`].
-    services: Vec<Service>,
-    /// What is left to do of a reload.
-    pub(super) reload_steps: VecDeque<Step>,
-    /// What operators have ordered.
-    pub(super) steering: Steering,
-    pub(super) takeovers: Takeovers,
-    pub(super) service_commands: ServiceCommands,
-    pub(super) readiness: Readiness,
-    pub(super) orders: Vec<vrrp::Action>,
-    pub(super) script_orders: Vec<ScriptAction>,
-}
+    /// The running configuration, shared with snapshots.
+    model: Arc<Model>,
+    index: Index,
+    stage: Stage,
+    reload: ReloadPlan,
 
-/// An instance with its place in the engine.
-#[derive(Debug)]
-pub(super) struct Router {
-    pub(super) id: InstanceId,
-    pub(super) instance: Instance,
-    /// When it entered its state.
-    pub(super) since: Instant,
-    pub(super) tracks: Tracks,
-    pub(super) listen: Option<Listen>,
-    /// The socket could not be opened; when to try again.
-    pub(super) listen_retry_at: Option<Instant>,
-    /// The sync group that it is in.
-    pub(super) group: Option<usize>,
-    /// What the facts about it mean for that group.
-    pub(super) trouble: Trouble,
-    /// What an operator has ordered of it.
-    pub(super) duty: Ordered,
-    /// It has yet to hear of its part in the last reload, and looks at the facts then.
-    pub(super) is_changing: bool,
-}
+    routers: Routers,
+    groups: SyncGroups,
+    takeovers: Coordinator,
+    commands: Commands,
+    admin: AdminStates,
+    service_commands: ServiceCommands,
 
-/// A check with its number.
-#[derive(Debug)]
-pub(super) struct CheckSlot {
-    pub(super) id: ScriptId,
-    pub(super) check: Check,
+    interfaces: Interfaces,
+    link_delays: LinkDelays,
+    tracking: Tracking,
+    balancer: Balanced,
+
+    own_interfaces: OwnInterfaces,
+    statics: StaticResources,
+    pacing: Pacing,
+    foreign_routers: ForeignRouters,
+    removals: Removals,
+
+    /// The end of `vrrp_startup_delay`.
+    quiet_until: Instant,
+    /// The wall clock at [`Instant::ZERO`], since the Unix epoch.
+    unix_at_zero: Duration,
+    /// The earliest deadline of everything except the instances. Cached for the fast paths, which cannot change it.
+    other_deadline: Option<Instant>,
+    /// The current event is a packet that has changed nothing but the timer of an instance.
+    is_timer_only: bool,
+    clock_log: LogLimit<()>,
+    restore_log: LogLimit<IfName>,
+    /// Reused buffer for the actions of an instance.
+    instance_actions: Vec<vrrp::Action>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stage {
-    /// Facts come in, nothing is decided yet.
+enum Stage {
+    /// The engine collects interfaces, addresses and saved state. No instance has started yet.
     Gathering,
     Running,
     Stopped,
 }
 
+/// Construction and queries.
 impl Engine {
-    /// An engine for `model` that gathers facts until [`Event::Start`]; `vrrp_startup_delay` counts from `now`.
+    /// Creates an engine that only collects state until [`Event::Start`]. `vrrp_startup_delay` counts from `now`.
     pub fn new(model: Model, now: Instant) -> Self {
         let mut engine = Self {
-            quiet_until: now + model.global.startup_delay,
             model: Arc::default(),
+            index: Index::default(),
+            stage: Stage::Gathering,
+            reload: ReloadPlan::default(),
+            routers: Routers::default(),
+            groups: SyncGroups::default(),
+            takeovers: Coordinator::default(),
+            commands: Commands::default(),
+            admin: AdminStates::default(),
+            service_commands: ServiceCommands::default(),
             interfaces: Interfaces::default(),
             link_delays: LinkDelays::default(),
-            routers: Vec::new(),
-            groups: Vec::new(),
-            checks: Vec::new(),
+            tracking: Tracking::default(),
+            balancer: Balanced::All,
             own_interfaces: OwnInterfaces::default(),
-            quorums: Vec::new(),
-            counted_ahead: Vec::new(),
-            numbers: FxHashMap::default(),
-            sessions: FxHashMap::default(),
-            next_instance: 0,
-            next_script: 0,
-            unix_at_zero: Duration::ZERO,
-            statics: HeldResources::default(),
-            pacing: Pacing::new(now),
-            stage: Stage::Gathering,
-            clock_lines: absence::lines(),
-            instance_timers: Schedule::default(),
-            process_timers: Schedule::default(),
-            others_due: None,
-            has_only_heard: false,
-            check_turns: CheckTurns::default(),
-            index: Index::default(),
-            listeners: FxHashMap::default(),
-            strangers: Strangers::default(),
+            statics: StaticResources::default(),
+            pacing: Pacing::default(),
+            foreign_routers: ForeignRouters::default(),
             removals: Removals::default(),
-            swept: LogLimit::new(SWEPT_INTERVAL),
-            malformed: 0,
-            proven: Vec::new(),
-            balanced: Balanced::All,
-            services: Vec::new(),
-            reload_steps: VecDeque::new(),
-            steering: Steering::default(),
-            takeovers: Takeovers::default(),
-            service_commands: ServiceCommands::default(),
-            readiness: Readiness::default(),
-            orders: Vec::new(),
-            script_orders: Vec::new(),
+            quiet_until: now + model.global.startup_delay,
+            unix_at_zero: Duration::ZERO,
+            other_deadline: None,
+            is_timer_only: false,
+            clock_log: LogLimit::new(LOG_INTERVAL),
+            restore_log: LogLimit::new(LOG_INTERVAL),
+            instance_actions: Vec::new(),
         };
-        engine.populate(model, now);
+        engine.own_interfaces.replace(&model);
+        engine.configure(now, model, &mut Vec::new());
+        for slot in 0..engine.routers.len() {
+            engine.routers.clear_pending(slot);
+        }
         engine
     }
 
-    /// Sets the services of virtual servers that are not in the model because the checker process runs them. Call it before
-    /// [`Event::Start`] and before each [`Event::Reload`].
-    pub fn set_services(&mut self, services: Vec<Service>) {
-        self.services = services;
-        self.index.balance(&self.model, &self.services);
+    /// Returns when to call [`Self::handle`] with [`Event::Due`]; `None` means never.
+    #[inline]
+    pub fn deadline(&self) -> Option<Instant> {
+        match self.stage {
+            Stage::Gathering | Stage::Stopped => None,
+            Stage::Running => Instant::earliest(&[self.routers.deadline(), self.other_deadline]),
+        }
     }
 
-    /// Whether [`Event::Stop`] has been handled.
+    /// Whether the shutdown that [`Event::Stop`] began is complete.
+    //=> is_finished
     pub fn finished(&self) -> bool {
         self.stage == Stage::Stopped
     }
 
-    /// The configuration that runs.
+    /// Whether a reload has steps left. They run on the following [`Event::Due`]s.
+    pub fn is_reloading(&self) -> bool {
+        !self.reload.is_empty()
+    }
+
+    /// Returns the running configuration.
     pub fn model(&self) -> &Model {
         &self.model
     }
 
-    /// The checks that did not count until they succeeded, and have since the last call: a successor must know.
-    pub fn take_proven(&mut self) -> Vec<Test> {
-        std::mem::take(&mut self.proven)
-    }
-
-    /// Whether there is something to take by [`Self::take_proven`], [`Self::take_answers`], [`Self::take_duties`] or
-    /// [`Self::take_unmanaged`].
-    pub fn has_news(&self) -> bool {
-        !self.proven.is_empty() || self.steering.has_news() || self.service_commands.has_changed()
-    }
-
-    /// The instances in file order.
+    /// Returns the instances in configuration order.
     pub fn instances(&self) -> impl Iterator<Item = &Instance> {
-        self.routers.iter().map(|router| &router.instance)
+        self.routers.instances()
     }
 
-    /// Their numbers, in the same order.
+    /// Returns the IDs of the instances in configuration order.
     pub fn ids(&self) -> impl Iterator<Item = InstanceId> {
-        self.routers.iter().map(|router| router.id)
+        self.routers.ids()
     }
 
-    /// Whether an interface of this name exists.
+    /// Returns the ID, name and state of every instance in configuration order.
+    pub fn states(&self) -> impl Iterator<Item = (InstanceId, Arc<str>, State)> {
+        let instances = self.ids().zip(self.instances());
+        instances.map(|(id, instance)| (id, instance.settings().name.as_str().into(), instance.state()))
+    }
+
+    /// Whether an interface called `name` exists.
     pub fn has_interface(&self, name: &IfName) -> bool {
         self.interfaces.named(name).is_some()
     }
 
-    /// Whether a master holds this address at this moment, or it is a static one.
-    pub fn holds(&self, placed: &InterfaceAddress) -> bool {
-        self.instances().any(|instance| instance.held().contains(placed))
-            || self.statics.addresses.contains(placed)
+    /// Whether `address` is a static address, or a VIP that an instance holds at the moment.
+    pub fn holds(&self, address: &InterfaceAddress) -> bool {
+        self.instances().any(|instance| instance.held().contains(address))
+            || self.statics.held().addresses.contains(address)
     }
 
-    /// The same for a route or rule.
+    /// Whether `routing` is a static route or rule, or a virtual one that an instance holds at the moment.
     pub fn holds_routing(&self, routing: &Routing) -> bool {
         self.instances().any(|instance| instance.held_routing().contains(routing))
-            || self.statics.routing.contains(routing)
+            || self.statics.held().routing.contains(routing)
     }
 
-    /// Takes one event at `now` and appends what must be done, in order, to `out`. Never blocks, never fails.
+    /// Whether `address` is a configured VIP that `interface` does not have with any prefix length.
+    pub fn lacks_virtual_address(&self, interface: IfIndex, address: IpAddr) -> bool {
+        self.index.is_vip(address) && !self.interfaces.has_address(interface, address)
+    }
+
+    /// Returns the VIPs that masters currently announce.
+    pub fn announced(&self) -> impl Iterator<Item = &Announcement> {
+        self.instances().flat_map(Instance::announced)
+    }
+
+    /// Returns the VIPs for which another host's announcement must be reported as [`Event::Claimed`]: those that a master
+    /// defends, and those that a switchover is moving to a peer.
+    pub fn defended(&self) -> impl Iterator<Item = &Announcement> {
+        self.instances().flat_map(Instance::defended).chain(self.moving_vips())
+    }
+
+    /// Returns the VIPs of all switchovers with services. The peer's announcements of them confirm the switchover.
+    pub fn moving_vips(&self) -> impl Iterator<Item = &Announcement> {
+        self.commands.moving_vips(&self.routers)
+    }
+
+    /// Returns the names of the takeovers that have a lease configured.
+    //=> leased_takeovers
+    pub fn leased(&self) -> impl Iterator<Item = &str> {
+        self.takeovers.entries().iter().filter(|entry| entry.needs_lease()).map(TakeoverEntry::name)
+    }
+
+    /// Returns why the instance in `slot` does not get its lease although it won the election, and since when.
+    //=> lease_blocker
+    pub fn lacks(&self, slot: usize) -> Option<(Instant, &Obstacle)> {
+        self.takeovers.of_member(slot)?.lease_blocker()
+    }
+
+    /// Returns the `vrrp_script` blocks in configuration order.
+    pub fn checks(&self) -> impl Iterator<Item = &Check> {
+        self.tracking.checks()
+    }
+
+    /// Returns the value of each tracked file in configuration order; 0 for a file that has not been read.
+    //=> file_values
+    pub fn numbers(&self) -> impl Iterator<Item = i32> {
+        self.model.track_files.iter().map(|file| self.tracking.file_value(&file.path))
+    }
+
+    /// Returns the process count of each `vrrp_track_process` and whether it meets the quorum, in configuration order.
+    pub fn quorums(&self) -> impl Iterator<Item = (u32, bool)> {
+        self.tracking.quorums().iter().map(|quorum| (quorum.processes(), quorum.is_met()))
+    }
+
+    /// Returns a copy of the state for dumps. Its instances have no takeover details; [`Self::statuses`] has those.
+    pub fn snapshot(&self) -> Snapshot {
+        let instance = |slot| InstanceSnapshot {
+            settings: self.routers.instance(slot).settings().clone(),
+            status: self.basic_status(slot),
+        };
+        Snapshot {
+            model: self.model.clone(),
+            unix_at_zero: self.unix_at_zero,
+            instances: (0..self.routers.len()).map(instance).collect(),
+            checks: self.checks().cloned().collect(),
+            quorums: self.tracking.quorums().to_vec(),
+            numbers: self.tracking.file_values().clone(),
+            sessions: self.tracking.sessions().clone(),
+            interfaces: self.interfaces.clone(),
+        }
+    }
+
+    /// Returns the name, status and priority adjustments of up to `limit` instances, beginning with slot `first`.
+    pub fn statuses(&self, first: usize, limit: usize) -> Vec<(Arc<str>, InstanceStatus, Vec<Contribution>)> {
+        let status = |slot| {
+            let instance = self.routers.instance(slot);
+            let mut status = self.basic_status(slot);
+            status.is_preempting = instance.replaces().is_some();
+            if let Some(entry) = self.takeovers.of_member(slot) {
+                let is_elected = instance.state() == State::Master;
+                status.add_takeover(
+                    entry,
+                    TakeoverStatus::of(entry.services(), is_elected, &self.service_commands),
+                );
+            }
+            let adjustments = contributions(&self.model.instances[slot], &self.facts(slot));
+            (instance.settings().name.as_str().into(), status, adjustments)
+        };
+        (first..self.routers.len()).take(limit).map(status).collect()
+    }
+
+    fn basic_status(&self, slot: usize) -> InstanceStatus {
+        InstanceStatus::of(
+            self.routers.instance(slot),
+            self.routers.since(slot),
+            self.admin.get(self.routers.id(slot)),
+        )
+    }
+
+    fn is_running(&self) -> bool {
+        self.stage == Stage::Running
+    }
+
+    fn masters(&self) -> Vec<usize> {
+        (0..self.routers.len()).filter(|slot| self.routers.instance(*slot).state() == State::Master).collect()
+    }
+}
+
+/// Replies, and the state that a restarted worker needs.
+impl Engine {
+    /// Whether [`Self::take_proven`], [`Self::take_answers`], [`Self::take_duties`] or [`Self::take_unmanaged`] has
+    /// anything to return.
+    //=> has_updates
+    pub fn has_news(&self) -> bool {
+        self.tracking.has_proven()
+            || self.commands.has_replies()
+            || self.admin.has_changed()
+            || self.service_commands.has_changed()
+    }
+
+    /// Returns the checks that were ignored until their first success, and have succeeded since the last call.
+    pub fn take_proven(&mut self) -> Vec<Test> {
+        self.tracking.take_proven()
+    }
+
+    /// Returns the replies to the operator commands that have ended since the last call, with their numbers.
+    //=> take_replies
+    pub fn take_answers(&mut self) -> Vec<(u32, Steered)> {
+        self.commands.take_replies()
+    }
+
+    /// Returns the administrative states to save, if they have changed since the last call.
+    //=> take_admin_states
+    pub fn take_duties(&mut self) -> Option<Vec<(InstanceKey, Ordered)>> {
+        self.admin.take_changed(&self.routers)
+    }
+
+    /// Returns the unmanaged services, if they have changed since the last call. See [`Event::Unmanaged`].
+    pub fn take_unmanaged(&mut self) -> Option<Unmanaged> {
+        self.service_commands.take_changed()
+    }
+
+    /// Returns [`Self::services`] if the state of a takeover has changed since the last call.
+    pub fn take_services(&mut self) -> Option<Vec<(String, Condition)>> {
+        // Until the start, the previous worker's record is the only valid one.
+        (self.stage != Stage::Gathering && self.takeovers.take_dirty()).then(|| self.services().collect())
+    }
+
+    /// Returns the name and condition of every service.
+    pub fn services(&self) -> impl Iterator<Item = (String, Condition)> {
+        let conditions = self.takeovers.entries().iter().flat_map(|entry| entry.services().conditions());
+        conditions.map(|(name, condition)| (name.to_owned(), condition))
+    }
+
+    /// Returns the services that a reload removed and that have not stopped: takeover name and service number.
+    pub fn left_running(&self) -> impl Iterator<Item = (&str, u64)> {
+        let entries = self.takeovers.entries().iter();
+        entries.flat_map(|entry| entry.services().left_running().map(|service| (entry.name(), service)))
+    }
+
+    /// Returns the leases for [`Event::Leases`].
+    pub fn leases(&self) -> impl Iterator<Item = KnownLease> {
+        self.takeovers.saved_leases()
+    }
+
+    /// Returns the takeovers for [`Event::Takeovers`]; `None` before the start, while the previous worker's record holds.
+    pub fn saved_takeovers(&self) -> Option<Vec<SavedTakeover>> {
+        let (routers, admin, commands) = (&self.routers, &self.admin, &self.commands);
+        let view = TakeoverView { routers, admin, commands, unix_time: self.unix_at_zero };
+        (self.stage != Stage::Gathering).then(|| self.takeovers.save(&view))
+    }
+
+    /// Returns the instance states for [`Event::Start`].
+    //=> resume_states
+    pub fn past(&self) -> Vec<Past> {
+        let state = |instance: &Instance| Past {
+            key: instance.settings().key(),
+            state: instance.known_state(),
+            last_advert: instance.last_advert().unwrap_or(Instant::ZERO),
+            hooks_wait: false,
+            memory: instance.memory(),
+        };
+        self.instances().map(state).collect()
+    }
+}
+
+/// Event dispatch.
+impl Engine {
+    /// Handles one event that happened at `now`, and appends the resulting actions to `out`. Never blocks or fails.
     #[inline]
     pub fn handle(&mut self, now: Instant, event: Event<'_>, out: &mut Vec<Action>) {
         if self.stage == Stage::Stopped {
             return;
         }
-        self.pacing.now = now;
         match &event {
-            Event::Due if self.only_advertise(now, out) => {}
-            Event::Packet(listen, datagram) if self.only_hear_again(now, *listen, datagram) => {}
-            _ => self.pass_to_whom_it_concerns(now, event, out),
+            Event::Due if self.advertise_fast(now, out) => {}
+            Event::Packet(listen, datagram) if self.receive_fast(now, *listen, datagram) => {}
+            _ => self.dispatch(now, event, out),
         }
     }
 
-    // Apart from what a node does all day, which then needs neither its code nor its stack.
+    /// The fast path of a master: sends the periodic adverts. Returns `false` if anything else is due.
+    fn advertise_fast(&mut self, now: Instant, out: &mut Vec<Action>) -> bool {
+        self.other_deadline.is_none_or(|at| at > now)
+            && self.is_running()
+            && !self.needs_every_event()
+            && self.routers.advertise_fast(now, out)
+    }
+
+    /// The fast path of a backup: accepts an advert that repeats the previous one. Returns `false` for any other packet.
+    fn receive_fast(&mut self, now: Instant, listen: Listen, datagram: &Datagram<'_>) -> bool {
+        let Ok(vrid) = vrid(datagram.payload) else { return false };
+        let recipient = self.routers.recipient(listen, vrid, datagram, &self.index, &self.interfaces);
+        let Recipient::Slot(slot) = recipient else { return false };
+        let is_repeat = !self.needs_every_event()
+            && !self.groups.has_master(slot, &self.routers)
+            && self.routers.instance_mut(slot).hear_again(now, datagram);
+        if is_repeat {
+            self.routers.reschedule(slot);
+        }
+        is_repeat
+    }
+
+    /// Whether takeovers or switchovers must be advanced after each event, which rules out the fast paths.
+    fn needs_every_event(&self) -> bool {
+        self.has_takeovers() || self.commands.is_active()
+    }
+
+    // Not inlined, so that the fast paths need neither its code nor its stack frame.
     #[inline(never)]
-    fn pass_to_whom_it_concerns(&mut self, now: Instant, event: Event<'_>, out: &mut Vec<Action>) {
-        self.end_leases(now, out);
-        // A backup that hears its master puts off its own time, and that is all.
-        self.has_only_heard = matches!(event, Event::Packet(..)) && !self.has_more_to_look_after();
+    fn dispatch(&mut self, now: Instant, event: Event<'_>, out: &mut Vec<Action>) {
+        self.expire_leases(now, out);
+        self.is_timer_only = matches!(event, Event::Packet(..)) && !self.needs_every_event();
         match event {
-            Event::Prepare(wanted) => self.prepare(wanted, out),
-            Event::Duties(duties) => self.assume_duties(&duties),
+            Event::Prepare(wanted) => self.prepare_interfaces(wanted, out),
+            Event::Duties(states) => self.admin.restore(&states, &self.routers),
             Event::Unmanaged(services) => self.service_commands.restore(services),
-            Event::Services(known) => self.assume_services(known),
-            Event::LeftRunning(known) => self.assume_left_running(&known),
-            Event::Takeovers(saved) => self.takeovers.saved = saved,
-            Event::ShuttingDown => self.takeovers.is_stopping = true,
-            Event::Leases(known) => self.assume_leases(known),
-            Event::Start(past) => self.start(now, past, out),
-            Event::Due => self.due(now, out),
-            Event::Packet(listen, datagram) => self.packet(now, listen, &datagram, out),
-            Event::Link(link) => self.link_told(now, link, out),
-            Event::LinkGone(index) => {
-                self.pacing.forget_interface(index);
-                self.removals.forget(index);
-                if let Some(name) = self.interfaces.remove(index) {
-                    self.link_delays.forget(&name);
-                    info!("Interface {name} deleted");
-                    self.interface_changed(now, &name, out);
-                }
-            }
+            Event::Services(conditions) => self.takeovers.inherit_conditions(conditions),
+            Event::LeftRunning(services) => self.takeovers.inherit_left_running(&services),
+            Event::Takeovers(takeovers) => self.takeovers.inherit_takeovers(takeovers),
+            Event::ShuttingDown => self.takeovers.resume_shutdown(),
+            Event::Leases(leases) => self.takeovers.inherit_leases(leases),
+            Event::Start(previous) => self.start(now, previous, out),
+            Event::Due => self.run_timers(now, out),
+            Event::Packet(listen, datagram) => self.receive(now, listen, &datagram, out),
+            Event::Link(link) => self.update_link(now, link, out),
+            Event::LinkGone(index) => self.remove_link(now, index, out),
             Event::Address(address) => {
                 if let Some(name) = self.interfaces.insert_address(address) {
-                    self.address_changed(now, &name, address.address, out);
+                    self.on_address_change(now, &name, address.address, out);
                 }
             }
-            Event::AddressGone(address) => {
-                if let Some(name) = self.interfaces.remove_address(&address) {
-                    self.address_lost(now, &name, address.address, out);
-                    self.static_address_lost(&address, out);
-                    self.address_changed(now, &name, address.address, out);
-                }
-            }
-            Event::AddressSwept(address) => self.address_swept(now, &address, out),
+            Event::AddressGone(address) => self.on_address_deleted(now, &address, out),
+            Event::AddressSwept(address) => self.on_secondary_deleted(now, &address, out),
             Event::Claimed(interface, received) => {
-                self.claimed(now, interface, &received.claim, out);
-                self.record_peer_announcement(interface, &received);
+                self.defend_vip(now, interface, &received.claim, out);
+                self.commands.record_announcement(interface, &received, &self.routers);
             }
-            Event::RoutingGone(lost) => self.routing_lost(now, &lost, out),
-            Event::ScriptStarted(id) => self.script_started(now, id),
-            Event::ScriptPostponed(id) => self.script_postponed(now, id, out),
-            Event::ScriptEnded(id, outcome) => self.script_ended(now, id, outcome, out),
-            Event::ServiceCalled(id, result) => self.service_called(now, id, result),
-            Event::StoreAnswered(answer) => self.store_answered(now, answer),
-            Event::File { path, value } => self.file_changed(now, path, value, out),
-            Event::Processes { of, count } => self.processes_counted(now, of, count, out),
-            Event::Bfd(news) => self.session_told(now, news, out),
-            Event::Listening(listen) => self.listening(now, listen, out),
-            Event::ListenFailed(listen) => self.listen_failed(now, listen, out),
-            Event::HeldUp(time) => self.held_up(now, time),
-            Event::Slept(time) => self.slept(now, time, out),
+            Event::RoutingGone(routing) => self.on_routing_deleted(now, &routing, out),
+            Event::ScriptStarted(id) => self.tracking.record_script_start(now, id),
+            Event::ScriptPostponed(id) => self.tracking.record_script_postponed(now, id),
+            Event::ScriptEnded(id, outcome) => {
+                let affected = self.tracking.record_script_exit(now, id, outcome);
+                self.reassess_all(now, affected, out);
+            }
+            Event::ServiceCalled(id, result) => self.takeovers.handle_call_result(now, id, result),
+            Event::StoreAnswered(response) => self.takeovers.handle_response(now, &response),
+            Event::File { path, value } => {
+                let affected = self.tracking.record_file_value(path, value);
+                self.reassess_all(now, affected, out);
+            }
+            Event::Processes { of, count } => {
+                let affected = self.tracking.record_process_count(now, of, count);
+                self.reassess_all(now, affected, out);
+            }
+            Event::Bfd(update) => self.on_bfd_update(now, update, out),
+            Event::Listening(listen) => self.on_socket_opened(now, listen, out),
+            Event::ListenFailed(listen) => self.on_socket_failed(now, listen, out),
+            Event::HeldUp(delay) => self.on_late_wakeup(now, delay),
+            Event::Slept(duration) => self.on_suspend(now, duration, out),
             Event::Clock(unix_at_zero) => self.set_clock(now, unix_at_zero, out),
-            Event::Balanced(balanced) => {
-                self.balanced = balanced;
-                self.reassess_all(now, (0..self.routers.len()).collect(), out);
+            Event::Balanced(status) => {
+                self.balancer = status;
+                self.reassess_all(now, 0..self.routers.len(), out);
             }
-            Event::Reload(model) => self.reload(now, *model, out),
-            Event::Steer(order) => self.steer(now, &order, out),
-            Event::ClearCounters => {
-                self.routers.iter_mut().for_each(|router| router.instance.clear_counters());
-            }
-            Event::Stop if !self.model.global.process.keep_at_stop && self.stops_services() => {}
+            Event::Reload(model) => self.begin_reload(now, *model, out),
+            Event::Steer(command) => self.accept_command(now, &command, out),
+            Event::ClearCounters => self.routers.instances_mut().for_each(Instance::clear_counters),
+            Event::Stop if !self.model.global.process.keep_at_stop && self.takeovers.begin_shutdown() => {}
             Event::Stop => self.stop(now, out),
         }
-        if self.has_only_heard {
-            return;
+        if !self.is_timer_only {
+            self.finish_event(now, out);
         }
+    }
+
+    /// Lets takeovers and commands react to an event, and updates the cached deadline.
+    fn finish_event(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.has_takeovers() {
-            self.look_after_takeovers(now, out);
+            self.advance_takeovers(now, out);
         }
-        // A takeover follows each step of a switchover at once: the peer waits only briefly for the lease to be returned.
-        while self.is_running() && self.look_after_switchovers(now, out) && self.has_takeovers() {
-            self.look_after_takeovers(now, out);
+        // A takeover follows each step of a switchover at once: the peer waits only briefly for the lease to be released.
+        while self.is_running() && self.advance_commands(now, out) && self.has_takeovers() {
+            self.advance_takeovers(now, out);
         }
-        self.announce_readiness(now, out);
-        self.answer_service_commands(now);
-        self.note_others_due();
+        self.run_coordinator(now, out, |takeovers, view, effects| {
+            takeovers.announce_readiness(now, view, effects)
+        });
+        for (number, reply) in self.service_commands.take_replies(now, &self.takeovers) {
+            self.commands.reply(number, Steered::Service(reply));
+        }
+        self.other_deadline = Instant::earliest(&[
+            self.own_interfaces.deadline(),
+            self.tracking.deadline(),
+            self.link_delays.deadline(),
+            self.pacing.deadline(),
+            self.is_reloading().then_some(now),
+            self.commands.deadline(),
+            self.admin.deadline(self.unix_at_zero),
+            self.service_commands.deadline(self.unix_at_zero),
+            self.takeovers.deadline(),
+        ]);
     }
 
-    /// Number, name and state of every instance, in file order.
-    pub fn states(&self) -> impl Iterator<Item = (InstanceId, Arc<str>, vrrp::State)> {
-        let state = |router: &Router| {
-            (router.id, router.instance.settings().name.as_str().into(), router.instance.state())
-        };
-        self.routers.iter().map(state)
+    /// Runs the expired timers, ordered so that each sees the results of those that can affect it.
+    fn run_timers(&mut self, now: Instant, out: &mut Vec<Action>) {
+        if self.own_interfaces.deadline().is_some_and(|at| at <= now) {
+            self.own_interfaces.keep_all(now, &self.interfaces, out);
+        }
+        while let Some(slot) = self.routers.due(now) {
+            if self.routers.socket_retry_at(slot).is_some_and(|at| at <= now) {
+                // The instance stays in FAULT until `Event::Listening` confirms the new attempt.
+                self.routers.schedule_socket_retry(slot, now);
+                out.extend(self.wanted_socket(slot).map(Action::Listen));
+            }
+            self.run_instance_timer(now, slot, out);
+            debug_assert!(self.routers.due(now) != Some(slot), "slot {slot} makes no progress");
+        }
+        while let Some(affected) = self.tracking.run_next_quorum(now) {
+            self.reassess_all(now, affected, out);
+        }
+        if self.link_delays.deadline().is_some_and(|at| at <= now) {
+            self.end_link_delays(now, out);
+        }
+        // After the instances: a master that was stalled has noticed it by now, and must not announce.
+        if self.pacing.deadline().is_some_and(|at| at <= now) {
+            let instance = |id| self.routers.ids().zip(self.routers.instances()).find(|(own, _)| *own == id);
+            let may_announce = |id| instance(id).is_some_and(|(_, instance)| !instance.keeps_silent(now));
+            self.pacing.due(now, may_announce, out);
+        }
+        for _ in 0..CheckTurns::AT_A_TIME {
+            let Some(affected) = self.tracking.run_next_check(now, out) else { break };
+            self.reassess_all(now, affected, out);
+        }
+        let expired = self.admin.expire(self.unix_time(now), &self.model, &self.routers);
+        self.apply_admin_states(now, &expired, out);
+        self.service_commands.expire(now, self.unix_at_zero, &mut self.takeovers);
+        self.continue_reload(now, out);
+    }
+}
+
+/// Start, reload and shutdown.
+impl Engine {
+    /// Applies `model` to the components, and returns the instances that it no longer has. No instance acts yet.
+    fn configure(&mut self, now: Instant, model: Model, out: &mut Vec<Action>) -> Vec<Router> {
+        self.tracking.configure(now, &model, out);
+        let removed = self.routers.configure(now, &model.instances, |settings| {
+            let mut instance = Instance::new(settings, self.quiet_until);
+            instance.set_clock(self.unix_at_zero);
+            instance
+        });
+        self.groups.configure(&model, &mut self.routers);
+        self.takeovers.configure(&model, |slot| self.routers.instance(slot).state());
+        self.statics.remove_unwanted(&model.statics, &mut self.interfaces, out);
+        self.link_delays.set(&model.all_link_delays());
+        self.pacing.set(now, &model.announce_limits, &self.interfaces, out);
+        self.index = Index::new(&model);
+        self.model = Arc::new(model);
+        removed
     }
 
-    /// Before the start nothing is taken from anybody.
-    fn prepare(&self, wanted: &[OwnInterface], out: &mut Vec<Action>) {
+    /// Creates the VMAC and ipvlan interfaces that the next start or reload needs.
+    fn prepare_interfaces(&self, wanted: &[OwnInterface], out: &mut Vec<Action>) {
         match self.stage {
+            // Before the start no interface is in use, so all of them may be changed.
             Stage::Gathering => OwnInterfaces::default().prepare(wanted, &self.interfaces, out),
             Stage::Running | Stage::Stopped => self.own_interfaces.prepare(wanted, &self.interfaces, out),
         }
     }
 
-    pub(super) fn stop(&mut self, now: Instant, out: &mut Vec<Action>) {
+    /// Starts every instance, in the state that the previous worker left if there was one.
+    fn start(&mut self, now: Instant, saved: &[Past], out: &mut Vec<Action>) {
+        self.stage = Stage::Running;
+        self.own_interfaces.keep_all(now, &self.interfaces, out);
+        self.statics.add_missing(&self.model.statics, &self.interfaces, out);
+        let mut by_key: HashMap<_, VecDeque<&Past>> = HashMap::new();
+        for state in saved {
+            by_key.entry(&state.key).or_default().push_back(state);
+        }
+        let previous: Vec<Option<&Past>> = self
+            .instances()
+            .map(|instance| by_key.get_mut(&instance.settings().key())?.pop_front())
+            .collect();
+        let was_master = |slot: usize| previous[slot].is_some_and(|past| past.state == State::Master);
+
+        let model = self.model.clone();
+        self.run_coordinator(now, out, |takeovers, view, effects| {
+            takeovers.start(now, &model, &previous, view, effects)
+        });
+        self.withhold_vips();
+        self.service_commands.apply_unmanaged(&mut self.takeovers);
+        for slot in 0..self.routers.len() {
+            if was_master(slot) || self.takeovers.is_resuming(slot) {
+                self.tracking.assume_no_faults(slot);
+            }
+        }
+        self.assess_groups();
+        self.groups.assume_notified(|slot| previous[slot].map(|past| past.state));
+
+        let first = out.len();
+        // Masters resume before the other instances remove the VIPs of an earlier run, which may be the same ones.
+        let mut slots: Vec<usize> = (0..self.routers.len()).collect();
+        slots.sort_by_key(|slot| !was_master(*slot));
+        for slot in slots {
+            self.start_instance(now, slot, previous[slot], out);
+        }
+        self.takeovers.finish_start();
+        self.groups.notify_start(first, &self.routers, out);
+    }
+
+    fn start_instance(&mut self, now: Instant, slot: usize, previous: Option<&Past>, out: &mut Vec<Action>) {
+        let conditions = self.assess(slot);
+        let resources = assess::places(self.routers.instance(slot).settings(), &self.interfaces);
+        self.routers.update_socket(slot, conditions.path.as_ref(), out);
+        let is_resuming = self.takeovers.is_resuming(slot);
+        self.run_instance(now, slot, out, |instance, actions| match previous {
+            Some(past) if is_resuming && past.state != State::Master => {
+                instance.begin_withheld(now, conditions, resources, past, actions);
+            }
+            _ => instance.begin(now, conditions, resources, previous, actions),
+        });
+    }
+
+    /// Makes the instances whose services must start first become MASTER without their VIPs.
+    fn withhold_vips(&mut self) {
+        for slot in self.takeovers.withheld_members() {
+            let instance = self.routers.instance_mut(slot);
+            // An instance that is not MASTER has no VIPs to remove, so there are no actions.
+            if instance.state() != State::Master {
+                instance.withhold(&mut Vec::new());
+            }
+        }
+    }
+
+    /// Switches to `model`. An instance that both configurations have keeps its state and misses no advert.
+    fn begin_reload(&mut self, now: Instant, model: Model, out: &mut Vec<Action>) {
+        self.finish_reload(now, out);
+        let removed_interfaces = self.own_interfaces.replace(&model);
+        let removed = self.configure(now, model, out);
+        self.service_commands.apply_unmanaged(&mut self.takeovers);
+        self.withhold_vips();
+        self.run_coordinator(now, out, |takeovers, view, effects| takeovers.reapply_leases(view, effects));
+        self.assess_groups();
+        self.reload = ReloadPlan::new(&self.model, &self.routers, removed, removed_interfaces);
+        self.continue_reload(now, out);
+    }
+
+    fn continue_reload(&mut self, now: Instant, out: &mut Vec<Action>) {
+        for step in self.reload.next_batch() {
+            self.run_reload_step(now, step, out);
+        }
+    }
+
+    /// Completes a reload in progress, for operations that need all instances to run the same configuration.
+    fn finish_reload(&mut self, now: Instant, out: &mut Vec<Action>) {
+        while self.is_reloading() {
+            self.continue_reload(now, out);
+        }
+    }
+
+    fn run_reload_step(&mut self, now: Instant, step: ReloadStep, out: &mut Vec<Action>) {
+        match step {
+            ReloadStep::Stop(router) => self.stop_removed(now, *router, out),
+            ReloadStep::EnsureInterfaces => self.own_interfaces.keep_all(now, &self.interfaces, out),
+            ReloadStep::Retire(slot) => self.retire(now, slot, out),
+            ReloadStep::AddStatics => self.statics.reload(&self.model.statics, &self.interfaces, out),
+            ReloadStep::Keep(slot) => self.keep_instance(now, slot, out, Self::reassess),
+            ReloadStep::Reconfigure(slot) => {
+                // The instance may have become MASTER with its old settings since its `Retire` step.
+                self.retire(now, slot, out);
+                self.routers.clear_pending(slot);
+                self.keep_instance(now, slot, out, Self::reconfigure_instance);
+            }
+            ReloadStep::Start(slot) => {
+                self.routers.clear_pending(slot);
+                self.start_instance(now, slot, None, out);
+            }
+            ReloadStep::NotifyGroups => self.groups.notify_all(&self.routers, out),
+            ReloadStep::RemoveInterface(interface) => out.push(Action::RemoveInterface(interface)),
+        }
+    }
+
+    fn stop_removed(&mut self, now: Instant, mut router: Router, out: &mut Vec<Action>) {
+        let id = router.id();
+        let instance = router.instance_mut();
+        instance.end(now, NoticeKind::Deleted, &mut self.instance_actions);
+        self.forward_actions(now, id, out);
+        self.admin.remove(id, &instance.settings().name);
+        self.routers.dispose(router, out);
+    }
+
+    fn retire(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
+        let next = self.assess_own(slot);
+        self.run_instance(now, slot, out, |instance, actions| instance.retire(&next, actions));
+    }
+
+    /// Runs `update` for an instance that the reload keeps, restores its missing routes, and repeats an unchanged state to
+    /// the FIFOs if the configuration asks for that.
+    ///
+    /// As in keepalived, a deleted `no_track` address or rule is not restored: the address may have moved to another host.
+    fn keep_instance(
+        &mut self,
+        now: Instant,
+        slot: usize,
+        out: &mut Vec<Action>,
+        update: fn(&mut Self, Instant, usize, &mut Vec<Action>),
+    ) {
+        let instance = self.routers.instance(slot);
+        let before = instance.state();
+        let routes: Vec<_> =
+            instance.held_routing().iter().filter(|routing| routing.is_route()).cloned().collect();
+        update(self, now, slot, out);
+        if !routes.is_empty() {
+            // After `update`: a new address may be what makes a gateway reachable.
+            self.run_instance(now, slot, out, |instance, actions| {
+                instance.restore_routes(&routes.into(), actions)
+            });
+        }
+        if self.model.global.fifo_states_on_reload && self.routers.instance(slot).state() == before {
+            self.run_instance(now, slot, out, Instance::tell_kept_state);
+        }
+    }
+
+    fn reconfigure_instance(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
+        let settings = self.model.instances[slot].clone();
+        info!("({}) configuration changed", settings.name);
+        let conditions = self.assess(slot);
+        self.routers.update_socket(slot, conditions.path.as_ref(), out);
+        let is_resized = settings.receive_buffer != self.routers.instance(slot).settings().receive_buffer;
+        self.run_instance(now, slot, out, |instance, actions| {
+            instance.reconfigure(now, settings, conditions, actions)
+        });
+        if is_resized {
+            self.routers.resize_receive_buffer(slot, out);
+        }
+    }
+
+    fn stop(&mut self, now: Instant, out: &mut Vec<Action>) {
         self.finish_reload(now, out);
         let first = out.len();
         for slot in 0..self.routers.len() {
-            self.order_alone(slot, out, |instance, orders| instance.end(now, NoticeKind::Stopped, orders));
-        }
-        out[first..].sort_by_key(turn_at_the_end);
-        self.stop_groups(out);
-        self.end_fencing(out);
-        self.return_leases(now, out);
-        self.end_statics(out);
-        for check in 0..self.checks.len() {
-            self.order_check(now, check, out, |check, orders| {
-                check.end(orders);
-                false
+            self.run_instance(now, slot, out, |instance, actions| {
+                instance.end(now, NoticeKind::Stopped, actions)
             });
         }
+        out[first..].sort_by_key(shutdown_order);
+        self.groups.notify_stop(out);
+        self.run_coordinator(now, out, |takeovers, view, effects| takeovers.stop(now, view, effects));
+        self.statics.remove_all(out);
+        self.tracking.stop(out);
         out.extend(self.own_interfaces.all().map(Action::RemoveInterface));
         self.stage = Stage::Stopped;
     }
+}
 
-    /// Lets the instance in `slot` act, and passes on what it orders.
-    ///
-    /// Alone: what its sync group makes of it is for the caller to see to.
-    pub(super) fn order_alone(
+/// Running instances, alone and with their sync groups.
+impl Engine {
+    /// Calls `act` on the instance in `slot` and forwards its actions. The caller must update the sync group.
+    fn run_instance(
         &mut self,
+        now: Instant,
         slot: usize,
         out: &mut Vec<Action>,
         act: impl FnOnce(&mut Instance, &mut Vec<vrrp::Action>),
     ) {
-        let router = &mut self.routers[slot];
-        let state = |instance: &Instance| (instance.state(), instance.known_state());
-        let before = state(&router.instance);
-        act(&mut router.instance, &mut self.orders);
-        self.has_only_heard &= self.orders.is_empty();
-        if state(&router.instance) != before {
-            self.has_only_heard = false;
-            router.since = self.pacing.now;
-            self.steering.state_changed(router);
+        let id = self.routers.id(slot);
+        let instance = self.routers.instance_mut(slot);
+        let before = (instance.state(), instance.known_state());
+        act(instance, &mut self.instance_actions);
+        let after = (instance.state(), instance.known_state());
+        self.is_timer_only &= self.instance_actions.is_empty() && after == before;
+        if after != before {
+            self.routers.record_transition(slot, now);
+            if after.0 == State::Master {
+                self.admin.end_hold(id);
+            }
         }
-        self.steering.touch(router.id);
-        let id = router.id;
-        let orders = std::mem::take(&mut self.orders);
-        self.orders = self.pass_on(id, orders, out);
-        self.reschedule(slot);
+        self.commands.touch(id);
+        self.forward_actions(now, id, out);
+        self.routers.reschedule(slot);
     }
 
-    /// Passes orders of an instance on; the list comes back empty, to be filled again.
-    pub(super) fn pass_on(
-        &mut self,
-        id: InstanceId,
-        mut orders: Vec<vrrp::Action>,
-        out: &mut Vec<Action>,
-    ) -> Vec<vrrp::Action> {
-        for order in orders.drain(..) {
-            let mut again = None;
-            if let vrrp::Action::RemoveAddresses(gone) = &order {
-                self.forget(gone);
-                self.pacing.forget(id, gone);
-                again = own_address_again(gone, &self.interfaces);
+    /// Moves the buffered actions of the instance `id` to `out`. Announcements go through the rate limiter.
+    fn forward_actions(&mut self, now: Instant, id: InstanceId, out: &mut Vec<Action>) {
+        for action in self.instance_actions.drain(..) {
+            let mut link_local = None;
+            if let vrrp::Action::RemoveAddresses(removed) = &action {
+                // The kernel's notifications of our own removals are not passed to the engine.
+                self.interfaces
+                    .forget(removed.iter().map(|vip| (vip.interface, vip.address.prefix.address())));
+                self.pacing.forget(id, removed);
+                link_local = own_address_again(removed, &self.interfaces);
             }
-            match order {
+            match action {
                 vrrp::Action::Announce { addresses, repeat } => {
-                    self.pacing.announce(id, addresses, repeat, &self.interfaces, out);
+                    self.pacing.announce(now, id, addresses, repeat, &self.interfaces, out);
                 }
-                order => out.push(Action::Vrrp(id, order)),
+                action => out.push(Action::Vrrp(id, action)),
             }
-            let again = again.map(|own| vrrp::Action::Announce { addresses: Arc::new([own]), repeat: 1 });
-            out.extend(again.map(|order| Action::Vrrp(id, order)));
+            if let Some(address) = link_local {
+                out.push(Action::Vrrp(
+                    id,
+                    vrrp::Action::Announce { addresses: Arc::new([address]), repeat: 1 },
+                ));
+            }
         }
-        orders
     }
 
-    /// What is to be removed counts as removed: the kernel's word of it will not be passed on.
-    pub(super) fn forget(&mut self, gone: &[InterfaceAddress]) {
-        let gone = gone.iter().map(|placed| (placed.interface, placed.address.prefix.address()));
-        self.interfaces.forget(gone);
-    }
-
-    pub(super) fn reschedule(&mut self, slot: usize) {
-        self.instance_timers.set(slot, self.routers[slot].deadline());
-    }
-
-    pub(super) fn is_running(&self) -> bool {
-        self.stage == Stage::Running
-    }
-
-    /// Makes the index and the schedule fit the routers and checks of the moment.
-    pub(super) fn reindex(&mut self) {
-        let mut index = Index {
-            by_check: vec![Vec::new(); self.checks.len()],
-            by_quorum: vec![Vec::new(); self.quorums.len()],
-            checks: self.checks.iter().enumerate().map(|(slot, check)| (check.id, slot)).collect(),
-            ..Index::default()
-        };
-        index.by_vrid.reserve(self.index.by_vrid.len());
-        index.virtual_addresses.reserve(self.routers.len());
-        // By the model, not by what the instances run: a reload comes here before it tells them.
-        for (slot, (router, settings)) in self.routers.iter().zip(&self.model.instances).enumerate() {
-            index.add(slot, settings, &router.tracks);
+    /// Like [`Self::run_instance`]. If the instance leaves MASTER, the other members of its group step down as `how` says.
+    fn run_member(
+        &mut self,
+        now: Instant,
+        slot: usize,
+        how: StepDown,
+        out: &mut Vec<Action>,
+        act: impl FnOnce(&mut Instance, &mut Vec<vrrp::Action>),
+    ) {
+        let before = self.routers.instance(slot).state();
+        let first = out.len();
+        self.run_instance(now, slot, out, act);
+        if !self.groups.is_member(slot) {
+            return;
         }
-        index.balance(&self.model, &self.services);
-        index.static_devices = statics::devices(&self.model.statics).into_iter().cloned().collect();
-        self.index = index;
-        self.instance_timers = Schedule::new(self.routers.iter().map(Router::deadline));
-        self.process_timers = Schedule::new(self.quorums.iter().map(Quorum::deadline));
-        self.check_turns.reset(self.checks.len());
-        for (slot, check) in self.checks.iter().enumerate() {
-            let (deadline, runs) = (check.check.deadline(), check.check.kills().is_some());
-            self.check_turns.set(slot, self.is_tracked(slot).then_some(deadline), runs);
+        let instance = self.routers.instance(slot);
+        let has_left = before == State::Master && instance.state() == State::Backup;
+        // A member that a reload added runs its own election, and may find a master while its group is MASTER.
+        if has_left || (instance.follows_a_master() && self.groups.has_master(slot, &self.routers)) {
+            for sibling in self.groups.siblings(slot) {
+                if self.routers.instance(sibling).state() == State::Master {
+                    self.run_instance(now, sibling, out, |instance, actions| {
+                        instance.step_down(now, how, actions)
+                    });
+                }
+            }
+            self.groups.notify(slot, &self.routers, out);
+        } else if out[first..].iter().any(is_lower_priority_notice) {
+            for sibling in self.groups.siblings(slot) {
+                self.run_instance(now, sibling, out, |instance, actions| {
+                    instance.announce_over_loser(now, actions)
+                });
+            }
+        }
+    }
+
+    /// Handles the deadline of an instance. It becomes MASTER only when its whole group is ready and it has its lease.
+    fn run_instance_timer(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
+        let instance = self.routers.instance(slot);
+        // An instance that waits for a lease still has other timers.
+        if !instance.is_due_to_claim(now) || instance.waits_for_lease() {
+            // A master that finds that it was stalled may step down, and its group with it.
+            return self.run_member(now, slot, StepDown::Silent, out, |instance, actions| {
+                instance.due(now, actions)
+            });
+        }
+        let siblings = self.groups.siblings(slot);
+        let is_ready = |sibling: &Instance| sibling.state() == State::Master || sibling.is_ready_to_claim();
+        if !siblings.iter().all(|sibling| is_ready(self.routers.instance(*sibling))) {
+            return self.run_instance(now, slot, out, |instance, _| instance.wait_for_group(now));
+        }
+        if instance.lacks_lease() {
+            return self.run_instance(now, slot, out, |instance, _| instance.wait_for_lease(now));
+        }
+        for member in std::iter::once(slot).chain(siblings) {
+            self.run_instance(now, member, out, |instance, actions| instance.claim(now, actions));
+        }
+        self.groups.notify(slot, &self.routers, out);
+    }
+
+    fn receive(&mut self, now: Instant, listen: Listen, datagram: &Datagram<'_>, out: &mut Vec<Action>) {
+        let Ok(vrid) = vrid(datagram.payload) else { return };
+        match self.routers.recipient(listen, vrid, datagram, &self.index, &self.interfaces) {
+            Recipient::Slot(slot) => {
+                let how = StepDown::Silent;
+                self.run_member(now, slot, how, out, |instance, actions| {
+                    instance.hear(now, datagram, actions)
+                });
+            }
+            Recipient::OtherSocket => {}
+            Recipient::None => {
+                if self.model.global.log_unknown_vrids && self.index.with_vrid(vrid).is_empty() {
+                    self.foreign_routers.log_unknown_vrid(now, vrid, datagram.source);
+                }
+                if let Some((slot, vip)) =
+                    self.foreign_routers.inspect(now, vrid, datagram, &self.index, &self.routers)
+                {
+                    self.run_instance(now, slot, out, |instance, actions| {
+                        instance.is_shared(now, datagram.source, vrid, vip, actions);
+                    });
+                }
+            }
+        }
+    }
+
+    /// Answers another host's ARP or neighbour advertisement for a VIP.
+    fn defend_vip(&mut self, now: Instant, interface: IfIndex, claim: &Claim, out: &mut Vec<Action>) {
+        // The sender may be another interface of this host on the same link.
+        if self.interfaces.has_mac(claim.mac) {
+            return;
+        }
+        let Some(name) = self.interfaces.numbered(interface).map(|link| link.name.clone()) else { return };
+        for slot in self.index.on_interface(&name).to_vec() {
+            if self.routers.instance(slot).is_contradicted_by(interface, claim) {
+                self.run_instance(now, slot, out, |instance, actions| {
+                    instance.claimed(now, &name, claim, actions)
+                });
+            }
         }
     }
 }
 
-/// All releases, then what is taken away, then the notices. What came last goes first: with the first address of a subnet
-/// the kernel sets all the others up anew, which takes a second for a thousand instances.
-fn turn_at_the_end(order: &Action) -> (u8, Option<Reverse<InstanceId>>) {
-    match order {
+/// Assessment: how the state of the host becomes the priority and faults of each instance.
+impl Engine {
+    /// Reassesses the instances in `slots`. Does nothing before the start.
+    fn reassess_all(&mut self, now: Instant, slots: impl IntoIterator<Item = usize>, out: &mut Vec<Action>) {
+        if self.is_running() {
+            for slot in slots {
+                self.reassess(now, slot, out);
+            }
+        }
+    }
+
+    /// Recomputes the conditions of an instance, and those of its whole sync group if the group's health has changed.
+    fn reassess(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
+        let own = self.assess_own(slot);
+        let has_group_changed = self.groups.record_health(slot, &own);
+        self.apply_conditions(now, slot, self.restrict(slot, own), out);
+        if has_group_changed {
+            for sibling in self.groups.siblings(slot) {
+                self.apply_conditions(now, sibling, self.assess(sibling), out);
+            }
+            self.groups.notify(slot, &self.routers, out);
+        }
+    }
+
+    fn apply_conditions(
+        &mut self,
+        now: Instant,
+        slot: usize,
+        conditions: Circumstances,
+        out: &mut Vec<Action>,
+    ) {
+        if self.routers.pending(slot).is_some() {
+            return;
+        }
+        self.routers.update_socket(slot, conditions.path.as_ref(), out);
+        if self.routers.instance(slot).is_in(&conditions) {
+            self.routers.reschedule(slot);
+        } else {
+            // A master that finds that it was stalled may step down, and its group with it.
+            let how = StepDown::Silent;
+            self.run_member(now, slot, how, out, |instance, actions| {
+                instance.update(now, conditions, actions)
+            });
+        }
+    }
+
+    /// Updates the conditions of one instance without its sync group. For changes that the caller applies to all members,
+    /// so that each member sends its own priority 0 advert.
+    fn reassess_alone(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
+        let conditions = self.assess(slot);
+        self.run_instance(now, slot, out, |instance, actions| instance.update(now, conditions, actions));
+    }
+
+    /// Records the health of every group member before any of them acts on a new configuration.
+    fn assess_groups(&mut self) {
+        for slot in 0..self.routers.len() {
+            if self.groups.is_member(slot) {
+                let own = self.assess_own(slot);
+                self.groups.record_health(slot, &own);
+            }
+        }
+    }
+
+    /// Returns the complete conditions of an instance.
+    fn assess(&self, slot: usize) -> Circumstances {
+        self.restrict(slot, self.assess_own(slot))
+    }
+
+    /// Returns the conditions that follow from the host alone. They use the settings of the running configuration, which a
+    /// reload may not have passed to the instance yet.
+    fn assess_own(&self, slot: usize) -> Circumstances {
+        let settings = &self.model.instances[slot];
+        let has_socket_failed = self.routers.socket_retry_at(slot).is_some();
+        let mut own = assess::assess(settings, has_socket_failed, &self.facts(slot));
+        match &self.balancer {
+            // An address owner would become MASTER at once, and take the VIP from a node whose IPVS table is ready.
+            Balanced::NotYet => own.waiting |= self.index.is_balanced(settings),
+            Balanced::Except(unserved) if self.is_unserved(slot, unserved) => {
+                own.faults.push(Fault::CannotBalance(unserved.reason.clone()));
+            }
+            Balanced::All | Balanced::Except(_) => {}
+        }
+        own
+    }
+
+    /// Adds the restrictions of the sync group, the operator and the takeover to an instance's own conditions.
+    fn restrict(&self, slot: usize, mut conditions: Circumstances) -> Circumstances {
+        self.groups.restrict(slot, &mut conditions);
+        if !self.admin.is_empty() {
+            // The most restrictive administrative state in a sync group applies to all its members.
+            let members = self.groups.siblings(slot).into_iter().chain([slot]);
+            conditions.duty =
+                members.map(|slot| self.admin.state(self.routers.id(slot))).max().unwrap_or_default();
+            if conditions.duty == Duty::Yielding {
+                conditions.priority = Priority::clamped(1);
+            }
+        }
+        self.takeovers.restrict(slot, self.routers.instance(slot), &mut conditions);
+        conditions
+    }
+
+    /// Whether the instance in `slot` has virtual servers and none of them works. FAULT releases every VIP of the instance
+    /// and its sync group, usually on all nodes, so one working service in the group prevents it.
+    fn is_unserved(&self, slot: usize, unserved: &Unserved) -> bool {
+        // The index is checked too, because no checker process updates `unserved` once the last virtual server is removed.
+        let Some(failed) = &unserved.addresses else {
+            return self.index.is_balanced(&self.model.instances[slot]);
+        };
+        let balanced = |slot: usize| self.index.balanced_vips(&self.model.instances[slot]);
+        let mut group = std::iter::once(slot).chain(self.groups.siblings(slot)).flat_map(balanced);
+        balanced(slot).next().is_some() && group.all(|address| failed.contains(&address))
+    }
+
+    fn facts(&self, slot: usize) -> Facts<'_> {
+        Facts {
+            interfaces: &self.interfaces,
+            index: &self.index,
+            tracking: &self.tracking,
+            tracks: self.tracking.tracks(slot),
+            last_interface: self.routers.instance(slot).leaves_by(),
+        }
+    }
+}
+
+/// Changes on the host: links, addresses, routes, sockets, BFD sessions and clocks.
+impl Engine {
+    /// Records the state of a link. A change between up and down takes effect after its configured delay.
+    fn update_link(&mut self, now: Instant, mut link: Link, out: &mut Vec<Action>) {
+        let known = self.interfaces.named(&link.name).filter(|known| known.index == link.index);
+        // The kernel's previous state differs from the recorded one while a delay is running.
+        let was_up = known.is_some_and(|known| known.up != self.link_delays.waits(&link.name));
+        let came_up = link.up && !was_up && self.is_running();
+        let index = link.index;
+        let is_monitored = self.is_running() && !self.own_interfaces.awaits(&link.name);
+        if is_monitored
+            && known.is_some()
+            && was_up != link.up
+            && !self.index.on_interface(&link.name).is_empty()
+        {
+            info!("Netlink reports {} {}", link.name, if link.up { "up" } else { "down" });
+        }
+        let effective = known.map(|known| known.up).filter(|_| is_monitored);
+        link.up = self.link_delays.told(now, &link.name, link.up, effective);
+        for name in self.interfaces.insert(link).iter() {
+            self.on_interface_change(now, name, out);
+        }
+        // The kernel drops the routes of a link that goes down, even if a delay hides the change from the instances.
+        if came_up {
+            self.statics.restore_on(index, out);
+            for slot in 0..self.routers.len() {
+                self.run_instance(now, slot, out, |instance, actions| {
+                    instance.restore_routing(index, actions)
+                });
+            }
+        }
+    }
+
+    fn remove_link(&mut self, now: Instant, index: IfIndex, out: &mut Vec<Action>) {
+        self.pacing.forget_interface(index);
+        self.removals.forget(index);
+        if let Some(name) = self.interfaces.remove(index) {
+            self.link_delays.forget(&name);
+            info!("Interface {name} deleted");
+            self.on_interface_change(now, &name, out);
+        }
+    }
+
+    fn end_link_delays(&mut self, now: Instant, out: &mut Vec<Action>) {
+        for name in self.link_delays.due(now) {
+            if let Some(link) = self.interfaces.named(&name) {
+                let link = Link { up: !link.up, ..link.clone() };
+                self.interfaces.insert(link);
+                self.on_interface_change(now, &name, out);
+            }
+        }
+    }
+
+    /// Handles a change of the interface `name` or of an address on it.
+    fn on_interface_change(&mut self, now: Instant, name: &IfName, out: &mut Vec<Action>) {
+        if !self.is_running() {
+            return;
+        }
+        self.own_interfaces.keep(name, now, &self.interfaces, out);
+        if self.index.has_statics_on(name) {
+            self.statics.remove_unwanted(&self.model.statics, &mut self.interfaces, out);
+            self.statics.add_missing(&self.model.statics, &self.interfaces, out);
+        }
+        let affected = [self.index.on_interface(name), self.index.tracking_source()].concat();
+        self.reassess_all(now, affected, out);
+    }
+
+    /// Handles an added or removed address. A VIP matters only to instances with `track_src_ip`; otherwise a new master
+    /// with thousands of VIPs would be reassessed once for each, at quadratic cost.
+    fn on_address_change(&mut self, now: Instant, name: &IfName, address: IpAddr, out: &mut Vec<Action>) {
+        if !self.index.is_vip(address) {
+            self.on_interface_change(now, name, out);
+        } else if self.is_running() {
+            self.own_interfaces.keep(name, now, &self.interfaces, out);
+            self.reassess_all(now, self.index.tracking_source().to_vec(), out);
+        }
+    }
+
+    /// Handles an address that another program deleted. An instance that loses a tracked VIP leaves MASTER.
+    fn on_address_deleted(&mut self, now: Instant, deleted: &LinkAddress, out: &mut Vec<Action>) {
+        let Some(name) = self.interfaces.remove_address(deleted) else { return };
+        let address = deleted.address;
+        let interface = self.interfaces.named(&name).map(|link| link.index);
+        let is_deleted = |vip: &InterfaceAddress| {
+            !vip.address.no_track
+                && Some(vip.interface) == interface
+                && vip.address.prefix.address() == address
+        };
+        for slot in self.index.on_interface(&name).to_vec() {
+            if self.routers.instance(slot).held().iter().any(is_deleted) {
+                let keeps_advertising = self.must_keep_advertising(slot);
+                self.run_member(now, slot, StepDown::Resign, out, |instance, actions| {
+                    if keeps_advertising {
+                        instance.reassign(now, &address, actions);
+                    } else {
+                        instance.address_lost(now, actions);
+                    }
+                });
+                out.extend(
+                    interface.filter(|index| self.removals.note(now, *index)).map(Action::NameRemover),
+                );
+            }
+        }
+        self.statics.on_address_deleted(deleted, out);
+        self.on_address_change(now, &name, address, out);
+    }
+
+    /// Restores an address that the kernel removed with the primary address of its subnet, as happens when DHCP assigns
+    /// another address. No instance leaves MASTER for it.
+    fn on_secondary_deleted(&mut self, now: Instant, deleted: &LinkAddress, out: &mut Vec<Action>) {
+        let Some(name) = self.interfaces.remove_address(deleted) else { return };
+        let address = deleted.address;
+        let mut is_restored = self.statics.restore_address(deleted, out);
+        for slot in self.index.on_interface(&name).to_vec() {
+            self.run_instance(now, slot, out, |instance, actions| {
+                is_restored |= instance.restore_address(deleted.interface, address, actions);
+            });
+        }
+        if is_restored && let Some(suppressed) = self.restore_log.admit(now, &name) {
+            info!(
+                "{address} went with the first address of its subnet on {name}; putting it back{suppressed}"
+            );
+        }
+        self.on_address_change(now, &name, address, out);
+    }
+
+    /// Handles a route or rule that another program deleted. Its instance leaves MASTER; a static one is restored.
+    fn on_routing_deleted(&mut self, now: Instant, deleted: &Routing, out: &mut Vec<Action>) {
+        for slot in 0..self.routers.len() {
+            if self.routers.instance(slot).held_routing().contains(deleted) {
+                let keeps_advertising = self.must_keep_advertising(slot);
+                self.run_member(now, slot, StepDown::Resign, out, |instance, actions| {
+                    if keeps_advertising {
+                        instance.reassign(now, deleted, actions);
+                    } else {
+                        instance.routing_lost(now, deleted, actions);
+                    }
+                });
+            }
+        }
+        self.statics.on_routing_deleted(deleted, out);
+    }
+
+    fn on_socket_failed(&mut self, now: Instant, listen: Listen, out: &mut Vec<Action>) {
+        self.routers.record_failed_socket(listen);
+        for slot in 0..self.routers.len() {
+            if self.routers.socket(slot) == Some(listen) {
+                self.routers.schedule_socket_retry(slot, now);
+                self.reassess(now, slot, out);
+            }
+        }
+    }
+
+    fn on_socket_opened(&mut self, now: Instant, listen: Listen, out: &mut Vec<Action>) {
+        self.routers.record_open_socket(listen);
+        for slot in 0..self.routers.len() {
+            if self.routers.socket_retry_at(slot).is_some() && self.wanted_socket(slot) == Some(listen) {
+                self.routers.cancel_socket_retry(slot);
+                self.reassess(now, slot, out);
+            }
+        }
+        self.routers.close_if_unused(listen, out);
+    }
+
+    /// Returns the receive socket that the instance would use if it could be opened.
+    fn wanted_socket(&self, slot: usize) -> Option<Listen> {
+        Some(self.routers.socket_for(slot, &self.assess(slot).path?))
+    }
+
+    fn on_bfd_update(&mut self, now: Instant, update: bfd::News, out: &mut Vec<Action>) {
+        let bfd::News { name, up, sent } = update;
+        let affected = self.tracking.record_session(&name, up);
+        if !self.is_running() {
+            return;
+        }
+        let (state, latency) = (if up { "Up" } else { "Down" }, now.since(sent).as_micros());
+        debug!("Received BFD event: instance {name} is in state {state} (delivered in {latency} usec)");
+        for slot in affected {
+            let state = if up { "UP" } else { "DOWN" };
+            info!(
+                "VRRP_Instance({}) Tracked BFD instance {name} is {state}",
+                self.model.instances[slot].name
+            );
+            self.reassess(now, slot, out);
+        }
+    }
+
+    fn on_late_wakeup(&mut self, now: Instant, delay: Duration) {
+        for slot in 0..self.routers.len() {
+            if self.routers.instance_mut(slot).was_held_up(now, delay) {
+                self.routers.reschedule(slot);
+            }
+        }
+    }
+
+    /// Handles a resume from suspend. A master that was away for longer than its peers wait listens before it advertises.
+    fn on_suspend(&mut self, now: Instant, duration: Duration, out: &mut Vec<Action>) {
+        // Added here, so that the `Event::Clock` that follows is not taken for a jump.
+        self.unix_at_zero += duration;
+        if !self.is_running() {
+            return;
+        }
+        warn!("this machine was suspended for {:.1} s", duration.as_secs_f64());
+        self.takeovers.record_suspend(duration);
+        self.expire_leases(now, out);
+        for slot in self.masters() {
+            let how = StepDown::Silent;
+            self.run_member(now, slot, how, out, |instance, actions| instance.slept(now, duration, actions));
+        }
+    }
+
+    /// Handles a change of the wall clock.
+    ///
+    /// A jump is the only sign that a hypervisor paused this machine, during which a peer may have been MASTER. It looks
+    /// the same when an administrator sets the clock, so it must cost no more than a few announcements.
+    fn set_clock(&mut self, now: Instant, unix_at_zero: Duration, out: &mut Vec<Action>) {
+        let before = std::mem::replace(&mut self.unix_at_zero, unix_at_zero);
+        for instance in self.routers.instances_mut() {
+            instance.set_clock(unix_at_zero);
+        }
+        let jump = unix_at_zero.abs_diff(before);
+        if before.is_zero() || jump < MIN_CLOCK_JUMP || !self.is_running() {
+            return;
+        }
+        let first = out.len();
+        for slot in self.masters() {
+            self.run_instance(now, slot, out, |instance, actions| {
+                instance.may_have_been_away(now, jump, actions)
+            });
+        }
+        if out.len() > first
+            && let Some(suppressed) = self.clock_log.admit(now, &())
+        {
+            info!(
+                "the wall clock was set by {:.1} s: this machine may have been paused; announcing our addresses \
+                 again{suppressed}",
+                jump.as_secs_f64()
+            );
+        }
+    }
+
+    fn unix_time(&self, now: Instant) -> Duration {
+        self.unix_at_zero + now.since(Instant::ZERO)
+    }
+}
+
+/// Takeovers: running the coordinator and applying its effects.
+impl Engine {
+    fn has_takeovers(&self) -> bool {
+        self.is_running() && !self.takeovers.is_unused()
+    }
+
+    fn must_keep_advertising(&self, slot: usize) -> bool {
+        self.takeovers.of_member(slot).is_some_and(TakeoverEntry::must_keep_advertising)
+    }
+
+    /// Runs before every event, so that no instance advertises or announces a VIP whose lease has expired.
+    fn expire_leases(&mut self, now: Instant, out: &mut Vec<Action>) {
+        let is_running = self.is_running();
+        self.run_coordinator(now, out, |takeovers, view, effects| {
+            takeovers.expire_leases(now, is_running, view, effects)
+        });
+    }
+
+    /// Advances each takeover until it has to wait, and completes a shutdown that was waiting for services.
+    fn advance_takeovers(&mut self, now: Instant, out: &mut Vec<Action>) {
+        if self.is_reloading() {
+            return;
+        }
+        self.run_coordinator(now, out, |takeovers, view, effects| takeovers.clean_up(now, view, effects));
+        for index in 0..self.takeovers.entries().len() {
+            let mut has_progressed = true;
+            while std::mem::take(&mut has_progressed) {
+                for step in TakeoverStep::ROUND {
+                    has_progressed |= self.run_coordinator(now, out, |takeovers, view, effects| {
+                        takeovers.advance(now, index, step, view, effects)
+                    });
+                }
+            }
+        }
+        self.run_coordinator(now, out, |takeovers, view, effects| takeovers.report(now, view, effects));
+        if self.takeovers.may_finish_shutdown() {
+            self.stop(now, out);
+        }
+    }
+
+    /// Calls `act` on the coordinator with a view of the instances, then applies the effects that it returned.
+    fn run_coordinator<T>(
+        &mut self,
+        now: Instant,
+        out: &mut Vec<Action>,
+        act: impl FnOnce(&mut Coordinator, &dyn InstanceView, &mut Vec<TakeoverEffect>) -> T,
+    ) -> T {
+        let (routers, admin, commands) = (&self.routers, &self.admin, &self.commands);
+        let view = TakeoverView { routers, admin, commands, unix_time: self.unix_time(now) };
+        let mut effects = Vec::new();
+        let result = act(&mut self.takeovers, &view, &mut effects);
+        for effect in effects {
+            self.apply_takeover_effect(now, effect, out);
+        }
+        result
+    }
+
+    fn apply_takeover_effect(&mut self, now: Instant, effect: TakeoverEffect, out: &mut Vec<Action>) {
+        match effect {
+            TakeoverEffect::Service(call) => out.push(Action::Service(call)),
+            TakeoverEffect::Fence(call) => out.push(Action::Fence(call)),
+            TakeoverEffect::Query(query) => out.push(Action::AskStore(query)),
+            TakeoverEffect::Expire(id, at) => out.push(Action::Expire(id, at)),
+            TakeoverEffect::AnnounceReady(vip) => out.push(Action::AnnounceReady(vip)),
+            TakeoverEffect::SetLease { slot, is_valid, is_alone } => {
+                let instance = self.routers.instance_mut(slot);
+                instance.permit(is_valid);
+                instance.go_without_the_store(is_alone);
+                self.routers.reschedule(slot);
+            }
+            TakeoverEffect::ClearLease(slot) => {
+                self.routers.instance_mut(slot).need_no_lease();
+                self.routers.reschedule(slot);
+            }
+            TakeoverEffect::ClearDoubt(slot) => self.routers.instance_mut(slot).clear_lease_doubt(),
+            TakeoverEffect::Member(slot, command) => {
+                self.run_instance(now, slot, out, |instance, actions| match command {
+                    MemberCommand::Claim => instance.claim(now, actions),
+                    MemberCommand::Refresh => {}
+                    MemberCommand::LoseLease => instance.leave_for_want_of_a_lease(now, actions),
+                    MemberCommand::YieldTo(peer, priority) => {
+                        instance.leave_to(now, (peer, priority), actions)
+                    }
+                    MemberCommand::Resign => instance.resign_for_services(now, actions),
+                    MemberCommand::AllowVips => instance.release(now, actions),
+                    MemberCommand::WithholdVips => instance.withhold(actions),
+                    MemberCommand::ReapplyVips => instance.hold_again(actions),
+                    MemberCommand::Alert { alert, is_over } => instance.tell_trouble(alert, is_over, actions),
+                });
+            }
+            TakeoverEffect::Reassess(slot) => self.reassess_alone(now, slot, out),
+            TakeoverEffect::NotifyGroup(slot) => self.groups.notify(slot, &self.routers, out),
+            TakeoverEffect::NotifyAllGroups => self.groups.notify_all(&self.routers, out),
+            TakeoverEffect::FenceConfirmed(number, results) => {
+                let outcomes =
+                    results.into_iter().map(|(name, node, result)| (name, Ending::Fenced(node, result)));
+                self.commands.reply(number, Steered::Ended(outcomes.collect()));
+            }
+            TakeoverEffect::FenceRemoved(number, name) => {
+                self.commands.reply(number, Steered::Ended(vec![(name, Ending::Gone)]));
+            }
+        }
+    }
+}
+
+/// Operator commands: running them and applying their effects.
+impl Engine {
+    fn accept_command(&mut self, now: Instant, command: &Steer, out: &mut Vec<Action>) {
+        self.finish_reload(now, out);
+        if command.task == Task::ConfirmFenced {
+            if !self.takeovers.confirm_fenced(now, command.number, &command.names) {
+                self.commands.reply(command.number, Steered::Ended(vec![("".into(), Ending::NoFence)]));
+            }
+            return;
+        }
+        let (commands, view) = self.commands_and_view();
+        match commands.defer(command, view) {
+            Some(slots) => self.run_coordinator(now, out, |takeovers, view, effects| {
+                takeovers.probe_leases(now, &slots, view, effects);
+            }),
+            None => self.execute_command(now, command, out),
+        }
+    }
+
+    fn execute_command(&mut self, now: Instant, command: &Steer, out: &mut Vec<Action>) {
+        if let Task::Service(action) = command.task {
+            if let Some(reply) = self.service_commands.begin(now, command, action, &mut self.takeovers) {
+                self.commands.reply(command.number, Steered::Service(reply));
+            }
+            return;
+        }
+        let (commands, view) = self.commands_and_view();
+        let targets = match commands.targets(command, view) {
+            Ok(targets) => targets,
+            Err(rejection) => return commands.reply(command.number, rejection),
+        };
+        let mut outcomes = Vec::new();
+        for target in targets {
+            let begun = self.run_commands(now, out, |commands, view, effects| {
+                commands.begin(now, command, &target, view, effects)
+            });
+            let (commands, view) = self.commands_and_view();
+            outcomes.extend(commands.conclude(now, command, target, begun, view));
+        }
+        self.commands.add_outcomes(command.number, outcomes);
+    }
+
+    /// Executes the deferred commands whose etcd probes have ended, and advances the switchovers. Returns whether the
+    /// takeovers have to react.
+    fn advance_commands(&mut self, now: Instant, out: &mut Vec<Action>) -> bool {
+        let first = out.len();
+        let mut has_changed = false;
+        while let Some(command) = self.run_commands(now, out, |commands, view, _| commands.take_probed(view))
+        {
+            self.finish_reload(now, out);
+            self.execute_command(now, &command, out);
+            has_changed = true;
+        }
+        let mut next = 0;
+        while let Some((index, mut switchover)) = self.commands.take_due(now, next) {
+            let was_stopping = switchover.is_stopping();
+            self.run_commands(now, out, |_, view, effects| switchover.next_stage(now, view, effects));
+            let outcome =
+                self.run_commands(now, out, |_, view, effects| switchover.advance(now, view, effects));
+            has_changed |= was_stopping && !switchover.is_stopping();
+            if let Some(mut outcome) = outcome {
+                self.run_commands(now, out, |commands, view, effects| {
+                    switchover.update_way_back(&mut outcome, view);
+                    commands.finish(switchover, outcome, effects);
+                });
+                next = index;
+            } else {
+                self.commands.put_back(index, switchover);
+                next = index + 1;
+            }
+        }
+        has_changed || out.len() > first
+    }
+
+    fn commands_and_view(&mut self) -> (&mut Commands, CommandView<'_>) {
+        let Self { commands, model, routers, groups, admin, takeovers, .. } = self;
+        (commands, CommandView { model, routers, groups, admin, takeovers })
+    }
+
+    /// Calls `act` on the commands with a view of the engine, then applies the effects that it returned.
+    fn run_commands<T>(
+        &mut self,
+        now: Instant,
+        out: &mut Vec<Action>,
+        act: impl FnOnce(&mut Commands, CommandView<'_>, &mut Vec<CommandEffect>) -> T,
+    ) -> T {
+        let mut effects = Vec::new();
+        let (commands, view) = self.commands_and_view();
+        let result = act(commands, view, &mut effects);
+        for effect in effects {
+            self.apply_command_effect(now, effect, out);
+        }
+        result
+    }
+
+    fn apply_command_effect(&mut self, now: Instant, effect: CommandEffect, out: &mut Vec<Action>) {
+        match effect {
+            CommandEffect::SetState(slots, state) => self.set_admin_state(now, &slots, &state, out),
+            CommandEffect::HandOver(slots, state) => {
+                self.set_admin_state(now, &slots, &state, out);
+                for slot in &slots {
+                    self.run_instance(now, *slot, out, |instance, actions| instance.hand_over(now, actions));
+                }
+                if let Some(slot) = slots.first() {
+                    self.groups.notify(*slot, &self.routers, out);
+                }
+            }
+            CommandEffect::Announce(slot) => {
+                self.run_instance(now, slot, out, |instance, actions| instance.announce_again(actions));
+            }
+            CommandEffect::DeferToBackups(slot) => {
+                self.run_instance(now, slot, out, |instance, _| instance.defer_to_other_backups());
+            }
+            CommandEffect::RefreshClaimFilter => out.push(Action::RefreshClaimFilter),
+        }
+    }
+
+    fn set_admin_state(&mut self, now: Instant, slots: &[usize], state: &Ordered, out: &mut Vec<Action>) {
+        for slot in slots {
+            self.admin.set(self.routers.id(*slot), state);
+        }
+        self.apply_admin_states(now, slots, out);
+    }
+
+    /// Makes the instances in `slots` and their sync groups act on changed administrative states.
+    fn apply_admin_states(&mut self, now: Instant, slots: &[usize], out: &mut Vec<Action>) {
+        let siblings = slots.iter().flat_map(|slot| self.groups.siblings(*slot));
+        let mut affected: Vec<usize> = slots.iter().copied().chain(siblings).collect();
+        affected.sort_unstable();
+        affected.dedup();
+        for slot in &affected {
+            self.reassess_alone(now, *slot, out);
+        }
+        for slot in affected {
+            self.groups.notify(slot, &self.routers, out);
+        }
+    }
+}
+
+/// The engine's implementation of the view that the takeover coordinator reads.
+struct TakeoverView<'a> {
+    routers: &'a Routers,
+    admin: &'a AdminStates,
+    commands: &'a Commands,
+    unix_time: Duration,
+}
+
+impl InstanceView for TakeoverView<'_> {
+    fn count(&self) -> usize {
+        self.routers.len()
+    }
+
+    fn instance(&self, slot: usize) -> &Instance {
+        self.routers.instance(slot)
+    }
+
+    fn id(&self, slot: usize) -> InstanceId {
+        self.routers.id(slot)
+    }
+
+    fn is_in_maintenance(&self, slot: usize) -> bool {
+        self.admin.state(self.id(slot)) == Duty::Maintenance
+    }
+
+    fn is_moving_away(&self, slot: usize) -> bool {
+        self.commands.switchovers_of(self.id(slot)).any(|switchover| switchover.is_stopping())
+    }
+
+    fn is_forced_away(&self, slot: usize) -> bool {
+        self.commands.switchovers_of(self.id(slot)).any(|switchover| switchover.is_forcing_stop())
+    }
+
+    fn is_moving_back(&self, slot: usize) -> bool {
+        self.commands.switchovers_of(self.id(slot)).any(|switchover| switchover.is_returning())
+    }
+
+    fn unix_time(&self) -> Duration {
+        self.unix_time
+    }
+}
+
+fn is_lower_priority_notice(action: &Action) -> bool {
+    matches!(action, Action::Vrrp(_, vrrp::Action::Notify(notice)) if notice.kind == NoticeKind::HeardLowerPriority)
+}
+
+/// Sort key for the actions of a shutdown: priority 0 adverts, then removals, then notifications.
+///
+/// The last instance removes its VIPs first. Removing the primary address of a subnet makes the kernel promote and re-add
+/// the secondaries, which takes a second for a thousand instances.
+fn shutdown_order(action: &Action) -> (u8, Option<Reverse<InstanceId>>) {
+    match action {
         Action::Vrrp(_, vrrp::Action::Notify(_)) => (2, None),
-        Action::Vrrp(id, order) if !matches!(order, vrrp::Action::Send(_)) => (1, Some(Reverse(*id))),
+        Action::Vrrp(id, action) if !matches!(action, vrrp::Action::Send(_)) => (1, Some(Reverse(*id))),
         _ => (0, None),
     }
 }
 
+#[cfg(test)]
+#[path = "clock_tests.rs"]
+mod clock_tests;
+#[cfg(test)]
+#[path = "reload_tests.rs"]
+mod reload_tests;
 #[cfg(test)]
 #[path = "engine_tests.rs"]
 pub(super) mod tests;

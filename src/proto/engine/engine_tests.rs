@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
+use rustc_hash::FxHashMap;
 use vrrpd_model::config::{
     AnnounceSchedule, Authentication, InitialState, OldChecksum, Prefix, TrackInterface, Transport,
     UnicastPeer, UnicastPeers, VirtualAddress, VrrpInstance,
@@ -137,7 +138,8 @@ fn an_interface_tracked_since_a_reload_counts() {
 #[test]
 //=> receive_buffer_is_the_sum_over_the_instances_of_a_socket
 fn the_instances_of_one_socket_add_up_what_they_ask_for_its_buffer() {
-    let with_buffer = |vrid, address, receive_buffer| VrrpInstance { receive_buffer, ..multicast(vrid, &[address]) };
+    let with_buffer =
+        |vrid, address, receive_buffer| VrrpInstance { receive_buffer, ..multicast(vrid, &[address]) };
     let sizes = |actions: &[Action]| {
         let size = |action: &Action| match action {
             Action::ReceiveBuffer(listen, bytes) => Some((listen.to, *bytes)),
@@ -147,7 +149,11 @@ fn the_instances_of_one_socket_add_up_what_they_ask_for_its_buffer() {
     };
     let group = ListenTo::Group(ip("224.0.0.18"));
     let all = |third| {
-        [with_buffer(51, "10.0.0.100", Some(1_000)), with_buffer(52, "10.0.0.101", None), with_buffer(53, "10.0.0.102", third)]
+        [
+            with_buffer(51, "10.0.0.100", Some(1_000)),
+            with_buffer(52, "10.0.0.101", None),
+            with_buffer(53, "10.0.0.102", third),
+        ]
     };
     let mut engine = Engine::new(model(all(Some(500))), at(0));
     tell(&mut engine, 0, Event::Link(link(2, "eth0", true)));
@@ -189,7 +195,8 @@ fn who_hears(engine: &mut Engine, from: &str, to: &str, hops: u8) -> Vec<String>
     let datagram = Datagram { hop_limit: Some(hops), ..Datagram::new(ip(from), ip(to), &payload) };
     tell(engine, 10, Event::Packet(listen, datagram));
     let received = |instance: &&Instance| instance.counters().checksum_errors > 0;
-    let received = engine.instances().filter(received).map(|instance| instance.settings().name.clone()).collect();
+    let received =
+        engine.instances().filter(received).map(|instance| instance.settings().name.clone()).collect();
     tell(engine, 10, Event::ClearCounters);
     received
 }
@@ -378,7 +385,8 @@ fn a_master_sends_a_release_while_its_link_carries_it_whatever_the_fault() {
         let mut engine = started([tracking("eth1", multicast(51, &["10.0.0.100"]))]);
         tell(&mut engine, 10, Event::AddressGone(on_eth0("10.0.0.1")));
         assert_eq!(states(&engine), [State::Master]);
-        let actions_sent: Vec<_> = events.into_iter().flat_map(|event| tell(&mut engine, 20, event)).collect();
+        let actions_sent: Vec<_> =
+            events.into_iter().flat_map(|event| tell(&mut engine, 20, event)).collect();
         assert_eq!((states(&engine), releases_by(&actions_sent)), (vec![State::Fault], expected), "{what}");
     }
 }

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd_model::config::{
-    AnnounceSchedule, InitialState, Prefix, Rule, RuleAction, TrackFile, TrackProcess, TrackScript, Tracked,
-    UpDownDelay, VirtualAddress, VrrpInstance, VrrpScript,
+    AnnounceSchedule, InitialState, Prefix, Rule, RuleAction, SyncGroup, TrackFile, TrackProcess,
+    TrackScript, Tracked, UpDownDelay, VirtualAddress, VrrpInstance, VrrpScript,
 };
 use vrrpd_model::units::{
-    AdvertInterval, Centiseconds, Family, IfIndex, IfName, Priority, Vrid, Weight, WirePriority,
+    AdvertInterval, Centiseconds, Family, IfIndex, IfName, Instant, Priority, Vrid, Weight, WirePriority,
 };
 
 use super::*;
-use crate::engine::{Event, Listen, ListenTo, ScriptId};
+use crate::engine::{Engine, Event, Listen, ListenTo, ScriptId};
 use crate::packet::{Addresses, Advert, Authentication, ChecksumForm, Datagram};
 use crate::track::{Link, LinkAddress, Outcome, ScriptAction};
 use crate::vrrp::{Past, Routing};
@@ -316,7 +316,8 @@ fn an_address_that_somebody_took_away_costs_all_of_them_a_skew_time() {
     let gone = LinkAddress { interface, address, prefix_len: 32, secondary: false, tentative: false };
     host.tell(4_000, Event::Address(gone));
     let trace = host.tell(4_000, Event::AddressGone(gone));
-    let wanted = ["V1 sends 0", "V1 removes", "V1 BACKUP", "V2 sends 0", "V2 removes", "V2 BACKUP", "G BACKUP"];
+    let wanted =
+        ["V1 sends 0", "V1 removes", "V1 BACKUP", "V2 sends 0", "V2 removes", "V2 BACKUP", "G BACKUP"];
     assert_eq!(trace, wanted);
     host.run_until(4_500);
     assert_eq!(host.states(), ALL_MASTER);

@@ -1,83 +1,51 @@
-//! Which routers a fact concerns.
+//! Lookup tables from VRIDs, interfaces and addresses to the instances that they affect.
 
 use std::net::IpAddr;
-use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_model::config::virtual_server::{GroupEntry, Service};
-use vrrpd_model::config::{Model, VirtualAddress, VrrpInstance};
+use vrrpd_model::config::{Model, Route, VrrpInstance};
 use vrrpd_model::units::{IfName, Vrid};
 
-use super::ScriptId;
-use super::assess::Tracks;
-use super::statics;
-
-/// Who is concerned by what, made anew when the configuration changes.
+/// The lookup tables of one configuration. A `usize` is the slot of an instance.
 #[derive(Debug, Default)]
 pub(super) struct Index {
-    pub(super) by_vrid: FxHashMap<Vrid, Vec<usize>>,
-    pub(super) by_interface: FxHashMap<IfName, Vec<usize>>,
-    /// Routers that any address of the host may concern.
-    pub(super) by_any_address: Vec<usize>,
-    pub(super) by_check: Vec<Vec<usize>>,
-    /// Slot of each check.
-    pub(super) checks: FxHashMap<ScriptId, usize>,
-    pub(super) by_file: FxHashMap<Arc<str>, Vec<usize>>,
-    pub(super) by_quorum: Vec<Vec<usize>>,
-    /// By the name of the `bfd_instance`.
-    pub(super) by_session: FxHashMap<String, Vec<usize>>,
-    /// Each with the slot of an instance that has it.
-    pub(super) virtual_addresses: FxHashMap<IpAddr, usize>,
-    /// Addresses of virtual servers.
-    pub(super) balanced: FxHashSet<IpAddr>,
-    /// A virtual server takes packets by their mark, whatever their address.
-    pub(super) balances_by_mark: bool,
-    /// Interfaces that static entries name.
-    pub(super) static_devices: FxHashSet<IfName>,
+    by_vrid: FxHashMap<Vrid, Vec<usize>>,
+    by_interface: FxHashMap<IfName, Vec<usize>>,
+    /// The instances with `track_src_ip`, which an address on any interface may affect.
+    tracking_source: Vec<usize>,
+    /// Each VIP with one instance that has it.
+    vips: FxHashMap<IpAddr, usize>,
+    /// The addresses of virtual servers.
+    balanced: FxHashSet<IpAddr>,
+    /// A virtual server matches packets by firewall mark, so it may receive traffic for any VIP.
+    has_fwmark_server: bool,
+    /// The interfaces that static addresses and routes name.
+    static_devices: FxHashSet<IfName>,
 }
 
 impl Index {
-    /// Records the load-balanced addresses: those of the model's virtual servers and of `services`.
-    pub(super) fn balance(&mut self, model: &Model, services: &[Service]) {
-        self.balanced.clear();
-        self.balances_by_mark = false;
-        for service in model.virtual_servers.iter().map(|server| &server.service).chain(services) {
-            match service {
-                Service::Address { address, .. } => drop(self.balanced.insert(*address)),
-                Service::Fwmark(_) => self.balances_by_mark = true,
-                Service::Group(name) => {
-                    let group = model.virtual_server_groups.iter().find(|group| group.name == *name);
-                    for entry in group.into_iter().flat_map(|group| &group.entries) {
-                        match entry {
-                            GroupEntry::Range { first, last, .. } => {
-                                let held =
-                                    self.virtual_addresses.keys().filter(|one| (first..=last).contains(one));
-                                self.balanced.extend(held.copied().collect::<Vec<_>>());
-                            }
-                            GroupEntry::Fwmark { .. } => self.balances_by_mark = true,
-                        }
-                    }
-                }
-            }
+    pub(super) fn new(model: &Model) -> Self {
+        let mut index = Self::default();
+        index.vips.reserve(model.instances.len());
+        for (slot, settings) in model.instances.iter().enumerate() {
+            index.add_instance(slot, settings);
         }
+        index.add_virtual_servers(model);
+        let addresses = model.statics.addresses.iter().filter_map(|address| address.dev.as_ref());
+        let routes = model.statics.routes.iter().flat_map(route_devices);
+        index.static_devices = addresses.chain(routes).cloned().collect();
+        index
     }
 
-    /// Whether an instance with these settings draws traffic that is to be balanced.
-    pub(super) fn is_balanced(&self, settings: &VrrpInstance) -> bool {
-        let holds = |address: &VirtualAddress| self.balanced.contains(&address.prefix.address());
-        self.balances_by_mark || settings.all_addresses().any(holds)
-    }
-
-    /// Takes the router in `slot` up.
-    pub(super) fn add(&mut self, slot: usize, settings: &VrrpInstance, tracks: &Tracks) {
+    fn add_instance(&mut self, slot: usize, settings: &VrrpInstance) {
         self.by_vrid.entry(settings.vrid).or_default().push(slot);
-        let devices = settings.all_addresses().filter_map(|address| settings.device_of(address));
-        let tracked = settings.track_interfaces.iter().map(|tracked| &tracked.name);
-        let routes = settings.routes.iter().flat_map(statics::route_devices);
-        let rules = settings.rules.iter().flat_map(|rule| rule.incoming.iter().chain(&rule.outgoing));
-        let devices = devices.chain(routes).chain(rules);
         let own = settings.interface.iter().chain(settings.own_interfaces().map(|own| &own.name));
-        for name in own.chain(&settings.vrf).chain(devices).chain(tracked) {
+        let addresses = settings.all_addresses().filter_map(|address| settings.device_of(address));
+        let routes = settings.routes.iter().flat_map(route_devices);
+        let rules = settings.rules.iter().flat_map(|rule| rule.incoming.iter().chain(&rule.outgoing));
+        let tracked = settings.track_interfaces.iter().map(|tracked| &tracked.name);
+        for name in own.chain(&settings.vrf).chain(addresses).chain(routes).chain(rules).chain(tracked) {
             match self.by_interface.get_mut(name) {
                 Some(slots) if slots.last() == Some(&slot) => {}
                 Some(slots) => slots.push(slot),
@@ -85,21 +53,76 @@ impl Index {
             }
         }
         if settings.track_source {
-            self.by_any_address.push(slot);
+            self.tracking_source.push(slot);
         }
-        for script in &tracks.scripts {
-            self.by_check[script.check].push(slot);
-        }
-        for file in &tracks.files {
-            self.by_file.entry(file.path.clone()).or_default().push(slot);
-        }
-        for process in &tracks.processes {
-            self.by_quorum[process.quorum].push(slot);
-        }
-        for session in &settings.track_bfds {
-            self.by_session.entry(session.name.clone()).or_default().push(slot);
-        }
-        let addresses = settings.all_addresses().map(|address| (address.prefix.address(), slot));
-        self.virtual_addresses.extend(addresses);
+        self.vips.extend(settings.all_addresses().map(|address| (address.prefix.address(), slot)));
     }
+
+    fn add_virtual_servers(&mut self, model: &Model) {
+        for server in &model.virtual_servers {
+            match &server.service {
+                Service::Address { address, .. } => drop(self.balanced.insert(*address)),
+                Service::Fwmark(_) => self.has_fwmark_server = true,
+                Service::Group(name) => {
+                    let group = model.virtual_server_groups.iter().find(|group| group.name == *name);
+                    for entry in group.into_iter().flat_map(|group| &group.entries) {
+                        match entry {
+                            GroupEntry::Range { first, last, .. } => {
+                                self.balanced
+                                    .extend(self.vips.keys().filter(|vip| (first..=last).contains(vip)));
+                            }
+                            GroupEntry::Fwmark { .. } => self.has_fwmark_server = true,
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    #[inline]
+    pub(super) fn with_vrid(&self, vrid: Vrid) -> &[usize] {
+        self.by_vrid.get(&vrid).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the instances that use or track the interface `name`.
+    pub(super) fn on_interface(&self, name: &IfName) -> &[usize] {
+        self.by_interface.get(name).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the instances with `track_src_ip`.
+    pub(super) fn tracking_source(&self) -> &[usize] {
+        &self.tracking_source
+    }
+
+    pub(super) fn is_vip(&self, address: IpAddr) -> bool {
+        self.vips.contains_key(&address)
+    }
+
+    /// Returns an instance that has `address` as a VIP.
+    pub(super) fn with_vip(&self, address: IpAddr) -> Option<usize> {
+        self.vips.get(&address).copied()
+    }
+
+    /// Whether a static address or route names the interface `name`.
+    pub(super) fn has_statics_on(&self, name: &IfName) -> bool {
+        self.static_devices.contains(name)
+    }
+
+    /// Whether the VIPs of an instance may receive traffic for a virtual server.
+    pub(super) fn is_balanced(&self, settings: &VrrpInstance) -> bool {
+        self.has_fwmark_server || self.balanced_vips(settings).next().is_some()
+    }
+
+    /// Returns the VIPs of an instance that are the address of a virtual server.
+    pub(super) fn balanced_vips(&self, settings: &VrrpInstance) -> impl Iterator<Item = IpAddr> {
+        settings
+            .all_addresses()
+            .map(|address| address.prefix.address())
+            .filter(|vip| self.balanced.contains(vip))
+    }
+}
+
+/// Returns the interfaces that a route and its next hops name.
+fn route_devices(route: &Route) -> impl Iterator<Item = &IfName> {
+    route.dev.iter().chain(route.next_hops.iter().filter_map(|hop| hop.dev.as_ref()))
 }

@@ -1,56 +1,40 @@
-//! The only owner of the rules: events in, actions out.
+//! The VRRP engine: all instances, sync groups, tracked objects and operator commands of one node.
 //!
-//! In: [`Event`]s with the time they happened. Out: [`Action`]s in the order to do them, and a [`Snapshot`] to read.
-//! Never here: sockets, clocks, files, tasks, random numbers, `async`.
+//! [`Engine::handle`] takes an [`Event`] with its time and returns [`Action`]s in the order to perform them. The engine does
+//! no I/O and uses no clock, task or random number, so the simulator runs the same code as the daemon.
 
-mod absence;
 mod action;
 mod assess;
-mod check_turns;
+mod check_queue;
+mod commands;
 mod contribution;
-mod due;
-#[expect(clippy::module_inception, reason = "the room is named after its one owner")]
+#[expect(clippy::module_inception, reason = "the module is named after its main type")]
 mod engine;
 mod event;
-mod fences;
-mod giving_way;
+mod foreign_routers;
 mod group;
 mod index;
-mod leases;
-mod listening;
-mod lost;
 mod own_interfaces;
 mod pacing;
-mod peer_watch;
-mod readiness;
-mod reassess;
 mod reload;
 mod removals;
+mod routers;
 mod schedule;
-mod service_commands;
-mod service_move;
 mod snapshot;
-mod start;
 mod statics;
-mod steering;
-mod store_probes;
-mod strangers;
-mod succession;
-mod switchover;
 mod takeover_status;
-mod takeovers;
-mod tracked;
-mod troubles;
+mod tracking;
 
-pub use action::{Action, InstanceId, Listen, ListenTo, ScriptId};
+pub use action::{Action, Listen, ListenTo, Make, ScriptId};
+pub use commands::{
+    Abort, Ending, Heard, Ordered, Remark, ServiceAction, ServiceAnswer, ServiceOutcome, Steer, Steered,
+    Task, Unmanaged, WayBack,
+};
 pub use contribution::{Contribution, Tracked};
 pub use engine::Engine;
 pub use event::{Balanced, Event, Unserved};
-pub use leases::{KnownLease, ToStore};
-pub use own_interfaces::Make;
-pub use service_commands::{ServiceAction, ServiceAnswer, ServiceOutcome, Unmanaged};
-pub use service_move::{Abort, FailedService};
 pub use snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
-pub use steering::{Ending, Heard, Ordered, Remark, Steer, Steered, Task, WayBack};
-pub use succession::SavedTakeover;
-pub use takeover_status::{GaveUp, TakeoverStatus};
+pub use takeover_status::TakeoverStatus;
+
+pub use crate::takeover::coordinator::{FailedService, GaveUp, KnownLease, SavedTakeover, ToStore};
+pub use crate::vrrp::InstanceId;

@@ -4,33 +4,19 @@
 //! delay.
 
 use std::collections::HashMap;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd_model::config::{Model, OwnInterface, OwnKind};
-use vrrpd_model::units::{Family, IfIndex, IfName, Instant};
+use vrrpd_model::units::{Family, IfName, Instant};
 
-use super::Action;
+use super::action::{Action, Make};
 use crate::track::{Interfaces, Link, Over, OverKind};
 use crate::vrrp::{Announcement, InterfaceAddress};
 
 /// Delay before a request that has had no effect is repeated.
 const RETRY: Duration = Duration::from_secs(1);
-
-/// A VMAC or ipvlan interface to create, or to correct if it exists.
-#[derive(Clone, Debug, PartialEq, Eq)]
-//=> InterfaceRequest
-pub struct Make {
-    /// The configuration of the interface.
-    pub interface: Arc<OwnInterface>,
-    /// The index of the parent interface.
-    pub parent: IfIndex,
-    /// The VRF of the parent, which the new interface must join too.
-    pub vrf: Option<IfIndex>,
-    /// The parent's link-local address, if the interface gets a copy of it.
-    pub link_local: Option<Ipv6Addr>,
-}
 
 /// The VMAC and ipvlan interfaces of the configuration.
 #[derive(Debug, Default)]

@@ -1,7 +1,7 @@
 //! Tests of when a VMAC interface is created or corrected.
 
 use vrrpd_model::config::{NameWish, Prefix, VrrpInstance};
-use vrrpd_model::units::{MacAddr, Vrid};
+use vrrpd_model::units::{IfIndex, MacAddr, Vrid};
 
 use super::*;
 use crate::track::LinkAddress;

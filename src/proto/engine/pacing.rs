@@ -17,11 +17,9 @@ use crate::track::Interfaces;
 use crate::vrrp::{self, Announcement, InterfaceAddress};
 
 /// The queued announcements of all interfaces.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Pacing {
     limits: AnnounceLimits,
-    /// Time of the event at hand.
-    pub(super) now: Instant,
     //=> queues
     rows: BTreeMap<(Family, Shared), Row>,
 }
@@ -58,12 +56,14 @@ struct Waiting {
 }
 
 impl Pacing {
-    pub(super) fn new(now: Instant) -> Self {
-        Self { limits: AnnounceLimits::default(), now, rows: BTreeMap::new() }
-    }
-
     /// Applies new intervals, which also hold for the announcements that are already queued.
-    pub(super) fn set(&mut self, limits: &AnnounceLimits, interfaces: &Interfaces, out: &mut Vec<Action>) {
+    pub(super) fn set(
+        &mut self,
+        now: Instant,
+        limits: &AnnounceLimits,
+        interfaces: &Interfaces,
+        out: &mut Vec<Action>,
+    ) {
         if self.limits == *limits {
             return;
         }
@@ -72,7 +72,7 @@ impl Pacing {
             for address in &row.order {
                 if let Some(waiting) = row.waiting.get(address) {
                     let announcement = announcement(*address, *waiting);
-                    self.announce(address.0, Arc::new([announcement]), waiting.rounds, interfaces, out);
+                    self.announce(now, address.0, Arc::new([announcement]), waiting.rounds, interfaces, out);
                 }
             }
         }
@@ -86,21 +86,21 @@ impl Pacing {
     /// Emits the part of a burst that may be sent now, and queues the rest.
     pub(super) fn announce(
         &mut self,
+        now: Instant,
         id: InstanceId,
         addresses: Arc<[Announcement]>,
         repeat: u32,
         interfaces: &Interfaces,
         out: &mut Vec<Action>,
     ) {
-        let now = self.now;
-        let order = |addresses, repeat| Action::Vrrp(id, vrrp::Action::Announce { addresses, repeat });
+        let action = |addresses, repeat| Action::Vrrp(id, vrrp::Action::Announce { addresses, repeat });
         if self.limits.are_none() {
-            out.push(order(addresses, repeat));
+            out.push(action(addresses, repeat));
             return;
         }
         let mut bursts = Bursts::default();
         for announcement in addresses.iter() {
-            match self.row(announcement, interfaces) {
+            match self.row(now, announcement, interfaces) {
                 None => bursts.free.push(*announcement),
                 Some(row) if row.order.is_empty() && row.free_at <= now => {
                     row.free_at = now + row.gap;
@@ -111,12 +111,12 @@ impl Pacing {
         }
         // Queued last, so that every other address is announced once before this one is repeated.
         for announcement in bursts.first.iter().filter(|_| repeat > 1) {
-            if let Some(row) = self.row(announcement, interfaces) {
+            if let Some(row) = self.row(now, announcement, interfaces) {
                 row.add(id, announcement, repeat - 1);
             }
         }
-        out.extend((!bursts.first.is_empty()).then(|| order(bursts.first.into(), 1)));
-        out.extend((!bursts.free.is_empty()).then(|| order(bursts.free.into(), repeat)));
+        out.extend((!bursts.first.is_empty()).then(|| action(bursts.first.into(), 1)));
+        out.extend((!bursts.free.is_empty()).then(|| action(bursts.free.into(), repeat)));
     }
 
     /// Emits the queued announcements that are due. Those of a stalled instance are dropped, because it
@@ -155,7 +155,12 @@ impl Pacing {
 
     /// Returns the queue for an announcement; `None` if it has no rate limit.
     //=> queue_for
-    fn row(&mut self, announcement: &Announcement, interfaces: &Interfaces) -> Option<&mut Row> {
+    fn row(
+        &mut self,
+        now: Instant,
+        announcement: &Announcement,
+        interfaces: &Interfaces,
+    ) -> Option<&mut Row> {
         let link = interfaces.numbered(announcement.interface);
         // Packets from a VMAC use its parent's link.
         let parent = link.and_then(|link| link.over?.parent);
@@ -171,8 +176,8 @@ impl Pacing {
             IpAddr::V4(_) => (Family::V4, gaps.arp),
             IpAddr::V6(_) => (Family::V6, gaps.na),
         };
-        let free_at = self.now;
-        (!gap.is_zero()).then(|| self.rows.entry((family, shared)).or_insert_with(|| Row::new(gap, free_at)))
+
+        (!gap.is_zero()).then(|| self.rows.entry((family, shared)).or_insert_with(|| Row::new(gap, now)))
     }
 }
 
@@ -209,13 +214,13 @@ impl Row {
         let address = self.order.pop_front()?;
         let waiting = self.waiting.get_mut(&address)?;
         waiting.rounds = waiting.rounds.saturating_sub(1);
-        let now = *waiting;
-        if now.rounds > 0 {
+        let left = *waiting;
+        if left.rounds > 0 {
             self.order.push_back(address);
         } else {
             self.waiting.remove(&address);
         }
-        Some((address, now))
+        Some((address, left))
     }
 
     fn forget(&mut self, gone: impl Fn(&Address) -> bool) {

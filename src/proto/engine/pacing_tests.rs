@@ -46,6 +46,7 @@ fn burst(interface: u32, addresses: &[&str]) -> Vec<Announcement> {
 //=> Recorder
 struct Lane {
     pacing: Pacing,
+    now: Instant,
     interfaces: Interfaces,
     //=> sent
     said: Vec<(u128, String)>,
@@ -53,32 +54,32 @@ struct Lane {
 
 impl Lane {
     fn new(limits: &AnnounceLimits) -> Self {
-        let mut pacing = Pacing::new(Instant::ZERO);
+        let mut pacing = Pacing::default();
         let interfaces = interfaces();
-        pacing.set(limits, &interfaces, &mut Vec::new());
-        Self { pacing, interfaces, said: Vec::new() }
+        pacing.set(Instant::ZERO, limits, &interfaces, &mut Vec::new());
+        Self { pacing, now: Instant::ZERO, interfaces, said: Vec::new() }
     }
 
     fn announce(&mut self, id: InstanceId, addresses: Vec<Announcement>, repeat: u32) {
         let mut out = Vec::new();
-        self.pacing.announce(id, addresses.into(), repeat, &self.interfaces, &mut out);
+        self.pacing.announce(self.now, id, addresses.into(), repeat, &self.interfaces, &mut out);
         self.note(out);
     }
 
     fn run_until(&mut self, end: Duration) {
         while let Some(at) = self.pacing.deadline().filter(|&at| at <= Instant::ZERO + end) {
             let mut out = Vec::new();
-            self.pacing.now = at;
+            self.now = at;
             self.pacing.due(at, |_| true, &mut out);
             assert!(!out.is_empty(), "woke for nothing");
             self.note(out);
         }
-        self.pacing.now = Instant::ZERO + end;
+        self.now = Instant::ZERO + end;
     }
 
     //=> record
     fn note(&mut self, out: Vec<Action>) {
-        let at = self.pacing.now.since(Instant::ZERO).as_millis();
+        let at = self.now.since(Instant::ZERO).as_millis();
         for action in out {
             let Action::Vrrp(_, vrrp::Action::Announce { addresses, repeat }) = action else { panic!() };
             for _ in 0..repeat {
@@ -205,8 +206,8 @@ fn what_waits_when_the_gaps_change_goes_on_by_the_new_ones() {
     let mut recorder = Lane::new(&alone(10_000, 0));
     recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 2);
     let mut out = Vec::new();
-    recorder.pacing.now = Instant::ZERO + ms(50);
-    recorder.pacing.set(&alone(0, 0), &recorder.interfaces, &mut out);
+    recorder.now = Instant::ZERO + ms(50);
+    recorder.pacing.set(recorder.now, &alone(0, 0), &recorder.interfaces, &mut out);
     recorder.note(out);
     recorder.run_until(ms(9_000));
     let expected = [(0, "10.0.0.11"), (50, "10.0.0.12"), (50, "10.0.0.12"), (50, "10.0.0.11")];

@@ -7,7 +7,7 @@ use std::time::Duration;
 use vrrpd_model::config::{InitialState, VrrpInstance};
 use vrrpd_model::units::{IfIndex, IfName, Priority};
 
-use super::super::engine::tests::{multicast, started};
+use super::tests::{multicast, started};
 use super::*;
 use crate::engine::Event;
 use crate::track::Link;
@@ -69,7 +69,10 @@ fn reload_with_a_fault_after(parts: usize) {
             handle_event(&mut engine, at(1), eth0(false));
             handle_event(&mut engine, at(2), eth0(true));
         }
-        assert!(engine.deadline().is_some_and(|deadline| deadline <= at(3)), "the reload continues on a timer");
+        assert!(
+            engine.deadline().is_some_and(|deadline| deadline <= at(3)),
+            "the reload continues on a timer"
+        );
         handle_event(&mut engine, at(3), Event::Due);
         part += 1;
     }

@@ -59,7 +59,10 @@ mod tests {
             let mut each = |n| removals.note(at + Duration::from_micros(n), eth0);
             (0..addresses).filter(|n| each(*n)).count()
         };
-        assert_eq!([reports(0, 100), reports(1, 100), reports(2, 100), reports(3, 1), reports(4, 1)], [0, 0, 1, 0, 0]);
+        assert_eq!(
+            [reports(0, 100), reports(1, 100), reports(2, 100), reports(3, 1), reports(4, 1)],
+            [0, 0, 1, 0, 0]
+        );
         // The count restarts after an hour without removals.
         assert_eq!([reports(3_604, 1), reports(3_605, 1), reports(3_606, 1)], [0, 0, 1]);
     }

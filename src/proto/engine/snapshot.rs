@@ -10,15 +10,14 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{Model, SyncGroup, VrrpInstance};
 use vrrpd_model::units::{AdvertInterval, Instant, Priority};
 
-use super::contribution::Contribution;
-use super::engine::{Engine, Router};
-use super::steering::Ordered;
+use super::commands::Ordered;
 use super::takeover_status::TakeoverStatus;
-use crate::takeover::fence::Remark;
+use crate::takeover::coordinator::TakeoverEntry;
+use crate::takeover::fence::{Fencing, Remark};
 use crate::takeover::lease::Obstacle;
 use crate::takeover::services::Pending;
 use crate::track::{Check, Interfaces, Quorum};
-use crate::vrrp::{Conflict, Counters, Duty, Fault, Reason, State};
+use crate::vrrp::{Conflict, Counters, Duty, Fault, Instance, Reason, State};
 
 /// A copy of the engine's state, which another thread may read while the engine continues.
 #[derive(Clone, Debug, Default)]
@@ -109,102 +108,45 @@ impl Deref for InstanceSnapshot {
     }
 }
 
-impl Engine {
-    /// What a successor process would know of this one.
-    pub fn past(&self) -> Vec<crate::vrrp::Past> {
-        let past = |instance: &crate::vrrp::Instance| crate::vrrp::Past {
-            key: instance.settings().key(),
+impl InstanceStatus {
+    /// Returns the status of an instance that entered its state at `since`, without the details of its takeover.
+    pub(super) fn of(instance: &Instance, since: Instant, admin: Option<&Ordered>) -> Self {
+        Self {
             state: instance.known_state(),
-            last_advert: instance.last_advert().unwrap_or(Instant::ZERO),
-            hooks_wait: false,
-            memory: instance.memory(),
-        };
-        self.instances().map(past).collect()
-    }
-
-    /// What a reader may see.
-    pub fn snapshot(&self) -> Snapshot {
-        Snapshot {
-            model: self.model.clone(),
-            unix_at_zero: self.unix_at_zero,
-            instances: self.routers.iter().map(of_router).collect(),
-            checks: self.checks.iter().map(|slot| slot.check.clone()).collect(),
-            quorums: self.quorums.clone(),
-            numbers: self.numbers.clone(),
-            sessions: self.sessions.clone(),
-            interfaces: self.interfaces.clone(),
+            reason: instance.reason(),
+            since,
+            deadline: instance.deadline(),
+            priority: instance.priority(),
+            source: instance.source(),
+            faults: instance.faults().to_vec(),
+            master: instance.master().or_else(|| instance.replaces()),
+            last_master: instance.last_master(),
+            master_interval: instance.master_interval(),
+            last_advert: instance.last_advert(),
+            counters: instance.counters(),
+            ordered: admin.filter(|admin| admin.duty != Duty::Ordinary).cloned(),
+            conflicts: instance.conflicts().collect(),
+            pending: None,
+            takeover: None,
+            needs_lease: false,
+            lacks: None,
+            is_preempting: false,
+            store_fault: None,
+            waits_for_fence: None,
+            fence_fault: None,
+            has_hooks: false,
         }
     }
-}
 
-impl Engine {
-    /// The `vrrp_script` blocks in file order.
-    pub fn checks(&self) -> impl Iterator<Item = &Check> {
-        self.checks.iter().map(|slot| &slot.check)
+    pub(super) fn add_takeover(&mut self, entry: &TakeoverEntry, services: Option<Box<TakeoverStatus>>) {
+        self.pending = entry.services().pending();
+        self.takeover = services;
+        self.needs_lease = entry.needs_lease();
+        self.lacks = entry.lease_blocker().map(|(since, blocker)| (since, blocker.clone()));
+        self.store_fault = entry.store_error().cloned();
+        self.waits_for_fence = entry.fencing().and_then(Fencing::obstacle).cloned();
+        self.fence_fault = entry.fencing().and_then(Fencing::trouble).cloned();
     }
-
-    /// The number in each tracked file, in file order; 0 for one that was not read.
-    pub fn numbers(&self) -> impl Iterator<Item = i32> {
-        let files = self.model.track_files.iter();
-        files.map(|file| self.numbers.get(file.path.as_str()).copied().unwrap_or_default())
-    }
-
-    /// How many processes each `vrrp_track_process` found and whether they are enough, in file order.
-    pub fn quorums(&self) -> impl Iterator<Item = (u32, bool)> {
-        self.quorums.iter().map(|quorum| (quorum.processes(), quorum.is_met()))
-    }
-
-    /// Some instances in file order, with what moves their priorities.
-    pub fn statuses(&self, first: usize, most: usize) -> Vec<(Arc<str>, InstanceStatus, Vec<Contribution>)> {
-        let routers = self.routers.iter().enumerate().skip(first).take(most);
-        let status = |(slot, router): (usize, &Router)| {
-            let [waits_for_fence, fence_fault] = self.fence_remarks(slot);
-            let name = router.instance.settings().name.as_str().into();
-            let status = InstanceStatus {
-                pending: self.pending(slot),
-                takeover: self.takeover_status(slot),
-                needs_lease: self.needs_lease(slot),
-                lacks: self.lacks(slot).map(|(since, why)| (since, why.clone())),
-                is_preempting: router.instance.replaces().is_some(),
-                store_fault: self.store_fault(slot).cloned(),
-                waits_for_fence,
-                fence_fault,
-                ..of_router(router).status
-            };
-            (name, status, self.contributions(slot))
-        };
-        routers.map(status).collect()
-    }
-}
-
-fn of_router(router: &Router) -> InstanceSnapshot {
-    let instance = &router.instance;
-    let status = InstanceStatus {
-        state: instance.known_state(),
-        reason: instance.reason(),
-        since: router.since,
-        deadline: instance.deadline(),
-        priority: instance.priority(),
-        source: instance.source(),
-        faults: instance.faults().to_vec(),
-        master: instance.master().or_else(|| instance.replaces()),
-        last_master: instance.last_master(),
-        master_interval: instance.master_interval(),
-        last_advert: instance.last_advert(),
-        counters: instance.counters(),
-        ordered: (router.duty.duty != Duty::Ordinary).then(|| router.duty.clone()),
-        conflicts: instance.conflicts().collect(),
-        pending: None,
-        takeover: None,
-        needs_lease: false,
-        lacks: None,
-        is_preempting: false,
-        store_fault: None,
-        waits_for_fence: None,
-        fence_fault: None,
-        has_hooks: false,
-    };
-    InstanceSnapshot { settings: instance.settings().clone(), status }
 }
 
 impl Snapshot {
@@ -215,6 +157,9 @@ impl Snapshot {
 
     /// Returns the members of a sync group, in the order of the group.
     pub fn members<'s>(&'s self, group: &'s SyncGroup) -> impl Iterator<Item = &'s InstanceSnapshot> {
-        group.members.iter().filter_map(|name| self.instances.iter().find(|one| one.settings.name == *name))
+        group
+            .members
+            .iter()
+            .filter_map(|name| self.instances.iter().find(|member| member.settings.name == *name))
     }
 }

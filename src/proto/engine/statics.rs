@@ -1,84 +1,99 @@
-//! Static addresses, routes and rules: put in place at the start, put back when somebody else removes them.
+//! Static addresses, routes and rules: added at the start, and restored when another program deletes them.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
 use tracing::info;
-use vrrpd_model::config::{Route, Statics};
-use vrrpd_model::units::{IfIndex, IfName};
+use vrrpd_model::config::Statics;
+use vrrpd_model::units::IfIndex;
 
-use super::Action;
-use super::assess;
-use super::engine::Engine;
+use super::{Action, assess};
 use crate::track::{Interfaces, LinkAddress};
 use crate::vrrp::{HeldResources, InterfaceAddress, Routing};
 
-impl Engine {
-    /// Takes away what is not wanted any more, on interfaces of the moment.
-    pub(super) fn drop_statics(&mut self, out: &mut Vec<Action>) {
-        let wanted = place(&self.model.statics, &self.interfaces);
-        let (kept, gone) = split(&self.statics, &wanted);
-        self.statics = kept;
+/// The static entries that have been added to the kernel.
+#[derive(Debug, Default)]
+pub(super) struct StaticResources {
+    held: HeldResources,
+}
+
+impl StaticResources {
+    pub(super) fn held(&self) -> &HeldResources {
+        &self.held
+    }
+
+    /// Removes the entries that `statics` does not have on the current interfaces.
+    pub(super) fn remove_unwanted(
+        &mut self,
+        statics: &Statics,
+        interfaces: &mut Interfaces,
+        out: &mut Vec<Action>,
+    ) {
+        let wanted = resolve(statics, interfaces);
+        let (kept, gone) = split(&self.held, &wanted);
+        self.held = kept;
         if is_empty(&gone) {
             return;
         }
-        self.forget(&gone.addresses);
+        // The kernel's notifications of our own removals are not passed to the engine.
+        interfaces
+            .forget(gone.addresses.iter().map(|placed| (placed.interface, placed.address.prefix.address())));
         out.push(Action::DropStatics(gone));
     }
 
-    /// Puts in place what is not there yet.
-    pub(super) fn keep_statics(&mut self, out: &mut Vec<Action>) {
-        let wanted = place(&self.model.statics, &self.interfaces);
-        let (_, new) = split(&wanted, &self.statics);
-        self.statics = wanted;
+    /// Adds the entries of `statics` that have not been added yet.
+    pub(super) fn add_missing(&mut self, statics: &Statics, interfaces: &Interfaces, out: &mut Vec<Action>) {
+        let wanted = resolve(statics, interfaces);
+        let (_, new) = split(&wanted, &self.held);
+        self.held = wanted;
         if !is_empty(&new) {
             out.push(Action::KeepStatics(new));
         }
     }
 
     /// Adds the entries that a reload introduces, and restores missing routes, including `no_track` ones.
-    pub(super) fn reload_statics(&mut self, out: &mut Vec<Action>) {
-        let wanted = place(&self.model.statics, &self.interfaces);
-        let (_, mut to_add) = split(&wanted, &self.statics);
+    pub(super) fn reload(&mut self, statics: &Statics, interfaces: &Interfaces, out: &mut Vec<Action>) {
+        let wanted = resolve(statics, interfaces);
+        let (_, mut to_add) = split(&wanted, &self.held);
         let is_due = |routing: &&Routing| routing.is_route() || to_add.routing.contains(routing);
         to_add.routing = wanted.routing.iter().filter(is_due).cloned().collect();
-        self.statics = wanted;
+        self.held = wanted;
         if !is_empty(&to_add) {
             out.push(Action::KeepStatics(to_add));
         }
     }
 
-    /// At the end of everything.
-    pub(super) fn end_statics(&mut self, out: &mut Vec<Action>) {
-        let all = std::mem::take(&mut self.statics);
+    pub(super) fn remove_all(&mut self, out: &mut Vec<Action>) {
+        let all = std::mem::take(&mut self.held);
         if !is_empty(&all) {
             out.push(Action::DropStatics(all));
         }
     }
 
-    /// An interface came up: the kernel dropped routes and addresses when it went down, and told of few.
-    pub(super) fn restore_statics(&self, interface: IfIndex, out: &mut Vec<Action>) {
+    /// Restores the tracked entries of an interface that came up. The kernel dropped them when it went down, mostly without
+    /// a notification.
+    pub(super) fn restore_on(&self, interface: IfIndex, out: &mut Vec<Action>) {
         let here = |placed: &&InterfaceAddress| placed.interface == interface && !placed.address.no_track;
-        let with_it = |routing: &&Routing| routing.may_go_with(interface) && routing.is_tracked();
+        let was_dropped = |routing: &&Routing| routing.may_go_with(interface) && routing.is_tracked();
         let lost = HeldResources {
-            addresses: self.statics.addresses.iter().filter(here).cloned().collect(),
-            routing: self.statics.routing.iter().filter(with_it).cloned().collect(),
+            addresses: self.held.addresses.iter().filter(here).cloned().collect(),
+            routing: self.held.routing.iter().filter(was_dropped).cloned().collect(),
         };
         if !is_empty(&lost) {
             out.push(Action::KeepStatics(lost));
         }
     }
 
-    /// Somebody removed a static address: puts it back, if it is tracked.
-    pub(super) fn static_address_lost(&self, lost: &LinkAddress, out: &mut Vec<Action>) {
+    /// Restores a static address that another program deleted, unless it has `no_track`.
+    pub(super) fn on_address_deleted(&self, lost: &LinkAddress, out: &mut Vec<Action>) {
         if self.static_address(lost).is_some_and(|placed| !placed.address.no_track) {
             info!("Restoring deleted static address {}/{}", lost.address, lost.prefix_len);
-            self.restore_static_address(lost, out);
+            self.restore_address(lost, out);
         }
     }
 
-    /// Puts a static address back; routes with it as their source went with it. Answers whether it is one.
-    pub(super) fn restore_static_address(&self, lost: &LinkAddress, out: &mut Vec<Action>) -> bool {
+    /// Restores a static address and the routes, which the kernel removes if it is their source. Returns whether `lost` is
+    /// a static address.
+    pub(super) fn restore_address(&self, lost: &LinkAddress, out: &mut Vec<Action>) -> bool {
         let Some(placed) = self.static_address(lost) else { return false };
         let addresses = Arc::new([placed.clone()]);
         out.push(Action::KeepStatics(HeldResources { addresses, routing: self.tracked_routing() }));
@@ -86,16 +101,16 @@ impl Engine {
     }
 
     fn static_address(&self, wanted: &LinkAddress) -> Option<&InterfaceAddress> {
-        self.statics.addresses.iter().find(|placed| {
+        self.held.addresses.iter().find(|placed| {
             let prefix = placed.address.prefix;
             placed.interface == wanted.interface
                 && (prefix.address(), prefix.length()) == (wanted.address, wanted.prefix_len)
         })
     }
 
-    /// Puts a static route or rule back.
-    pub(super) fn static_routing_lost(&self, lost: &Routing, out: &mut Vec<Action>) {
-        if !self.statics.routing.contains(lost) {
+    /// Restores a static route or rule that another program deleted.
+    pub(super) fn on_routing_deleted(&self, lost: &Routing, out: &mut Vec<Action>) {
+        if !self.held.routing.contains(lost) {
             return;
         }
         info!("Restoring deleted static {lost}");
@@ -106,22 +121,12 @@ impl Engine {
     }
 
     fn tracked_routing(&self) -> Arc<[Routing]> {
-        self.statics.routing.iter().filter(|routing| routing.is_tracked()).cloned().collect()
+        self.held.routing.iter().filter(|routing| routing.is_tracked()).cloned().collect()
     }
 }
 
-/// The interfaces that static entries name.
-pub(super) fn devices(statics: &Statics) -> HashSet<&IfName> {
-    let addresses = statics.addresses.iter().filter_map(|address| address.dev.as_ref());
-    addresses.chain(statics.routes.iter().flat_map(route_devices)).collect()
-}
-
-/// The interfaces that a route names.
-pub(super) fn route_devices(route: &Route) -> impl Iterator<Item = &IfName> {
-    route.dev.iter().chain(route.next_hops.iter().filter_map(|hop| hop.dev.as_ref()))
-}
-
-fn place(statics: &Statics, interfaces: &Interfaces) -> HeldResources {
+/// Returns the entries of `statics` on the interfaces that exist.
+fn resolve(statics: &Statics, interfaces: &Interfaces) -> HeldResources {
     let addresses = statics.addresses.iter().filter_map(|address| {
         let link = interfaces.named(address.dev.as_ref()?)?;
         Some(InterfaceAddress { interface: link.index, address: address.clone() })
@@ -132,12 +137,12 @@ fn place(statics: &Statics, interfaces: &Interfaces) -> HeldResources {
     }
 }
 
-/// What of `one` is in `other` too, and what is not.
-fn split(one: &HeldResources, other: &HeldResources) -> (HeldResources, HeldResources) {
+/// Splits `all` into the entries that `other` has too, and the rest.
+fn split(all: &HeldResources, other: &HeldResources) -> (HeldResources, HeldResources) {
     let (kept, gone): (Vec<_>, Vec<_>) =
-        one.addresses.iter().cloned().partition(|address| other.addresses.contains(address));
+        all.addresses.iter().cloned().partition(|address| other.addresses.contains(address));
     let (kept_routing, gone_routing): (Vec<_>, Vec<_>) =
-        one.routing.iter().cloned().partition(|routing| other.routing.contains(routing));
+        all.routing.iter().cloned().partition(|routing| other.routing.contains(routing));
     (
         HeldResources { addresses: kept.into(), routing: kept_routing.into() },
         HeldResources { addresses: gone.into(), routing: gone_routing.into() },

@@ -1,11 +1,11 @@
 //! Tests of static addresses, routes and rules. In the expected actions, `+` is an addition and `-` a
 //! removal.
 
-use vrrpd_model::config::{Model, Prefix, Rule, RuleAction, VirtualAddress};
-use vrrpd_model::units::{Family, IfIndex, Instant};
+use vrrpd_model::config::{Model, Prefix, Route, Rule, RuleAction, VirtualAddress};
+use vrrpd_model::units::{Family, IfIndex, IfName, Instant};
 
 use super::*;
-use crate::engine::Event;
+use crate::engine::{Engine, Event};
 use crate::track::Link;
 
 fn name(name: &str) -> IfName {
@@ -99,7 +99,11 @@ fn an_interface_that_comes_up_brings_back_what_went_with_it() {
     assert_eq!(tell(&mut engine, link(3, "eth1", false)), Vec::<String>::new());
     let with_it = ["+10.0.0.1", "+route 10.1.0.0/16 dev eth1", "+route 10.2.0.0/16"];
     assert_eq!(tell(&mut engine, link(3, "eth1", true)), with_it);
-    assert_eq!(tell(&mut engine, link(4, "eth2", true)), ["+route 10.2.0.0/16"], "a route without `dev` may use any interface");
+    assert_eq!(
+        tell(&mut engine, link(4, "eth2", true)),
+        ["+route 10.2.0.0/16"],
+        "a route without `dev` may use any interface"
+    );
 }
 
 #[test]

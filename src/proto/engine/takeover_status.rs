@@ -3,14 +3,12 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_model::units::Instant;
 
-use super::engine::Engine;
-use super::steering::Remark;
+use super::commands::{Remark, ServiceCommands};
+use crate::takeover::coordinator::GaveUp;
 use crate::takeover::services::{ServiceState, ServiceStatus, Takeover};
-use crate::vrrp::State;
 
-/// A takeover that has services.
+/// The status of a takeover that has services.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TakeoverStatus {
     /// Name of the `vrrp_takeover` block.
@@ -27,36 +25,9 @@ pub struct TakeoverStatus {
     pub removed_service_may_run: bool,
 }
 
-/// Why and for how long a node leaves its VIPs to other nodes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GaveUp {
-    /// The service that caused it, unless a reload has removed that service.
-    pub service: Option<String>,
-    /// When the configured priority is restored; `None` while the services are still stopping.
-    pub until: Option<Instant>,
-    /// The node stays out of the election until then.
-    pub backoff_until: Option<Instant>,
-}
-
-impl GaveUp {
-    pub(super) fn of(takeover: &Takeover) -> Option<Self> {
-        let until = takeover.unfit_until();
-        if until.is_none() && !takeover.gives_up() {
-            return None;
-        }
-        let failures = takeover.statuses().filter_map(|service| {
-            let is_cause = service.is_failed && service.state != ServiceState::Retrying;
-            Some((is_cause, service.last_failure?.at, service.name))
-        });
-        let service = failures.max().map(|(.., name)| name);
-        Some(Self { service, until, backoff_until: takeover.backoff_until() })
-    }
-}
-
-impl Engine {
-    /// The takeover of the instance in `slot`, if it has one with services.
-    pub(super) fn takeover_status(&self, slot: usize) -> Option<Box<TakeoverStatus>> {
-        let takeover = &self.takeovers.list.iter().find(|one| one.members.contains(&slot))?.takeover;
+impl TakeoverStatus {
+    /// Returns `None` if the takeover has no services. `is_elected` is set if its member is MASTER.
+    pub(super) fn of(takeover: &Takeover, is_elected: bool, commands: &ServiceCommands) -> Option<Box<Self>> {
         let services: Vec<ServiceStatus> = takeover.statuses().collect();
         if services.is_empty() && !takeover.is_littered() {
             return None;
@@ -66,15 +37,15 @@ impl Engine {
             ServiceState::StopFailed => true,
             _ => service.is_failed || (!service.is_managed && takeover.is_active()),
         };
-        let is_elected = self.routers[slot].instance.state() == State::Master;
         let lacks_vip = is_elected && !takeover.is_open();
-        let vip_blocked_by = services.iter().filter(|_| lacks_vip).find(blocks).map(|one| one.name.clone());
+        let vip_blocked_by =
+            services.iter().filter(|_| lacks_vip).find(blocks).map(|service| service.name.clone());
         let has_failed_stop = services.iter().any(|service| service.state == ServiceState::StopFailed);
         let with_remark = |service: ServiceStatus| {
-            let remark = self.service_commands.unmanaged(&service.name).cloned();
+            let remark = commands.unmanaged(&service.name).cloned();
             (service, remark)
         };
-        Some(Box::new(TakeoverStatus {
+        Some(Box::new(Self {
             name: takeover.settings().name.clone(),
             services: services.into_iter().map(with_remark).collect(),
             gave_up: GaveUp::of(takeover),

@@ -6,10 +6,7 @@ use std::time::Duration;
 use vrrpd_model::config::AnnounceSchedule;
 use vrrpd_model::units::Instant;
 
-use super::Action;
 use super::defence::Defence;
-use super::instance::Instance;
-use super::phase::{Master, Phase};
 
 /// The pending announcement bursts of a master. The schedule exists only in MASTER, so no burst outlives the
 /// state.
@@ -93,49 +90,6 @@ impl Bursts {
 fn next(at: Instant, period: Duration, now: Instant) -> Instant {
     let next = at + period;
     if next > now { next } else { now + period }
-}
-
-impl Instance {
-    /// Announces all VIPs `repeat` times, unless they are withheld.
-    pub(super) fn announce(&self, repeat: u32, out: &mut Vec<Action>) {
-        let Some(path) = self.conditions.path.as_ref().filter(|_| !self.is_withheld) else { return };
-        if repeat > 0 && !path.announcements.is_empty() {
-            out.push(Action::Announce { addresses: path.announcements.clone(), repeat });
-        }
-    }
-
-    /// Repeats the first announcement burst, for `vrrpd announce`.
-    pub fn announce_again(&self, out: &mut Vec<Action>) {
-        self.announce(self.settings.announce.repeat.get(), out);
-    }
-
-    /// Returns `master` with an announcement schedule whose first burst is sent at `now`.
-    //=> with_restarted_bursts
-    pub(super) fn with_bursts_anew(&self, now: Instant, master: Master) -> Master {
-        Master { bursts: Bursts::after_first(now, &self.settings.announce), ..master }
-    }
-
-    pub(super) fn announce_if_due(&mut self, now: Instant, out: &mut Vec<Action>) {
-        let schedule = self.settings.announce;
-        let Phase::Master(master) = &mut self.phase else { return };
-        if !master.listening {
-            let (rounds, extra) =
-                (master.bursts.due(now, &schedule), master.bursts.extra_due(now, &schedule));
-            let defence_rounds = master.bursts.claims.due(now);
-            self.announce(rounds, out);
-            self.defend(defence_rounds, out);
-            if extra {
-                self.announce_extra(out);
-            }
-        }
-    }
-
-    fn announce_extra(&self, out: &mut Vec<Action>) {
-        let Some(path) = self.conditions.path.as_ref().filter(|_| !self.is_withheld) else { return };
-        if !path.extra_announcements.is_empty() {
-            out.push(Action::Announce { addresses: path.extra_announcements.clone(), repeat: 1 });
-        }
-    }
 }
 
 #[cfg(test)]

@@ -10,13 +10,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::{Instant, MacAddr, Priority, Vrid};
 
-use super::instance::Instance;
-use super::{Action, NoticeKind, State};
 use crate::packet::DecodeError;
 
 /// Minimum duration of a conflict, even between nodes that advertise every 10 ms.
 //=> MIN_DURATION
-const SHORTEST: Duration = Duration::from_secs(1);
+pub(super) const SHORTEST: Duration = Duration::from_secs(1);
 /// A conflict with a router ends after this long without a conflicting packet, so that a lost packet causes
 /// no alert.
 //=> ROUTER_TIMEOUT
@@ -94,7 +92,7 @@ impl Conflict {
 
     /// Whether the conflict ends when the instance leaves MASTER.
     //=> needs_master
-    fn is_about_serving(self) -> bool {
+    pub(super) fn is_about_serving(self) -> bool {
         matches!(self, Self::SecondMaster(..) | Self::Claimed(..))
     }
 
@@ -144,7 +142,7 @@ struct Seen {
 /// Whether a conflict has lasted long enough to be reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 //=> Confirmation
-enum Certainty {
+pub(super) enum Certainty {
     //=> Pending
     NotYet,
     //=> New
@@ -164,7 +162,7 @@ impl Conflicts {
     /// Records a conflicting packet. The conflict is confirmed when it has lasted for `threshold` without a
     /// pause of that length.
     //=> record
-    fn saw(&mut self, now: Instant, what: Conflict, threshold: Duration) -> Certainty {
+    pub(super) fn saw(&mut self, now: Instant, what: Conflict, threshold: Duration) -> Certainty {
         let all = &mut self.seen;
         let matches = |seen: &&mut Seen| seen.what.word() == what.word();
         let Some(seen) = all.iter_mut().find(matches) else {
@@ -186,7 +184,7 @@ impl Conflicts {
         if seen.is_certain { Certainty::SinceNow } else { Certainty::NotYet }
     }
 
-    fn has(&self, matches: impl Fn(Conflict) -> bool) -> bool {
+    pub(super) fn has(&self, matches: impl Fn(Conflict) -> bool) -> bool {
         self.certain().any(|(_, conflict)| matches(conflict))
     }
 
@@ -198,100 +196,23 @@ impl Conflicts {
 
     /// Returns when the first confirmed conflict ends if no further packet arrives.
     #[inline]
-    fn ends_at(&self) -> Option<Instant> {
+    pub(super) fn ends_at(&self) -> Option<Instant> {
         self.seen.iter().filter(|seen| seen.is_certain).map(|seen| seen.last + seen.quiet).min()
     }
 
-    /// Removes and returns one confirmed conflict for which `is_over` holds.
-    fn take(&mut self, is_over: impl Fn(&Seen) -> bool) -> Option<Conflict> {
-        let at = self.seen.iter().position(is_over)?;
+    /// Removes and returns one confirmed conflict for which `is_over` holds, given the conflict and its expiry time.
+    pub(super) fn take(&mut self, is_over: impl Fn(Conflict, Instant) -> bool) -> Option<Conflict> {
+        let at = self
+            .seen
+            .iter()
+            .position(|seen| seen.is_certain && is_over(seen.what, seen.last + seen.quiet))?;
         Some(self.seen.swap_remove(at).what)
-    }
-}
-
-impl Instance {
-    /// Returns the current conflicts with their start times.
-    pub fn conflicts(&self) -> impl Iterator<Item = (Instant, Conflict)> {
-        self.conflicts.certain()
-    }
-
-    /// Returns when [`Self::due`] must be called to end a conflict, in addition to [`Self::deadline`].
-    #[inline]
-    pub fn conflicts_end_at(&self) -> Option<Instant> {
-        self.conflicts.ends_at()
-    }
-
-    /// Records a conflicting advert from another router. Returns whether the conflict is confirmed.
-    //=> record_router_conflict
-    pub(super) fn disagrees(&mut self, now: Instant, what: Conflict, out: &mut Vec<Action>) -> bool {
-        let threshold = self.patience().max(SHORTEST);
-        self.contest(now, what, threshold, out)
-    }
-
-    /// Records a host's claim to a VIP. `persists` is set if the claims have gone on for long. A known second
-    /// master is not reported again as a claim.
-    //=> record_claim_conflict
-    pub(super) fn is_claimed(&mut self, now: Instant, what: Conflict, persists: bool, out: &mut Vec<Action>) {
-        let is_known = self.conflicts.has(|known| known.word() == what.word());
-        let has_second_master = self.conflicts.has(|known| matches!(known, Conflict::SecondMaster(..)));
-        if is_known || (persists && !has_second_master) {
-            self.contest(now, what, Duration::ZERO, out);
-        }
-    }
-
-    /// Records that the router `from` advertises one of the instance's VIPs with another VRID, or on the
-    /// wrong socket.
-    //=> record_foreign_router
-    pub fn is_shared(
-        &mut self,
-        now: Instant,
-        from: IpAddr,
-        vrid: Vrid,
-        address: IpAddr,
-        out: &mut Vec<Action>,
-    ) {
-        self.disagrees(now, Conflict::ForeignRouter(from, vrid, address), out);
-    }
-
-    //=> record_conflict
-    fn contest(&mut self, now: Instant, what: Conflict, threshold: Duration, out: &mut Vec<Action>) -> bool {
-        if matches!(self.state(), State::Init | State::Fault) {
-            // In these states another router is expected to be MASTER.
-            return false;
-        }
-        let certainty = self.conflicts.saw(now, what, threshold);
-        if certainty == Certainty::SinceNow {
-            self.notify(NoticeKind::Conflict { what, state: self.known_state(), is_over: false }, out);
-        }
-        certainty != Certainty::NotYet
-    }
-
-    /// Ends the conflicts for which no packet has arrived for long enough.
-    pub(super) fn end_old_conflicts(&mut self, now: Instant, out: &mut Vec<Action>) {
-        self.end_conflicts(|seen| now >= seen.last + seen.quiet, out);
-    }
-
-    /// Ends the conflicts that exist only while the instance is MASTER.
-    pub(super) fn end_conflicts_of_master(&mut self, out: &mut Vec<Action>) {
-        self.end_conflicts(|seen| seen.what.is_about_serving(), out);
-    }
-
-    pub(super) fn end_all_conflicts(&mut self, out: &mut Vec<Action>) {
-        self.end_conflicts(|_| true, out);
-    }
-
-    fn end_conflicts(&mut self, is_over: impl Fn(&Seen) -> bool, out: &mut Vec<Action>) {
-        while let Some(what) = self.conflicts.take(|seen| seen.is_certain && is_over(seen)) {
-            self.notify(NoticeKind::Conflict { what, state: self.known_state(), is_over: true }, out);
-        }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
 
-    use super::super::instance::test_settings;
     use super::*;
 
     const OTHER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 2));
@@ -332,19 +253,5 @@ mod tests {
             }
             assert_eq!(conflicts.ends_at(), Some(at((threshold + quiet) * 1_000)));
         }
-    }
-
-    #[test]
-    //=> instance_in_init_has_no_conflicts
-    fn who_takes_part_no_longer_has_no_conflicts() {
-        let mut instance = Instance::new(Arc::new(test_settings()), Instant::ZERO);
-        let mut out = Vec::new();
-        for time in (0..10_000).step_by(100) {
-            assert!(
-                !instance.disagrees(at(time), second_master(), &mut out),
-                "another master is expected in INIT"
-            );
-        }
-        assert_eq!((instance.conflicts().count(), out.len()), (0, 0));
     }
 }

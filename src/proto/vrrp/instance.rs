@@ -1,74 +1,114 @@
-//! The state machine of one virtual router (RFC 9568 §6.4): start, deadlines, circumstances, end.
-//!
-//! What it does with a received packet stands in `hear`.
+//! The state machine of one virtual router (RFC 9568 §6.4), with keepalived's extensions and vrrpd's own.
 
-use std::net::IpAddr;
+use std::fmt::Display;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::{info, warn};
-use vrrpd_model::config::{InitialState, Transport, VrrpInstance};
-use vrrpd_model::units::{AdvertInterval, IfIndex, Instant, Priority, Version, WirePriority};
-use vrrpd_model::units::{master_down, skew};
+use tracing::{debug, info, warn};
+use vrrpd_model::config::{InitialState, OldChecksum, Preemption, Transport, VrrpInstance};
+use vrrpd_model::units::{
+    AdvertInterval, IfIndex, IfName, Instant, Priority, Version, Vrid, WirePriority, master_down, skew,
+};
 
+use super::action::{Action, Announcement, InterfaceAddress, Notice, NoticeKind, Subject, Transmission};
+use super::admin_state::Duty;
+use super::advert_cache::LastHeard;
+use super::alert::Trouble;
 use super::announce::Bursts;
-use super::authenticity::{Authenticity, Memory};
-use super::conflict::Conflicts;
-use super::counters::Tally;
-use super::duty::DEFERRED_PRIORITY;
-use super::last_heard::LastHeard;
-use super::leased::{ASKING, Permission};
-use super::phase::{Backup, Master, Phase, Wait};
-use super::remarks::Remarks;
-use super::say::listed;
-use super::{Action, Circumstances, Counters, Duty, Fault, NoticeKind, Reason, Routing, State, Trouble};
-use crate::packet::Addresses;
+use super::authenticator::{Authenticity, Memory};
+use super::conditions::{Circumstances, Fault, WayOut};
+use super::conflict::{Certainty, Conflict, Conflicts, Difference, SHORTEST};
+use super::counters::{Counters, Tally};
+use super::log_limiter::{Remark, Remarks};
+use super::phase::{Backup, Master, Permission, Phase, Wait};
+use super::reason::Reason;
+use super::rejected::{Mistake, Rejected, Rejection};
+use super::resources::HeldResources;
+use super::resume::Past;
+use super::routing::Routing;
+use super::state::State;
+use crate::packet::vrrp::{Heard, decode};
+use crate::packet::{Addresses, Advert, ChecksumForm, Claim, Datagram, Demands, Freshness, in_words};
+
+/// Minimum time between two answers to lower-priority or priority 0 adverts.
+const ANSWER_GAP: Duration = Duration::from_millis(10);
+
+/// Minimum time that a peer gets to take over released VIPs. With short intervals, a busy host needs longer
+/// than the protocol allows, and this node would already be MASTER again.
+//=> MIN_HANDOVER_TIME
+const LEAST_CHANCE: Duration = Duration::from_millis(250);
+
+/// The priority whose skew time a node waits after the peer that took over from it has failed. Healthy
+/// backups become MASTER before it, and those that are at priority 1 because their services failed come after
+/// it.
+const DEFERRED_PRIORITY: i64 = 5;
+
+/// A master that keeps advertising against the lease holder for this long does not use etcd, so the ordinary
+/// election decides.
+//=> LEASELESS_MASTER_TIMEOUT
+const NO_LEASE: Duration = Duration::from_secs(10);
+
+/// The time that a peer may need to acquire the lease, in addition to the time for the election.
+//=> LEASE_ACQUIRE_TIME
+const ASKING: Duration = Duration::from_secs(1);
 
 /// The VRRP state machine of one `vrrp_instance`.
 #[derive(Debug)]
 pub struct Instance {
-    pub(super) settings: Arc<VrrpInstance>,
-    pub(super) name: Arc<str>,
+    settings: Arc<VrrpInstance>,
+    name: Arc<str>,
     //=> advertised_addresses
-    pub(super) listed: Addresses,
-    pub(super) conditions: Circumstances,
-    pub(super) phase: Phase,
+    listed: Addresses,
+    conditions: Circumstances,
+    phase: Phase,
     /// The reason for the last state change.
-    pub(super) reason: Reason,
+    reason: Reason,
     /// The advert interval of the last master (VRRPv3 adopts it), or the instance's own if there was none.
-    pub(super) master_interval: AdvertInterval,
-    pub(super) master: Option<(IpAddr, Priority)>,
+    master_interval: AdvertInterval,
+    master: Option<(IpAddr, Priority)>,
     //=> advert_cache
-    pub(super) last_heard: LastHeard,
+    last_heard: LastHeard,
     /// The priority of the last master, however long ago it advertised.
-    pub(super) last_master: Option<Priority>,
-    pub(super) counters: Tally,
+    last_master: Option<Priority>,
+    counters: Tally,
     //=> log_limiter
-    pub(super) remarks: Remarks,
-    pub(super) conflicts: Conflicts,
+    remarks: Remarks,
+    conflicts: Conflicts,
     /// The takeover alerts that are currently raised.
     //=> alerts
-    pub(super) troubles: Vec<Trouble>,
+    troubles: Vec<Trouble>,
     //=> authenticator
-    pub(super) authenticity: Authenticity,
+    authenticity: Authenticity,
     /// The IPv4 identification of the last advert.
-    pub(super) id: u16,
+    id: u16,
     /// End of `vrrp_startup_delay`.
-    pub(super) quiet_until: Instant,
+    quiet_until: Instant,
     /// The state that was last notified.
     //=> notified
-    pub(super) told: Option<State>,
+    told: Option<State>,
     /// The previous worker died before it started the notify scripts for the `notified` state.
     //=> must_renotify
-    pub(super) tells_again: bool,
+    tells_again: bool,
     /// The instance is in a sync group, which decides when it may become MASTER.
-    pub(super) grouped: bool,
+    grouped: bool,
     /// The VIPs are not added in MASTER, because services must start first.
-    pub(super) is_withheld: bool,
+    is_withheld: bool,
     /// Whether the instance needs an etcd lease to be MASTER, and has one.
-    pub(super) lease: Permission,
+    lease: Permission,
 }
 
+/// How a member of a sync group leaves MASTER after another member has left it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StepDown {
+    /// A higher-priority router is MASTER already, so no priority 0 advert is sent.
+    Silent,
+    /// The group resigns: each member sends priority 0, and becomes MASTER again after its skew time unless a
+    /// peer does.
+    Resign,
+}
+
+/// Construction, queries and state transitions.
 impl Instance {
     /// Creates an instance in INIT.
     ///
@@ -344,11 +384,11 @@ impl Instance {
     }
 
     /// Whether `vrrp_startup_delay` is still running, during which received packets are ignored.
-    pub(super) fn is_quiet(&self, now: Instant) -> bool {
+    fn is_quiet(&self, now: Instant) -> bool {
         now < self.quiet_until
     }
 
-    pub(super) fn wait(&self, wait: Wait) -> Duration {
+    fn wait(&self, wait: Wait) -> Duration {
         let (priority, interval) = (self.conditions.priority, self.master_interval);
         match wait {
             Wait::MasterDown => master_down(priority, interval, self.settings.down_timer_adverts),
@@ -392,7 +432,7 @@ impl Instance {
 
     /// Enters MASTER (RFC 9568 §6.4.2). The advert comes first, so that peers learn of it before any slow
     /// action runs.
-    pub(super) fn become_master(&mut self, now: Instant, out: &mut Vec<Action>) {
+    fn become_master(&mut self, now: Instant, out: &mut Vec<Action>) {
         self.master_interval = self.settings.advert_interval;
         let why = self.why_claim();
         self.reason = self.reason_to_claim(now);
@@ -441,7 +481,7 @@ impl Instance {
     }
 
     //=> enter_master_phase
-    pub(super) fn start_mastership(&mut self, now: Instant, last_advert: Instant) {
+    fn start_mastership(&mut self, now: Instant, last_advert: Instant) {
         self.master = None;
         if self.conditions.duty == Duty::Hold {
             // A hold ends when the instance becomes MASTER.
@@ -466,7 +506,7 @@ impl Instance {
 
     /// Sends priority 0 and removes the resources that were added under the conditions `before`.
     //=> release_under
-    pub(super) fn give_up(&mut self, now: Instant, before: Circumstances, out: &mut Vec<Action>) {
+    fn give_up(&mut self, now: Instant, before: Circumstances, out: &mut Vec<Action>) {
         let conditions = std::mem::replace(&mut self.conditions, before);
         self.send_release(now, conditions.way_out, out);
         self.withdraw(out);
@@ -484,7 +524,7 @@ impl Instance {
         self.end_all_conflicts(out);
     }
 
-    pub(super) fn enter_backup(&mut self, now: Instant, wait: Wait, why: Reason, out: &mut Vec<Action>) {
+    fn enter_backup(&mut self, now: Instant, wait: Wait, why: Reason, out: &mut Vec<Action>) {
         self.reason = why;
         let first = self.phase == Phase::Init;
         let since = now.max(self.quiet_until);
@@ -494,15 +534,1676 @@ impl Instance {
         self.notify(NoticeKind::Entered(State::Backup), out);
         self.end_conflicts_of_master(out);
     }
+}
 
-    pub(super) fn name(&self) -> &str {
-        &self.name
+/// Starting, and resuming after a restart of the worker.
+impl Instance {
+    /// Starts the instance: removes what an earlier run left, or resumes the state `past` of a worker that
+    /// has just died.
+    ///
+    /// `resources` is what the instance would hold on the existing interfaces, whether or not it can
+    /// advertise.
+    //=> start
+    pub fn begin(
+        &mut self,
+        now: Instant,
+        conditions: Circumstances,
+        resources: HeldResources,
+        past: Option<&Past>,
+        out: &mut Vec<Action>,
+    ) {
+        let was_master = past.is_some_and(|past| past.state == State::Master);
+        self.begin_as(now, conditions, resources, past, was_master, out);
+    }
+
+    /// Like [`Self::begin`], for an instance that advertised as MASTER while its VIPs waited for services.
+    //=> start_withheld
+    pub fn begin_withheld(
+        &mut self,
+        now: Instant,
+        conditions: Circumstances,
+        resources: HeldResources,
+        past: &Past,
+        out: &mut Vec<Action>,
+    ) {
+        // The previous worker may have died while it was removing the VIPs.
+        remove_resources(&resources.routing, &resources.addresses, out);
+        self.begin_as(now, conditions, resources, Some(past), true, out);
+    }
+
+    //=> start_as
+    fn begin_as(
+        &mut self,
+        now: Instant,
+        conditions: Circumstances,
+        resources: HeldResources,
+        past: Option<&Past>,
+        was_master: bool,
+        out: &mut Vec<Action>,
+    ) {
+        if let Some(past) = past {
+            // `vrrp_startup_delay` applies to the start of the daemon, not to the restart of a worker.
+            self.quiet_until = now;
+            self.authenticity.remember(&past.memory);
+        }
+        self.told = past.map(|past| past.state);
+        self.tells_again = past.is_some_and(|past| past.hooks_wait);
+        match past {
+            Some(past)
+                if was_master
+                    && conditions.faults.is_empty()
+                    && !self.lacks_lease()
+                    && conditions.duty != Duty::Maintenance =>
+            {
+                self.conditions = conditions;
+                self.resume(now, past.last_advert, out);
+            }
+            _ => {
+                if was_master {
+                    // The instance cannot continue as MASTER, and the previous worker did not send priority
+                    // 0.
+                    self.conditions.path = conditions.path.clone();
+                    self.send_release(now, conditions.way_out, out);
+                }
+                remove_resources(&resources.routing, &resources.addresses, out);
+                self.update(now, conditions, out);
+            }
+        }
+    }
+
+    /// Continues as MASTER after a restart of the worker.
+    fn resume(&mut self, now: Instant, last_advert: Instant, out: &mut Vec<Action>) {
+        if self.is_withheld {
+            info!(instance = %self.name, "Resuming the adverts of a predecessor; the VIPs wait for services");
+        } else {
+            info!(instance = %self.name, "Resuming MASTER STATE of a predecessor");
+        }
+        self.start_mastership(now, last_advert);
+        if self.notice_stall(now) {
+            self.block(&self.held().into(), out);
+        } else {
+            self.advertise(now, out);
+            self.take_addresses(out);
+        }
+        self.notify(NoticeKind::Entered(self.known_state()), out);
     }
 }
 
+/// Receiving adverts.
+impl Instance {
+    /// Handles a packet for this virtual router (RFC 9568 §6.4.2, §6.4.3, §7.1). A rejected packet changes no
+    /// timer and no state.
+    //=> receive
+    pub fn hear(&mut self, now: Instant, datagram: &Datagram<'_>, out: &mut Vec<Action>) {
+        self.last_heard.forget();
+        if self.is_quiet(now) || matches!(self.phase, Phase::Init | Phase::Fault) {
+            return;
+        }
+        match decode(datagram, &self.demands(now, datagram.source)) {
+            Ok(advert) => self.judge(now, datagram, &advert, out),
+            Err(error) => {
+                self.counters.rare().count(error);
+                if self.remarks.is_new(now, Remark::Dropped(error)) {
+                    let rejected =
+                        Rejected { from: datagram.source, why: error, ours: self.settings.version() };
+                    warn!(instance = %self.name, "{rejected}");
+                    let mistake = Mistake::of(error).into_iter();
+                    let from = datagram.source;
+                    out.extend(
+                        mistake.map(|mistake| {
+                            Action::Reject(Rejection { name: self.name.clone(), from, mistake })
+                        }),
+                    );
+                }
+                if let Some(difference) = Difference::of(error) {
+                    self.disagrees(now, Conflict::Disagreement(datagram.source, difference), out);
+                }
+            }
+        }
+    }
+
+    //=> expectations
+    fn demands(&self, now: Instant, from: IpAddr) -> Demands<'_> {
+        let own = self.conditions.path.as_ref().map(|path| path.source);
+        Demands {
+            family: self.settings.family,
+            interval: self.settings.advert_interval,
+            proof: self.authenticity.proof(now, from, own),
+            multicast: matches!(self.settings.transport, Transport::Multicast { .. }),
+            old_group: old_group(&self.settings),
+        }
+    }
+
+    /// Applies the checks that depend on the configuration to a decoded advert, then handles it in the
+    /// current state.
+    //=> handle_advert
+    fn judge(&mut self, now: Instant, datagram: &Datagram<'_>, advert: &Heard<'_>, out: &mut Vec<Action>) {
+        let from = datagram.source;
+        if self.settings.owner_ignore_adverts && self.conditions.priority.is_owner() {
+            if self.remarks.is_new(now, Remark::OwnerIgnores) {
+                info!(instance = %self.name, %from, "ignoring advert: we own the addresses");
+            }
+            return;
+        }
+        if !self.is_from_a_peer(now, datagram, advert.freshness) {
+            return;
+        }
+        self.counters.received += 1;
+        self.believe(now, from, advert.freshness, out);
+        let is_consistent = self.compare(now, from, advert, out);
+        if advert.priority == WirePriority::Release {
+            self.counters.rare().release_received += 1;
+        }
+        self.give_up_if_stalled(now, out);
+        match self.phase {
+            Phase::Init | Phase::Fault => {}
+            Phase::Backup(backup) => {
+                let arrived = came_at(now, datagram.waited, advert.interval);
+                let is_master = self.hear_in_backup(now, arrived, backup, from, advert);
+                if is_master && is_consistent && self.authenticity.is_plain() {
+                    self.last_heard.store(datagram, self.master, self.master_interval);
+                }
+            }
+            Phase::Master(_) => {
+                if self.notice_stall(now) {
+                    self.hear_while_listening(now, from, advert, out);
+                } else {
+                    self.hear_in_master(now, from, advert, out);
+                }
+            }
+        }
+    }
+
+    /// Records the sequence number or timestamp of an accepted advert, so that a replay of it is rejected.
+    //=> record_freshness
+    fn believe(&mut self, now: Instant, from: IpAddr, freshness: Freshness, out: &mut Vec<Action>) {
+        if freshness == Freshness::None
+            && self.authenticity.has_trailers()
+            && self.remarks.is_new(now, Remark::Unsigned)
+        {
+            warn!(instance = %self.name, %from, "accepting adverts without an HMAC trailer");
+        }
+        if self.authenticity.is_skewed(now, freshness) && self.remarks.is_new(now, Remark::Skewed) {
+            warn!(instance = %self.name, %from, "the sender's clock is more than half of time_window away from ours");
+        }
+        self.authenticity.heard(from, freshness);
+        self.tell_a_successor(now, |order| out.push(order));
+    }
+
+    /// Checks `check_unicast_src` and the peer's TTL range. The sender of a signed unicast advert must always
+    /// be a peer.
+    //=> check_peer
+    fn is_from_a_peer(&mut self, now: Instant, datagram: &Datagram<'_>, freshness: Freshness) -> bool {
+        let peers = match &self.settings.transport {
+            Transport::Unicast(unicast)
+                if unicast.check_source || matches!(freshness, Freshness::Stamp(_)) =>
+            {
+                &unicast.peers
+            }
+            Transport::Unicast(_) | Transport::Multicast { .. } => return true,
+        };
+        let from = datagram.source;
+        let Some(peer) = peers.iter().find(|peer| peer.address == from) else {
+            self.counters.rare().source_errors += 1;
+            if self.remarks.is_new(now, Remark::Stranger) {
+                warn!(instance = %self.name, "unicast source address {from} not a unicast peer");
+            }
+            return false;
+        };
+        let (min, max) = (peer.min_ttl, peer.max_ttl);
+        match datagram.hop_limit {
+            Some(hops) if !(min..=max).contains(&hops) => {
+                self.counters.rare().hop_limit_errors += 1;
+                if self.remarks.is_new(now, Remark::PeerHops) {
+                    warn!(instance = %self.name, "TTL/HL {hops} from {from} not in range [{min}, {max}]");
+                }
+                false
+            }
+            Some(_) | None => true,
+        }
+    }
+
+    /// Logs the differences between an advert and the configuration that do not make it invalid; rolling
+    /// changes of a cluster depend on that. Returns whether there are none.
+    //=> check_consistency
+    fn compare(&mut self, now: Instant, from: IpAddr, advert: &Heard<'_>, out: &mut Vec<Action>) -> bool {
+        let own = self.settings.advert_interval;
+        let same_interval = advert.interval == own;
+        if !same_interval && self.remarks.is_new(now, Remark::Interval) {
+            info!(
+                instance = %self.name, %from,
+                "advertisement interval mismatch ours = {} centi-sec rcv'd={} centi-sec",
+                own.duration().as_millis() / 10, advert.interval.duration().as_millis() / 10
+            );
+        }
+        let form_matters = own.version() == Version::V3 && from.is_ipv4();
+        let same_form = !form_matters || advert.form == checksum_form(&self.settings);
+        if !same_form && self.remarks.is_new(now, Remark::ChecksumForm) {
+            info!(instance = %self.name, %from, theirs = ?advert.form, "accepting the other VRRPv3 checksum form");
+        }
+        let known_master =
+            matches!(self.phase, Phase::Backup(_)) && self.master.is_some_and(|(master, _)| master == from);
+        let skips_set = self.settings.skip_check_adv_addr && known_master;
+        let same_addresses = self.lists_our_addresses(advert, skips_set);
+        if !same_addresses {
+            self.counters.rare().address_list_errors += 1;
+            if self.remarks.is_new(now, Remark::AddressList) {
+                self.warn_of_other_addresses(from, advert);
+            }
+            self.disagrees(now, Conflict::Disagreement(from, Difference::Addresses), out);
+        }
+        same_interval && same_form && same_addresses
+    }
+
+    fn lists_our_addresses(&self, advert: &Heard<'_>, count_only: bool) -> bool {
+        advert.listing.count() == self.settings.addresses.len()
+            && (count_only
+                || advert.listing.iter().eq(self.own_addresses())
+                || advert.listing.iter().all(|theirs| self.own_addresses().any(|own| own == theirs)))
+    }
+
+    fn own_addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.settings.addresses.iter().map(|address| address.prefix.address())
+    }
+
+    fn warn_of_other_addresses(&self, from: IpAddr, advert: &Heard<'_>) {
+        let (ours, theirs) = (self.settings.addresses.len(), advert.listing.count());
+        let missing = self.own_addresses().find(|own| advert.listing.iter().all(|theirs| theirs != *own));
+        let (priority, list) = (advert.priority.byte(), in_words(advert.listing.iter()));
+        match missing {
+            Some(missing) if ours == theirs => warn!(
+                instance = %self.name,
+                "ip address associated with VRID {} not present in advert from {from}: {missing}; it has priority \
+                 {priority} and lists {list}",
+                self.settings.vrid
+            ),
+            Some(_) | None => warn!(
+                instance = %self.name,
+                "expected {ours} VIPs but received {theirs} from {from}, which has priority {priority} and lists {list}"
+            ),
+        }
+    }
+
+    /// Handles an advert in BACKUP; timers count from `arrived`. Returns whether its sender is accepted as
+    /// master for as long as it sends the same.
+    //=> receive_in_backup
+    fn hear_in_backup(
+        &mut self,
+        now: Instant,
+        arrived: Instant,
+        backup: Backup,
+        from: IpAddr,
+        advert: &Heard<'_>,
+    ) -> bool {
+        let priority = match advert.priority {
+            WirePriority::Release => {
+                debug!(instance = %self.name, %from, "Backup received priority 0 advertisement");
+                let wishes = backup.wishes && self.replaces().is_none();
+                let left = Backup { since: arrived, wait: Wait::Skew, wishes, loser_ends: None, ..backup };
+                self.phase = Phase::Backup(left);
+                return false;
+            }
+            WirePriority::Is(priority) => priority,
+        };
+        let is_offered = self.is_offered(from, priority);
+        if self.respects(priority) && !is_offered {
+            self.follow(arrived, None, from, priority, advert);
+            return true;
+        }
+        let patience_ends = match self.settings.preemption {
+            Preemption::Delayed(delay) if !is_offered => Some(backup.patience_ends.unwrap_or(now + delay)),
+            Preemption::Delayed(_) | Preemption::Immediate | Preemption::Never => None,
+        };
+        if patience_ends.is_some_and(|ends| now < ends) {
+            self.follow(arrived, patience_ends, from, priority, advert);
+            return false;
+        }
+        let ours = self.conditions.priority;
+        let silence = master_down(ours, advert.interval, self.settings.down_timer_adverts);
+        let (loser, loser_ends) = (Some((from, priority)), Some(arrived + silence));
+        // A backup that waits for this master's lease may extend its timer again after each advert.
+        let is_excused = backup.is_excused && self.replaces().is_none();
+        self.phase = Phase::Backup(Backup { loser, loser_ends, is_excused, ..backup });
+        if self.remarks.is_new(now, Remark::Discarded) {
+            info!(instance = %self.name, "received lower priority ({priority}) advert from {from} - discarding");
+        }
+        false
+    }
+
+    /// Accepts `from` as master: adopts its advert interval and restarts the master-down timer.
+    fn follow(
+        &mut self,
+        arrived: Instant,
+        patience_ends: Option<Instant>,
+        from: IpAddr,
+        priority: Priority,
+        advert: &Heard<'_>,
+    ) {
+        if self.master.is_none_or(|(master, _)| master != from) {
+            self.remarks.forget();
+            debug!(instance = %self.name, %priority, "master set to {from}");
+        }
+        self.master = Some((from, priority));
+        self.last_master = Some(priority);
+        self.master_interval = advert.interval;
+        self.phase = Phase::Backup(Backup { patience_ends, ..Backup::waiting(arrived, Wait::MasterDown) });
+    }
+
+    /// Handles an advert while a stalled master listens for a replacement. It sends no answer in this phase.
+    //=> receive_while_listening
+    fn hear_while_listening(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        advert: &Heard<'_>,
+        out: &mut Vec<Action>,
+    ) {
+        let WirePriority::Is(priority) = advert.priority else { return };
+        self.doubt_lease();
+        let loses = self.settings.preemption == Preemption::Never || self.wins(priority, from);
+        if loses && !self.stays_by_lease(now, from, priority, out) {
+            info!(instance = %self.name, %from, %priority, "another master took over while we were not running");
+            self.yield_to(now, from, priority, advert, out);
+        }
+    }
+
+    //=> receive_in_master
+    fn hear_in_master(&mut self, now: Instant, from: IpAddr, advert: &Heard<'_>, out: &mut Vec<Action>) {
+        let WirePriority::Is(priority) = advert.priority else {
+            debug!(instance = %self.name, %from, "Master received priority 0 message");
+            // A backup that gets no answer becomes MASTER after its skew time, which for most priorities is
+            // at least this gap.
+            let gap = ANSWER_GAP.min(self.settings.advert_interval.duration() / 256);
+            if self.may_answer(now, gap, true) {
+                self.advertise(now, out);
+            }
+            return;
+        };
+        self.doubt_lease();
+        let ours = self.conditions.priority;
+        if priority == ours && self.conditions.path.as_ref().is_some_and(|path| path.source == from) {
+            if self.remarks.is_new(now, Remark::OwnAddress) {
+                warn!(
+                    instance = %self.name, %from,
+                    "WARNING - equal priority advert received from remote host with our IP address."
+                );
+            }
+            self.disagrees(now, Conflict::SecondMaster(from, priority), out);
+            return;
+        }
+        if priority == ours && ours.is_owner() && self.remarks.is_new(now, Remark::TwoOwners) {
+            warn!(
+                instance = %self.name,
+                "CONFIGURATION ERROR: local instance and {from} are both configured as address owner, please resolve"
+            );
+        }
+        let loses = self.wins(priority, from);
+        if loses && self.stays_by_lease(now, from, priority, out) {
+            // The advert makes the other master check its lease. The rate limit keeps two such masters from
+            // answering each other forever.
+            if self.may_answer(now, self.settings.advert_interval.duration(), true) {
+                self.advertise(now, out);
+            }
+        } else if loses {
+            let why = if priority > ours {
+                format!("higher priority {priority}, ours {ours}")
+            } else {
+                format!("same priority {priority} but higher IP address than ours")
+            };
+            info!(instance = %self.name, "Master received advert from {from} with {why}");
+            if self.settings.higher_prio_send_advert {
+                self.advertise(now, out);
+            }
+            self.yield_to(now, from, priority, advert, out);
+        } else {
+            self.answer_loser(now, from, priority, out);
+        }
+    }
+
+    /// Whether the other master wins the election against this one (RFC 9568 §6.4.3).
+    //=> peer_wins
+    fn wins(&self, priority: Priority, from: IpAddr) -> bool {
+        let ours = self.conditions.priority;
+        let higher_address = || self.conditions.path.as_ref().is_some_and(|path| from > path.source);
+        priority > ours || (priority == ours && higher_address())
+    }
+
+    /// Leaves MASTER for a higher-priority master. No priority 0 advert is needed, because the peer is MASTER
+    /// already.
+    fn yield_to(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        priority: Priority,
+        advert: &Heard<'_>,
+        out: &mut Vec<Action>,
+    ) {
+        self.withdraw(out);
+        self.master = Some((from, priority));
+        self.last_master = Some(priority);
+        self.master_interval = advert.interval;
+        let why = if self.conditions.duty == Duty::Yielding {
+            Reason::Switchover(Some((from, priority)))
+        } else {
+            Reason::BetterMaster(from, priority)
+        };
+        self.enter_backup(now, Wait::MasterDown, why, out);
+    }
+
+    /// Answers a lower-priority master at once (RFC 9568 §6.4.3), so that it yields and switches relearn this
+    /// node's port.
+    //=> answer_lower_priority
+    fn answer_loser(&mut self, now: Instant, from: IpAddr, priority: Priority, out: &mut Vec<Action>) {
+        let ours = self.conditions.priority;
+        if self.remarks.is_new(now, Remark::Discarded) {
+            let relation = if priority == ours { "same" } else { "lower" };
+            info!(
+                instance = %self.name,
+                "Received advert from {from} with {relation} priority {priority}, ours {ours}, forcing new election"
+            );
+        }
+        self.watch_rival(now, from, priority, out);
+        let advertises = !self.settings.lower_prio_no_advert;
+        let answers = self.may_answer(now, ANSWER_GAP, advertises);
+        if answers && advertises {
+            self.advertise(now, out);
+        }
+        self.announce_over_loser(now, out);
+        if answers {
+            self.notify(NoticeKind::HeardLowerPriority, out);
+        }
+    }
+
+    /// Returns whether an answer may be sent now. If not, and `by_advert` is set, one early advert answers
+    /// all packets of the gap: a flood must not cause a flood of answers.
+    //=> take_answer_slot
+    fn may_answer(&mut self, now: Instant, gap: Duration, by_advert: bool) -> bool {
+        let Phase::Master(master) = &mut self.phase else { return false };
+        match master.answered {
+            // The advert that answers this packet is already scheduled.
+            Some(answered) if now < answered => false,
+            Some(answered) if now < answered + gap => {
+                if by_advert {
+                    let planned = answered + gap;
+                    master.answered = Some(planned);
+                    master.next_advert = master.next_advert.min(planned);
+                }
+                false
+            }
+            Some(_) | None => {
+                master.answered = Some(now);
+                true
+            }
+        }
+    }
+
+    /// Warns of a split brain: a lower-priority master that receives this node's adverts would have yielded
+    /// by now.
+    //=> detect_split_brain
+    fn watch_rival(&mut self, now: Instant, from: IpAddr, priority: Priority, out: &mut Vec<Action>) {
+        let is_split_brain = self.disagrees(now, Conflict::SecondMaster(from, priority), out);
+        if is_split_brain && self.remarks.is_new(now, Remark::Rival) {
+            warn!(
+                instance = %self.name,
+                "{from} stays MASTER with priority {priority} although ours is {}: it does not hear our adverts, or \
+                 rejects them; is the link one-way, does a firewall or a switch drop them, does its authentication \
+                 differ?",
+                self.conditions.priority
+            );
+        }
+    }
+
+    /// The fast path of a backup: handles an advert that equals the previous one. Returns `false`, and does
+    /// nothing, for any other packet.
+    #[inline]
+    //=> receive_repeated
+    pub fn hear_again(&mut self, now: Instant, datagram: &Datagram<'_>) -> bool {
+        if !self.last_heard.contains(datagram, self.master, self.master_interval)
+            || !matches!(self.phase, Phase::Backup(_))
+        {
+            return false;
+        }
+        self.counters.received += 1;
+        let came = came_at(now, datagram.waited, self.master_interval);
+        self.phase = Phase::Backup(Backup::waiting(came, Wait::MasterDown));
+        true
+    }
+}
+
+/// Sending adverts and notifications.
+impl Instance {
+    /// The fast path of a master: sends the periodic advert and returns the next deadline. Returns `None`,
+    /// and does nothing, if [`Self::due`] has more to do.
+    ///
+    /// The next advert is moved ahead of `ahead` batches of other instances that would be due at the same
+    /// time. It is early once, and never late.
+    #[inline]
+    //=> advertise_fast
+    pub fn only_advertise(&mut self, now: Instant, ahead: usize, out: impl FnMut(Action)) -> Option<Instant> {
+        let Phase::Master(master) = &self.phase else { return None };
+        let interval = self.settings.advert_interval.duration();
+        let next = master.next_advert + if ahead == 0 { interval } else { interval - lead(ahead, interval) };
+        let others = Instant::earliest(&[master.bursts.deadline(), self.conflicts_end_at()]);
+        // A master that is late by a whole interval may have been stalled.
+        let is_ordinary = !master.listening && master.next_advert <= now && now < next;
+        let has_more = self.settings.timer_expired_backup.is_some() || others.is_some_and(|at| at <= now);
+        if !is_ordinary || has_more {
+            return None;
+        }
+        self.advertise_until(now, next, out);
+        Some(others.map_or(next, |at| at.min(next)))
+    }
+
+    fn advertise_if_due(&mut self, now: Instant, out: &mut Vec<Action>) {
+        let Phase::Master(master) = &mut self.phase else { return };
+        if now < master.next_advert {
+            return;
+        }
+        if master.listening {
+            master.listening = false;
+            info!(instance = %self.name, "no better master was heard; staying in MASTER STATE");
+            self.start_mastership(now, now);
+            self.send(now, WirePriority::Is(self.conditions.priority), out);
+            self.take_addresses(out);
+        } else {
+            let interval = self.settings.advert_interval.duration();
+            let next = master.next_advert + interval;
+            self.advertise_until(now, if next > now { next } else { now + interval }, |action| {
+                out.push(action)
+            });
+        }
+    }
+
+    /// Sends an advert now, and restarts the advert timer.
+    fn advertise(&mut self, now: Instant, out: &mut Vec<Action>) {
+        self.advertise_until(now, now + self.settings.advert_interval.duration(), |action| out.push(action));
+    }
+
+    /// Sends an advert now, and schedules the next one for `next`. Periodic adverts count from their planned
+    /// time, so that delays do not accumulate.
+    #[inline]
+    fn advertise_until(&mut self, now: Instant, next: Instant, out: impl FnMut(Action)) {
+        if let Phase::Master(master) = &mut self.phase {
+            master.last_advert = now;
+            master.asleep = Duration::ZERO;
+            // This advert answers every packet received so far.
+            master.answered = master.answered.map(|answered| answered.min(now));
+            master.next_advert = next;
+        }
+        if !self.is_quiet(now) {
+            self.transmit(now, WirePriority::Is(self.conditions.priority), out);
+        }
+    }
+
+    /// Sends priority 0 over `way`, if there is one, even during `vrrp_startup_delay`.
+    fn send_release(&mut self, now: Instant, way: Option<WayOut>, out: &mut Vec<Action>) {
+        if let (Some(way), Some(path)) = (way, &mut self.conditions.path) {
+            path.interface = way.interface;
+            self.transmit(now, WirePriority::Release, |action| out.push(action));
+        }
+    }
+
+    /// Sends one advert to the multicast group or to every unicast peer, except during `vrrp_startup_delay`.
+    fn send(&mut self, now: Instant, priority: WirePriority, out: &mut Vec<Action>) {
+        if !self.is_quiet(now) {
+            self.transmit(now, priority, |action| out.push(action));
+        }
+    }
+
+    fn transmit(&mut self, now: Instant, priority: WirePriority, mut out: impl FnMut(Action)) {
+        let Some(path) = &self.conditions.path else { return };
+        self.id = self.id.checked_add(1).unwrap_or(1);
+        self.counters.sent += 1;
+        if priority == WirePriority::Release {
+            self.counters.rare().release_sent += 1;
+            debug!(instance = %self.name, "sent 0 priority");
+        }
+        let settings = &self.settings;
+        let authentication = self.authenticity.next(now);
+        let to = |destination, interface, hop_limit| {
+            Action::Send(Transmission {
+                advert: Advert {
+                    vrid: settings.vrid,
+                    priority,
+                    interval: settings.advert_interval,
+                    addresses: self.listed.clone(),
+                },
+                authentication: authentication.clone(),
+                checksum: checksum_form(settings),
+                source: path.source,
+                destination,
+                interface,
+                hop_limit,
+                id: self.id,
+            })
+        };
+        match &settings.transport {
+            Transport::Multicast { group } => out(to(*group, path.interface, Some(255))),
+            Transport::Unicast(unicast) => {
+                let hop_limit = unicast.ttl.or(path.source.is_ipv4().then_some(255));
+                for peer in &unicast.peers {
+                    out(to(peer.address, path.interface, hop_limit));
+                }
+            }
+        }
+        self.tell_a_successor(now, out);
+    }
+
+    /// Saves the replay state if that is due. A restarted worker can tolerate a slightly outdated one.
+    #[inline]
+    //=> save_replay_state
+    fn tell_a_successor(&mut self, now: Instant, out: impl FnOnce(Action)) {
+        if self.authenticity.is_worth_telling(now) {
+            out(Action::Remember(self.name.clone(), self.known_state()));
+        }
+    }
+
+    /// Reports a priority change for `notify_priority_changes`, before any state change that it causes.
+    //=> notify_priority_change
+    fn tell_changed_priority(&mut self, before: Priority, out: &mut Vec<Action>) {
+        let state = self.known_state();
+        if before != self.conditions.priority && state != State::Init && self.settings.notify.priority_changes
+        {
+            self.notify(NoticeKind::PriorityChanged(state), out);
+        }
+    }
+
+    /// Reports the unchanged state for `fifo_write_vrrp_states_on_reload`.
+    //=> notify_kept_state
+    pub fn tell_kept_state(&mut self, out: &mut Vec<Action>) {
+        if self.state() != State::Init {
+            self.notify(NoticeKind::Kept(self.known_state()), out);
+        }
+    }
+
+    /// Emits a notification. A state that has already been notified is not repeated.
+    fn notify(&mut self, kind: NoticeKind, out: &mut Vec<Action>) {
+        if self.is_withheld && kind == NoticeKind::Entered(State::Master) {
+            // MASTER is notified only when the VIPs have been added.
+            return;
+        }
+        if let NoticeKind::Entered(state) = kind
+            && self.told.replace(state) == Some(state)
+            && !std::mem::take(&mut self.tells_again)
+        {
+            // This happens only after a restart: the previous worker has already run the scripts.
+            return;
+        }
+        out.push(Action::Notify(Notice {
+            name: self.name.clone(),
+            kind,
+            subject: Subject::Instance(self.conditions.priority),
+            scripts: self.settings.notify.clone(),
+            reason: self.reason,
+        }));
+    }
+
+    /// Raises or clears an alert for the instance's takeover.
+    //=> notify_alert
+    pub fn tell_trouble(&mut self, what: Trouble, is_over: bool, out: &mut Vec<Action>) {
+        self.troubles.retain(|known| *known != what);
+        self.troubles.extend((!is_over).then_some(what));
+        self.notify(NoticeKind::Trouble { what, state: self.known_state(), is_over }, out);
+    }
+
+    /// Clears all alerts, because nothing else will after the instance has stopped.
+    //=> clear_alerts
+    fn end_all_troubles(&mut self, out: &mut Vec<Action>) {
+        for what in std::mem::take(&mut self.troubles) {
+            self.tell_trouble(what, true, out);
+        }
+    }
+}
+
+/// The VIPs, routes and rules of a master.
+impl Instance {
+    /// Returns the VIPs that the instance holds: all of them in MASTER unless they are withheld, otherwise
+    /// none.
+    pub fn held(&self) -> &[InterfaceAddress] {
+        match (&self.phase, &self.conditions.path) {
+            (Phase::Master(_), Some(path)) if !self.is_withheld => &path.addresses,
+            _ => &[],
+        }
+    }
+
+    /// Returns the routes and rules that the instance holds: all of them in MASTER unless they are withheld,
+    /// otherwise none.
+    pub fn held_routing(&self) -> &[Routing] {
+        match (&self.phase, &self.conditions.path) {
+            (Phase::Master(_), Some(path)) if !self.is_withheld => &path.routing,
+            _ => &[],
+        }
+    }
+
+    /// Adds the routes of an interface that came up. The kernel dropped them when it went down, mostly
+    /// without a notification.
+    pub fn restore_routing(&self, interface: IfIndex, out: &mut Vec<Action>) {
+        let lost = self.held_routing().iter().filter(|routing| routing.may_go_with(interface));
+        hold_routing(&lost.cloned().collect(), out);
+    }
+
+    /// Adds `routes` again unless the instance has released its routes meanwhile; those that exist are left alone.
+    pub fn restore_routes(&self, routes: &Arc<[Routing]>, out: &mut Vec<Action>) {
+        if !self.held_routing().is_empty() {
+            hold_routing(routes, out);
+        }
+    }
+
+    /// Restores a VIP that the kernel removed together with another address. Returns whether the instance
+    /// holds it.
+    pub fn restore_address(&self, interface: IfIndex, address: IpAddr, out: &mut Vec<Action>) -> bool {
+        let lost = |held: &&InterfaceAddress| {
+            (held.interface, held.address.prefix.address()) == (interface, address)
+        };
+        let lost: Arc<[_]> = self.held().iter().filter(lost).cloned().collect();
+        let is_held = !lost.is_empty();
+        out.extend(is_held.then_some(Action::AddAddresses(lost)));
+        is_held
+    }
+
+    /// Adds all held VIPs again.
+    //=> reapply_vips
+    pub fn hold_again(&self, out: &mut Vec<Action>) {
+        if !self.held().is_empty() {
+            out.extend(
+                self.conditions.path.as_ref().map(|path| Action::AddAddresses(path.addresses.clone())),
+            );
+        }
+    }
+
+    /// First step of [`Self::reconfigure`]: removes the VIPs, routes and rules that the conditions `later` do
+    /// not have.
+    pub fn retire(&mut self, later: &Circumstances, out: &mut Vec<Action>) {
+        if self.is_withheld {
+            return;
+        }
+        let later = later.path.as_ref();
+        let stays = |held: &InterfaceAddress| later.is_some_and(|path| path.addresses.contains(held));
+        let (kept, gone): (Vec<_>, Vec<_>) = self.held().iter().cloned().partition(stays);
+        let stays = |held: &Routing| later.is_some_and(|path| path.routing.contains(held));
+        let (kept_routing, gone_routing): (Vec<_>, Vec<_>) =
+            self.held_routing().iter().cloned().partition(stays);
+        let gone = gone.into();
+        remove_resources(&gone_routing.into(), &gone, out);
+        self.unblock(&gone, out);
+        if let (Phase::Master(_), Some(path)) = (self.phase, &mut self.conditions.path) {
+            path.addresses = kept.into();
+            path.routing = kept_routing.into();
+        }
+    }
+
+    /// Adds the VIPs, routes and rules of a master and sends the first announcement burst, unless the VIPs
+    /// are withheld.
+    //=> add_resources
+    fn take_addresses(&self, out: &mut Vec<Action>) {
+        let Some(path) = self.conditions.path.as_ref().filter(|_| !self.is_withheld) else { return };
+        debug!(instance = %self.name, "setting VIPs.");
+        self.hold(&path.addresses, out);
+        hold_routing(&path.routing, out);
+        self.announce(self.settings.announce.repeat.get(), out);
+    }
+
+    /// Removes the VIPs, routes and rules of a master. The caller enters the next state.
+    fn withdraw(&mut self, out: &mut Vec<Action>) {
+        self.counters.rare().released_master += 1;
+        debug!(instance = %self.name, "removing VIPs.");
+        if let Some(path) = &self.conditions.path {
+            remove_resources(&path.routing, &path.addresses, out);
+            self.unblock(&path.addresses, out);
+        }
+    }
+
+    /// Updates a master's VIPs and routes after a change of its interfaces or its MAC address.
+    fn follow_path(&mut self, now: Instant, before: &Circumstances, out: &mut Vec<Action>) {
+        if self.is_withheld {
+            return;
+        }
+        let (Some(old), Some(new)) = (&before.path, &self.conditions.path) else { return };
+        let added = without(&new.addresses, &old.addresses);
+        let moved =
+            !added.is_empty() || new.announcements.iter().any(|item| !old.announcements.contains(item));
+        // These VIPs vanished with their interface. Whatever uses the addresses there later must not be
+        // blocked.
+        self.unblock(&without(&old.addresses, &new.addresses), out);
+        self.hold(&added, out);
+        hold_routing(&without(&new.routing, &old.routing), out);
+        // A stalled master announces nothing until it has finished listening, and then everything.
+        if let (true, Phase::Master(master)) = (moved, self.phase)
+            && !master.listening
+        {
+            self.announce(self.settings.announce.repeat.get(), out);
+            self.phase = Phase::Master(self.with_bursts_anew(now, master));
+        }
+    }
+
+    /// Adds VIPs. Without Accept_Mode (RFC 9568 §6.1) their packets are blocked first.
+    //=> add_vips
+    fn hold(&self, addresses: &Arc<[InterfaceAddress]>, out: &mut Vec<Action>) {
+        self.block(addresses, out);
+        if !addresses.is_empty() {
+            out.push(Action::AddAddresses(addresses.clone()));
+        }
+    }
+
+    /// Blocks packets for `addresses`, unless the instance has Accept_Mode.
+    fn block(&self, addresses: &Arc<[InterfaceAddress]>, out: &mut Vec<Action>) {
+        if self.settings.blocks_packets() && !addresses.is_empty() {
+            out.push(Action::BlockPackets(addresses.clone()));
+        }
+    }
+
+    /// Removes the packet block for addresses that the instance no longer holds.
+    fn unblock(&self, addresses: &Arc<[InterfaceAddress]>, out: &mut Vec<Action>) {
+        if self.settings.blocks_packets() && !addresses.is_empty() {
+            out.push(Action::UnblockPackets(addresses.clone()));
+        }
+    }
+
+    /// Blocks or unblocks the held VIPs if the `next` settings change Accept_Mode.
+    fn change_accept_mode(&self, next: &VrrpInstance, out: &mut Vec<Action>) {
+        if self.held().is_empty() {
+            return;
+        }
+        match (self.settings.blocks_packets(), next.blocks_packets()) {
+            (false, true) => out.push(Action::BlockPackets(self.held().into())),
+            (true, false) => out.push(Action::UnblockPackets(self.held().into())),
+            (true, true) | (false, false) => {}
+        }
+    }
+
+    /// Returns the state that notify scripts and status output show: a master whose VIPs are withheld appears
+    /// as BACKUP.
+    //=> reported_state
+    pub fn known_state(&self) -> State {
+        match self.state() {
+            State::Master if self.is_withheld => State::Backup,
+            state => state,
+        }
+    }
+
+    fn log_mastership(&self, why: &str) {
+        if self.is_withheld {
+            info!(instance = %self.name, reason = %why, "taking over; its services come first");
+        } else {
+            info!(instance = %self.name, reason = %why, "Entering MASTER STATE");
+        }
+    }
+
+    /// Withholds the VIPs until [`Self::release`]: a master removes them but keeps advertising.
+    //=> withhold_vips
+    pub fn withhold(&mut self, out: &mut Vec<Action>) {
+        if self.is_withheld {
+            return;
+        }
+        if matches!(self.phase, Phase::Master(_)) {
+            self.withdraw(out);
+            self.is_withheld = true;
+            info!(instance = %self.name, "its addresses wait for services");
+            self.notify(NoticeKind::Entered(State::Backup), out);
+        }
+        self.is_withheld = true;
+    }
+
+    /// Stops withholding the VIPs. A master adds them now.
+    //=> allow_vips
+    pub fn release(&mut self, now: Instant, out: &mut Vec<Action>) {
+        if !std::mem::take(&mut self.is_withheld) {
+            return;
+        }
+        if let Phase::Master(master) = self.phase {
+            if !master.listening {
+                self.phase = Phase::Master(self.with_bursts_anew(now, master));
+                self.take_addresses(out);
+            }
+            info!(instance = %self.name, "Entering MASTER STATE");
+            self.notify(NoticeKind::Entered(State::Master), out);
+        }
+    }
+
+    /// Assigns the VIPs, routes and rules again after another program removed `lost`, without leaving MASTER.
+    pub fn reassign(&mut self, now: Instant, lost: &dyn Display, out: &mut Vec<Action>) {
+        if let Phase::Master(master) = self.phase
+            && !master.listening
+            && !self.is_withheld
+        {
+            warn!(instance = %self.name, "{lost} was removed by another program; restoring it, because services run here");
+            self.phase = Phase::Master(self.with_bursts_anew(now, master));
+            self.take_addresses(out);
+        }
+    }
+
+    /// Leaves MASTER because the services cannot run here. If no peer takes over, the instance becomes MASTER
+    /// again after the master-down interval.
+    pub fn resign_for_services(&mut self, now: Instant, out: &mut Vec<Action>) {
+        if matches!(self.phase, Phase::Master(_)) {
+            self.send(now, WirePriority::Release, out);
+            self.withdraw(out);
+            self.enter_backup(now, Wait::MasterDown, Reason::Services, out);
+        }
+    }
+}
+
+/// Announcing and defending the VIPs.
+impl Instance {
+    /// Announces all VIPs `repeat` times, unless they are withheld.
+    fn announce(&self, repeat: u32, out: &mut Vec<Action>) {
+        let Some(path) = self.conditions.path.as_ref().filter(|_| !self.is_withheld) else { return };
+        if repeat > 0 && !path.announcements.is_empty() {
+            out.push(Action::Announce { addresses: path.announcements.clone(), repeat });
+        }
+    }
+
+    /// Repeats the first announcement burst, for `vrrpd announce`.
+    pub fn announce_again(&self, out: &mut Vec<Action>) {
+        self.announce(self.settings.announce.repeat.get(), out);
+    }
+
+    /// Returns `master` with an announcement schedule whose first burst is sent at `now`.
+    //=> with_restarted_bursts
+    fn with_bursts_anew(&self, now: Instant, master: Master) -> Master {
+        Master { bursts: Bursts::after_first(now, &self.settings.announce), ..master }
+    }
+
+    fn announce_if_due(&mut self, now: Instant, out: &mut Vec<Action>) {
+        let schedule = self.settings.announce;
+        let Phase::Master(master) = &mut self.phase else { return };
+        if !master.listening {
+            let (rounds, extra) =
+                (master.bursts.due(now, &schedule), master.bursts.extra_due(now, &schedule));
+            let defence_rounds = master.bursts.claims.due(now);
+            self.announce(rounds, out);
+            self.defend(defence_rounds, out);
+            if extra {
+                self.announce_extra(out);
+            }
+        }
+    }
+
+    fn announce_extra(&self, out: &mut Vec<Action>) {
+        let Some(path) = self.conditions.path.as_ref().filter(|_| !self.is_withheld) else { return };
+        if !path.extra_announcements.is_empty() {
+            out.push(Action::Announce { addresses: path.extra_announcements.clone(), repeat: 1 });
+        }
+    }
+
+    /// Returns the VIPs that the instance announces: all of them while it holds them, otherwise none.
+    pub fn announced(&self) -> &[Announcement] {
+        match (&self.phase, &self.conditions.path) {
+            (Phase::Master(_), Some(path)) if !self.is_withheld => &path.announcements,
+            _ => &[],
+        }
+    }
+
+    /// Returns the VIPs that the instance announces when it holds them, whatever its current state.
+    pub fn announceable(&self) -> &[Announcement] {
+        self.conditions.path.as_ref().map_or(&[], |path| &path.announcements)
+    }
+
+    /// Returns the announced VIPs that are defended against other hosts.
+    ///
+    /// Addresses with `no_track` are never defended: an external manager such as OpenStack Neutron moves them
+    /// between hosts before it updates the configuration.
+    pub fn defended(&self) -> &[Announcement] {
+        match (&self.phase, &self.conditions.path) {
+            (Phase::Master(_), Some(path)) if !self.is_withheld => &path.defended,
+            _ => &[],
+        }
+    }
+
+    /// Whether `claim` maps a defended address on `interface` to another MAC address.
+    pub fn is_contradicted_by(&self, interface: IfIndex, claim: &Claim) -> bool {
+        let matches = |own: &Announcement| own.interface == interface && own.address == claim.address;
+        self.defended().iter().any(|own| matches(own) && own.mac != claim.mac)
+    }
+
+    /// Answers another host's `claim` to a VIP by announcing the defended addresses, with exponential
+    /// backoff.
+    //=> handle_claim
+    pub fn claimed(&mut self, now: Instant, interface: &IfName, claim: &Claim, out: &mut Vec<Action>) {
+        if self.keeps_silent(now) {
+            return;
+        }
+        let Phase::Master(master) = &mut self.phase else { return };
+        let rounds = master.bursts.claims.provoked(now, 1);
+        let is_a_fight = master.bursts.claims.is_a_fight();
+        let Claim { address, mac } = claim;
+        if is_a_fight && self.remarks.is_new(now, Remark::Contested) {
+            warn!(
+                instance = %self.name,
+                "{mac} on {interface} goes on to claim {address}, which we serve: another host has that address, or \
+                 another router serves it and does not hear our adverts"
+            );
+        } else if !is_a_fight && self.remarks.is_new(now, Remark::Claimed) {
+            info!(instance = %self.name, "{mac} on {interface} claims {address} as well; announcing our addresses again");
+        }
+        self.defend(rounds, out);
+        self.is_claimed(now, Conflict::Claimed(*address, *mac), is_a_fight, out);
+    }
+
+    /// Announces each defended address `repeat` times.
+    fn defend(&self, repeat: u32, out: &mut Vec<Action>) {
+        if repeat > 0 && !self.defended().is_empty() {
+            out.push(Action::Announce { addresses: self.defended().into(), repeat });
+        }
+    }
+}
+
+/// Conflicts with other hosts.
+impl Instance {
+    /// Returns the current conflicts with their start times.
+    pub fn conflicts(&self) -> impl Iterator<Item = (Instant, Conflict)> {
+        self.conflicts.certain()
+    }
+
+    /// Returns when [`Self::due`] must be called to end a conflict, in addition to [`Self::deadline`].
+    #[inline]
+    pub fn conflicts_end_at(&self) -> Option<Instant> {
+        self.conflicts.ends_at()
+    }
+
+    /// Records a conflicting advert from another router. Returns whether the conflict is confirmed.
+    //=> record_router_conflict
+    fn disagrees(&mut self, now: Instant, what: Conflict, out: &mut Vec<Action>) -> bool {
+        let threshold = self.patience().max(SHORTEST);
+        self.contest(now, what, threshold, out)
+    }
+
+    /// Records a host's claim to a VIP. `persists` is set if the claims have gone on for long. A known second
+    /// master is not reported again as a claim.
+    //=> record_claim_conflict
+    fn is_claimed(&mut self, now: Instant, what: Conflict, persists: bool, out: &mut Vec<Action>) {
+        let is_known = self.conflicts.has(|known| known.word() == what.word());
+        let has_second_master = self.conflicts.has(|known| matches!(known, Conflict::SecondMaster(..)));
+        if is_known || (persists && !has_second_master) {
+            self.contest(now, what, Duration::ZERO, out);
+        }
+    }
+
+    /// Records that the router `from` advertises one of the instance's VIPs with another VRID, or on the
+    /// wrong socket.
+    //=> record_foreign_router
+    pub fn is_shared(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        vrid: Vrid,
+        address: IpAddr,
+        out: &mut Vec<Action>,
+    ) {
+        self.disagrees(now, Conflict::ForeignRouter(from, vrid, address), out);
+    }
+
+    //=> record_conflict
+    fn contest(&mut self, now: Instant, what: Conflict, threshold: Duration, out: &mut Vec<Action>) -> bool {
+        if matches!(self.state(), State::Init | State::Fault) {
+            // In these states another router is expected to be MASTER.
+            return false;
+        }
+        let certainty = self.conflicts.saw(now, what, threshold);
+        if certainty == Certainty::SinceNow {
+            self.notify(NoticeKind::Conflict { what, state: self.known_state(), is_over: false }, out);
+        }
+        certainty != Certainty::NotYet
+    }
+
+    /// Ends the conflicts for which no packet has arrived for long enough.
+    fn end_old_conflicts(&mut self, now: Instant, out: &mut Vec<Action>) {
+        self.end_conflicts(|_, expires_at| now >= expires_at, out);
+    }
+
+    /// Ends the conflicts that exist only while the instance is MASTER.
+    fn end_conflicts_of_master(&mut self, out: &mut Vec<Action>) {
+        self.end_conflicts(|conflict, _| conflict.is_about_serving(), out);
+    }
+
+    fn end_all_conflicts(&mut self, out: &mut Vec<Action>) {
+        self.end_conflicts(|_, _| true, out);
+    }
+
+    fn end_conflicts(&mut self, is_over: impl Fn(Conflict, Instant) -> bool, out: &mut Vec<Action>) {
+        while let Some(what) = self.conflicts.take(&is_over) {
+            self.notify(NoticeKind::Conflict { what, state: self.known_state(), is_over: true }, out);
+        }
+    }
+}
+
+/// Stalls: this process or machine did not run for a while.
+impl Instance {
+    /// Accounts for a suspend of length `time`, which the monotonic clock left out. The next advert is due
+    /// that much earlier, unless a peer may have taken over.
+    //=> handle_suspend
+    pub fn slept(&mut self, now: Instant, time: Duration, out: &mut Vec<Action>) {
+        let Phase::Master(master) = &mut self.phase else { return };
+        master.asleep += time;
+        master.next_advert = if master.listening {
+            // No adverts were received during the suspend, so the listening period starts again.
+            now + self.settings.advert_interval.duration()
+        } else {
+            master.next_advert - time
+        };
+        self.give_up_if_stalled(now, out);
+        self.notice_stall(now);
+    }
+
+    /// Handles a wake-up that came `late`. Returns whether the timer was extended.
+    ///
+    /// A backup whose timer has expired, or nearly, waits two more intervals, once: often the whole physical
+    /// machine was paused, and the master with it. The timeout of a lower-priority master that it would
+    /// preempt is extended likewise.
+    //=> handle_late_wakeup
+    pub fn was_held_up(&mut self, now: Instant, late: Duration) -> bool {
+        let interval = self.master_interval.duration();
+        let threshold = if is_short(interval) { interval / 20 } else { interval };
+        let Phase::Backup(backup) = self.phase else { return false };
+        if late < threshold || backup.is_excused {
+            return false;
+        }
+        let until = now + interval * 2;
+        if self.replaces().is_some() {
+            let is_near = backup.loser_ends.is_some_and(|ends| ends < until);
+            if is_near {
+                self.phase = Phase::Backup(Backup { loser_ends: Some(until), is_excused: true, ..backup });
+            }
+            return is_near;
+        }
+        if backup.wait != Wait::MasterDown {
+            return false;
+        }
+        let ends = backup.since + self.wait(backup.wait);
+        if ends >= until {
+            return false;
+        }
+        let since = backup.since + until.since(ends);
+        self.phase = Phase::Backup(Backup { since, is_excused: true, ..backup });
+        true
+    }
+
+    /// Handles a clock jump of length `time`, which may have been a pause of the machine. If peers would have
+    /// taken over meanwhile, a master announces its VIPs again to repair neighbour caches.
+    //=> handle_clock_jump
+    pub fn may_have_been_away(&mut self, now: Instant, time: Duration, out: &mut Vec<Action>) {
+        if time <= self.patience() || self.keeps_silent(now) {
+            return;
+        }
+        let rounds = self.settings.announce.repeat.get();
+        if let Phase::Master(master) = &mut self.phase {
+            let rounds = master.bursts.defence.provoked(now, rounds);
+            self.announce(rounds, out);
+        }
+    }
+
+    /// Detects that a master has not advertised for as long as its peers wait, and may have been replaced. It
+    /// then keeps the VIPs but listens before it advertises again. Returns whether the master is listening.
+    //=> detect_stall
+    fn notice_stall(&mut self, now: Instant) -> bool {
+        let stalls_after = self.stalls_after();
+        let Phase::Master(master) = &mut self.phase else { return false };
+        let interval = self.settings.advert_interval.duration();
+        if !master.listening && master.silence(now) > stalls_after {
+            warn!(
+                instance = %self.name,
+                silent_ms = master.silence(now).as_millis(),
+                "was stalled; listening for another master before advertising again"
+            );
+            master.listening = true;
+            master.next_advert = now + interval;
+        }
+        master.listening
+    }
+
+    /// Whether the instance is a stalled master, which must not advertise or announce its VIPs until it has
+    /// listened.
+    //=> is_stalled
+    pub fn keeps_silent(&self, now: Instant) -> bool {
+        let Phase::Master(master) = &self.phase else { return false };
+        master.listening || master.silence(now) > self.stalls_after()
+    }
+
+    /// Returns the silence after which a master counts as stalled. With short intervals the peers may wait
+    /// two intervals longer, so an immediate advert keeps the VIPs here.
+    //=> stall_threshold
+    fn stalls_after(&self) -> Duration {
+        let interval = self.settings.advert_interval.duration();
+        self.patience() + if is_short(interval) { interval * 2 } else { Duration::ZERO }
+    }
+
+    /// Returns the minimum time that peers wait for an advert. It is at least two intervals, because with
+    /// `down_timer_adverts 1` the normal gap between adverts would count as a stall.
+    //=> min_peer_timeout
+    fn patience(&self) -> Duration {
+        self.settings.advert_interval.duration() * u32::from(self.settings.down_timer_adverts.max(2))
+    }
+
+    /// Implements `timer_expired_backup`: after a stall longer than the master-down interval of the best
+    /// peer, that peer is certainly MASTER. The VIPs are removed at once, without a priority 0 advert.
+    fn give_up_if_stalled(&mut self, now: Instant, out: &mut Vec<Action>) {
+        let (Phase::Master(master), Some(best)) = (&self.phase, self.settings.timer_expired_backup) else {
+            return;
+        };
+        let timeout = master_down(best, self.settings.advert_interval, self.settings.down_timer_adverts);
+        let silent = master.silence(now);
+        if silent >= timeout {
+            warn!(
+                instance = %self.name,
+                silent_ms = silent.as_millis(),
+                "was stalled; another router serves by now, returning to BACKUP"
+            );
+            self.withdraw(out);
+            self.enter_backup(now, Wait::MasterDown, Reason::Stalled, out);
+        }
+    }
+}
+
+/// Sync groups.
+impl Instance {
+    /// Sets whether the instance is in a sync group, which then decides when it may become MASTER.
+    pub fn set_grouped(&mut self, grouped: bool) {
+        self.grouped = grouped;
+    }
+
+    /// Whether the instance is a backup whose master-down timer has expired.
+    pub fn is_due_to_claim(&self, now: Instant) -> bool {
+        self.may_serve()
+            && matches!(self.phase, Phase::Backup(backup) if now >= backup.since + self.wait(backup.wait))
+    }
+
+    /// Whether the instance would become MASTER now, but waits for its sync group or its lease.
+    pub fn is_ready_to_claim(&self) -> bool {
+        self.may_serve() && matches!(self.phase, Phase::Backup(Backup { wishes: true, .. }))
+    }
+
+    /// Whether the instance is a backup that accepts a current master.
+    pub fn follows_a_master(&self) -> bool {
+        matches!(self.phase, Phase::Backup(_)) && self.master().is_some()
+    }
+
+    /// Restarts the expired master-down timer, because other members of the sync group still have a master.
+    pub fn wait_for_group(&mut self, now: Instant) {
+        self.miss_loser(now);
+        if let Phase::Backup(backup) = &mut self.phase {
+            debug!(instance = %self.name, "Receive advertisement timeout; waiting for the sync group");
+            backup.since = now;
+            backup.wait = Wait::MasterDown;
+            backup.wishes = true;
+            self.master = None;
+        }
+    }
+
+    /// Becomes MASTER, unless the instance is not in BACKUP, may not be MASTER, or lacks its lease.
+    pub fn claim(&mut self, now: Instant, out: &mut Vec<Action>) {
+        if self.may_serve() && !self.lacks_lease() && matches!(self.phase, Phase::Backup(_)) {
+            debug!(instance = %self.name, "Receive advertisement timeout");
+            self.become_master(now, out);
+        }
+    }
+
+    /// Leaves MASTER because another member of its sync group has left it.
+    pub fn step_down(&mut self, now: Instant, how: StepDown, out: &mut Vec<Action>) {
+        if !matches!(self.phase, Phase::Master(_)) {
+            return;
+        }
+        match how {
+            StepDown::Resign => self.resign(now, Reason::Group, out),
+            StepDown::Silent => {
+                self.withdraw(out);
+                self.enter_backup(now, Wait::MasterDown, Reason::Group, out);
+            }
+        }
+    }
+
+    /// Announces the VIPs after this instance or another member of its sync group received a lower-priority
+    /// advert.
+    //=> announce_after_lower_priority
+    pub fn announce_over_loser(&mut self, now: Instant, out: &mut Vec<Action>) {
+        let schedule = self.settings.announce;
+        let rounds = match &mut self.phase {
+            Phase::Master(master) if !master.listening => {
+                master.bursts.after_lower(now, &schedule);
+                master.bursts.defence.provoked(now, schedule.lower_prio_repeat)
+            }
+            Phase::Init | Phase::Fault | Phase::Backup(_) | Phase::Master(_) => return,
+        };
+        self.announce(rounds, out);
+    }
+
+    /// Sends priority 0, releases the VIPs, and becomes MASTER again after the skew time unless a peer does.
+    fn resign(&mut self, now: Instant, why: Reason, out: &mut Vec<Action>) {
+        self.send(now, WirePriority::Release, out);
+        self.withdraw(out);
+        self.enter_backup(now, Wait::Skew, why, out);
+    }
+}
+
+/// Switchover and maintenance.
+impl Instance {
+    /// Releases the VIPs for a peer, and takes them back if no peer does. The administrative state must be
+    /// [`Duty::Hold`].
+    pub fn hand_over(&mut self, now: Instant, out: &mut Vec<Action>) {
+        if matches!(self.phase, Phase::Master(_)) {
+            self.send(now, WirePriority::Release, out);
+            self.withdraw(out);
+            self.enter_backup(now, Wait::Others, Reason::Switchover(None), out);
+        }
+    }
+
+    /// Returns the peer that currently advertises as master, unless it has sent priority 0.
+    pub fn active_master(&self) -> Option<(IpAddr, Priority)> {
+        match self.phase {
+            Phase::Backup(Backup { wait: Wait::MasterDown, .. }) => self.master().or_else(|| self.replaces()),
+            Phase::Init | Phase::Fault | Phase::Backup(_) | Phase::Master(_) => None,
+        }
+    }
+
+    /// After the master has sent priority 0, lets the other healthy backups claim first.
+    pub fn defer_to_other_backups(&mut self) {
+        if let Phase::Backup(backup @ Backup { wait: Wait::Skew, .. }) = &mut self.phase {
+            backup.wait = Wait::Deferred;
+            self.master = None;
+        }
+    }
+
+    /// Returns how long other nodes may take to claim a released VIP: the skew time of the lowest priority.
+    //=> handover_time
+    fn chance_of_others(&self) -> Duration {
+        let time = skew(Priority::clamped(1), self.settings.advert_interval).max(LEAST_CHANCE);
+        if !self.is_withheld {
+            time
+        } else if self.lease == Permission::Unneeded {
+            // Without a margin, this node and a peer at priority 1 would claim together and both start their services.
+            time + LEAST_CHANCE
+        } else {
+            // A peer that finds the lease not yet returned waits its skew time again, and then needs a grant.
+            time * 2 + ASKING
+        }
+    }
+
+    /// Whether the instance may become MASTER at all.
+    //=> may_be_master
+    fn may_serve(&self) -> bool {
+        self.conditions.may_serve()
+    }
+
+    /// Whether a backup accepts a master with `priority` instead of preempting it.
+    //=> accepts_master
+    fn respects(&self, priority: Priority) -> bool {
+        priority >= self.conditions.priority
+            || self.settings.preemption == Preemption::Never
+            || self.respects_everybody()
+    }
+
+    /// Whether a backup accepts every master, because of its administrative state or its takeover.
+    //=> accepts_any_master
+    fn respects_everybody(&self) -> bool {
+        self.conditions.duty == Duty::Hold || !self.may_serve()
+    }
+
+    /// Whether the master offers the VIPs back to this held instance by dropping to the lowest priority. A
+    /// master that has always had that priority offers nothing.
+    fn is_offered(&self, from: IpAddr, priority: Priority) -> bool {
+        let lowest = Priority::clamped(1);
+        self.conditions.duty == Duty::Hold
+            && priority == lowest
+            && self.conditions.priority > lowest
+            && self.master.is_some_and(|(master, before)| master == from && before > lowest)
+    }
+
+    /// Leaves MASTER for maintenance. `before` are the conditions under which the VIPs were added.
+    fn leave_for_maintenance(&mut self, now: Instant, before: Circumstances, out: &mut Vec<Action>) {
+        self.give_up(now, before, out);
+        self.enter_backup(now, Wait::MasterDown, Reason::Maintenance, out);
+    }
+
+    /// Lets a backup become MASTER again: it waits as if it had just received an advert. `before` is its
+    /// previous administrative state.
+    fn rejoin_election(&mut self, now: Instant, before: Duty) {
+        if before == Duty::Maintenance {
+            info!(instance = %self.name, "the maintenance is over");
+        }
+        let since = now.max(self.quiet_until);
+        self.phase = Phase::Backup(Backup::waiting(since, Wait::MasterDown));
+    }
+
+    /// Forgets a master that has timed out, in a backup that may not become MASTER itself.
+    //=> expire_master
+    fn miss_master(&mut self, now: Instant) {
+        if let Phase::Backup(backup) = self.phase
+            && !self.may_serve()
+            && now >= backup.since + self.wait(backup.wait)
+        {
+            self.master = None;
+        }
+    }
+}
+
+/// The etcd lease. Without a valid lease, an instance that needs one stays BACKUP.
+impl Instance {
+    /// Sets whether the instance's lease is valid. A master without one must then
+    /// [leave](Self::leave_for_want_of_a_lease).
+    //=> set_lease_valid
+    pub fn permit(&mut self, is_permitted: bool) {
+        self.lease = match self.lease {
+            Permission::Valid { .. } if is_permitted => return,
+            _ if is_permitted => Permission::Valid { is_doubted: false, is_alone: false },
+            _ => Permission::Lacking,
+        };
+    }
+
+    /// Sets whether the instance runs without etcd, as `on_store_loss` permits.
+    //=> set_store_lost
+    pub fn go_without_the_store(&mut self, is_lost: bool) {
+        if let Permission::Valid { is_alone, .. } = &mut self.lease {
+            *is_alone = is_lost;
+        }
+    }
+
+    /// Lets the instance become MASTER without a lease.
+    //=> clear_lease
+    pub fn need_no_lease(&mut self) {
+        self.lease = Permission::Unneeded;
+    }
+
+    /// Whether the instance needs a lease and does not have it.
+    pub fn lacks_lease(&self) -> bool {
+        self.lease == Permission::Lacking
+    }
+
+    /// Whether the instance has won the election and only waits for its lease.
+    pub fn waits_for_lease(&self) -> bool {
+        self.lacks_lease() && matches!(self.phase, Phase::Backup(Backup { wishes: true, .. }))
+    }
+
+    /// Records that the master-down timer has expired, so that the lease is requested until a master
+    /// advertises.
+    pub fn wait_for_lease(&mut self, now: Instant) {
+        self.miss_loser(now);
+        if let Phase::Backup(backup) = &mut self.phase {
+            match backup.loser.filter(|_| backup.loser_ends.is_some()) {
+                Some((from, priority)) => {
+                    info!(instance = %self.name, "{from} serves with the lower priority {priority}; asking for its lease");
+                }
+                None => info!(instance = %self.name, "no master is heard; asking for the lease"),
+            }
+            backup.wishes = true;
+        }
+    }
+
+    /// Returns the lower-priority master whose lease this instance is waiting for. That master stops its
+    /// services first.
+    //=> preempted_master
+    pub fn replaces(&self) -> Option<(IpAddr, Priority)> {
+        match self.phase {
+            Phase::Backup(Backup { loser, loser_ends: Some(_), .. }) if self.waits_for_lease() => loser,
+            _ => None,
+        }
+    }
+
+    /// Forgets a lower-priority master that has timed out. The lease is then requested as after any failed
+    /// master.
+    //=> expire_lower_master
+    fn miss_loser(&mut self, now: Instant) {
+        if let Phase::Backup(backup) = &mut self.phase {
+            backup.loser_ends.take_if(|ends| *ends <= now);
+        }
+    }
+
+    /// Releases the VIPs for the higher-priority node that requested the lease, and takes them back if it
+    /// does not take over.
+    //=> yield_lease_to
+    pub fn leave_to(&mut self, now: Instant, challenger: (IpAddr, Priority), out: &mut Vec<Action>) {
+        if matches!(self.phase, Phase::Master(_)) {
+            self.send(now, WirePriority::Release, out);
+            self.withdraw(out);
+            self.enter_backup(now, Wait::Asker, Reason::BetterMaster(challenger.0, challenger.1), out);
+        }
+    }
+
+    /// Whether another master has advertised since [`Self::clear_lease_doubt`], so that the lease must be
+    /// verified in etcd.
+    pub fn doubts_lease(&self) -> bool {
+        matches!(self.lease, Permission::Valid { is_doubted: true, .. })
+    }
+
+    /// Resets [`Self::doubts_lease`].
+    pub fn clear_lease_doubt(&mut self) {
+        if let Permission::Valid { is_doubted, .. } = &mut self.lease {
+            *is_doubted = false;
+        }
+    }
+
+    /// Records an advert from another master. One of the two has no valid lease.
+    fn doubt_lease(&mut self) {
+        if let Permission::Valid { is_doubted, .. } = &mut self.lease {
+            *is_doubted = true;
+        }
+    }
+
+    /// Returns whether a lease holder stays MASTER despite a higher-priority advert. The sender may have been
+    /// paused, and may not have checked its lease yet.
+    fn stays_by_lease(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        priority: Priority,
+        out: &mut Vec<Action>,
+    ) -> bool {
+        if !matches!(self.lease, Permission::Valid { is_alone: false, .. })
+            || self.conditions.duty == Duty::Yielding
+        {
+            return false;
+        }
+        self.disagrees(now, Conflict::SecondMaster(from, priority), out);
+        let is_old =
+            |(since, what)| matches!(what, Conflict::SecondMaster(..)) && now.since(since) >= NO_LEASE;
+        if self.conflicts().any(is_old) {
+            warn!(instance = %self.name, "{from} goes on to advertise without a lease");
+            return false;
+        }
+        if self.remarks.is_new(now, Remark::Rival) {
+            info!(instance = %self.name, "{from} advertises with priority {priority}, and we have the lease");
+        }
+        true
+    }
+
+    /// Leaves MASTER and removes the VIPs at once, because the lease has ended. The new lease holder will
+    /// advertise shortly.
+    //=> leave_without_lease
+    pub fn leave_for_want_of_a_lease(&mut self, now: Instant, out: &mut Vec<Action>) {
+        if !matches!(self.phase, Phase::Master(_)) {
+            return;
+        }
+        if !self.keeps_silent(now) {
+            self.send(now, WirePriority::Release, out);
+        }
+        self.withdraw(out);
+        self.enter_backup(now, Wait::Skew, Reason::Lease, out);
+    }
+}
+
+/// Returns the arrival time of a packet that was read at `now`. A packet that was queued for a whole interval
+/// counts from `now`, because later adverts may have been dropped from the full socket buffer.
+//=> arrival_time
+fn came_at(now: Instant, waited: Duration, interval: AdvertInterval) -> Instant {
+    if waited < interval.duration() { now - waited } else { now }
+}
+
+/// Whether the interval is so short that a brief pause of the machine misses several adverts.
+fn is_short(interval: Duration) -> bool {
+    interval <= Duration::from_millis(100)
+}
+
+/// Returns how much earlier to advertise to get ahead of `groups` batches. It is less than half of the
+/// interval.
+fn lead(groups: usize, interval: Duration) -> Duration {
+    /// The time between two batches, if the interval is long enough.
+    //=> BATCH_GAP
+    const A_GROUP: Duration = Duration::from_millis(2);
+    //=> POSITIONS
+    const PLACES: u32 = 64;
+    let (position, round) = (groups as u32 % PLACES, groups as u32 / PLACES);
+    // Two batches with exactly the same deadline would be taken for one, and moved again.
+    A_GROUP.min(interval / (2 * PLACES)) * position + Duration::from_nanos(round.into())
+}
+
+/// Returns the VIPs to list in adverts. The configuration ensures one family and a size that fits a packet;
+/// otherwise the list is truncated or empty.
+//=> addresses_to_advertise
+fn listed(settings: &VrrpInstance) -> Addresses {
+    let list = settings.addresses.iter().map(|address| address.prefix.address());
+    Addresses::new(settings.family, list.take(Addresses::MAX))
+        .unwrap_or_else(|| Addresses::none(settings.family))
+}
+
+/// Returns the checksum form that the instance sends.
+fn checksum_form(settings: &VrrpInstance) -> ChecksumForm {
+    match &settings.transport {
+        _ if settings.v3_checksum_as_v2 => ChecksumForm::MessageOnly,
+        Transport::Unicast(unicast) => match unicast.old_checksum {
+            OldChecksum::Sent(group) => ChecksumForm::GroupHeader(group),
+            OldChecksum::Accepted(_) | OldChecksum::Never => ChecksumForm::PseudoHeader,
+        },
+        Transport::Multicast { .. } => ChecksumForm::PseudoHeader,
+    }
+}
+
+/// Returns the multicast group that an old-style unicast checksum may cover.
+fn old_group(settings: &VrrpInstance) -> Option<Ipv4Addr> {
+    match &settings.transport {
+        Transport::Unicast(unicast) => match unicast.old_checksum {
+            OldChecksum::Accepted(group) | OldChecksum::Sent(group) => Some(group),
+            OldChecksum::Never => None,
+        },
+        Transport::Multicast { .. } => None,
+    }
+}
+
+//=> add_routing
+fn hold_routing(routing: &Arc<[Routing]>, out: &mut Vec<Action>) {
+    if !routing.is_empty() {
+        out.push(Action::AddRouting(routing.clone()));
+    }
+}
+
+/// Removes rules, routes and addresses, in the reverse of the order in which they were added.
+fn remove_resources(routing: &Arc<[Routing]>, addresses: &Arc<[InterfaceAddress]>, out: &mut Vec<Action>) {
+    if !routing.is_empty() {
+        out.push(Action::RemoveRouting(routing.clone()));
+    }
+    if !addresses.is_empty() {
+        out.push(Action::RemoveAddresses(addresses.clone()));
+    }
+}
+
+/// Returns the elements of `all` that are not in `others`.
+fn without<T: Clone + PartialEq>(all: &[T], others: &[T]) -> Arc<[T]> {
+    all.iter().filter(|item| !others.contains(item)).cloned().collect()
+}
+
+#[cfg(test)]
+#[path = "advert_cache_tests.rs"]
+mod advert_cache_tests;
 #[cfg(test)]
 #[path = "instance_tests.rs"]
 mod tests;
 
 #[cfg(test)]
-pub(super) use tests::{settings as test_settings, well as test_conditions};
+pub(super) use tests::settings as test_settings;

@@ -463,8 +463,8 @@ fn routes_and_rules_are_taken_after_the_addresses_and_given_up_before_them() {
     assert_eq!(done(&mut out), Vec::<String>::new(), "a backup holds no rule to lose");
 }
 
-#[path = "successor_tests.rs"]
-mod successor;
+#[path = "resume_tests.rs"]
+mod resume;
 
 #[test]
 //=> reason_distinguishes_preemption_from_a_silent_master
@@ -477,4 +477,18 @@ fn who_preempts_says_so_and_who_hears_nobody_too() {
     }
     assert_eq!(preempts.reason(), Reason::Preempted(BELOW.into(), Priority::new(90).unwrap()));
     assert_eq!(alone.reason(), Reason::Silence(Duration::from_secs(5), None));
+}
+
+#[test]
+//=> instance_in_init_has_no_conflicts
+fn who_takes_part_no_longer_has_no_conflicts() {
+    let mut instance = Instance::new(Arc::new(settings()), Instant::ZERO);
+    let mut out = Vec::new();
+    for time in (0..10_000).step_by(100) {
+        assert!(
+            !instance.disagrees(at(time), Conflict::SecondMaster(ABOVE.into(), Priority::DEFAULT), &mut out),
+            "another master is expected in INIT"
+        );
+    }
+    assert_eq!((instance.conflicts().count(), out.len()), (0, 0));
 }

@@ -81,3 +81,27 @@ pub(super) struct Master {
     /// When the master last answered a lower-priority or priority 0 advert, or when it is scheduled to.
     pub(super) answered: Option<Instant>,
 }
+
+impl Master {
+    /// Returns how long the peers have received no advert.
+    pub(super) fn silence(&self, now: Instant) -> Duration {
+        now.since(self.last_advert) + self.asleep
+    }
+}
+
+/// The state of an instance's etcd lease.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+//=> LeaseStatus
+pub(super) enum Permission {
+    /// The instance has no lease configured.
+    #[default]
+    Unneeded,
+    Lacking,
+    /// The instance has the lease. `is_doubted` is set after an advert from another master, which may have it
+    /// too.
+    Valid {
+        is_doubted: bool,
+        /// etcd is unreachable, and `on_store_loss` lets the election decide.
+        is_alone: bool,
+    },
+}

@@ -1,0 +1,76 @@
+//! Tests of late wake-ups and clock jumps.
+
+use vrrpd_model::config::VrrpInstance;
+use vrrpd_model::units::{AdvertInterval, Centiseconds, IfIndex, IfName, MacAddr, Priority};
+
+use super::tests::{multicast, started};
+use super::*;
+use crate::track::Link;
+use crate::vrrp;
+
+const UNIX: Duration = Duration::from_secs(1_700_000_000);
+
+/// Returns an engine with masters on an Ethernet link, so that they have something to announce.
+fn masters<const N: usize>(instances: [VrrpInstance; N]) -> Engine {
+    let mut engine = started(instances);
+    let eth0 = Link::plain(IfIndex::new(2).unwrap(), IfName::new("eth0").unwrap());
+    let eth0 = Link { mac: Some(MacAddr([2, 0, 0, 0, 0, 1])), ..eth0 };
+    engine.handle(Instant::ZERO + Duration::from_secs(1_000), Event::Link(eth0), &mut Vec::new());
+    engine
+}
+
+/// Sets the wall clock `milliseconds` after the start, and returns the number of resulting announcements.
+/// There must be no other action.
+fn announced(engine: &mut Engine, milliseconds: u64, unix_at_zero: Duration) -> usize {
+    let (now, mut out) = (Instant::ZERO + Duration::from_millis(1_000_000 + milliseconds), Vec::new());
+    engine.handle(now, Event::Clock(unix_at_zero), &mut out);
+    let is_announcement = |action: &Action| matches!(action, Action::Vrrp(_, vrrp::Action::Announce { .. }));
+    assert!(out.iter().all(is_announcement), "{out:?}");
+    out.len()
+}
+
+#[test]
+//=> late_wakeup_extends_the_master_down_timer_once
+fn a_backup_does_not_take_the_time_in_which_it_could_not_run_for_the_silence_of_its_master() {
+    // The advert interval in centiseconds, then the wake-up delay and the expected timer extension in
+    // milliseconds.
+    for (interval, late, more) in
+        [(1, 35, 20), (1, 0, 0), (10, 35, 200), (10, 4, 0), (100, 35, 0), (100, 1_500, 2_000)]
+    {
+        let advert_interval = AdvertInterval::V3(Centiseconds::new(interval).unwrap());
+        let priority = Priority::clamped(100);
+        let backup = VrrpInstance { advert_interval, priority, ..multicast(51, &["10.0.0.100"]) };
+        let mut engine = started([backup]);
+        let late = Duration::from_millis(late);
+        let now = engine.deadline().unwrap() + late;
+        for _ in 0..2 {
+            engine.handle(now, Event::HeldUp(late), &mut Vec::new());
+            let longer = engine.deadline().unwrap().since(now);
+            assert_eq!(longer, Duration::from_millis(more), "{interval} {late:?}");
+        }
+        let ends = now + Duration::from_millis(more);
+        engine.handle(ends + late, Event::HeldUp(late), &mut Vec::new());
+        assert_eq!(engine.deadline().unwrap().max(now), ends, "only once");
+    }
+}
+
+#[test]
+//=> clock_jump_causes_only_an_announcement
+fn a_clock_that_is_set_costs_an_announcement_and_nothing_else() {
+    let mut engine = masters([multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101"])]);
+    assert_eq!(announced(&mut engine, 1, UNIX), 0, "it was not known before");
+    assert_eq!(announced(&mut engine, 2, UNIX + Duration::from_millis(200)), 0, "slewed");
+    assert_eq!(announced(&mut engine, 3, UNIX + Duration::from_secs(2)), 0, "no peer would have noticed");
+    assert_eq!(announced(&mut engine, 4, UNIX + Duration::from_secs(3_600)), 2);
+    assert_eq!(announced(&mut engine, 900, UNIX), 2, "back again");
+}
+
+#[test]
+//=> repeated_clock_jumps_back_off
+fn a_clock_that_is_set_again_and_again_is_answered_ever_more_seldom() {
+    let mut engine = masters([multicast(51, &["10.0.0.100"])]);
+    announced(&mut engine, 1, UNIX);
+    let alternating = |n: u64| UNIX + Duration::from_secs(60 * (n % 2));
+    let times: Vec<u64> = (1..900).filter(|n| announced(&mut engine, 1 + n, alternating(*n)) > 0).collect();
+    assert!((1..5).contains(&times.len()), "{times:?}");
+}

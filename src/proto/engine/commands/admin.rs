@@ -1,0 +1,140 @@
+//! The administrative state of each instance: the lasting effect of `maintenance` and `switchover`.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use rustc_hash::FxHashMap;
+use tracing::info;
+use vrrpd_model::config::{InstanceKey, Model};
+use vrrpd_model::units::Instant;
+
+use super::message::Ordered;
+use crate::engine::routers::Routers;
+use crate::vrrp::{Duty, InstanceId};
+
+/// The administrative states that operators have set.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct AdminStates {
+    /// Instances in the default state have no entry.
+    by_id: FxHashMap<InstanceId, Ordered>,
+    /// The states must be saved again.
+    has_changed: bool,
+    /// When the first state with a time limit expires, since the Unix epoch.
+    first_expiry: Option<Duration>,
+}
+
+impl AdminStates {
+    pub(in crate::engine) fn is_empty(&self) -> bool {
+        self.by_id.is_empty()
+    }
+
+    pub(in crate::engine) fn get(&self, id: InstanceId) -> Option<&Ordered> {
+        self.by_id.get(&id)
+    }
+
+    pub(in crate::engine) fn state(&self, id: InstanceId) -> Duty {
+        self.get(id).map_or(Duty::Ordinary, |entry| entry.duty)
+    }
+
+    pub(in crate::engine) fn has_changed(&self) -> bool {
+        self.has_changed
+    }
+
+    /// Returns when the first state expires. `unix_at_zero` is the wall clock at [`Instant::ZERO`].
+    pub(in crate::engine) fn deadline(&self, unix_at_zero: Duration) -> Option<Instant> {
+        self.first_expiry.map(|expiry| Instant::ZERO + expiry.saturating_sub(unix_at_zero))
+    }
+
+    pub(in crate::engine) fn set(&mut self, id: InstanceId, state: &Ordered) {
+        if *state == Ordered::default() {
+            self.by_id.remove(&id);
+        } else {
+            self.by_id.insert(id, state.clone());
+        }
+        self.has_changed = true;
+        let expiry = state.remark.until.map(Duration::from_secs);
+        self.first_expiry = self.first_expiry.into_iter().chain(expiry).min();
+    }
+
+    /// Ends the hold of an instance that has become MASTER, which it does only when the other node is gone.
+    pub(in crate::engine) fn end_hold(&mut self, id: InstanceId) {
+        if self.state(id) == Duty::Hold {
+            self.set(id, &Ordered::default());
+        }
+    }
+
+    /// Drops the state of an instance that a reload has removed.
+    pub(in crate::engine) fn remove(&mut self, id: InstanceId, name: &str) {
+        if let Some(state) = self.by_id.remove(&id) {
+            self.discard(name, &state);
+        }
+    }
+
+    /// Resets the states whose time limit has passed, and returns the slots of their instances.
+    pub(in crate::engine) fn expire(
+        &mut self,
+        unix_time: Duration,
+        model: &Model,
+        routers: &Routers,
+    ) -> Vec<usize> {
+        let mut expired = Vec::new();
+        if self.first_expiry.is_none_or(|expiry| expiry > unix_time) {
+            return expired;
+        }
+        for (slot, id) in routers.ids().enumerate() {
+            if let Some(Ordered { duty, remark }) = self.get(id)
+                && remark.until.is_some_and(|until| Duration::from_secs(until) <= unix_time)
+            {
+                info!("({}) the time is over for which it was ordered: {duty}", model.instances[slot].name);
+                self.by_id.remove(&id);
+                expired.push(slot);
+            }
+        }
+        self.has_changed = true;
+        self.update_first_expiry(routers);
+        expired
+    }
+
+    /// Applies the states that an earlier worker saved.
+    pub(in crate::engine) fn restore(&mut self, saved: &[(InstanceKey, Ordered)], routers: &Routers) {
+        let mut saved: HashMap<_, _> = saved.iter().map(|(key, state)| (key, state)).collect();
+        for (id, instance) in routers.ids().zip(routers.instances()) {
+            if let Some(state) = saved.remove(&instance.settings().key()) {
+                self.set(id, state);
+            }
+        }
+        for state in saved.into_values() {
+            self.discard("an instance", state);
+        }
+        self.has_changed = true;
+        self.update_first_expiry(routers);
+    }
+
+    /// Returns the states that outlive the worker, if any state has changed since the last call.
+    pub(in crate::engine) fn take_changed(
+        &mut self,
+        routers: &Routers,
+    ) -> Option<Vec<(InstanceKey, Ordered)>> {
+        if !std::mem::take(&mut self.has_changed) {
+            return None;
+        }
+        self.update_first_expiry(routers);
+        let saved = routers.ids().zip(routers.instances()).filter_map(|(id, instance)| {
+            let state = self.get(id).filter(|state| matches!(state.duty, Duty::Maintenance | Duty::Hold))?;
+            Some((instance.settings().key(), state.clone()))
+        });
+        Some(saved.collect())
+    }
+
+    fn discard(&mut self, name: &str, state: &Ordered) {
+        if state.duty != Duty::Ordinary {
+            info!("({name}) is no longer configured; what was ordered of it is forgotten: {}", state.duty);
+            self.has_changed = true;
+        }
+    }
+
+    fn update_first_expiry(&mut self, routers: &Routers) {
+        let expiries = routers.ids().filter_map(|id| self.get(id)?.remark.until);
+        self.first_expiry = expiries.min().map(Duration::from_secs);
+    }
+}

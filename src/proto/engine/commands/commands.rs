@@ -1,0 +1,341 @@
+//! Accepts commands for instances and sync groups, tracks those in progress, and collects their replies.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use vrrpd_model::text::nearest;
+use vrrpd_model::units::{IfIndex, Instant};
+
+use super::message::{Ending, Ordered, Steer, Steered, Task};
+use super::switchover::{Switchover, SwitchoverOptions};
+use super::view::{CommandEffect, CommandView, Unit};
+use crate::engine::routers::Routers;
+use crate::packet::ReceivedClaim;
+use crate::vrrp::{Announcement, Duty, InstanceId, State};
+
+/// Minimum time between two `announce` commands for one instance.
+const ANNOUNCE_GAP: Duration = Duration::from_secs(1);
+
+/// The commands in progress, and the replies that have not been fetched yet.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct Commands {
+    replies: Vec<(u32, Steered)>,
+    /// The `announce` commands of the last [`ANNOUNCE_GAP`].
+    announced: Vec<(InstanceId, Instant)>,
+    switchovers: Vec<Switchover>,
+    /// Commands that wait for an etcd probe, each with its instances. A probe always ends, by its timeout if necessary.
+    deferred: Vec<(Steer, Vec<InstanceId>)>,
+}
+
+/// An instance or sync group that a command applies to.
+#[derive(Debug)]
+pub(in crate::engine) struct Target {
+    name: Arc<str>,
+    slots: Vec<usize>,
+}
+
+/// The result of [`Commands::begin`]. Some outcomes can be determined only after the effects have been applied.
+#[derive(Debug)]
+pub(in crate::engine) enum Begun {
+    /// The target is not reported, or is reported when its switchover ends.
+    NoOutcome,
+    Ended(Ending),
+    EnteredMaintenance,
+    LeftMaintenance,
+    MayReturn,
+}
+
+impl Commands {
+    /// Whether a switchover or maintenance command is in progress.
+    #[inline]
+    pub(in crate::engine) fn is_active(&self) -> bool {
+        !self.switchovers.is_empty() || !self.deferred.is_empty()
+    }
+
+    pub(in crate::engine) fn deadline(&self) -> Option<Instant> {
+        self.switchovers.iter().map(Switchover::deadline).min()
+    }
+
+    pub(in crate::engine) fn has_replies(&self) -> bool {
+        !self.replies.is_empty()
+    }
+
+    pub(in crate::engine) fn take_replies(&mut self) -> Vec<(u32, Steered)> {
+        std::mem::take(&mut self.replies)
+    }
+
+    pub(in crate::engine) fn reply(&mut self, number: u32, reply: Steered) {
+        self.replies.push((number, reply));
+    }
+
+    /// Adds outcomes to the reply for command `number`. The reply is sent when all switchovers of the command have ended.
+    pub(in crate::engine) fn add_outcomes(&mut self, number: u32, outcomes: Vec<(Arc<str>, Ending)>) {
+        match self.switchovers.iter_mut().find(|switchover| switchover.number() == number) {
+            Some(switchover) => switchover.add_outcomes(outcomes),
+            None => self.reply(number, Steered::Ended(outcomes)),
+        }
+    }
+
+    /// Returns the switchovers that include the instance `id`.
+    pub(in crate::engine) fn switchovers_of(&self, id: InstanceId) -> impl Iterator<Item = &Switchover> {
+        self.switchovers.iter().filter(move |switchover| switchover.includes(id))
+    }
+
+    /// Records that the instance `id` has acted, so that its switchover is checked again.
+    pub(in crate::engine) fn touch(&mut self, id: InstanceId) {
+        for switchover in &mut self.switchovers {
+            switchover.touch(id);
+        }
+    }
+
+    /// Returns the VIPs of all moves with services. The peer's announcements of them confirm the move.
+    pub(in crate::engine) fn moving_vips<'a>(
+        &self,
+        routers: &'a Routers,
+    ) -> impl Iterator<Item = &'a Announcement> {
+        let moves = self.switchovers.iter().filter(|switchover| switchover.has_services());
+        moves
+            .flat_map(|switchover| switchover.slots(routers))
+            .flat_map(|slot| routers.instance(slot).announceable())
+    }
+
+    /// Passes another host's announcement to the moves that wait for a peer.
+    pub(in crate::engine) fn record_announcement(
+        &mut self,
+        interface: IfIndex,
+        received: &ReceivedClaim,
+        routers: &Routers,
+    ) {
+        for switchover in &mut self.switchovers {
+            switchover.record_announcement(interface, received, routers);
+        }
+    }
+
+    /// Defers `command` if it would give up a lease, and returns the slots whose leases must be probed first.
+    ///
+    /// A command with an unknown name or a busy instance is not deferred, so that it is rejected at once.
+    pub(in crate::engine) fn defer(&mut self, command: &Steer, view: CommandView<'_>) -> Option<Vec<usize>> {
+        let needs_peer = matches!(
+            command.task,
+            Task::SwitchOver { .. }
+                | Task::ForceSwitchOver { .. }
+                | Task::EnterMaintenance { force: false, .. }
+        );
+        let slots = named_slots(&command.names, view).ok()?;
+        let unit = Unit::new(view, &slots);
+        if !needs_peer || !unit.takeovers().peer_needs_grant() || unit.ids().any(|id| self.is_busy(id, false))
+        {
+            return None;
+        }
+        self.deferred.push((command.clone(), unit.ids().collect()));
+        Some(slots)
+    }
+
+    /// Removes and returns a deferred command whose probes have all ended.
+    pub(in crate::engine) fn take_probed(&mut self, view: CommandView<'_>) -> Option<Steer> {
+        let is_probed = |ids: &[InstanceId]| view.takeovers.select(&view.routers.slots_of(ids)).is_probed();
+        let index = self.deferred.iter().position(|(_, ids)| is_probed(ids))?;
+        Some(self.deferred.remove(index).0)
+    }
+
+    /// Returns the targets of `command`, or the reply that rejects it.
+    pub(in crate::engine) fn targets(
+        &self,
+        command: &Steer,
+        view: CommandView<'_>,
+    ) -> Result<Vec<Target>, Steered> {
+        let slots = named_slots(&command.names, view)?;
+        let instance_name = |slot: usize| Arc::from(view.model.instances[slot].name.as_str());
+        if command.task == Task::Announce {
+            return Ok(slots
+                .into_iter()
+                .map(|slot| Target { name: instance_name(slot), slots: vec![slot] })
+                .collect());
+        }
+        let mut targets = Vec::new();
+        let mut seen = HashSet::new();
+        for slot in slots {
+            if seen.contains(&slot) {
+                continue;
+            }
+            let slots: Vec<usize> = std::iter::once(slot).chain(view.groups.siblings(slot)).collect();
+            // The only member of a sync group is reported under its own name.
+            let name =
+                view.groups.name(slot).filter(|_| slots.len() > 1).unwrap_or_else(|| instance_name(slot));
+            if slots.iter().any(|slot| self.is_busy(view.routers.id(*slot), cancels_wait(command))) {
+                return Err(Steered::Busy(name));
+            }
+            seen.extend(slots.iter().copied());
+            targets.push(Target { name, slots });
+        }
+        Ok(targets)
+    }
+
+    /// Whether an earlier command for the instance `id` blocks a new one. With `cancels_wait`, a command that only waits
+    /// for the peer does not.
+    fn is_busy(&self, id: InstanceId, cancels_wait: bool) -> bool {
+        self.switchovers_of(id).any(|switchover| !(cancels_wait && switchover.awaits_peer()))
+            || self.deferred.iter().any(|(_, ids)| ids.contains(&id))
+    }
+
+    /// Begins `command` for one target. [`Self::conclude`] must follow when the effects have been applied.
+    pub(in crate::engine) fn begin(
+        &mut self,
+        now: Instant,
+        command: &Steer,
+        target: &Target,
+        view: CommandView<'_>,
+        out: &mut Vec<CommandEffect>,
+    ) -> Begun {
+        let unit = Unit::new(view, &target.slots);
+        if cancels_wait(command) {
+            self.cancel(unit, out);
+        }
+        let is_master = unit.is_master();
+        // A command without names skips the targets to which it does not apply.
+        let is_for_all = command.names.is_empty();
+        let options = match command.task {
+            Task::ConfirmFenced | Task::Service(_) => return Begun::NoOutcome,
+            Task::Announce => return self.announce(now, unit, out).map_or(Begun::NoOutcome, Begun::Ended),
+            Task::Return if is_master => return Begun::MayReturn,
+            Task::Return if unit.admin_state() == Duty::Hold => {
+                out.push(unit.set_state(Ordered::default()));
+                return Begun::MayReturn;
+            }
+            Task::Return if is_for_all => return Begun::NoOutcome,
+            Task::Return => return Begun::Ended(unit.stays_backup()),
+            Task::LeaveMaintenance => {
+                if unit.admin_state() != Duty::Ordinary {
+                    out.push(unit.set_state(Ordered::default()));
+                }
+                return Begun::LeftMaintenance;
+            }
+            Task::EnterMaintenance { .. } if !is_master => {
+                out.push(unit.set_state(command.with(Duty::Maintenance)));
+                return Begun::EnteredMaintenance;
+            }
+            Task::SwitchOver { .. } | Task::ForceSwitchOver { .. } if !is_master => {
+                return if is_for_all { Begun::NoOutcome } else { Begun::Ended(unit.not_master()) };
+            }
+            Task::SwitchOver { release } => SwitchoverOptions { release, force: false, state: Duty::Hold },
+            Task::ForceSwitchOver { release } => {
+                SwitchoverOptions { release, force: true, state: Duty::Hold }
+            }
+            Task::EnterMaintenance { release, force } => {
+                SwitchoverOptions { release, force, state: Duty::Maintenance }
+            }
+        };
+        let begun = Switchover::away(now, command, &target.name, unit, options, out);
+        self.track(begun).map_or(Begun::NoOutcome, Begun::Ended)
+    }
+
+    /// Returns the outcome for a target, unless it has none or a switchover will report it.
+    pub(in crate::engine) fn conclude(
+        &mut self,
+        now: Instant,
+        command: &Steer,
+        target: Target,
+        begun: Begun,
+        view: CommandView<'_>,
+    ) -> Option<(Arc<str>, Ending)> {
+        let unit = Unit::new(view, &target.slots);
+        let outcome = match begun {
+            Begun::NoOutcome => return None,
+            Begun::Ended(outcome) => outcome,
+            Begun::EnteredMaintenance => match unit.current_master() {
+                Some((peer, _)) if unit.takeovers().has_services() => Ending::InMaintenanceUnverified(peer),
+                master => Ending::InMaintenance(master),
+            },
+            Begun::LeftMaintenance if unit.is_fully_up() => Ending::Serves,
+            Begun::LeftMaintenance => {
+                Ending::TakesPart(unit.priority(), unit.preempts(), unit.current_master())
+            }
+            Begun::MayReturn => self.track(Switchover::back(now, command, &target.name, unit))?,
+        };
+        Some((target.name, outcome))
+    }
+
+    /// Stores a switchover that has begun, or returns the outcome of one that ended at once.
+    fn track(&mut self, begun: Result<Switchover, Ending>) -> Option<Ending> {
+        begun.map(|switchover| self.switchovers.push(switchover)).err()
+    }
+
+    fn announce(&mut self, now: Instant, unit: Unit<'_>, out: &mut Vec<CommandEffect>) -> Option<Ending> {
+        let (&slot, instance) = unit.slots().iter().zip(unit.instances()).next()?;
+        let id = unit.id(slot);
+        self.announced.retain(|(_, at)| now.since(*at) < ANNOUNCE_GAP);
+        Some(if instance.state() != State::Master || instance.keeps_silent(now) {
+            Ending::NotMaster(instance.state(), instance.master())
+        } else if self.announced.iter().any(|(known, _)| *known == id) {
+            Ending::TooSoon
+        } else {
+            self.announced.push((id, now));
+            out.push(CommandEffect::Announce(slot));
+            Ending::Announced
+        })
+    }
+
+    /// Ends the switchovers that are in progress for the members of `unit`.
+    fn cancel(&mut self, unit: Unit<'_>, out: &mut Vec<CommandEffect>) {
+        for id in unit.ids() {
+            if let Some(index) = self.switchovers.iter().position(|switchover| switchover.includes(id)) {
+                let switchover = self.switchovers.remove(index);
+                self.finish(switchover, Ending::Cancelled, out);
+            }
+        }
+    }
+
+    /// Removes the first switchover at or after `start` that must be advanced, and returns it with its index.
+    ///
+    /// The caller passes it to [`Self::put_back`] or [`Self::finish`]. Meanwhile its own effects do not touch it.
+    pub(in crate::engine) fn take_due(&mut self, now: Instant, start: usize) -> Option<(usize, Switchover)> {
+        let index = (start..self.switchovers.len()).find(|index| self.switchovers[*index].take_due(now))?;
+        Some((index, self.switchovers.remove(index)))
+    }
+
+    pub(in crate::engine) fn put_back(&mut self, index: usize, switchover: Switchover) {
+        self.switchovers.insert(index, switchover);
+    }
+
+    /// Reports the outcome of a switchover that has been removed from the list.
+    pub(in crate::engine) fn finish(
+        &mut self,
+        switchover: Switchover,
+        outcome: Ending,
+        out: &mut Vec<CommandEffect>,
+    ) {
+        if switchover.has_services() {
+            out.push(CommandEffect::RefreshClaimFilter);
+        }
+        self.add_outcomes(switchover.number(), switchover.into_outcomes(outcome));
+    }
+}
+
+/// Whether `command` undoes a move. It may then end the wait for a peer's services, which can take minutes.
+fn cancels_wait(command: &Steer) -> bool {
+    matches!(command.task, Task::Return | Task::LeaveMaintenance)
+}
+
+/// Returns the sorted slots of the named instances and sync groups, or of all instances if there are no names.
+fn named_slots(names: &[String], view: CommandView<'_>) -> Result<Vec<usize>, Steered> {
+    if names.is_empty() {
+        return Ok((0..view.routers.len()).collect());
+    }
+    let instances = || view.model.instances.iter().map(|instance| instance.name.as_str());
+    let mut slots = Vec::new();
+    for name in names {
+        if let Some(slot) = instances().position(|instance| instance == name) {
+            slots.push(slot);
+        } else if let Some(members) = view.groups.members_of(name) {
+            slots.extend(members);
+        } else {
+            let groups = view.model.sync_groups.iter().map(|group| group.name.as_str());
+            let similar = nearest(name, instances().chain(groups));
+            return Err(Steered::Unknown(name.clone(), similar.map(str::to_owned)));
+        }
+    }
+    slots.sort_unstable();
+    slots.dedup();
+    Ok(slots)
+}

@@ -1,0 +1,23 @@
+//! Operator commands: `announce`, `switchover`, `maintenance`, `service` and manual fence confirmation.
+//!
+//! [`Commands`] reads the instances and takeovers through a [`CommandView`] and returns [`CommandEffect`]s, which
+//! the engine applies. The lasting result of a command is recorded in [`AdminStates`] or [`ServiceCommands`].
+
+mod admin;
+#[expect(clippy::module_inception, reason = "the module is named after its main type")]
+mod commands;
+mod message;
+mod peer_watch;
+mod service_move;
+mod services;
+mod switchover;
+mod view;
+
+pub(super) use admin::AdminStates;
+pub(super) use commands::Commands;
+pub use message::{
+    Abort, Ending, Heard, Ordered, Remark, ServiceAction, ServiceAnswer, ServiceOutcome, Steer, Steered,
+    Task, Unmanaged, WayBack,
+};
+pub(super) use services::ServiceCommands;
+pub(super) use view::{CommandEffect, CommandView};

@@ -1,0 +1,117 @@
+//! What a node that has released the VIP knows about the peers that take over and start their services.
+
+use std::net::IpAddr;
+
+use crate::packet::ClaimKind;
+use crate::vrrp::InstanceId;
+
+/// Changes of the master after which a handover has failed. It bounds the wait when masters alternate, as in a split brain.
+const MAX_ATTEMPTS: u32 = 8;
+
+/// Tracks the advertising peer and the announcements received since it began to advertise.
+#[derive(Debug, Default)]
+pub(super) struct PeerWatch {
+    current: Option<IpAddr>,
+    attempts: u32,
+    /// Peers that released the VIP or stopped advertising, oldest first.
+    failed: Vec<IpAddr>,
+    /// Instances for which a VIP was announced, and how.
+    announced: Vec<(InstanceId, ClaimKind)>,
+}
+
+/// A change of the advertising peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum PeerChange {
+    /// A peer has begun to advertise and is starting its services.
+    Began,
+    /// The peer released the VIP or stopped advertising. Another one may still take over.
+    Failed,
+    /// A peer that has failed is trying again, or the master has changed too often.
+    Exhausted,
+}
+
+impl PeerWatch {
+    /// Records which peer advertises now.
+    pub(super) fn observe(&mut self, master: Option<IpAddr>) -> Option<PeerChange> {
+        let before = std::mem::replace(&mut self.current, master);
+        if before == master {
+            return None;
+        }
+        // The first announcement is kept: it arrives on another socket and can be read before the first advert.
+        if before.is_some() {
+            self.announced.clear();
+        }
+        let Some(peer) = master else {
+            self.failed.extend(before);
+            return Some(PeerChange::Failed);
+        };
+        self.attempts += 1;
+        let is_exhausted = self.failed.contains(&peer) || self.attempts > MAX_ATTEMPTS;
+        Some(if is_exhausted { PeerChange::Exhausted } else { PeerChange::Began })
+    }
+
+    /// Records that another host announced a VIP of `instance`.
+    pub(super) fn record(&mut self, instance: InstanceId, kind: ClaimKind) {
+        if !self.announced.contains(&(instance, kind)) {
+            self.announced.push((instance, kind));
+        }
+    }
+
+    /// Whether an announcement proves that all services of `instance` have started. An ordinary one does so only if no
+    /// service starts after the VIP is added.
+    pub(super) fn is_confirmed(&self, instance: InstanceId, vip_is_last: bool) -> bool {
+        let received = |kind| self.announced.contains(&(instance, kind));
+        received(ClaimKind::Ready) || (vip_is_last && received(ClaimKind::Announcement))
+    }
+
+    /// Whether the advertising peer has announced a VIP at all.
+    pub(super) fn has_announcement(&self) -> bool {
+        self.announced.iter().any(|(_, kind)| matches!(kind, ClaimKind::Announcement | ClaimKind::Ready))
+    }
+
+    /// The peer that failed last.
+    pub(super) fn last_failed(&self) -> Option<IpAddr> {
+        self.failed.last().copied()
+    }
+
+    /// Whether more than one peer has tried, so that the current one may have to fence another first.
+    pub(super) fn has_changed_peer(&self) -> bool {
+        self.attempts > 1
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const WEB: InstanceId = InstanceId(0);
+    const A: Option<IpAddr> = Some(IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 2)));
+    const B: Option<IpAddr> = Some(IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 3)));
+
+    #[test]
+    fn an_announcement_counts_only_for_the_peer_that_sent_it() {
+        let mut watch = PeerWatch::default();
+        watch.record(WEB, ClaimKind::Announcement);
+        assert_eq!(watch.observe(A), Some(PeerChange::Began));
+        assert!(watch.is_confirmed(WEB, true) && !watch.is_confirmed(WEB, false));
+        assert_eq!(watch.observe(B), Some(PeerChange::Began));
+        watch.record(WEB, ClaimKind::Other);
+        assert!(!watch.is_confirmed(WEB, true));
+        watch.record(WEB, ClaimKind::Ready);
+        assert!(watch.is_confirmed(WEB, false) && !watch.is_confirmed(InstanceId(1), true));
+    }
+
+    #[test]
+    fn peers_that_fail_again_or_alternate_end_the_wait() {
+        let mut watch = PeerWatch::default();
+        let changes = [A, None, A].map(|master| watch.observe(master));
+        assert_eq!(changes, [PeerChange::Began, PeerChange::Failed, PeerChange::Exhausted].map(Some));
+
+        let mut watch = PeerWatch::default();
+        let mut changes = [A, B].into_iter().cycle().take(100).map(|master| watch.observe(master));
+        assert_eq!(
+            changes.position(|change| change == Some(PeerChange::Exhausted)),
+            Some(MAX_ATTEMPTS as usize)
+        );
+    }
+}

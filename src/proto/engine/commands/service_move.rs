@@ -1,0 +1,239 @@
+//! A switchover or maintenance command for instances with services.
+//!
+//! The services stop here while this node still advertises. It then releases the VIP and waits until a peer has started
+//! its services. If a stop fails, or no peer completes, the command is undone and the services start here again.
+
+use std::time::Duration;
+
+use tracing::{info, warn};
+use vrrpd_model::config::Transport;
+use vrrpd_model::units::Instant;
+
+use super::message::{Abort, Ending, Ordered};
+use super::peer_watch::{PeerChange, PeerWatch};
+use super::view::{CommandEffect, Unit};
+use crate::takeover::coordinator::needs_readiness_announcement;
+use crate::vrrp::Duty;
+
+/// The progress of one command that moves services.
+#[derive(Debug)]
+pub(super) struct ServiceMove {
+    phase: Phase,
+    /// When the command began, and with it the outage.
+    since: Instant,
+    /// Deadline of the phase.
+    until: Instant,
+    /// The administrative state after a successful move.
+    final_state: Ordered,
+    /// `--force`: a failed stop does not block the move.
+    force: bool,
+}
+
+#[derive(Debug)]
+enum Phase {
+    /// This node is MASTER and stops its services.
+    Stopping,
+    /// This node has released the VIP.
+    AwaitingPeer(PeerWatch),
+    /// This node is MASTER and starts its services: after an abort, or for `switchover --back`.
+    Starting(Option<Abort>),
+}
+
+impl ServiceMove {
+    /// Begins a move away from `unit`, which is MASTER.
+    pub(super) fn away(now: Instant, unit: Unit<'_>, final_state: Ordered, force: bool) -> Self {
+        let until = now + unit.takeovers().time_to_stop() + unit.election_timeout();
+        Self { phase: Phase::Stopping, since: now, until, final_state, force }
+    }
+
+    /// Begins to wait for the services of `unit`, which is MASTER, to start.
+    pub(super) fn starting(now: Instant, unit: Unit<'_>) -> Self {
+        let until = now + unit.takeovers().time_to_restart() + unit.takeovers().time_to_fence();
+        Self {
+            phase: Phase::Starting(None),
+            since: now,
+            until,
+            final_state: Ordered::default(),
+            force: false,
+        }
+    }
+
+    pub(super) fn deadline(&self) -> Instant {
+        self.until
+    }
+
+    /// Whether the services must stop.
+    pub(super) fn is_stopping(&self) -> bool {
+        matches!(self.phase, Phase::Stopping)
+    }
+
+    pub(super) fn is_forced(&self) -> bool {
+        self.force
+    }
+
+    /// Returns the record of the peers, once the VIP has been released.
+    pub(super) fn watch(&mut self) -> Option<&mut PeerWatch> {
+        match &mut self.phase {
+            Phase::AwaitingPeer(watch) => Some(watch),
+            Phase::Stopping | Phase::Starting(_) => None,
+        }
+    }
+
+    pub(super) fn awaits_peer(&self) -> bool {
+        matches!(self.phase, Phase::AwaitingPeer(_))
+    }
+
+    /// Whether the command is `maintenance --force`, which is never undone.
+    fn is_final(&self) -> bool {
+        self.force && self.final_state.duty == Duty::Maintenance
+    }
+
+    /// Advances the move, and returns its outcome when it is over.
+    pub(super) fn advance(
+        &mut self,
+        now: Instant,
+        unit: Unit<'_>,
+        out: &mut Vec<CommandEffect>,
+    ) -> Option<Ending> {
+        match &self.phase {
+            Phase::Stopping => {
+                self.await_stop(now, unit, out);
+                None
+            }
+            Phase::AwaitingPeer(_) => self.await_peer(now, unit, out),
+            Phase::Starting(abort) => {
+                let is_up = unit.is_fully_up();
+                let is_over =
+                    is_up || !unit.is_master() || unit.takeovers().is_start_stalled() || now >= self.until;
+                is_over.then(|| match abort {
+                    Some(abort) => Ending::Undone(abort.clone(), is_up),
+                    None if is_up => Ending::Serves,
+                    None => Ending::NotStarted(unit.takeovers().start_error()),
+                })
+            }
+        }
+    }
+
+    fn await_stop(&mut self, now: Instant, unit: Unit<'_>, out: &mut Vec<CommandEffect>) {
+        let takeovers = unit.takeovers();
+        // A node that has lost its link or its lease meanwhile has released the VIP already.
+        if unit.is_master() {
+            // A service that a reload has removed does not block its takeover, but may still run too.
+            let is_blocked =
+                takeovers.is_blocked() || (takeovers.is_stopped() && takeovers.has_failed_stop());
+            if is_blocked && !self.force && !takeovers.can_be_fenced() {
+                return self.undo(now, unit, Abort::StopFailed(takeovers.stop_error()));
+            }
+            if !takeovers.is_stopped() {
+                if now < self.until {
+                    return;
+                }
+                if !self.is_final() {
+                    return self.undo(now, unit, Abort::StopTimedOut);
+                }
+            }
+        }
+        // With `Hold` this node takes the VIP back if no peer keeps it.
+        let duty = if self.is_final() { Duty::Maintenance } else { Duty::Hold };
+        out.push(unit.hand_over(Ordered { duty, remark: self.final_state.remark.clone() }));
+        self.phase = Phase::AwaitingPeer(PeerWatch::default());
+        self.until = now + time_to_elect(unit);
+    }
+
+    fn await_peer(&mut self, now: Instant, unit: Unit<'_>, out: &mut Vec<CommandEffect>) -> Option<Ending> {
+        let takeovers = unit.takeovers();
+        // The members of a sync group see the same peer under different addresses, so one member decides.
+        let (&first, instance) = unit.slots().iter().zip(unit.instances()).next()?;
+        let master = instance.active_master();
+        let Phase::AwaitingPeer(watch) = &mut self.phase else { return None };
+        let change = watch.observe(master.map(|(address, _)| address));
+        let abort = watch.last_failed().map_or(Abort::NoPeer, Abort::PeerFailed);
+        if unit.is_master() {
+            self.undo(now, unit, abort);
+            return None;
+        }
+        match change {
+            Some(PeerChange::Began) => {
+                let may_fence = watch.has_changed_peer() || takeovers.has_failed_stop();
+                let fencing = if may_fence { takeovers.time_to_fence() } else { Duration::ZERO };
+                self.until = now + fencing + takeovers.time_to_start_or_resign() + unit.election_timeout();
+            }
+            Some(PeerChange::Failed) => {
+                out.push(CommandEffect::DeferToBackups(first));
+                self.until = now + time_to_elect(unit);
+            }
+            Some(PeerChange::Exhausted) | None => {}
+        }
+        let is_confirmed = is_confirmed(watch, unit);
+        // A peer keeps advertising without the VIP if a failed start is followed by a failed stop.
+        let is_stalled = !watch.has_announcement() && expects_announcement(unit);
+        let is_late = now >= self.until;
+        let Some((peer, _)) = master.filter(|_| change != Some(PeerChange::Exhausted)) else {
+            if master.is_none() && !is_late {
+                return None;
+            }
+            if self.is_final() {
+                return Some(Ending::ForcedOut(abort));
+            }
+            out.push(unit.set_state(Ordered::default()));
+            return Some(Ending::Undone(abort, false));
+        };
+        if !(is_late || (is_confirmed && takeovers.is_stopped())) {
+            return None;
+        }
+        if is_stalled && !self.is_final() {
+            out.push(unit.set_state(Ordered::default()));
+            return Some(Ending::Undone(Abort::PeerStalled(peer), false));
+        }
+        out.push(unit.set_state(self.final_state.clone()));
+        let way_back = unit.way_back(self.final_state.duty);
+        Some(if is_stalled {
+            Ending::ForcedOut(Abort::PeerStalled(peer))
+        } else if is_confirmed {
+            Ending::HandedOver(master, now.since(self.since), way_back)
+        } else {
+            Ending::Unconfirmed { peer, is_conclusive: !takeovers.retries_in_place(), way_back }
+        })
+    }
+
+    /// Begins to start the services here again. The members are MASTER and have no administrative state.
+    fn undo(&mut self, now: Instant, unit: Unit<'_>, abort: Abort) {
+        if let Some(takeover) = unit.takeovers().with_services().next() {
+            let name = takeover.name();
+            match &abort {
+                Abort::StopFailed(_) | Abort::StopTimedOut => {
+                    warn!("({name}) handover aborted: a service failed to stop; staying MASTER");
+                }
+                Abort::PeerFailed(peer) | Abort::PeerStalled(peer) => {
+                    warn!(
+                        "({name}) handover aborted: {peer} did not start its services; taking the VIP back"
+                    );
+                }
+                Abort::NoPeer => info!("({name}) handover aborted: no peer took over; taking the VIP back"),
+            }
+        }
+        *self = Self { phase: Phase::Starting(Some(abort)), ..Self::starting(now, unit) };
+    }
+}
+
+/// Whether the peer has confirmed the services of every takeover of `unit`.
+fn is_confirmed(watch: &PeerWatch, unit: Unit<'_>) -> bool {
+    unit.takeovers().with_services().all(|takeover| {
+        let vip_is_last = !needs_readiness_announcement(takeover.services().settings());
+        takeover.members().iter().any(|slot| watch.is_confirmed(unit.id(*slot), vip_is_last))
+    })
+}
+
+/// Whether a peer's gratuitous ARP or NA for `unit` must reach this node. Unicast VRRP is common on networks without
+/// broadcast.
+fn expects_announcement(unit: Unit<'_>) -> bool {
+    unit.instances().any(|instance| {
+        matches!(instance.settings().transport, Transport::Multicast { .. })
+            && !instance.announceable().is_empty()
+    })
+}
+
+/// Returns the time until a backup advertises. With a lease, that of a dead master has to expire first.
+fn time_to_elect(unit: Unit<'_>) -> Duration {
+    unit.election_timeout() + unit.takeovers().lease_ttl()
+}

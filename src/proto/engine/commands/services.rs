@@ -1,0 +1,274 @@
+//! `vrrpd service`: applies a command to its takeover, waits for the result, and tracks which services are unmanaged.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tracing::{info, warn};
+use vrrpd_model::config::VrrpService;
+use vrrpd_model::text::nearest;
+use vrrpd_model::units::Instant;
+
+use super::message::{Remark, ServiceAction, ServiceAnswer, ServiceOutcome, Steer, Unmanaged};
+use crate::takeover::coordinator::{Coordinator, GaveUp};
+use crate::takeover::services::{Condition, Failure, ServiceError, ServiceState, ServiceStatus, Takeover};
+
+/// Added to the timeouts of each service when a command's time limit is computed. It covers killing a late agent.
+const SLACK: Duration = Duration::from_secs(5);
+
+/// The commands in progress, and the lasting effect of `unmanage`.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct ServiceCommands {
+    waiting: Vec<Waiting>,
+    unmanaged: Unmanaged,
+    /// `unmanaged` has changed since the last [`Self::take_changed`].
+    has_changed: bool,
+}
+
+/// A command that has been accepted and not yet answered.
+#[derive(Debug)]
+struct Waiting {
+    number: u32,
+    service: String,
+    action: ServiceAction,
+    /// The services whose result the command waits for.
+    affected: Vec<String>,
+    /// The last failure of each service when the command was accepted.
+    old_failures: Vec<(String, Failure)>,
+    since: Instant,
+    time_limit: Duration,
+}
+
+impl ServiceCommands {
+    /// The command that made a service unmanaged, if it is.
+    pub(in crate::engine) fn unmanaged(&self, service: &str) -> Option<&Arc<Remark>> {
+        self.unmanaged.get(service)
+    }
+
+    pub(in crate::engine) fn has_changed(&self) -> bool {
+        self.has_changed
+    }
+
+    /// Returns the unmanaged services if they have changed since the last call.
+    pub(in crate::engine) fn take_changed(&mut self) -> Option<Unmanaged> {
+        std::mem::take(&mut self.has_changed).then(|| self.unmanaged.clone())
+    }
+
+    /// Restores the unmanaged services of an earlier worker. [`Self::apply_unmanaged`] must follow.
+    pub(in crate::engine) fn restore(&mut self, unmanaged: Unmanaged) {
+        self.unmanaged = unmanaged;
+    }
+
+    /// Marks the unmanaged services in takeovers that a start or a reload has created, and forgets those that are gone.
+    pub(in crate::engine) fn apply_unmanaged(&mut self, takeovers: &mut Coordinator) {
+        self.unmanaged.retain(|service, _| {
+            let exists = takeovers.set_managed(service, false);
+            if !exists {
+                info!("unmanaged service {service} is no longer configured");
+                self.has_changed = true;
+            }
+            exists
+        });
+    }
+
+    /// When an `unmanage --for` or a command in progress expires. `unix_at_zero` is the wall clock at [`Instant::ZERO`].
+    pub(in crate::engine) fn deadline(&self, unix_at_zero: Duration) -> Option<Instant> {
+        let expiries = self.unmanaged.values().filter_map(|remark| expiry(remark, unix_at_zero));
+        expiries.chain(self.waiting.iter().map(Waiting::deadline)).min()
+    }
+
+    /// Resumes the monitoring of services whose `unmanage --for` has expired.
+    pub(in crate::engine) fn expire(
+        &mut self,
+        now: Instant,
+        unix_at_zero: Duration,
+        takeovers: &mut Coordinator,
+    ) {
+        self.unmanaged.retain(|service, remark| {
+            let has_expired = expiry(remark, unix_at_zero).is_some_and(|at| at <= now);
+            if has_expired {
+                info!("service {service} is managed again: `unmanage --for` has expired");
+                takeovers.set_managed(service, true);
+                self.has_changed = true;
+            }
+            !has_expired
+        });
+    }
+
+    /// Applies a command. Returns its reply, unless [`Self::take_replies`] will.
+    pub(in crate::engine) fn begin(
+        &mut self,
+        now: Instant,
+        command: &Steer,
+        action: ServiceAction,
+        takeovers: &mut Coordinator,
+    ) -> Option<ServiceAnswer> {
+        let service = command.names.first().cloned().unwrap_or_default();
+        let answer = |outcome| Some(ServiceAnswer { service: service.clone(), action, outcome });
+        let Some(takeover) = takeovers.of_service_mut(&service) else {
+            let all = takeovers.entries().iter().flat_map(|entry| entry.services().settings().services());
+            let similar = nearest(&service, all.map(|service| service.name.as_str()));
+            return answer(ServiceOutcome::Unknown(similar.map(str::to_owned)));
+        };
+        let affected = match action {
+            ServiceAction::Cleanup => {
+                takeover.cleanup(now, &service).map(|()| vec![service.clone()]).map_err(rejected)
+            }
+            ServiceAction::Restart => restart(now, takeover, &service),
+            ServiceAction::Unmanage => {
+                let is_active = takeover.is_active();
+                warn!("({}) service {service} is unmanaged: it is not monitored", takeover.settings().name);
+                self.unmanaged.insert(service.clone(), command.remark.clone());
+                self.has_changed = true;
+                takeovers.set_managed(&service, false);
+                return answer(ServiceOutcome::Unmanaged { is_active });
+            }
+            ServiceAction::Manage => {
+                self.has_changed |= self.unmanaged.remove(&service).is_some();
+                takeovers.set_managed(&service, true);
+                return answer(ServiceOutcome::Managed);
+            }
+        };
+        let affected = match affected {
+            Ok(affected) => affected,
+            Err(outcome) => return answer(outcome),
+        };
+        // Another service's call may be in progress, and each service may need a probe, a stop and a start.
+        let longest = |service: &Arc<VrrpService>| {
+            service.timeout + service.stop_timeout + service.start_timeout + SLACK
+        };
+        self.waiting.push(Waiting {
+            number: command.number,
+            service,
+            action,
+            affected,
+            old_failures: failures(takeover).collect(),
+            since: now,
+            time_limit: 2 * takeover.settings().services().map(longest).sum::<Duration>(),
+        });
+        None
+    }
+
+    /// Returns the replies to the commands that have ended, with their numbers. Must run after the takeovers have advanced.
+    pub(in crate::engine) fn take_replies(
+        &mut self,
+        now: Instant,
+        takeovers: &Coordinator,
+    ) -> Vec<(u32, ServiceAnswer)> {
+        let mut answers = Vec::new();
+        self.waiting.retain(|command| {
+            let Some(outcome) = command.outcome(now, takeovers) else { return true };
+            let (service, action) = (command.service.clone(), command.action);
+            answers.push((command.number, ServiceAnswer { service, action, outcome }));
+            false
+        });
+        answers
+    }
+}
+
+impl Waiting {
+    fn deadline(&self) -> Instant {
+        self.since + self.time_limit
+    }
+
+    /// Returns the outcome of the command, or `None` while it is in progress.
+    fn outcome(&self, now: Instant, takeovers: &Coordinator) -> Option<ServiceOutcome> {
+        let Some(takeover) = takeovers.of_service(&self.service) else {
+            return Some(ServiceOutcome::Removed);
+        };
+        let outcome = if let Some(failed) = self.new_failure(takeover, |name| self.affects(name)) {
+            Some(failed)
+        } else if self.action == ServiceAction::Restart {
+            self.restart_outcome(takeover)
+        } else {
+            self.cleanup_outcome(takeover)
+        };
+        outcome.or_else(|| (self.deadline() <= now).then_some(ServiceOutcome::TimedOut(self.time_limit)))
+    }
+
+    fn affects(&self, service: &str) -> bool {
+        self.affected.iter().any(|name| name == service)
+    }
+
+    fn new_failure(&self, takeover: &Takeover, counts: impl Fn(&str) -> bool) -> Option<ServiceOutcome> {
+        let found =
+            failures(takeover).find(|failure| counts(&failure.0) && !self.old_failures.contains(failure));
+        found.map(|(service, failure)| ServiceOutcome::Failed(service, failure))
+    }
+
+    fn restart_outcome(&self, takeover: &Takeover) -> Option<ServiceOutcome> {
+        if !takeover.is_active() {
+            return self.new_failure(takeover, |_| true).or(Some(ServiceOutcome::Interrupted));
+        }
+        // Unlike the state, the condition is not `Running` for a service that is about to be stopped.
+        let mut affected = takeover.conditions().filter(|(name, _)| self.affects(name));
+        if takeover.is_open() && affected.all(|(_, condition)| condition == Condition::Running) {
+            return Some(ServiceOutcome::Restarted(self.affected.clone()));
+        }
+        takeover.statuses().find_map(|service| blocks_restart(service, |name| self.affects(name)))
+    }
+
+    fn cleanup_outcome(&self, takeover: &Takeover) -> Option<ServiceOutcome> {
+        let service = takeover.statuses().find(|service| service.name == self.service)?;
+        let is_being_checked = match service.state {
+            ServiceState::Unknown => true,
+            ServiceState::Retrying => service.is_managed,
+            ServiceState::StopFailed if !service.is_managed && takeover.is_active() => {
+                return Some(ServiceOutcome::BlockedByUnmanaged(service.name));
+            }
+            ServiceState::StopFailed => true,
+            _ => false,
+        };
+        let also_failed = GaveUp::of(takeover).and_then(|gave_up| gave_up.service);
+        (!is_being_checked).then_some(ServiceOutcome::CleanedUp { state: service.state, also_failed })
+    }
+}
+
+/// Begins a restart, and returns the services that it covers.
+fn restart(now: Instant, takeover: &mut Takeover, name: &str) -> Result<Vec<String>, ServiceOutcome> {
+    if !takeover.is_active() {
+        return Err(ServiceOutcome::NotActive);
+    }
+    let mut affected: Vec<ServiceStatus> =
+        takeover.statuses().skip_while(|service| service.name != name).collect();
+    // A service that is being retried in place neither takes its dependents down nor follows another one's restart.
+    let is_retrying = |service: &ServiceStatus| service.state == ServiceState::Retrying;
+    if affected.first().is_some_and(is_retrying) {
+        affected.truncate(1);
+    } else {
+        affected.retain(|service| !is_retrying(service));
+    }
+    // Its next probe may find it running, which would pass for a restart.
+    if let Some(service) = affected.iter().find(|service| service.state == ServiceState::StopFailed) {
+        return Err(ServiceOutcome::BlockedByFailedStop(service.name.clone()));
+    }
+    let affected: Vec<String> = affected.into_iter().map(|service| service.name).collect();
+    let affects = |name: &str| affected.iter().any(|known| known == name);
+    if let Some(outcome) = takeover.statuses().find_map(|service| blocks_restart(service, affects)) {
+        return Err(outcome);
+    }
+    takeover.restart(now, name).map_err(rejected)?;
+    Ok(affected)
+}
+
+/// An unmanaged service is neither restarted nor started for those that depend on it.
+fn blocks_restart(service: ServiceStatus, is_affected: impl Fn(&str) -> bool) -> Option<ServiceOutcome> {
+    let is_needed = !matches!(service.state, ServiceState::Running | ServiceState::Retrying);
+    let blocks = !service.is_managed && (is_needed || is_affected(&service.name));
+    blocks.then_some(ServiceOutcome::BlockedByUnmanaged(service.name))
+}
+
+fn rejected(error: ServiceError) -> ServiceOutcome {
+    match error {
+        ServiceError::Unknown => ServiceOutcome::Unknown(None),
+        ServiceError::NotActive => ServiceOutcome::NotActive,
+        ServiceError::Unmanaged(service) => ServiceOutcome::BlockedByUnmanaged(service),
+    }
+}
+
+fn failures(takeover: &Takeover) -> impl Iterator<Item = (String, Failure)> {
+    takeover.statuses().filter_map(|service| Some((service.name, service.last_failure?)))
+}
+
+fn expiry(remark: &Remark, unix_at_zero: Duration) -> Option<Instant> {
+    remark.until.map(|until| Instant::ZERO + Duration::from_secs(until).saturating_sub(unix_at_zero))
+}

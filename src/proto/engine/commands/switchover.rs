@@ -1,0 +1,337 @@
+//! One switchover: VIPs that move to a peer, or back, at an operator's command.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tracing::info;
+use vrrpd_model::units::{IfIndex, Instant};
+
+use super::message::{Ending, Ordered, Steer};
+use super::service_move::ServiceMove;
+use super::view::{CommandEffect, CommandView, Unit};
+use crate::engine::routers::Routers;
+use crate::packet::ReceivedClaim;
+use crate::vrrp::{Announcement, Duty, Instance, InstanceId, State};
+
+/// How long the lease holder may take to see a preemption request in etcd.
+const PREEMPTION_NOTICE_TIME: Duration = Duration::from_secs(3);
+
+/// How a command moves the VIPs away from this node.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SwitchoverOptions {
+    /// `--release`: remove the VIPs before a peer has become MASTER.
+    pub(super) release: bool,
+    /// `--force`: override a failed stop and an unmanaged service.
+    pub(super) force: bool,
+    /// The administrative state after a successful move.
+    pub(super) state: Duty,
+}
+
+/// A command in progress for one instance or sync group.
+#[derive(Debug)]
+pub(in crate::engine) struct Switchover {
+    number: u32,
+    name: Arc<str>,
+    members: Vec<InstanceId>,
+    stage: Stage,
+    since: Instant,
+    /// The deadline of the stage, except for [`Stage::Services`].
+    until: Instant,
+    /// The administrative state after a successful move.
+    final_state: Ordered,
+    /// `maintenance --force`: the VIPs are released even if no peer takes over.
+    is_final: bool,
+    /// A member has acted since the switchover was last advanced.
+    is_touched: bool,
+    /// Outcomes of other targets of the same command.
+    outcomes: Vec<(Arc<str>, Ending)>,
+}
+
+#[derive(Debug)]
+enum Stage {
+    /// The instances have services; the move has its own phases and deadlines.
+    Services(ServiceMove),
+    /// This node is MASTER and waits for its takeover, which has no services, to stop.
+    Stopping,
+    /// This node is MASTER with the lowest priority until a backup preempts it.
+    Yielding,
+    /// This node has released the VIPs, and takes them back if no peer does.
+    Released,
+    /// This node waits to become MASTER again.
+    Returning,
+}
+
+impl Switchover {
+    /// Begins to move the VIPs of `unit`, which is MASTER, to a peer. Returns the outcome if the command ends at once.
+    pub(super) fn away(
+        now: Instant,
+        command: &Steer,
+        name: &Arc<str>,
+        unit: Unit<'_>,
+        SwitchoverOptions { release, force, state }: SwitchoverOptions,
+        out: &mut Vec<CommandEffect>,
+    ) -> Result<Self, Ending> {
+        let takeovers = unit.takeovers();
+        let is_final = force && state == Duty::Maintenance;
+        if !is_final && takeovers.is_pinned() {
+            return Err(Ending::NoStore);
+        }
+        if !force && let Some(service) = takeovers.unmanaged_service() {
+            return Err(Ending::Unmanaged(service));
+        }
+        if !is_final && let Some(error) = takeovers.grant_error() {
+            return Err(Ending::NoGrant(error));
+        }
+        if release && is_final && !takeovers.has_services() {
+            out.push(unit.set_state(command.with(state)));
+            return Err(Ending::InMaintenance(None));
+        }
+        info!("({name}) another node is to take over");
+        let mut timeout = unit.election_timeout();
+        let stage = if takeovers.has_services() {
+            out.push(CommandEffect::RefreshClaimFilter);
+            Stage::Services(ServiceMove::away(now, unit, command.with(state), force))
+        } else if !takeovers.is_empty() {
+            timeout += takeovers.time_to_stop();
+            Stage::Stopping
+        } else if release || !unit.preempts() || unit.has_owner() {
+            // Peers with `nopreempt` ignore a lowered priority, and an address owner cannot lower its priority.
+            out.push(unit.hand_over(command.with(Duty::Hold)));
+            Stage::Released
+        } else {
+            out.push(unit.set_state(command.with(Duty::Yielding)));
+            Stage::Yielding
+        };
+        Ok(Self {
+            final_state: command.with(state),
+            is_final,
+            ..Self::new(now, command, name, unit, stage, timeout)
+        })
+    }
+
+    /// Begins to wait for `unit`, which is no longer held, to become MASTER. Returns the outcome if the command ends at once.
+    pub(super) fn back(
+        now: Instant,
+        command: &Steer,
+        name: &Arc<str>,
+        unit: Unit<'_>,
+    ) -> Result<Self, Ending> {
+        if unit.is_fully_up() {
+            return Err(Ending::Serves);
+        }
+        if !unit.is_master() && !unit.preempts() {
+            return Err(unit.stays_backup());
+        }
+        let mut timeout = unit.election_timeout();
+        if unit.lease_needs().any(|needs_lease| needs_lease) {
+            // The peer reads the request from etcd, finishes a running start and stops its services.
+            timeout += unit.takeovers().time_to_stop() + PREEMPTION_NOTICE_TIME;
+        }
+        Ok(Self::new(now, command, name, unit, Stage::Returning, timeout))
+    }
+
+    fn new(
+        now: Instant,
+        command: &Steer,
+        name: &Arc<str>,
+        unit: Unit<'_>,
+        stage: Stage,
+        timeout: Duration,
+    ) -> Self {
+        Self {
+            number: command.number,
+            name: name.clone(),
+            members: unit.ids().collect(),
+            stage,
+            since: now,
+            until: now + timeout,
+            final_state: Ordered::default(),
+            is_final: false,
+            is_touched: true,
+            outcomes: Vec::new(),
+        }
+    }
+
+    pub(super) fn number(&self) -> u32 {
+        self.number
+    }
+
+    pub(super) fn includes(&self, id: InstanceId) -> bool {
+        self.members.contains(&id)
+    }
+
+    /// Returns the slots of the members that are still configured.
+    pub(super) fn slots(&self, routers: &Routers) -> Vec<usize> {
+        routers.slots_of(&self.members)
+    }
+
+    pub(super) fn deadline(&self) -> Instant {
+        self.service_move().map_or(self.until, ServiceMove::deadline)
+    }
+
+    pub(super) fn has_services(&self) -> bool {
+        self.service_move().is_some()
+    }
+
+    /// Whether the VIP has been released and the command only waits for the peer's services.
+    pub(super) fn awaits_peer(&self) -> bool {
+        self.service_move().is_some_and(ServiceMove::awaits_peer)
+    }
+
+    /// Whether the members' takeover must stop, so that a peer can take over.
+    pub(in crate::engine) fn is_stopping(&self) -> bool {
+        matches!(self.stage, Stage::Stopping) || self.service_move().is_some_and(ServiceMove::is_stopping)
+    }
+
+    /// Whether a command with `--force` is stopping the members' services.
+    pub(in crate::engine) fn is_forcing_stop(&self) -> bool {
+        self.service_move().is_some_and(|services| services.is_stopping() && services.is_forced())
+    }
+
+    /// Whether the command waits for the members to become MASTER again.
+    pub(in crate::engine) fn is_returning(&self) -> bool {
+        matches!(self.stage, Stage::Returning)
+    }
+
+    fn service_move(&self) -> Option<&ServiceMove> {
+        match &self.stage {
+            Stage::Services(services) => Some(services),
+            Stage::Stopping | Stage::Yielding | Stage::Released | Stage::Returning => None,
+        }
+    }
+
+    pub(super) fn touch(&mut self, id: InstanceId) {
+        self.is_touched |= self.includes(id);
+    }
+
+    /// Returns whether the switchover must be advanced, and resets the record of [`Self::touch`].
+    pub(super) fn take_due(&mut self, now: Instant) -> bool {
+        // Progress of services does not touch a switchover.
+        std::mem::take(&mut self.is_touched) || now >= self.deadline() || self.has_services()
+    }
+
+    pub(super) fn record_announcement(
+        &mut self,
+        interface: IfIndex,
+        received: &ReceivedClaim,
+        routers: &Routers,
+    ) {
+        let Stage::Services(services) = &mut self.stage else { return };
+        let Some(watch) = services.watch() else { return };
+        // The MAC address is not compared: with `use_vmac` all nodes have the same one.
+        let matches =
+            |vip: &Announcement| vip.interface == interface && vip.address == received.claim.address;
+        for slot in routers.slots_of(&self.members) {
+            if routers.instance(slot).announceable().iter().any(matches) {
+                watch.record(routers.id(slot), received.kind);
+            }
+        }
+    }
+
+    /// Enters the next stage if the current one is complete. [`Self::advance`] must see the effects applied.
+    pub(in crate::engine) fn next_stage(
+        &mut self,
+        now: Instant,
+        view: CommandView<'_>,
+        out: &mut Vec<CommandEffect>,
+    ) {
+        let slots = self.slots(view.routers);
+        let unit = Unit::new(view, &slots);
+        match self.stage {
+            Stage::Stopping if unit.is_master() && unit.takeovers().is_stopped() => {
+                self.stage = Stage::Released;
+                self.since = now;
+                self.until = now + unit.election_timeout();
+                out.push(
+                    unit.hand_over(Ordered { duty: Duty::Hold, remark: self.final_state.remark.clone() }),
+                );
+            }
+            Stage::Returning if unit.is_master() && unit.takeovers().has_services() => {
+                self.stage = Stage::Services(ServiceMove::starting(now, unit));
+            }
+            _ => {}
+        }
+    }
+
+    /// Advances the switchover, and returns its outcome when it is over.
+    pub(in crate::engine) fn advance(
+        &mut self,
+        now: Instant,
+        view: CommandView<'_>,
+        out: &mut Vec<CommandEffect>,
+    ) -> Option<Ending> {
+        let slots = self.slots(view.routers);
+        if slots.is_empty() {
+            return Some(Ending::Gone);
+        }
+        let unit = Unit::new(view, &slots);
+        if let Stage::Services(services) = &mut self.stage {
+            let has_released = services.awaits_peer();
+            let outcome = services.advance(now, unit, out)?;
+            let takeovers = unit.takeovers();
+            if has_released && takeovers.has_failed_stop() {
+                let is_accepted = services.is_forced() || takeovers.can_be_fenced();
+                let warning = Ending::LeftRunning { error: takeovers.stop_error(), is_accepted };
+                self.outcomes.push((self.name.clone(), warning));
+            }
+            return Some(outcome);
+        }
+        let outcome = self.outcome(now, unit)?;
+        match outcome {
+            Ending::HandedOver(..) => out.push(unit.set_state(self.final_state.clone())),
+            Ending::NobodyCame(..) | Ending::NotMaster(..) if self.is_final => {
+                out.push(unit.set_state(self.final_state.clone()));
+                return Some(Ending::InMaintenance(None));
+            }
+            Ending::NobodyCame(..) | Ending::NotMaster(..) => out.push(unit.set_state(Ordered::default())),
+            _ => {}
+        }
+        Some(outcome)
+    }
+
+    /// Returns the outcome of a switchover without services, or `None` while it is in progress.
+    fn outcome(&self, now: Instant, unit: Unit<'_>) -> Option<Ending> {
+        let is_master = unit.is_master();
+        let master = unit.current_master();
+        let is_late = now >= self.until;
+        let elapsed = now.since(self.since);
+        let handed_over = |outage| Ending::HandedOver(master, outage, unit.way_back(self.final_state.duty));
+        match self.stage {
+            Stage::Services(_) => None,
+            Stage::Stopping | Stage::Yielding if is_master => {
+                is_late.then_some(Ending::NobodyCame(elapsed, false))
+            }
+            Stage::Released if is_master => Some(Ending::NobodyCame(elapsed, true)),
+            // This node may have lost its link or its lease meanwhile.
+            Stage::Stopping | Stage::Yielding | Stage::Released if master.is_none() => {
+                is_late.then(|| unit.not_master())
+            }
+            Stage::Stopping | Stage::Yielding => Some(handed_over(Duration::ZERO)),
+            Stage::Released => {
+                let is_settled =
+                    |member: &Instance| member.follows_a_master() || member.state() == State::Fault;
+                (is_late || unit.instances().all(is_settled)).then(|| handed_over(elapsed))
+            }
+            Stage::Returning if is_master => Some(Ending::Serves),
+            Stage::Returning => is_late.then(|| unit.stays_backup()),
+        }
+    }
+
+    /// Updates the advice in `outcome` after the final state has been applied: only then does a node that was yielding
+    /// have its own priority again.
+    pub(in crate::engine) fn update_way_back(&self, outcome: &mut Ending, view: CommandView<'_>) {
+        if let Ending::HandedOver(.., way_back) | Ending::Unconfirmed { way_back, .. } = outcome {
+            *way_back = Unit::new(view, &self.slots(view.routers)).way_back(self.final_state.duty);
+        }
+    }
+
+    pub(super) fn add_outcomes(&mut self, outcomes: Vec<(Arc<str>, Ending)>) {
+        self.outcomes.extend(outcomes);
+    }
+
+    /// Returns the collected outcomes, followed by the switchover's own `outcome`.
+    pub(super) fn into_outcomes(mut self, outcome: Ending) -> Vec<(Arc<str>, Ending)> {
+        self.outcomes.push((self.name, outcome));
+        self.outcomes
+    }
+}

@@ -1,0 +1,165 @@
+//! What operator commands read of the engine, and the changes that they request from it.
+
+use std::time::Duration;
+
+use vrrpd_model::config::{Model, Preemption, VrrpInstance};
+use vrrpd_model::units::Priority;
+
+use super::admin::AdminStates;
+use super::message::{Ending, Heard, Ordered, WayBack};
+use crate::engine::group::SyncGroups;
+use crate::engine::routers::Routers;
+use crate::takeover::coordinator::{Coordinator, Selection, TakeoverEntry};
+use crate::vrrp::{Duty, Instance, InstanceId, State};
+
+/// A change that the engine must make on behalf of a command. A `usize` is the slot of an instance.
+#[derive(Debug)]
+pub(in crate::engine) enum CommandEffect {
+    /// Set the administrative state of the instances.
+    SetState(Vec<usize>, Ordered),
+    /// Set the administrative state of the instances, then release their VIPs for a peer.
+    HandOver(Vec<usize>, Ordered),
+    /// Announce the instance's VIPs again.
+    Announce(usize),
+    /// Let other backups become MASTER before the instance does.
+    DeferToBackups(usize),
+    /// The set of VIPs for which announcements of peers must be received has changed.
+    RefreshClaimFilter,
+}
+
+/// Read access to the state that commands depend on.
+#[derive(Clone, Copy)]
+pub(in crate::engine) struct CommandView<'a> {
+    pub(in crate::engine) model: &'a Model,
+    pub(in crate::engine) routers: &'a Routers,
+    pub(in crate::engine) groups: &'a SyncGroups,
+    pub(in crate::engine) admin: &'a AdminStates,
+    pub(in crate::engine) takeovers: &'a Coordinator,
+}
+
+/// The instances that a command moves together: a sync group, or one instance without a group.
+#[derive(Clone, Copy)]
+pub(super) struct Unit<'a> {
+    view: CommandView<'a>,
+    slots: &'a [usize],
+}
+
+impl<'a> Unit<'a> {
+    pub(super) fn new(view: CommandView<'a>, slots: &'a [usize]) -> Self {
+        Self { view, slots }
+    }
+
+    pub(super) fn slots(self) -> &'a [usize] {
+        self.slots
+    }
+
+    pub(super) fn ids(self) -> impl Iterator<Item = InstanceId> {
+        self.slots.iter().map(move |slot| self.id(*slot))
+    }
+
+    pub(super) fn id(self, slot: usize) -> InstanceId {
+        self.view.routers.id(slot)
+    }
+
+    pub(super) fn instances(self) -> impl Iterator<Item = &'a Instance> {
+        self.slots.iter().map(move |slot| self.view.routers.instance(*slot))
+    }
+
+    pub(super) fn takeovers(self) -> Selection<'a> {
+        self.view.takeovers.select(self.slots)
+    }
+
+    /// Returns the effect that sets the administrative state of all members.
+    pub(super) fn set_state(self, state: Ordered) -> CommandEffect {
+        CommandEffect::SetState(self.slots.to_vec(), state)
+    }
+
+    /// Returns the effect that releases the VIPs of all members and leaves the members in `state`.
+    pub(super) fn hand_over(self, state: Ordered) -> CommandEffect {
+        CommandEffect::HandOver(self.slots.to_vec(), state)
+    }
+
+    /// Whether any member is MASTER.
+    pub(super) fn is_master(self) -> bool {
+        self.instances().any(|member| member.state() == State::Master)
+    }
+
+    /// Whether the members hold their VIPs and all their services have started.
+    pub(super) fn is_fully_up(self) -> bool {
+        self.instances().any(|member| member.known_state() == State::Master) && self.takeovers().is_started()
+    }
+
+    /// Returns the most restrictive administrative state of the members.
+    pub(super) fn admin_state(self) -> Duty {
+        self.ids().map(|id| self.view.admin.state(id)).max().unwrap_or_default()
+    }
+
+    /// Returns the master that a member follows or is about to preempt.
+    pub(super) fn current_master(self) -> Heard {
+        self.instances().find_map(Instance::master).or_else(|| self.instances().find_map(Instance::replaces))
+    }
+
+    /// Returns the lowest effective priority of the members.
+    pub(super) fn priority(self) -> Priority {
+        self.instances().map(Instance::priority).min().unwrap_or(Priority::clamped(1))
+    }
+
+    /// Whether no member has `nopreempt`.
+    pub(super) fn preempts(self) -> bool {
+        self.settings().all(|settings| settings.preemption != Preemption::Never)
+    }
+
+    /// Whether a member is the address owner.
+    pub(super) fn has_owner(self) -> bool {
+        self.settings().any(|settings| settings.priority.is_owner())
+    }
+
+    /// Returns for each member whether it needs a lease to be MASTER.
+    pub(super) fn lease_needs(self) -> impl Iterator<Item = bool> {
+        let takeovers = self.view.takeovers;
+        self.slots.iter().map(|slot| takeovers.of_member(*slot).is_some_and(TakeoverEntry::needs_lease))
+    }
+
+    /// Returns how long a backup with the same configuration may need to become MASTER: its master-down interval, its
+    /// `preempt_delay`, and the time that a slow etcd may add.
+    pub(super) fn election_timeout(self) -> Duration {
+        let timeout = |settings: &VrrpInstance| {
+            let delay = match settings.preemption {
+                Preemption::Delayed(delay) => delay,
+                Preemption::Immediate | Preemption::Never => Duration::ZERO,
+            };
+            let adverts = u32::from(settings.down_timer_adverts) + 1;
+            settings.advert_interval.duration() * adverts + Duration::from_secs(1) + delay
+        };
+        self.settings().map(timeout).max().unwrap_or_default() + self.takeovers().handover_extension()
+    }
+
+    /// Returns the command that moves the VIPs back to the members, which have handed them over and are now in `state`.
+    pub(super) fn way_back(self, state: Duty) -> WayBack {
+        let outranks_peer = self.current_master().is_some_and(|(_, theirs)| theirs < self.priority());
+        // Only a lease makes a preempting node wait until the peer has stopped its services.
+        let is_orderly =
+            !self.takeovers().has_services() || self.lease_needs().all(|needs_lease| needs_lease);
+        match state {
+            Duty::Maintenance => WayBack::MaintenanceOff,
+            _ if self.preempts() && outranks_peer && is_orderly => WayBack::SwitchoverBack,
+            _ => WayBack::SwitchoverOnPeer,
+        }
+    }
+
+    /// Returns the outcome of a command that requires MASTER when the members are in another state.
+    pub(super) fn not_master(self) -> Ending {
+        let states = self.instances().map(Instance::state);
+        let state = states.reduce(|first, next| if first == State::Fault { first } else { next });
+        Ending::NotMaster(state.unwrap_or(State::Init), self.current_master())
+    }
+
+    /// Returns the outcome of a `switchover --back` that does not make the members MASTER.
+    pub(super) fn stays_backup(self) -> Ending {
+        Ending::StaysBackup(self.priority(), self.current_master())
+    }
+
+    fn settings(self) -> impl Iterator<Item = &'a VrrpInstance> {
+        self.slots.iter().map(move |slot| &*self.view.model.instances[*slot])
+    }
+}

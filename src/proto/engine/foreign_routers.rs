@@ -1,0 +1,268 @@
+//! Adverts that are for none of this node's instances. They are common and harmless, unless they list one of its VIPs.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use tracing::{info, warn};
+use vrrpd_model::config::VrrpInstance;
+use vrrpd_model::units::{Instant, LogLimit, Vrid, WirePriority};
+
+use super::index::Index;
+use super::routers::Routers;
+use crate::packet::vrrp::glance;
+use crate::packet::{Datagram, in_words};
+
+/// Minimum time between two log messages about the same virtual router.
+const LOG_INTERVAL: Duration = Duration::from_secs(3600);
+
+/// Maximum number of packets inspected in one [`WINDOW`]. Each may list 255 addresses, and a flood must cost little.
+const MAX_INSPECTED: u32 = 256;
+const WINDOW: Duration = Duration::from_millis(100);
+
+/// A kind of log message about a foreign virtual router.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Message {
+    /// No instance has its VRID (`log_unknown_vrids`).
+    UnknownVrid,
+    /// It advertises one of this node's VIPs.
+    SharedVip,
+}
+
+/// Inspects the adverts of foreign virtual routers, with rate limits.
+#[derive(Debug)]
+pub(super) struct ForeignRouters {
+    log_limit: LogLimit<(Message, Vrid)>,
+    inspect_limit: LogLimit<()>,
+}
+
+impl Default for ForeignRouters {
+    fn default() -> Self {
+        let inspect_limit = LogLimit::new(Duration::ZERO).at_most(MAX_INSPECTED, WINDOW);
+        Self { log_limit: LogLimit::new(LOG_INTERVAL), inspect_limit }
+    }
+}
+
+impl ForeignRouters {
+    pub(super) fn log_unknown_vrid(&mut self, now: Instant, vrid: Vrid, from: IpAddr) {
+        if let Some(suppressed) = self.log_limit.admit(now, &(Message::UnknownVrid, vrid)) {
+            info!("Unknown VRID({vrid}) received from {from}. ignoring...{suppressed}");
+        }
+    }
+
+    /// Checks whether an advert conflicts with a VIP of this node. If so, warns and returns the VIP with its instance.
+    pub(super) fn inspect(
+        &mut self,
+        now: Instant,
+        vrid: Vrid,
+        datagram: &Datagram<'_>,
+        index: &Index,
+        routers: &Routers,
+    ) -> Option<(usize, IpAddr)> {
+        if !self.may_inspect(now) {
+            return None;
+        }
+        let (WirePriority::Is(priority), listing) = glance(datagram)? else { return None };
+        let (slot, vip) = listing.iter().find_map(|address| Some((index.with_vip(address)?, address)))?;
+        let same_vrid = index.with_vrid(vrid);
+        let misaddressed = listening_instance(routers, same_vrid, vip);
+        // An instance that cannot receive is in FAULT, so another router is expected to be MASTER.
+        if !same_vrid.is_empty() && misaddressed.is_none() {
+            return None;
+        }
+        let Some(suppressed) = self.log_limit.admit(now, &(Message::SharedVip, vrid)) else {
+            return Some((slot, vip));
+        };
+        let (from, to) = (datagram.source, datagram.destination);
+        match misaddressed {
+            Some((settings, source)) => warn!(
+                "{from} serves {vip} as virtual router {vrid}, but `{}` here must not hear it: its adverts go to {to}, \
+                 ours leave from {source}; `unicast_src_ip` of each has to be a `unicast_peer` of the other, or both use \
+                 multicast{suppressed}",
+                settings.name
+            ),
+            None => warn!(
+                "{from} serves {vip}, which is ours, as virtual router {vrid}, which is not: priority {priority}, \
+                 addresses {}; routers that share addresses need the same virtual_router_id{suppressed}",
+                in_words(listing.iter())
+            ),
+        }
+        Some((slot, vip))
+    }
+
+    fn may_inspect(&mut self, now: Instant) -> bool {
+        self.inspect_limit.admit(now, &()).is_some()
+    }
+}
+
+/// Returns the settings and source address of the instance among `slots` that has `vip` and an open receive socket.
+fn listening_instance<'a>(
+    routers: &'a Routers,
+    slots: &[usize],
+    vip: IpAddr,
+) -> Option<(&'a VrrpInstance, IpAddr)> {
+    let mut listening =
+        slots.iter().filter(|slot| routers.socket(**slot).is_some()).map(|slot| routers.instance(*slot));
+    let instance = listening
+        .find(|instance| instance.settings().all_addresses().any(|own| own.prefix.address() == vip))?;
+    Some((instance.settings(), instance.source()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::IpAddr;
+
+    use vrrpd_model::config::Model;
+    use vrrpd_model::units::{Family, IfName, MacAddr};
+
+    use super::super::engine::tests::multicast;
+    use super::super::{Event, Listen, ListenTo};
+    use super::*;
+    use crate::engine::{Action, Engine};
+    use crate::packet::Claim;
+    use crate::packet::{ClaimKind, ReceivedClaim};
+    use crate::track::{Link, LinkAddress};
+    use crate::vrrp;
+    use vrrpd_model::units::IfIndex;
+
+    const OWN: MacAddr = MacAddr([2, 0, 0, 0, 0, 1]);
+    const OTHER_OWN: MacAddr = MacAddr([2, 0, 0, 0, 0, 2]);
+    //=> FOREIGN
+    const STRANGER: MacAddr = MacAddr([2, 0, 0, 0, 0, 7]);
+
+    fn ip(text: &str) -> IpAddr {
+        text.parse().unwrap()
+    }
+
+    fn at(seconds: u64) -> Instant {
+        Instant::ZERO + Duration::from_secs(1_000 + seconds)
+    }
+
+    //=> handle
+    fn tell(engine: &mut Engine, seconds: u64, event: Event<'_>) -> Vec<Action> {
+        let mut out = Vec::new();
+        engine.handle(at(seconds), event, &mut out);
+        out
+    }
+
+    /// Returns an engine that is MASTER of 10.0.0.100 and 10.0.0.101 on `eth0`, and also has `eth1`.
+    fn master() -> Engine {
+        master_with(multicast(51, &["10.0.0.100", "10.0.0.101"]))
+    }
+
+    fn master_with(settings: VrrpInstance) -> Engine {
+        let instances = vec![settings.into()];
+        let mut engine = Engine::new(Model { instances, ..Model::default() }, at(0));
+        for (index, name, mac) in [(2, "eth0", OWN), (3, "eth1", OTHER_OWN)] {
+            let link = Link::plain(IfIndex::new(index).unwrap(), IfName::new(name).unwrap());
+            tell(&mut engine, 0, Event::Link(Link { mac: Some(mac), ..link }));
+        }
+        let (interface, address) = (IfIndex::new(2).unwrap(), ip("10.0.0.1"));
+        let own = LinkAddress { interface, address, prefix_len: 24, secondary: false, tentative: false };
+        tell(&mut engine, 0, Event::Address(own));
+        tell(&mut engine, 0, Event::Start(&[]));
+        assert_eq!(engine.announced().count(), 2);
+        engine
+    }
+
+    fn claimed(interface: u32, claim: Claim) -> Event<'static> {
+        Event::Claimed(
+            IfIndex::new(interface).unwrap(),
+            ReceivedClaim { claim, kind: ClaimKind::Announcement },
+        )
+    }
+
+    fn announced(actions: &[Action]) -> usize {
+        let count = |action: &Action| match action {
+            Action::Vrrp(_, vrrp::Action::Announce { addresses, repeat }) => {
+                addresses.len() * *repeat as usize
+            }
+            other => panic!("{other:?}"),
+        };
+        actions.iter().map(count).sum()
+    }
+
+    #[test]
+    //=> only_a_foreign_claim_on_the_same_link_is_answered
+    fn a_stranger_who_claims_an_address_is_contradicted_and_nobody_else() {
+        let cases = [
+            ("another host", 2, "10.0.0.101", STRANGER, 2),
+            ("ourselves", 2, "10.0.0.101", OWN, 0),
+            ("ourselves by another interface", 2, "10.0.0.101", OTHER_OWN, 0),
+            ("on another link", 3, "10.0.0.101", STRANGER, 0),
+            ("on a link that is gone", 9, "10.0.0.101", STRANGER, 0),
+            ("another address", 2, "10.0.0.102", STRANGER, 0),
+        ];
+        for (case, interface, address, mac, expected) in cases {
+            let claim = claimed(interface, Claim { address: ip(address), mac });
+            assert_eq!(announced(&tell(&mut master(), 1, claim)), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_no_track_address_is_not_defended_even_along_with_a_tracked_one() {
+        let mut settings = multicast(51, &["10.0.0.100", "10.0.0.101"]);
+        settings.addresses[1].no_track = true;
+        let mut engine = master_with(settings);
+        let claim = |address| claimed(2, Claim { address: ip(address), mac: STRANGER });
+        assert_eq!(tell(&mut engine, 0, claim("10.0.0.101")), []);
+
+        // The second claim is rate-limited and answered when the timer expires.
+        let mut actions = tell(&mut engine, 0, claim("10.0.0.100"));
+        actions.extend(tell(&mut engine, 0, claim("10.0.0.100")));
+        actions.extend(tell(&mut engine, 1, Event::Due));
+        let addresses = actions.iter().flat_map(|action| match action {
+            Action::Vrrp(_, vrrp::Action::Announce { addresses, .. }) => &addresses[..],
+            _ => &[],
+        });
+        assert_eq!(addresses.map(|one| one.address).collect::<Vec<_>>(), [ip("10.0.0.100"); 2]);
+    }
+
+    #[test]
+    //=> removed_instance_answers_no_claim
+    fn who_does_not_serve_contradicts_nobody() {
+        let mut engine = master();
+        tell(&mut engine, 1, Event::Reload(Box::default()));
+        assert_eq!(engine.announced().count(), 0);
+        let claim = Claim { address: ip("10.0.0.100"), mac: STRANGER };
+        assert_eq!(tell(&mut engine, 2, claimed(2, claim)), []);
+    }
+
+    #[test]
+    //=> foreign_router_with_our_vip_is_logged_once_an_hour
+    fn a_foreign_virtual_router_with_an_address_of_ours_is_told_once_an_hour() {
+        let mut limit = ForeignRouters::default().log_limit;
+        let [one, other] = [7, 8].map(|vrid| (Message::SharedVip, Vrid::new(vrid).unwrap()));
+        let times: Vec<u64> = (0..=7_200).filter(|second| limit.admit(at(*second), &one).is_some()).collect();
+        assert_eq!(times, [0, 3_600, 7_200]);
+        assert!(limit.admit(at(7_200), &other).is_some());
+    }
+
+    #[test]
+    //=> only_a_few_packets_of_a_flood_are_inspected
+    fn of_a_flood_of_strangers_few_are_looked_into() {
+        let mut routers = ForeignRouters::default();
+        let packets = (0..50_000_u64).map(|n| at(0) + Duration::from_micros(n * 20));
+        assert_eq!(packets.filter(|now| routers.may_inspect(*now)).count(), 10 * MAX_INSPECTED as usize);
+    }
+
+    #[test]
+    fn a_foreign_virtual_router_changes_nothing_for_ours() {
+        let to = ListenTo::Group(ip("224.0.0.18"));
+        let listen = Listen { family: Family::V4, sealed: false, interface: IfIndex::new(2), to };
+        let mut engine = master();
+        for payload in
+            [&[0x31, 52, 255, 1, 0, 100, 0, 0, 10, 0, 0, 100][..], &[0x31, 52, 255, 9, 0, 100, 0, 0]]
+        {
+            let datagram = Datagram {
+                waited: Duration::ZERO,
+                source: ip("10.0.0.9"),
+                destination: ip("224.0.0.18"),
+                hop_limit: Some(255),
+                claimed_len: payload.len(),
+                payload,
+                sealed: None,
+            };
+            assert_eq!(tell(&mut engine, 1, Event::Packet(listen, datagram)), []);
+        }
+    }
+}

@@ -1,0 +1,376 @@
+//! The instances of this node with their timers and receive sockets.
+//!
+//! A slot is the index of an instance in the running configuration. A reload may change it; the [`InstanceId`] stays.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustc_hash::FxHashMap;
+use vrrpd_model::config::{Authentication, InstanceKey, Transport, VrrpInstance};
+use vrrpd_model::units::{Instant, Vrid};
+
+use super::action::{Action, Listen, ListenTo};
+use super::index::Index;
+use super::schedule::Schedule;
+use crate::packet::Datagram;
+use crate::track::Interfaces;
+use crate::vrrp::{Instance, InstanceId, Path};
+
+/// Masters that started together advertise in batches of this size. In one batch of thousands, the last advert would
+/// accumulate the jitter of all others and no packet would be read meanwhile; without batches each would cost a wake-up.
+const ADVERT_BATCH: usize = 64;
+
+/// Delay before another attempt to open a receive socket.
+const LISTEN_RETRY: Duration = Duration::from_secs(1);
+
+/// All instances, by slot.
+#[derive(Debug, Default)]
+pub(super) struct Routers {
+    list: Vec<Router>,
+    timers: Schedule,
+    /// The number of instances that use each open receive socket.
+    listeners: FxHashMap<Listen, usize>,
+    next_id: u32,
+}
+
+/// An instance and the engine's bookkeeping for it.
+#[derive(Debug)]
+pub(super) struct Router {
+    id: InstanceId,
+    instance: Instance,
+    /// When the instance entered its state.
+    since: Instant,
+    listen: Option<Listen>,
+    /// When to retry a receive socket that could not be opened.
+    listen_retry_at: Option<Instant>,
+    pending: Option<PendingChange>,
+}
+
+/// What a reload in progress has yet to do to an instance. Until then the instance is not reassessed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum PendingChange {
+    Start,
+    Reconfigure,
+}
+
+/// The instance that a received packet is for.
+pub(super) enum Recipient {
+    Slot(usize),
+    /// Another socket has received the packet too, for an instance that matches it better.
+    OtherSocket,
+    None,
+}
+
+/// How well a unicast packet matches an instance, in ascending order. The best match receives the packet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Match {
+    /// Sent to another local address by a router on the link, possibly a peer that uses an unexpected source address.
+    /// Accepting it is no risk, because any host on the link could also send to the instance's source address.
+    Neighbour,
+    /// Sent to another local address by a configured peer.
+    Peer,
+    /// Sent to the instance's source address.
+    ToSource,
+    /// Sent to the instance's source address by a configured peer.
+    PeerToSource,
+}
+
+impl Router {
+    pub(super) fn id(&self) -> InstanceId {
+        self.id
+    }
+
+    pub(super) fn instance_mut(&mut self) -> &mut Instance {
+        &mut self.instance
+    }
+
+    #[inline]
+    fn deadline(&self) -> Option<Instant> {
+        Instant::earliest(&[self.instance.deadline(), self.instance.conflicts_end_at(), self.listen_retry_at])
+    }
+}
+
+impl Routers {
+    pub(super) fn len(&self) -> usize {
+        self.list.len()
+    }
+
+    pub(super) fn id(&self, slot: usize) -> InstanceId {
+        self.list[slot].id
+    }
+
+    pub(super) fn ids(&self) -> impl Iterator<Item = InstanceId> {
+        self.list.iter().map(Router::id)
+    }
+
+    /// Returns the sorted slots of those `ids` that are still configured.
+    pub(super) fn slots_of(&self, ids: &[InstanceId]) -> Vec<usize> {
+        (0..self.len()).filter(|slot| ids.contains(&self.id(*slot))).collect()
+    }
+
+    #[inline]
+    pub(super) fn instance(&self, slot: usize) -> &Instance {
+        &self.list[slot].instance
+    }
+
+    /// Returns an instance for modification. The caller must [`Self::reschedule`] it if its deadline may have changed.
+    #[inline]
+    pub(super) fn instance_mut(&mut self, slot: usize) -> &mut Instance {
+        &mut self.list[slot].instance
+    }
+
+    pub(super) fn instances(&self) -> impl Iterator<Item = &Instance> {
+        self.list.iter().map(|router| &router.instance)
+    }
+
+    pub(super) fn instances_mut(&mut self) -> impl Iterator<Item = &mut Instance> {
+        self.list.iter_mut().map(Router::instance_mut)
+    }
+
+    /// Returns when the instance entered its state.
+    pub(super) fn since(&self, slot: usize) -> Instant {
+        self.list[slot].since
+    }
+
+    pub(super) fn record_transition(&mut self, slot: usize, now: Instant) {
+        self.list[slot].since = now;
+    }
+
+    pub(super) fn pending(&self, slot: usize) -> Option<PendingChange> {
+        self.list[slot].pending
+    }
+
+    pub(super) fn clear_pending(&mut self, slot: usize) {
+        self.list[slot].pending = None;
+    }
+
+    /// Allocates an ID for an instance or a sync group.
+    pub(super) fn new_id(&mut self) -> InstanceId {
+        self.next_id += 1;
+        InstanceId(self.next_id - 1)
+    }
+
+    /// Moves each instance to its slot in `wanted`, creates the missing ones, and returns those that are left over.
+    ///
+    /// The list is sorted in place, because a second list would take megabytes.
+    pub(super) fn configure(
+        &mut self,
+        now: Instant,
+        wanted: &[Arc<VrrpInstance>],
+        create: impl Fn(Arc<VrrpInstance>) -> Instance,
+    ) -> Vec<Router> {
+        let has_same_key = |(router, settings): &(&Router, &Arc<VrrpInstance>)| {
+            let before = router.instance.settings();
+            Arc::ptr_eq(before, settings) || before.key() == settings.key()
+        };
+        let unmoved = self.list.iter().zip(wanted).take_while(has_same_key).count();
+        // Reversed, so that `pop` returns the first of several instances with one key.
+        let mut by_key: FxHashMap<InstanceKey, Vec<usize>> = FxHashMap::default();
+        for (index, router) in self.list.iter().enumerate().skip(unmoved).rev() {
+            by_key.entry(router.instance.settings().key()).or_default().push(index);
+        }
+        self.list.reserve_exact(wanted.len().saturating_sub(self.list.len()));
+        let mut slots = FxHashMap::default();
+        for (slot, settings) in wanted.iter().enumerate().skip(unmoved) {
+            let index = by_key.get_mut(&settings.key()).and_then(Vec::pop).unwrap_or_else(|| {
+                let (id, instance) = (self.new_id(), create(settings.clone()));
+                let pending = Some(PendingChange::Start);
+                self.list.push(Router {
+                    id,
+                    instance,
+                    since: now,
+                    listen: None,
+                    listen_retry_at: None,
+                    pending,
+                });
+                self.list.len() - 1
+            });
+            slots.insert(self.list[index].id, slot);
+        }
+        self.list[unmoved..]
+            .sort_by_cached_key(|router| slots.get(&router.id).copied().unwrap_or(usize::MAX));
+        let removed = self.list.split_off(wanted.len());
+        self.list.shrink_to_fit();
+        for (router, settings) in self.list.iter_mut().zip(wanted) {
+            let before = router.instance.settings();
+            if !Arc::ptr_eq(before, settings) && before != settings {
+                router.pending = Some(PendingChange::Reconfigure);
+            }
+        }
+        self.timers = Schedule::new(self.list.iter().map(Router::deadline));
+        removed
+    }
+
+    /// Returns the earliest deadline of any instance.
+    #[inline]
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.timers.first().map(|(_, at)| at)
+    }
+
+    /// Returns the slot with the earliest deadline, if that deadline has passed.
+    pub(super) fn due(&self, now: Instant) -> Option<usize> {
+        self.timers.due(now)
+    }
+
+    #[inline]
+    pub(super) fn reschedule(&mut self, slot: usize) {
+        self.timers.set(slot, self.list[slot].deadline());
+    }
+
+    /// The fast path for timers: sends the periodic adverts that are due. Returns `false` if anything else is due.
+    #[inline]
+    pub(super) fn advertise_fast(&mut self, now: Instant, out: &mut Vec<Action>) -> bool {
+        while let Some(slot) = self.timers.due(now) {
+            let Router { id, instance, listen_retry_at: None, .. } = &mut self.list[slot] else {
+                return false;
+            };
+            let batches = self.timers.groups_behind_first(ADVERT_BATCH);
+            let emit = |action| out.push(Action::Vrrp(*id, action));
+            let Some(next) = instance.only_advertise(now, batches, emit) else { return false };
+            self.timers.set(slot, Some(next));
+        }
+        true
+    }
+
+    /// Finds the instance for a packet that arrived on the socket `listen`.
+    pub(super) fn recipient(
+        &self,
+        listen: Listen,
+        vrid: Vrid,
+        datagram: &Datagram<'_>,
+        index: &Index,
+        interfaces: &Interfaces,
+    ) -> Recipient {
+        let slots = index.with_vrid(vrid).iter().copied();
+        let uses_socket = |slot: &usize| self.list[*slot].listen == Some(listen);
+        if let ListenTo::Group(_) = listen.to {
+            return slots.into_iter().find(uses_socket).map_or(Recipient::None, Recipient::Slot);
+        }
+        if datagram.destination.is_multicast() {
+            return Recipient::OtherSocket;
+        }
+        // Instances may share a VRID, and a socket for all interfaces also receives the packets of a bound one.
+        let is_similar = |other: Listen| Listen { interface: listen.interface, ..other } == listen;
+        let candidates = slots.filter(|slot| self.list[*slot].listen.is_some_and(is_similar));
+        let matches = candidates.filter_map(|slot| {
+            let quality = unicast_match(self.instance(slot), datagram, index, interfaces)?;
+            Some((quality, uses_socket(&slot), Reverse(slot)))
+        });
+        match matches.max() {
+            Some((_, true, Reverse(slot))) => Recipient::Slot(slot),
+            Some((_, false, _)) => Recipient::OtherSocket,
+            None => Recipient::None,
+        }
+    }
+
+    /// Returns the receive socket that the instance uses.
+    pub(super) fn socket(&self, slot: usize) -> Option<Listen> {
+        self.list[slot].listen
+    }
+
+    /// Returns the receive socket that the instance needs for `path`.
+    pub(super) fn socket_for(&self, slot: usize, path: &Path) -> Listen {
+        let settings = self.instance(slot).settings();
+        let to = match settings.transport {
+            Transport::Multicast { group } => ListenTo::Group(group),
+            Transport::Unicast(_) => ListenTo::Unicast,
+        };
+        let sealed = matches!(settings.authentication, Authentication::Ah(_));
+        Listen { family: settings.family, sealed, interface: path.interface, to }
+    }
+
+    /// Returns when to retry the instance's receive socket, or `None` if it has not failed.
+    pub(super) fn socket_retry_at(&self, slot: usize) -> Option<Instant> {
+        self.list[slot].listen_retry_at
+    }
+
+    /// Detaches the instance from its failed receive socket, and schedules the next attempt to open it.
+    pub(super) fn schedule_socket_retry(&mut self, slot: usize, now: Instant) {
+        self.list[slot].listen = None;
+        self.list[slot].listen_retry_at = Some(now + LISTEN_RETRY);
+    }
+
+    pub(super) fn cancel_socket_retry(&mut self, slot: usize) {
+        self.list[slot].listen_retry_at = None;
+    }
+
+    /// Records that a socket is open, so that the next instance to need it does not open it again.
+    pub(super) fn record_open_socket(&mut self, listen: Listen) {
+        self.listeners.entry(listen).or_insert(0);
+    }
+
+    pub(super) fn record_failed_socket(&mut self, listen: Listen) {
+        self.listeners.remove(&listen);
+    }
+
+    /// Moves the instance to the receive socket for `path`. A socket stays open while any instance uses it.
+    pub(super) fn update_socket(&mut self, slot: usize, path: Option<&Path>, out: &mut Vec<Action>) {
+        let wanted =
+            path.filter(|_| self.socket_retry_at(slot).is_none()).map(|path| self.socket_for(slot, path));
+        let before = std::mem::replace(&mut self.list[slot].listen, wanted);
+        if before == wanted {
+            return;
+        }
+        if let Some(listen) = wanted {
+            let users = self.listeners.entry(listen).or_insert_with(|| {
+                out.push(Action::Listen(listen));
+                0
+            });
+            *users += 1;
+        }
+        self.release_socket(before, out);
+        self.resize_receive_buffer(slot, out);
+    }
+
+    /// Sets the buffer of the instance's receive socket to the sum of the sizes that its users have configured.
+    pub(super) fn resize_receive_buffer(&self, slot: usize, out: &mut Vec<Action>) {
+        let size = |router: &Router| router.instance.settings().receive_buffer;
+        if let (Some(listen), Some(_)) = (self.socket(slot), size(&self.list[slot])) {
+            let users = self.list.iter().filter(|router| router.listen == Some(listen));
+            out.push(Action::ReceiveBuffer(listen, users.filter_map(size).fold(0, u32::saturating_add)));
+        }
+    }
+
+    /// Releases the receive socket of an instance that [`Self::configure`] has removed.
+    pub(super) fn dispose(&mut self, router: Router, out: &mut Vec<Action>) {
+        self.release_socket(router.listen, out);
+    }
+
+    fn release_socket(&mut self, listen: Option<Listen>, out: &mut Vec<Action>) {
+        if let Some(listen) = listen
+            && let Some(users) = self.listeners.get_mut(&listen)
+        {
+            *users -= 1;
+            self.close_if_unused(listen, out);
+        }
+    }
+
+    pub(super) fn close_if_unused(&mut self, listen: Listen, out: &mut Vec<Action>) {
+        if self.listeners.get(&listen) == Some(&0) {
+            self.listeners.remove(&listen);
+            out.push(Action::Unlisten(listen));
+        }
+    }
+}
+
+/// Returns how well a packet matches a unicast instance, or `None` if the instance must not receive it.
+fn unicast_match(
+    instance: &Instance,
+    datagram: &Datagram<'_>,
+    index: &Index,
+    interfaces: &Interfaces,
+) -> Option<Match> {
+    let Transport::Unicast(unicast) = &instance.settings().transport else { return None };
+    let is_peer = unicast.peers.iter().any(|peer| peer.address == datagram.source);
+    if instance.source() == Some(datagram.destination) {
+        return Some(if is_peer { Match::PeerToSource } else { Match::ToSource });
+    }
+    if index.is_vip(datagram.destination) || interfaces.holding(datagram.source).is_some() {
+        None
+    } else if is_peer {
+        Some(Match::Peer)
+    } else {
+        (!unicast.check_source && datagram.is_from_the_link()).then_some(Match::Neighbour)
+    }
+}

@@ -1,0 +1,346 @@
+//! The state of tracked scripts, files, processes and BFD sessions, and the instances that track them.
+//!
+//! A method that records a change returns the slots of the instances that must be reassessed.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
+use tracing::debug;
+use vrrpd_model::config::{Model, Test, TrackProcess, VrrpScript};
+use vrrpd_model::units::{Instant, Weight};
+
+use super::action::{Action, ScriptId};
+use super::check_queue::CheckTurns;
+use super::schedule::Schedule;
+use crate::track::{Check, Outcome, Quorum, ScriptAction, Verdict};
+
+/// One instance's reference to a tracked object.
+#[derive(Clone, Debug)]
+pub(super) struct Track<T> {
+    pub(super) name: String,
+    /// Identifies the object: the index of a check or a process quorum, or the path of a file.
+    pub(super) key: T,
+    pub(super) weight: Weight,
+    pub(super) reverse: bool,
+}
+
+/// The scripts, files and processes that one instance tracks.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Tracks {
+    pub(super) scripts: Box<[Track<usize>]>,
+    pub(super) files: Box<[Track<Arc<str>>]>,
+    pub(super) processes: Box<[Track<usize>]>,
+}
+
+/// All tracked objects except interfaces.
+#[derive(Debug, Default)]
+pub(super) struct Tracking {
+    /// Indexed by the slot of the instance.
+    tracks: Vec<Tracks>,
+    trackers: Trackers,
+    /// The `vrrp_script` blocks in configuration order.
+    checks: Vec<(ScriptId, Check)>,
+    check_indexes: FxHashMap<ScriptId, usize>,
+    check_queue: CheckTurns,
+    next_script: u32,
+    /// The checks that have succeeded for the first time, and so affect their instances from now on.
+    proven: Vec<Test>,
+    /// The `vrrp_track_process` blocks in configuration order.
+    quorums: Vec<Quorum>,
+    quorum_timers: Schedule,
+    /// Process counts for blocks that only the next configuration has.
+    early_counts: Vec<(Arc<TrackProcess>, u32)>,
+    /// The value of each tracked file that has been read, by path.
+    file_values: FxHashMap<Box<str>, i32>,
+    /// Whether each `bfd_instance` that has reported is up, by name.
+    sessions: FxHashMap<String, bool>,
+    /// Reused buffer for the actions of a check.
+    script_actions: Vec<ScriptAction>,
+}
+
+/// The slots of the instances that track each object.
+#[derive(Debug, Default)]
+struct Trackers {
+    by_check: Vec<Vec<usize>>,
+    by_quorum: Vec<Vec<usize>>,
+    by_file: FxHashMap<Arc<str>, Vec<usize>>,
+    by_session: FxHashMap<String, Vec<usize>>,
+}
+
+impl Tracking {
+    /// Applies a configuration. An object whose definition is unchanged keeps its state.
+    pub(super) fn configure(&mut self, now: Instant, model: &Model, out: &mut Vec<Action>) {
+        self.replace_checks(now, &model.scripts, out);
+        self.replace_quorums(now, &model.track_processes);
+        self.sessions.retain(|name, _| model.bfd_instances.iter().any(|session| session.name == *name));
+        self.tracks = resolve_tracks(model);
+        self.trackers = Trackers::new(model, &self.tracks);
+        self.check_queue.reset(self.checks.len());
+        for index in 0..self.checks.len() {
+            self.reschedule_check(index);
+        }
+    }
+
+    fn replace_checks(&mut self, now: Instant, scripts: &[VrrpScript], out: &mut Vec<Action>) {
+        let mut before: Vec<Option<(ScriptId, Check)>> = self.checks.drain(..).map(Some).collect();
+        for script in scripts {
+            let kept =
+                before.iter_mut().find_map(|old| old.take_if(|(_, check)| check.settings().is_same(script)));
+            self.checks.push(kept.unwrap_or_else(|| {
+                self.next_script += 1;
+                (ScriptId(self.next_script - 1), Check::new(Arc::new(script.clone()), now))
+            }));
+        }
+        self.check_indexes = self.checks.iter().map(|(id, _)| *id).zip(0..).collect();
+        for (id, mut check) in before.into_iter().flatten() {
+            check.end(&mut self.script_actions);
+            out.extend(
+                self.script_actions
+                    .drain(..)
+                    .map(|action| Action::Script(id, check.settings().clone(), action)),
+            );
+        }
+    }
+
+    /// A new quorum starts with the count that was reported ahead of the reload.
+    fn replace_quorums(&mut self, now: Instant, processes: &[TrackProcess]) {
+        let mut before = std::mem::take(&mut self.quorums);
+        for settings in processes {
+            if let Some(index) = before.iter().position(|known| **known.settings() == *settings) {
+                self.quorums.push(before.swap_remove(index));
+                continue;
+            }
+            let mut quorum = Quorum::new(Arc::new(settings.clone()));
+            if let Some((_, count)) = self.early_counts.iter().rfind(|(counted, _)| **counted == *settings) {
+                quorum.count(now, *count);
+            }
+            self.quorums.push(quorum);
+        }
+        self.early_counts.clear();
+        self.quorum_timers = Schedule::new(self.quorums.iter().map(Quorum::deadline));
+    }
+
+    /// Returns what the instance in `slot` tracks.
+    pub(super) fn tracks(&self, slot: usize) -> &Tracks {
+        &self.tracks[slot]
+    }
+
+    pub(super) fn checks(&self) -> impl Iterator<Item = &Check> {
+        self.checks.iter().map(|(_, check)| check)
+    }
+
+    pub(super) fn verdict(&self, check: usize) -> Verdict {
+        self.checks[check].1.verdict()
+    }
+
+    pub(super) fn quorums(&self) -> &[Quorum] {
+        &self.quorums
+    }
+
+    pub(super) fn file_values(&self) -> &FxHashMap<Box<str>, i32> {
+        &self.file_values
+    }
+
+    /// Returns the value of the tracked file at `path`, or 0 if it has not been read.
+    pub(super) fn file_value(&self, path: &str) -> i32 {
+        self.file_values.get(path).copied().unwrap_or(0)
+    }
+
+    pub(super) fn sessions(&self) -> &FxHashMap<String, bool> {
+        &self.sessions
+    }
+
+    /// Whether the `bfd_instance` called `name` is up. A session that has not reported yet counts as down.
+    pub(super) fn is_session_up(&self, name: &str) -> bool {
+        self.sessions.get(name).copied().unwrap_or(false)
+    }
+
+    pub(super) fn has_proven(&self) -> bool {
+        !self.proven.is_empty()
+    }
+
+    pub(super) fn take_proven(&mut self) -> Vec<Test> {
+        std::mem::take(&mut self.proven)
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        Instant::earliest(&[self.quorum_timers.first().map(|(_, at)| at), self.check_queue.deadline()])
+    }
+
+    /// Assumes that the scripts of the instance in `slot` cause no fault, because it was MASTER in the previous worker.
+    pub(super) fn assume_no_faults(&mut self, slot: usize) {
+        for script in &self.tracks[slot].scripts {
+            let is_fault_when_up = script.weight.is_fault() && script.reverse;
+            self.checks[script.key].1.assume(if is_fault_when_up { Verdict::Down } else { Verdict::Up });
+        }
+    }
+
+    /// Starts or times out the next check that is due. Returns `None` if there is none.
+    pub(super) fn run_next_check(&mut self, now: Instant, out: &mut Vec<Action>) -> Option<Vec<usize>> {
+        let (index, was_delayed) = self.check_queue.next(now)?;
+        let (id, check) = &mut self.checks[index];
+        if was_delayed {
+            self.check_queue.complain_if_late(now, check);
+        }
+        let spread = (was_delayed && check.is_new()).then(|| self.check_queue.part_of_interval());
+        let has_changed = check.due(now, &mut self.script_actions);
+        if let Some(fraction) = spread {
+            check.spread(now, fraction);
+        }
+        if self.script_actions.iter().any(|action| matches!(action, ScriptAction::Run { .. })) {
+            self.check_queue.begins(now, *id);
+        }
+        out.extend(
+            self.script_actions.drain(..).map(|action| Action::Script(*id, check.settings().clone(), action)),
+        );
+        self.reschedule_check(index);
+        Some(if has_changed { self.trackers.by_check[index].clone() } else { Vec::new() })
+    }
+
+    pub(super) fn record_script_start(&mut self, now: Instant, id: ScriptId) {
+        self.check_queue.started(now, id);
+        if let Some(&index) = self.check_indexes.get(&id) {
+            self.checks[index].1.started(now);
+            self.reschedule_check(index);
+        }
+    }
+
+    /// Records that a script could not be started for lack of resources.
+    pub(super) fn record_script_postponed(&mut self, now: Instant, id: ScriptId) {
+        self.check_queue.ended(now, id);
+        if let Some(&index) = self.check_indexes.get(&id) {
+            self.checks[index].1.postpone(now);
+            self.reschedule_check(index);
+        }
+    }
+
+    pub(super) fn record_script_exit(&mut self, now: Instant, id: ScriptId, outcome: Outcome) -> Vec<usize> {
+        self.check_queue.ended(now, id);
+        let Some(&index) = self.check_indexes.get(&id) else { return Vec::new() };
+        let check = &mut self.checks[index].1;
+        let was_unproven = check.verdict() == Verdict::Unproven;
+        let has_changed = check.ended(outcome);
+        if has_changed && was_unproven {
+            self.proven.push(check.settings().test.clone());
+        }
+        self.reschedule_check(index);
+        if has_changed { self.trackers.by_check[index].clone() } else { Vec::new() }
+    }
+
+    /// Terminates the scripts that are running.
+    pub(super) fn stop(&mut self, out: &mut Vec<Action>) {
+        for (id, check) in &mut self.checks {
+            check.end(&mut self.script_actions);
+            out.extend(
+                self.script_actions
+                    .drain(..)
+                    .map(|action| Action::Script(*id, check.settings().clone(), action)),
+            );
+        }
+    }
+
+    /// A check that no instance tracks is never scheduled.
+    fn reschedule_check(&mut self, index: usize) {
+        let check = &self.checks[index].1;
+        let is_tracked = !self.trackers.by_check[index].is_empty();
+        self.check_queue.set(index, is_tracked.then_some(check.deadline()), check.kills().is_some());
+    }
+
+    pub(super) fn record_file_value(&mut self, path: String, value: i32) -> Vec<usize> {
+        if self.file_values.get(path.as_str()) == Some(&value) {
+            return Vec::new();
+        }
+        debug!(path, value, "tracked file");
+        let affected = self.trackers.by_file.get(path.as_str()).cloned().unwrap_or_default();
+        self.file_values.insert(path.into(), value);
+        affected
+    }
+
+    /// The BFD process repeats the state of each session, so most calls change nothing.
+    pub(super) fn record_session(&mut self, name: &str, is_up: bool) -> Vec<usize> {
+        let was_up = self.sessions.insert(name.to_owned(), is_up).unwrap_or(false);
+        self.trackers.by_session.get(name).filter(|_| is_up != was_up).cloned().unwrap_or_default()
+    }
+
+    pub(super) fn record_process_count(
+        &mut self,
+        now: Instant,
+        settings: Arc<TrackProcess>,
+        count: u32,
+    ) -> Vec<usize> {
+        let Some(index) = self.quorums.iter().position(|quorum| *quorum.settings() == settings) else {
+            self.early_counts.push((settings, count));
+            return Vec::new();
+        };
+        let has_changed = self.quorums[index].count(now, count);
+        self.reschedule_quorum(index, has_changed)
+    }
+
+    /// Ends the next `fork_delay` or `terminate_delay` that has expired. Returns `None` if there is none.
+    pub(super) fn run_next_quorum(&mut self, now: Instant) -> Option<Vec<usize>> {
+        let index = self.quorum_timers.due(now)?;
+        let has_changed = self.quorums[index].due(now);
+        Some(self.reschedule_quorum(index, has_changed))
+    }
+
+    fn reschedule_quorum(&mut self, index: usize, has_changed: bool) -> Vec<usize> {
+        self.quorum_timers.set(index, self.quorums[index].deadline());
+        if has_changed { self.trackers.by_quorum[index].clone() } else { Vec::new() }
+    }
+}
+
+impl Trackers {
+    fn new(model: &Model, tracks: &[Tracks]) -> Self {
+        let mut trackers = Self {
+            by_check: vec![Vec::new(); model.scripts.len()],
+            by_quorum: vec![Vec::new(); model.track_processes.len()],
+            ..Self::default()
+        };
+        for (slot, (settings, tracks)) in model.instances.iter().zip(tracks).enumerate() {
+            for script in &tracks.scripts {
+                trackers.by_check[script.key].push(slot);
+            }
+            for file in &tracks.files {
+                trackers.by_file.entry(file.key.clone()).or_default().push(slot);
+            }
+            for process in &tracks.processes {
+                trackers.by_quorum[process.key].push(slot);
+            }
+            for session in &settings.track_bfds {
+                trackers.by_session.entry(session.name.clone()).or_default().push(slot);
+            }
+        }
+        trackers
+    }
+}
+
+/// Resolves the names that each instance tracks. Of several scripts with one name, the first is used.
+fn resolve_tracks(model: &Model) -> Vec<Tracks> {
+    fn resolve<T: Clone>(
+        keys: &HashMap<&str, T>,
+        name: &str,
+        weight: Weight,
+        reverse: bool,
+    ) -> Option<Track<T>> {
+        Some(Track { key: keys.get(name)?.clone(), name: name.to_owned(), weight, reverse })
+    }
+    let scripts = model.scripts.iter().map(|script| script.name.as_str());
+    let scripts: HashMap<&str, usize> =
+        scripts.enumerate().rev().map(|(index, name)| (name, index)).collect();
+    let files =
+        model.track_files.iter().map(|file| (file.name.as_str(), file.path.as_str().into())).collect();
+    let processes = model.track_processes.iter().map(|process| process.name.as_str()).zip(0..).collect();
+    let tracks = model.instances.iter().map(|settings| Tracks {
+        scripts: (settings.track_scripts.iter())
+            .filter_map(|track| resolve(&scripts, &track.name, track.weight, track.reverse))
+            .collect(),
+        files: (settings.track_files.iter())
+            .filter_map(|track| resolve(&files, &track.name, track.weight, track.reverse))
+            .collect(),
+        processes: (settings.track_processes.iter())
+            .filter_map(|track| resolve(&processes, &track.name, track.weight, track.reverse))
+            .collect(),
+    });
+    tracks.collect()
+}

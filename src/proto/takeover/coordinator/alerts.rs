@@ -1,0 +1,86 @@
+//! Debounces the alerts of takeovers (`notify_alert`): only a lasting failure is reported, and so is its end.
+
+use std::time::Duration;
+
+use vrrpd_model::units::Instant;
+
+use super::effect::{MemberCommand, TakeoverEffect};
+use super::entry::TakeoverEntry;
+use super::view::InstanceView;
+use crate::vrrp::{InstanceId, Trouble};
+
+/// How long a change must last before it is reported. An etcd leader election or a lost packet takes less.
+const DEBOUNCE: Duration = Duration::from_secs(3);
+/// How long a fencing failure must be absent before its alert is cleared. Between two attempts of this node, the
+/// other nodes make theirs.
+const FENCE_CLEAR_DELAY: Duration = Duration::from_secs(60);
+
+/// The alerts that are raised or about to be raised.
+#[derive(Debug, Default)]
+pub(super) struct Alerts {
+    list: Vec<Alert>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Alert {
+    /// The first member of the takeover, whose notify script reports the alert.
+    member: InstanceId,
+    kind: Trouble,
+    is_present: bool,
+    /// When `is_present` last changed.
+    since: Instant,
+    is_raised: bool,
+}
+
+impl Alerts {
+    pub(super) fn is_empty(&self) -> bool {
+        self.list.is_empty()
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.list.iter().filter_map(Alert::deadline).min()
+    }
+
+    /// Records the current failures of `takeovers`, and raises or clears the alerts that are due.
+    pub(super) fn update(
+        &mut self,
+        now: Instant,
+        takeovers: &[TakeoverEntry],
+        view: &dyn InstanceView,
+        out: &mut Vec<TakeoverEffect>,
+    ) {
+        let mut present = Vec::new();
+        for takeover in takeovers {
+            let Some(member) = takeover.members().first().map(|slot| view.id(*slot)) else { continue };
+            let kinds = Trouble::ALL.into_iter().filter(|kind| takeover.has_alert(*kind));
+            present.extend(kinds.map(|kind| (member, kind)));
+        }
+        for alert in &mut self.list {
+            let is_present = present.contains(&(alert.member, alert.kind));
+            if is_present != alert.is_present {
+                alert.is_present = is_present;
+                alert.since = now;
+            }
+        }
+        present.retain(|key| !self.list.iter().any(|alert| (alert.member, alert.kind) == *key));
+        let new = |(member, kind)| Alert { member, kind, is_present: true, since: now, is_raised: false };
+        self.list.extend(present.into_iter().map(new));
+
+        for alert in self.list.iter_mut().filter(|alert| alert.deadline().is_some_and(|at| at <= now)) {
+            alert.is_raised = alert.is_present;
+            let slot = (0..view.count()).find(|slot| view.id(*slot) == alert.member);
+            let command = MemberCommand::Alert { alert: alert.kind, is_over: !alert.is_present };
+            out.extend(slot.map(|slot| TakeoverEffect::Member(slot, command)));
+        }
+        self.list.retain(|alert| alert.is_present || alert.is_raised);
+    }
+}
+
+impl Alert {
+    /// Returns when to raise or clear the alert.
+    fn deadline(&self) -> Option<Instant> {
+        let delay =
+            if self.kind == Trouble::Fence && !self.is_present { FENCE_CLEAR_DELAY } else { DEBOUNCE };
+        (self.is_present != self.is_raised).then(|| self.since + delay)
+    }
+}

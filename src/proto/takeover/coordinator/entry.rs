@@ -1,0 +1,655 @@
+//! One takeover with its lease and fencing: whether its services should run, and what their progress means for the
+//! election of its members.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use vrrpd_model::config::{Model, VrrpTakeover};
+use vrrpd_model::units::{Instant, Priority, skew};
+
+use super::effect::{MemberCommand, TakeoverEffect};
+use super::permit::{KnownLease, Permit};
+use super::preemption::LeasePreemption;
+use super::saved::SavedTakeover;
+use super::view::InstanceView;
+use crate::takeover::fence::{self, Fencing, SharedCalls, Situation};
+use crate::takeover::lease::{Claim, Lease, Obstacle, Question, QuestionId, Wish};
+use crate::takeover::services::{self, Aim, Condition, Takeover};
+use crate::vrrp::{Circumstances, Duty, Instance, Past, State, Trouble};
+
+/// How long a new master without a lease waits before it starts a service. Two backups with equal priorities become
+/// MASTER at the same time, and the loser must receive the winner's advert first.
+const TIE_BREAK_DELAY: Duration = Duration::from_millis(100);
+
+/// One step of advancing a takeover. Each step must see the instances after the effects of the previous step.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum TakeoverStep {
+    /// Fence the nodes that may still run the services.
+    Fence,
+    /// Apply the state of the lease to the members.
+    SyncLease,
+    /// Acquire, renew or release the lease, and probe etcd.
+    QueryStore,
+    /// Start, monitor or stop the services.
+    Services,
+    /// Apply the state of the services to the election.
+    Election,
+}
+
+impl TakeoverStep {
+    /// The steps in order. They are repeated until none makes progress.
+    pub(crate) const ROUND: [Self; 6] = [
+        Self::Fence,
+        Self::SyncLease,
+        Self::QueryStore,
+        // Members leave MASTER as soon as the lease is being released.
+        Self::SyncLease,
+        Self::Services,
+        Self::Election,
+    ];
+}
+
+/// The state of one `vrrp_takeover` block.
+#[derive(Debug)]
+pub(crate) struct TakeoverEntry {
+    services: Takeover,
+    /// Slots of the member instances.
+    members: Vec<usize>,
+    permit: Option<Permit>,
+    /// The state of the lease that was last applied to the members.
+    applied: AppliedLease,
+    preemption: LeasePreemption,
+    fencing: Option<Fencing>,
+    /// Fencing from this node has failed. Until this time the members have the lowest priority.
+    fence_penalty_until: Option<Instant>,
+    election: Election,
+    /// The target state of the services in the last [`TakeoverStep::Services`].
+    target: Aim,
+    restrictions: Restrictions,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct AppliedLease {
+    valid_until: Option<Instant>,
+    /// The members may be MASTER without etcd (`on_store_loss`).
+    is_alone: bool,
+}
+
+/// Whether another node may have won the same election.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Election {
+    NotMaster,
+    ContestedUntil(Instant),
+    Won,
+}
+
+/// The limits that a takeover puts on its members in the election.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Restrictions {
+    /// The members stay in INIT until services left by an earlier run of the daemon have been stopped.
+    awaits_cleanup: bool,
+    /// The members have the lowest priority.
+    is_penalized: bool,
+    /// The members are not MASTER and stay out of the election.
+    abstains: bool,
+}
+
+impl TakeoverEntry {
+    /// `has_vips` is set if a member is already MASTER; it then keeps its VIPs.
+    pub(super) fn new(settings: &VrrpTakeover, members: Vec<usize>, has_vips: bool) -> Self {
+        let mut entry = Self {
+            services: Takeover::new(settings.clone(), has_vips, |_| Condition::Unknown),
+            members,
+            permit: Permit::new(settings),
+            applied: AppliedLease::default(),
+            preemption: LeasePreemption::default(),
+            fencing: None,
+            fence_penalty_until: None,
+            election: Election::NotMaster,
+            target: Aim::Rest,
+            restrictions: Restrictions::default(),
+        };
+        entry.configure_fencing(settings);
+        entry
+    }
+
+    /// Applies a reload. The caller must first take a lease or fencing that `settings` no longer has.
+    pub(super) fn reconfigure(&mut self, settings: &VrrpTakeover, members: Vec<usize>) {
+        match &mut self.permit {
+            Some(permit) => permit.reconfigure(settings),
+            None => self.permit = Permit::new(settings),
+        }
+        self.services.reconfigure(settings.clone());
+        self.configure_fencing(settings);
+        self.members = members;
+    }
+
+    fn configure_fencing(&mut self, settings: &VrrpTakeover) {
+        let Some(fences) = &settings.fence else { return };
+        let fencing = self.fencing.get_or_insert_with(|| Fencing::new(&settings.name, fences.clone()));
+        fencing.reconfigure(fences);
+        if let Some(lease) = &settings.lease {
+            fencing.set_lease_ttl(lease.ttl);
+        }
+    }
+
+    /// Removes the lease, and resets the state that depends on it.
+    pub(super) fn take_permit(&mut self) -> Option<Permit> {
+        self.applied = AppliedLease::default();
+        self.preemption = LeasePreemption::default();
+        self.fence_penalty_until = None;
+        self.permit.take()
+    }
+
+    /// Removes the fencing, and lifts the penalty for a failed fencing.
+    pub(super) fn take_fencing(&mut self) -> Option<Fencing> {
+        self.fence_penalty_until = None;
+        self.fencing.take()
+    }
+
+    /// Returns the name of the `vrrp_takeover` block.
+    pub(crate) fn name(&self) -> &str {
+        &self.services.settings().name
+    }
+
+    /// Returns the slots of the member instances.
+    pub(crate) fn members(&self) -> &[usize] {
+        &self.members
+    }
+
+    pub(crate) fn services(&self) -> &Takeover {
+        &self.services
+    }
+
+    pub(super) fn services_mut(&mut self) -> &mut Takeover {
+        &mut self.services
+    }
+
+    pub(super) fn permit(&self) -> Option<&Permit> {
+        self.permit.as_ref()
+    }
+
+    pub(super) fn permit_mut(&mut self) -> Option<&mut Permit> {
+        self.permit.as_mut()
+    }
+
+    pub(crate) fn fencing(&self) -> Option<&Fencing> {
+        self.fencing.as_ref()
+    }
+
+    pub(super) fn fencing_mut(&mut self) -> Option<&mut Fencing> {
+        self.fencing.as_mut()
+    }
+
+    /// Whether the members may be MASTER only while they hold a lease.
+    pub(crate) fn needs_lease(&self) -> bool {
+        self.permit.is_some()
+    }
+
+    /// Returns why this node does not get the lease although it won the election, and since when.
+    pub(crate) fn lease_blocker(&self) -> Option<(Instant, &Obstacle)> {
+        self.permit()?.lease().obstacle()
+    }
+
+    /// Returns why etcd does not, or would not, grant the lease, and since when.
+    pub(crate) fn store_error(&self) -> Option<&(Instant, String)> {
+        self.permit()?.store_error()
+    }
+
+    /// Whether a priority 0 advert from a member would let a peer start services that still run here.
+    pub(crate) fn must_keep_advertising(&self) -> bool {
+        self.services.settings().lease.is_none() && !self.services.is_at_rest()
+    }
+
+    /// Whether a peer can fence this node: fencing is configured, and the last test of this node's fence agent passed.
+    pub(super) fn can_be_fenced(&self) -> bool {
+        self.fencing().is_some_and(|fencing| fencing.trouble().is_none())
+    }
+
+    /// Whether the members hold their VIPs and all services have started.
+    pub(super) fn is_fully_up(&self, view: &dyn InstanceView) -> bool {
+        self.instances(view).any(|member| member.known_state() == State::Master)
+            && self.services.is_complete()
+    }
+
+    /// Whether the condition for `alert` holds at the moment.
+    pub(super) fn has_alert(&self, alert: Trouble) -> bool {
+        let lease = self.permit().map(Permit::lease);
+        match alert {
+            Trouble::Store => lease.is_some_and(Lease::is_silent) || self.store_error().is_some(),
+            Trouble::Path => lease.is_some_and(Lease::is_elsewhere),
+            Trouble::Unguarded => {
+                lease.is_some_and(Lease::is_unused_by_a_worse_node)
+                    || self.permit().is_some_and(|permit| permit.probe().finds_it_unused())
+            }
+            Trouble::Fence => self.fencing().is_some_and(Fencing::is_stuck),
+            Trouble::Unclean => self.services.is_littered(),
+        }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        let tie_break = match self.election {
+            Election::ContestedUntil(until) => Some(until),
+            Election::NotMaster | Election::Won => None,
+        };
+        Instant::earliest(&[
+            self.services.deadline(),
+            self.permit().and_then(Permit::deadline),
+            self.fencing().and_then(Fencing::deadline),
+            self.fence_penalty_until,
+            tie_break,
+        ])
+    }
+
+    /// Adds the takeover's restrictions to the conditions of `member`.
+    ///
+    /// `is_resuming` is set while the member continues as MASTER after a restart of the worker.
+    pub(super) fn restrict(&self, member: &Instance, is_resuming: bool, conditions: &mut Circumstances) {
+        conditions.waiting |= self.restrictions.awaits_cleanup;
+        if self.restrictions.is_penalized {
+            conditions.priority = Priority::clamped(1);
+        }
+        if member.state() != State::Master && !is_resuming {
+            conditions.abstains = self.restrictions.abstains;
+        } else if !self.services.is_at_rest() {
+            // The services stop first. Any other advert, or silence, would let a peer start them meanwhile.
+            if conditions.duty == Duty::Maintenance {
+                conditions.duty = Duty::Ordinary;
+            }
+            if !conditions.faults.is_empty() && conditions.can_advertise() {
+                conditions.faults.clear();
+                conditions.defers_fault = true;
+                if !is_resuming {
+                    conditions.priority = member.priority();
+                }
+            }
+        }
+    }
+
+    /// Returns the state that a restarted worker needs.
+    pub(super) fn save(&self, view: &dyn InstanceView) -> SavedTakeover {
+        SavedTakeover::of(&self.services, self.is_master(view))
+    }
+
+    /// Continues with the lease of the previous worker. Members without a valid lease will give up their VIPs.
+    pub(super) fn resume_lease(
+        &mut self,
+        now: Instant,
+        saved: &[KnownLease],
+        view: &dyn InstanceView,
+        out: &mut Vec<TakeoverEffect>,
+    ) {
+        let saved = saved.iter().find(|(name, ..)| name == self.name());
+        let Some(lease) = self.permit.as_mut().map(Permit::lease_mut) else { return };
+        if let Some((_, id, until)) = saved {
+            lease.resume(now, *id, until.filter(|until| *until > now));
+        }
+        self.applied.valid_until = lease.until();
+        for slot in &self.members {
+            self.apply_lease(*slot, view, out);
+        }
+    }
+
+    /// Continues with the services of the previous worker, and returns the members that continue as MASTER.
+    ///
+    /// `previous` is indexed by slot, and `conditions` by service name.
+    pub(super) fn resume_services(
+        &mut self,
+        now: Instant,
+        model: &Model,
+        previous: &[Option<&Past>],
+        saved: Option<SavedTakeover>,
+        conditions: &HashMap<String, Condition>,
+    ) -> Vec<usize> {
+        let was_master = |slot: &usize| previous[*slot].is_some_and(|past| past.state == State::Master);
+        let may_resume = self.permit.is_none() || self.applied.valid_until.is_some();
+        let has_vips = may_resume && self.members.iter().any(was_master);
+        let was_withheld = |saved: &SavedTakeover| {
+            self.members.iter().all(|slot| {
+                previous[*slot].is_some_and(|past| saved.was_withheld(now, &model.instances[*slot], past))
+            })
+        };
+        let is_withheld = may_resume && saved.as_ref().is_some_and(was_withheld);
+        let lease = self.permit().and_then(|permit| permit.lease().known());
+        if has_vips && let (Some(fencing), Some((lease, _))) = (&mut self.fencing, lease) {
+            fencing.resume(lease);
+        }
+
+        let settings = self.services.settings().clone();
+        let condition = |name: &str| conditions.get(name).copied().unwrap_or_default();
+        let left_running = self.services.left_running().collect();
+        let saved = saved.unwrap_or_else(|| SavedTakeover::blank(&settings));
+        self.services = saved.resume(&settings, has_vips, condition, left_running);
+        self.restrictions = Restrictions {
+            awaits_cleanup: !self.services.is_at_rest() && !has_vips && !is_withheld,
+            is_penalized: self.services.unfit_until().is_some(),
+            abstains: self.services.abstains(),
+        };
+        self.members.iter().copied().filter(|slot| is_withheld || (has_vips && was_master(slot))).collect()
+    }
+
+    /// Applies the lease to the members during a reload, before any of them acts on the new configuration.
+    ///
+    /// A MASTER without a valid lease continues until the reload has finished.
+    pub(super) fn reapply_lease(&self, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) {
+        if self.permit.is_none() {
+            return;
+        }
+        for slot in &self.members {
+            if self.applied.valid_until.is_some() || view.instance(*slot).state() != State::Master {
+                self.apply_lease(*slot, view, out);
+                out.push(TakeoverEffect::Member(*slot, MemberCommand::ReapplyVips));
+            }
+        }
+    }
+
+    /// Advances fencing. Returns whether the result changes what this node may do.
+    pub(super) fn advance_fencing(
+        &mut self,
+        now: Instant,
+        next_ids: [&mut u32; 2],
+        calls: &mut SharedCalls,
+        view: &dyn InstanceView,
+        out: &mut Vec<TakeoverEffect>,
+    ) -> bool {
+        let node = self.node_name(view);
+        let (Some(fencing), Some(permit)) = (&mut self.fencing, &self.permit) else { return false };
+        let known = permit.lease().known();
+        let lease = known.filter(|(_, until)| until.is_some()).map(|(id, _)| id);
+        let is_returning = known.is_some() && lease.is_none();
+        let situation = Situation { lease, is_returning, is_clean: self.services.is_clean() };
+        let before = (fencing.is_clear(), fencing.rests());
+        let mut orders: Vec<fence::Order> = Vec::new();
+        let request = fencing.go_on(now, situation, next_ids, &mut orders);
+        out.extend(calls.order(orders).map(TakeoverEffect::Fence));
+        out.extend(request.map(|request| TakeoverEffect::Query(permit.query(request, &node, true))));
+        self.fence_penalty_until.take_if(|until| *until <= now || fencing.is_clear());
+        let must_resign = fencing.take_resignation();
+        let has_changed = (fencing.is_clear(), fencing.rests()) != before;
+        if must_resign {
+            // Without the penalty this node would preempt the next master, and fail to fence again.
+            self.fence_penalty_until = Some(now + self.services.settings().fail_time);
+            self.command_members(MemberCommand::Resign, out);
+            self.notify_group(out);
+        }
+        has_changed
+    }
+
+    /// Applies a change of the lease to the members. Returns whether they gained or lost the right to be MASTER.
+    pub(super) fn sync_lease(&mut self, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) -> bool {
+        let Some(lease) = self.permit().map(Permit::lease) else { return false };
+        let current = AppliedLease { valid_until: lease.until(), is_alone: lease.is_alone() };
+        let is_valid = current.valid_until.is_some();
+        let before = std::mem::replace(&mut self.applied, current);
+        if before == current && self.instances(view).all(|member| member.lacks_lease() != is_valid) {
+            return false;
+        }
+        for slot in &self.members {
+            self.apply_lease(*slot, view, out);
+        }
+        if is_valid && before.valid_until.is_some() {
+            return false;
+        }
+        if !is_valid {
+            self.command_members(MemberCommand::LoseLease, out);
+        } else if self.lease_intent(view).is_to_serve() {
+            self.command_members(MemberCommand::Claim, out);
+        } else {
+            self.command_members(MemberCommand::Refresh, out);
+        }
+        self.notify_group(out);
+        true
+    }
+
+    fn apply_lease(&self, slot: usize, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) {
+        let Some(permit) = &self.permit else { return };
+        let is_valid = self.applied.valid_until.is_some();
+        out.push(TakeoverEffect::SetLease { slot, is_valid, is_alone: self.applied.is_alone });
+        if is_valid {
+            out.push(TakeoverEffect::Expire(view.id(slot), permit.lease().ends()));
+        }
+    }
+
+    /// Sends the etcd queries of the lease and of the probe that are due.
+    pub(super) fn query_store(
+        &mut self,
+        now: Instant,
+        next_id: &mut u32,
+        view: &dyn InstanceView,
+        out: &mut Vec<TakeoverEffect>,
+    ) {
+        let (can_be_fenced, is_fencing) = (self.can_be_fenced(), self.is_fencing());
+        let Some(lease) = self.permit.as_mut().map(Permit::lease_mut) else { return };
+        for slot in &self.members {
+            if view.instance(*slot).doubts_lease() {
+                lease.doubt();
+                out.push(TakeoverEffect::ClearDoubt(*slot));
+            }
+        }
+        let members = self.members.iter().map(|slot| view.instance(*slot));
+        self.preemption.update(now, lease.asker(), members, &self.services, can_be_fenced, is_fencing);
+        self.advance_lease(now, self.lease_intent(view), next_id, view, out);
+        self.advance_probe(now, next_id, view, out);
+    }
+
+    fn advance_lease(
+        &mut self,
+        now: Instant,
+        intent: Wish,
+        next_id: &mut u32,
+        view: &dyn InstanceView,
+        out: &mut Vec<TakeoverEffect>,
+    ) {
+        let node = self.node_name(view);
+        let Some(permit) = &mut self.permit else { return };
+        let query =
+            permit.advance_lease(now, intent, next_id, &node, view.unix_time(), self.services.is_clean());
+        out.extend(query.map(TakeoverEffect::Query));
+    }
+
+    /// Sends the etcd probe if it is due.
+    pub(super) fn advance_probe(
+        &mut self,
+        now: Instant,
+        next_id: &mut u32,
+        view: &dyn InstanceView,
+        out: &mut Vec<TakeoverEffect>,
+    ) {
+        let node = self.node_name(view);
+        let has_master = self.instances(view).any(Instance::follows_a_master);
+        let Some(permit) = &mut self.permit else { return };
+        let query = permit.advance_probe(now, has_master, next_id, &node, view.unix_time());
+        out.extend(query.map(TakeoverEffect::Query));
+    }
+
+    /// Releases the lease at shutdown. A fencing record that has outlived its lease is deleted if no service may run here.
+    pub(super) fn release_lease(
+        &mut self,
+        now: Instant,
+        next_id: &mut u32,
+        view: &dyn InstanceView,
+        out: &mut Vec<TakeoverEffect>,
+    ) {
+        let Some(permit) = &mut self.permit else { return };
+        permit.lease_mut().hear_no_more(now);
+        self.advance_lease(now, Wish::Leave, next_id, view, out);
+        if let (Some(permit), Some(fencing)) = (&self.permit, &self.fencing)
+            && permit.lease().known().is_none()
+            && self.services.is_clean()
+            && let Some(lease) = fencing.left_behind()
+        {
+            let request = (QuestionId::fresh(next_id), Question::Return(lease));
+            out.push(TakeoverEffect::Query(permit.query(request, &self.node_name(view), true)));
+        }
+    }
+
+    /// Decides whether to acquire, keep or release the lease.
+    fn lease_intent(&self, view: &dyn InstanceView) -> Wish {
+        let is_master = self.is_master(view);
+        // After a failed fencing, other nodes get their turn.
+        let is_backing_off = self.fencing().is_some_and(Fencing::rests);
+        // A node that is still stopping its services must keep its old lease, which prevents peers from fencing it.
+        let is_stopping = self.fencing.is_some() && !self.services.is_at_rest();
+        let is_elected =
+            !is_backing_off && !is_stopping && self.instances(view).all(Instance::is_ready_to_claim);
+        if is_master || is_elected {
+            let skews =
+                self.instances(view).map(|member| skew(member.priority(), member.settings().advert_interval));
+            let skew = skews.max().unwrap_or_default();
+            match self.preemption_claim(view).filter(|_| !is_master) {
+                Some(claim) => Wish::Replace(skew, claim),
+                None => Wish::Serve(skew),
+            }
+        } else if self.services.is_at_rest() {
+            Wish::Leave
+        } else {
+            Wish::Keep
+        }
+    }
+
+    /// Returns the request for the lease of a lower-priority master, if a member receives adverts from one.
+    fn preemption_claim(&self, view: &dyn InstanceView) -> Option<Claim> {
+        // Each of these members outranks its peer, so their minimum outranks the minimum of the peers. Members that
+        // receive no adverts have no peer to compare with.
+        let preempting = self.instances(view).filter(|member| member.replaces().is_some());
+        let priority = preempting.map(Instance::priority).min()?;
+        Some(Claim { priority, is_ordered: self.members.iter().any(|slot| view.is_moving_back(*slot)) })
+    }
+
+    /// Advances the services towards their target state. `is_dirty` is set if their saved state is now out of date.
+    ///
+    /// Returns whether the VIPs were allowed or withheld.
+    pub(super) fn advance_services(
+        &mut self,
+        now: Instant,
+        is_shutting_down: bool,
+        next_call: &mut u32,
+        is_dirty: &mut bool,
+        view: &dyn InstanceView,
+        out: &mut Vec<TakeoverEffect>,
+    ) -> bool {
+        self.target = self.await_tie_break(now, self.choose_target(is_shutting_down, view));
+        let mut orders = Vec::new();
+        let left_running = self.services.left_running().count();
+        let is_due = self.services.deadline().is_some_and(|at| at <= now);
+        self.services.go_on(now, self.target, next_call, &mut orders);
+        *is_dirty |= is_due || !orders.is_empty() || self.services.left_running().count() != left_running;
+        let mut have_vips_changed = false;
+        for order in orders {
+            let command = match order {
+                services::Order::Release => MemberCommand::AllowVips,
+                services::Order::Withhold => MemberCommand::WithholdVips,
+                order => {
+                    out.push(TakeoverEffect::Service(order));
+                    continue;
+                }
+            };
+            self.command_members(command, out);
+            have_vips_changed = true;
+        }
+        if have_vips_changed {
+            self.notify_group(out);
+        }
+        have_vips_changed
+    }
+
+    fn choose_target(&self, is_shutting_down: bool, view: &dyn InstanceView) -> Aim {
+        if !self.is_master(view) {
+            return Aim::Rest;
+        }
+        let must_leave = is_shutting_down
+            || self.members.iter().any(|slot| {
+                view.instance(*slot).defers_fault()
+                    || view.is_in_maintenance(*slot)
+                    || view.is_forced_away(*slot)
+            });
+        let is_moving =
+            self.preemption.is_in_progress() || self.members.iter().any(|slot| view.is_moving_away(*slot));
+        if must_leave || (is_moving && self.can_be_fenced()) {
+            Aim::Leave
+        } else if is_moving {
+            Aim::Move
+        } else if self.is_fencing() {
+            Aim::Hold
+        } else {
+            Aim::Serve
+        }
+    }
+
+    /// Delays the start of services for the first [`TIE_BREAK_DELAY`] as MASTER, unless a lease has broken the tie.
+    fn await_tie_break(&mut self, now: Instant, target: Aim) -> Aim {
+        let has_lease = self.permit().is_some_and(|permit| !permit.lease().is_alone());
+        self.election = match self.election {
+            _ if target == Aim::Rest => Election::NotMaster,
+            Election::NotMaster if !has_lease => Election::ContestedUntil(now + TIE_BREAK_DELAY),
+            Election::ContestedUntil(until) if now < until => self.election,
+            Election::NotMaster | Election::ContestedUntil(_) | Election::Won => Election::Won,
+        };
+        if target == Aim::Serve && self.election != Election::Won { Aim::Hold } else { target }
+    }
+
+    /// Applies the state of the services to the members' election. Returns whether anything changed.
+    pub(super) fn update_election(&mut self, now: Instant, out: &mut Vec<TakeoverEffect>) -> bool {
+        let is_stopped = self.services.is_at_rest();
+        let has_given_up = is_stopped && self.services.gives_up();
+        if has_given_up {
+            self.services.finish_giving_up(now);
+        }
+        let restrictions = Restrictions {
+            awaits_cleanup: self.restrictions.awaits_cleanup && !is_stopped,
+            is_penalized: self.services.unfit_until().is_some() || self.fence_penalty_until.is_some(),
+            abstains: self.target == Aim::Rest && self.services.abstains(),
+        };
+        let has_changed = std::mem::replace(&mut self.restrictions, restrictions) != restrictions;
+        // Members in maintenance or with a deferred fault leave once the services have stopped.
+        let may_leave = is_stopped && matches!(self.target, Aim::Leave | Aim::Move);
+        if has_changed || may_leave {
+            out.extend(self.members.iter().copied().map(TakeoverEffect::Reassess));
+        }
+        if has_given_up {
+            self.command_members(MemberCommand::Resign, out);
+        }
+        let has_yielded = may_leave && self.yield_to_challenger(now, out);
+        if has_changed || may_leave || has_given_up {
+            self.notify_group(out);
+        }
+        has_changed || has_given_up || has_yielded
+    }
+
+    /// Completes a preemption if the challenger still requests the lease. Returns whether the members leave MASTER.
+    fn yield_to_challenger(&mut self, now: Instant, out: &mut Vec<TakeoverEffect>) -> bool {
+        if self.permit().and_then(|permit| permit.lease().asker()).is_none() {
+            return false;
+        }
+        let Some(challenger) = self.preemption.finish(now) else { return false };
+        self.command_members(MemberCommand::YieldTo(challenger.address, challenger.claim.priority), out);
+        true
+    }
+
+    fn command_members(&self, command: MemberCommand, out: &mut Vec<TakeoverEffect>) {
+        out.extend(self.members.iter().map(|slot| TakeoverEffect::Member(*slot, command)));
+    }
+
+    fn notify_group(&self, out: &mut Vec<TakeoverEffect>) {
+        out.extend(self.members.first().copied().map(TakeoverEffect::NotifyGroup));
+    }
+
+    fn instances<'a>(&'a self, view: &'a dyn InstanceView) -> impl Iterator<Item = &'a Instance> {
+        self.members.iter().map(|slot| view.instance(*slot))
+    }
+
+    fn is_master(&self, view: &dyn InstanceView) -> bool {
+        self.instances(view).any(|member| member.state() == State::Master)
+    }
+
+    /// Whether the services must wait, because another node may still run them.
+    fn is_fencing(&self) -> bool {
+        self.fencing().is_some_and(|fencing| !fencing.is_clear())
+    }
+
+    /// Returns this node's name in etcd: the source address of the first member's adverts.
+    fn node_name(&self, view: &dyn InstanceView) -> String {
+        let source = self.instances(view).next().and_then(Instance::source);
+        source.map_or_else(|| "a node without an address".to_owned(), |source| source.to_string())
+    }
+}

@@ -1,0 +1,29 @@
+//! Coordinates each `vrrp_takeover`'s services, etcd lease and fencing with the election of its members.
+//!
+//! The [`Coordinator`] reads the VRRP instances through an [`InstanceView`] and never changes them. It returns
+//! [`TakeoverEffect`]s, which the engine applies in order.
+
+mod alerts;
+#[expect(clippy::module_inception, reason = "the module is named after its main type")]
+mod coordinator;
+mod effect;
+mod entry;
+mod penalty;
+mod permit;
+mod preemption;
+mod readiness;
+mod saved;
+mod selection;
+mod view;
+
+pub(crate) use coordinator::Coordinator;
+pub use effect::ToStore;
+pub(crate) use effect::{MemberCommand, TakeoverEffect};
+pub(crate) use entry::{TakeoverEntry, TakeoverStep};
+pub use penalty::GaveUp;
+pub use permit::KnownLease;
+pub(crate) use readiness::needs_readiness_announcement;
+pub use saved::SavedTakeover;
+pub use selection::FailedService;
+pub(crate) use selection::Selection;
+pub(crate) use view::InstanceView;

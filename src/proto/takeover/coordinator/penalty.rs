@@ -1,0 +1,33 @@
+//! The priority penalty of a node whose services have failed, as status output shows it.
+
+use serde::{Deserialize, Serialize};
+use vrrpd_model::units::Instant;
+
+use crate::takeover::services::{ServiceState, Takeover};
+
+/// Why and for how long a node leaves its VIPs to other nodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GaveUp {
+    /// The service that caused the penalty, unless a reload has removed that service.
+    pub service: Option<String>,
+    /// When the configured priority is restored; `None` while the services are still stopping.
+    pub until: Option<Instant>,
+    /// The time until which the node stays out of the election.
+    pub backoff_until: Option<Instant>,
+}
+
+impl GaveUp {
+    /// Returns `None` if the node has its configured priority.
+    pub(crate) fn of(takeover: &Takeover) -> Option<Self> {
+        let until = takeover.unfit_until();
+        if until.is_none() && !takeover.gives_up() {
+            return None;
+        }
+        let failures = takeover.statuses().filter_map(|service| {
+            let is_cause = service.is_failed && service.state != ServiceState::Retrying;
+            Some((is_cause, service.last_failure?.at, service.name))
+        });
+        let service = failures.max().map(|(.., name)| name);
+        Some(Self { service, until, backoff_until: takeover.backoff_until() })
+    }
+}

@@ -1,0 +1,160 @@
+//! The etcd lease of one takeover together with its health probe, and the queries that both send.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use vrrpd_model::config::{LeaseStore, StoreLoss, VrrpTakeover};
+use vrrpd_model::units::{Instant, stable_hash};
+
+use super::effect::ToStore;
+use crate::takeover::lease::{Answer, Lease, LeaseId, Probe, Question, QuestionId, Timeouts, Wish};
+
+/// The lease of a takeover as a restarted worker needs it: takeover name, lease ID, and until when the VIPs may be held.
+//=> SavedLease
+pub type KnownLease = (String, LeaseId, Option<Instant>);
+
+/// A takeover's lease, which permits its members to be MASTER.
+#[derive(Debug)]
+pub(super) struct Permit {
+    takeover: String,
+    store: Arc<LeaseStore>,
+    lease: Lease,
+    probe: Probe,
+    /// This node's fencing name. It outlives a reload that removes fencing, so that the fencing record is still deleted.
+    fencing_name: Option<String>,
+}
+
+impl Permit {
+    /// Returns `None` if the takeover has no lease configured.
+    pub(super) fn new(settings: &VrrpTakeover) -> Option<Self> {
+        let store = settings.lease.clone()?;
+        let mut permit = Self {
+            takeover: settings.name.clone(),
+            lease: Lease::new(&settings.name, store.ttl, store.on_loss),
+            store,
+            probe: Probe::default(),
+            fencing_name: None,
+        };
+        permit.reconfigure(settings);
+        Some(permit)
+    }
+
+    /// Applies new settings and keeps the lease: changed endpoints are assumed to belong to the same etcd cluster.
+    pub(super) fn reconfigure(&mut self, settings: &VrrpTakeover) {
+        let Some(store) = &settings.lease else { return };
+        self.lease.reconfigure(store.ttl, store.on_loss);
+        if self.store != *store {
+            self.probe.ask_again();
+        }
+        self.store = store.clone();
+        if let Some(fences) = &settings.fence {
+            self.fencing_name = Some(fences.own.clone());
+        }
+    }
+
+    pub(super) fn lease(&self) -> &Lease {
+        &self.lease
+    }
+
+    pub(super) fn lease_mut(&mut self) -> &mut Lease {
+        &mut self.lease
+    }
+
+    pub(super) fn probe(&self) -> &Probe {
+        &self.probe
+    }
+
+    /// Returns the earliest deadline of the lease and the probe.
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        Instant::earliest(&[self.lease.deadline(), self.probe.deadline(&self.lease)])
+    }
+
+    /// Advances the lease towards `intent`, and returns the query that this requires.
+    ///
+    /// `is_clean` is as for [`Self::query`].
+    pub(super) fn advance_lease(
+        &mut self,
+        now: Instant,
+        intent: Wish,
+        next_id: &mut u32,
+        node: &str,
+        unix_time: Duration,
+        is_clean: bool,
+    ) -> Option<ToStore> {
+        let new_id = || unique_lease_id("", &self.takeover, node, unix_time);
+        let request = self.lease.go_on(now, intent, next_id, new_id)?;
+        Some(self.query(request, node, is_clean))
+    }
+
+    /// Returns the probe's query if one is due. `has_master` is set while a member follows another master.
+    pub(super) fn advance_probe(
+        &mut self,
+        now: Instant,
+        has_master: bool,
+        next_id: &mut u32,
+        node: &str,
+        unix_time: Duration,
+    ) -> Option<ToStore> {
+        self.probe.follow(now, has_master);
+        // The probe revokes its lease, so the ID must differ from that of a real lease requested at the same instant.
+        let new_id = || unique_lease_id("probe", &self.takeover, node, unix_time);
+        let request = self.probe.go_on(now, &self.lease, next_id, new_id)?;
+        Some(self.query(request, node, true))
+    }
+
+    /// Makes a probe due now.
+    pub(super) fn request_probe(&mut self, now: Instant) {
+        self.probe.request(now);
+    }
+
+    /// Passes an etcd response to the probe. Returns whether the probe was waiting for it.
+    pub(super) fn handle_probe_response(&mut self, now: Instant, response: &Answer) -> bool {
+        self.probe.hear(now, &self.takeover, response)
+    }
+
+    /// Builds the query for a request.
+    ///
+    /// Unless `is_clean`, a service may still run here, and revoking the lease leaves the fencing record in etcd.
+    pub(super) fn query(
+        &self,
+        (id, question): (QuestionId, Question),
+        node: &str,
+        is_clean: bool,
+    ) -> ToStore {
+        let mark = self.fencing_name.clone().filter(|_| is_clean || !matches!(question, Question::Return(_)));
+        let timeouts = match question {
+            Question::Take(_) | Question::Renew(_) => self.lease.timeouts(),
+            _ => self.timeouts(),
+        };
+        let takeover = self.takeover.clone();
+        ToStore { takeover, store: self.store.clone(), node: node.to_owned(), id, question, mark, timeouts }
+    }
+
+    /// Returns the timeouts for queries on which no held lease depends.
+    pub(super) fn timeouts(&self) -> Timeouts {
+        Timeouts::for_ttl(self.store.ttl)
+    }
+
+    /// Whether this node holds the lease, and a peer can take over only if etcd grants it a new one.
+    pub(super) fn peer_needs_grant(&self) -> bool {
+        self.lease.is_granted() && self.store.on_loss != StoreLoss::Vrrp
+    }
+
+    /// Whether no peer could take over, because etcd is unreachable and `on_store_loss keep` is set.
+    pub(super) fn pins_vips(&self) -> bool {
+        self.store.on_loss == StoreLoss::Keep && (self.lease.is_alone() || self.lease.is_silent())
+    }
+
+    /// Returns why etcd does not, or would not, grant the lease, and since when.
+    pub(super) fn store_error(&self) -> Option<&(Instant, String)> {
+        self.lease.outage().or(self.probe.fault())
+    }
+}
+
+/// Returns a new lease ID, which etcd requires to be positive. It is unique because no two nodes have the same address
+/// and no node requests two leases in one nanosecond.
+fn unique_lease_id(prefix: &str, takeover: &str, node: &str, unix_time: Duration) -> LeaseId {
+    let time = unix_time.as_nanos().to_ne_bytes();
+    let hash = stable_hash([prefix.as_bytes(), takeover.as_bytes(), node.as_bytes(), &time].concat());
+    LeaseId((hash >> 1).max(1))
+}

@@ -1,0 +1,110 @@
+//! Preemption under a lease: a higher-priority node (the challenger) requests the lease in etcd, and the holder
+//! stops its services before it releases the VIPs.
+
+use std::time::Duration;
+
+use tracing::{info, warn};
+use vrrpd_model::units::{Instant, Priority};
+
+use crate::takeover::lease::Asker;
+use crate::takeover::services::{Takeover, Task};
+use crate::vrrp::{Instance, State};
+
+/// Minimum time as MASTER after an earlier preemption. It keeps an unstable challenger from causing flapping.
+const DAMPING: Duration = Duration::from_secs(60);
+
+/// A preemption is cancelled when the challenger's request has been missing from etcd for this long, which is more
+/// than an etcd leader election takes.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The lease holder's side of a preemption.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct LeasePreemption {
+    /// The challenger for which the services are stopping, and when its request was last seen.
+    challenger: Option<(Asker, Instant)>,
+    /// Start of the [`DAMPING`] period. It advances with the clock while this node is not MASTER.
+    damped_since: Option<Instant>,
+    /// The highest priority that this node has had since it became MASTER.
+    highest: Option<Priority>,
+    /// A failed stop has aborted an attempt. Each attempt interrupts the services, so there is none until a cleanup.
+    is_blocked: bool,
+}
+
+impl LeasePreemption {
+    /// Whether the services must stop for a challenger.
+    pub(super) fn is_in_progress(&self) -> bool {
+        self.challenger.is_some()
+    }
+
+    /// Begins, continues or cancels a preemption, given the `request` that is now in etcd.
+    ///
+    /// If the challenger dies or loses etcd while the services are stopping, this node stays MASTER.
+    /// `is_fencing` is set while this node has yet to fence another.
+    pub(super) fn update<'a>(
+        &mut self,
+        now: Instant,
+        request: Option<Asker>,
+        members: impl Iterator<Item = &'a Instance> + Clone,
+        takeover: &Takeover,
+        can_be_fenced: bool,
+        is_fencing: bool,
+    ) {
+        if !members.clone().any(|member| member.state() == State::Master) {
+            *self = Self { damped_since: self.damped_since.map(|_| now), ..Self::default() };
+            return;
+        }
+        let own = members.clone().map(Instance::priority).min();
+        self.highest = own.max(self.highest);
+        let request = request.filter(|request| {
+            own.is_some_and(|own| request.claim.priority > own)
+                && members.clone().all(|member| member.source() != Some(request.address))
+        });
+        let name = &takeover.settings().name;
+        if let Some((Asker { address, .. }, last_seen)) = &mut self.challenger {
+            if (takeover.is_blocked() || (takeover.is_at_rest() && takeover.is_littered())) && !can_be_fenced
+            {
+                warn!(
+                    "({name}) not giving way to {address}: a service failed to stop; staying MASTER until \
+                     `vrrpd service NAME cleanup` or a switchover"
+                );
+                self.challenger = None;
+                self.is_blocked = true;
+            } else if request.is_some() {
+                *last_seen = now;
+            } else if now.since(*last_seen) > REQUEST_TIMEOUT {
+                info!("({name}) {address} does not ask for the lease any more: serving on");
+                self.challenger = None;
+                self.damped_since = Some(now);
+            }
+            return;
+        }
+        let Some(request) = request else { return };
+        self.is_blocked = self.is_blocked && has_stop_failure(takeover);
+        if (self.is_blocked || takeover.is_littered()) && !can_be_fenced {
+            return;
+        }
+        // If this node's own priority has dropped, a check has failed here, and the challenger is not the unstable one.
+        let is_urgent = request.claim.is_ordered || own < self.highest;
+        let is_damped = !is_urgent && self.damped_since.is_some_and(|since| now.since(since) < DAMPING);
+        // A handover during fencing would make the challenger start the fencing again.
+        if !is_damped && !is_fencing {
+            let (address, priority) = (request.address, request.claim.priority);
+            info!(
+                "({name}) {address} asks for the lease with the higher priority {priority}: leaving in order"
+            );
+            self.challenger = Some((request, now));
+        }
+    }
+
+    /// Ends the preemption after the services have stopped. Returns the challenger, if there is one.
+    pub(super) fn finish(&mut self, now: Instant) -> Option<Asker> {
+        let (challenger, _) = self.challenger.take()?;
+        self.damped_since = Some(now);
+        Some(challenger)
+    }
+}
+
+/// Whether the last failure of a service was a stop, and no cleanup has cleared it.
+fn has_stop_failure(takeover: &Takeover) -> bool {
+    takeover.statuses().filter_map(|status| status.last_failure).any(|failure| failure.task == Task::Stop)
+}

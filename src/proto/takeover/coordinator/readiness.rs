@@ -1,0 +1,74 @@
+//! Readiness announcements: how a new master reports on the link that its last service has started.
+//!
+//! An advert proves nothing about services, because a node advertises before it starts them. The ordinary gratuitous ARP
+//! or unsolicited neighbour advertisement proves that the services listed before `address` have started. A second signal
+//! is sent only where that is not enough. The engine's `peer_watch` is the receiving side.
+
+use std::time::Duration;
+
+use vrrpd_model::config::{OnFail, VrrpTakeover};
+use vrrpd_model::units::Instant;
+
+use super::effect::TakeoverEffect;
+use super::entry::TakeoverEntry;
+use super::view::InstanceView;
+use crate::vrrp::InstanceId;
+
+/// Number of announcements after each start. They are not acknowledged, and one may be lost.
+const REPEAT: u32 = 4;
+/// Time between two announcements.
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// Whether the VIP can be assigned while a service is not running: one that starts after it, or has `on_fail retry`.
+pub(crate) fn needs_readiness_announcement(settings: &VrrpTakeover) -> bool {
+    !settings.below.is_empty() || settings.services().any(|service| service.on_fail == OnFail::Retry)
+}
+
+/// The announcement schedules of all takeovers whose services are up.
+#[derive(Debug, Default)]
+pub(super) struct Readiness {
+    schedules: Vec<Schedule>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Schedule {
+    /// The first member of the takeover, which identifies it across reloads.
+    member: InstanceId,
+    remaining: u32,
+    next_at: Instant,
+}
+
+impl Readiness {
+    /// Returns when the next announcement is due.
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.schedules.iter().filter(|schedule| schedule.remaining > 0).map(|schedule| schedule.next_at).min()
+    }
+
+    /// Sends the readiness announcements that are due, for the first VIP of each member.
+    pub(super) fn announce(
+        &mut self,
+        now: Instant,
+        takeovers: &[TakeoverEntry],
+        view: &dyn InstanceView,
+        out: &mut Vec<TakeoverEffect>,
+    ) {
+        let before = std::mem::take(&mut self.schedules);
+        for takeover in takeovers {
+            if !needs_readiness_announcement(takeover.services().settings()) || !takeover.is_fully_up(view) {
+                continue;
+            }
+            let Some(member) = takeover.members().first().map(|slot| view.id(*slot)) else { continue };
+            let known = before.iter().find(|known| known.member == member).copied();
+            let mut schedule = known.unwrap_or(Schedule { member, remaining: REPEAT, next_at: now });
+            if schedule.remaining > 0 && schedule.next_at <= now {
+                schedule.remaining -= 1;
+                schedule.next_at = now + INTERVAL;
+                let members = takeover.members().iter().map(|slot| view.instance(*slot));
+                let active = members.filter(|member| !member.keeps_silent(now));
+                let vips = active.filter_map(|member| member.announced().first().copied());
+                out.extend(vips.map(TakeoverEffect::AnnounceReady));
+            }
+            self.schedules.push(schedule);
+        }
+    }
+}

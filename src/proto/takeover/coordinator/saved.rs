@@ -1,0 +1,110 @@
+//! The state of a takeover that passes from one VRRP worker to the next, and how the new worker resumes it.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use vrrpd_model::config::{VrrpInstance, VrrpService, VrrpTakeover};
+use vrrpd_model::units::Instant;
+
+use crate::takeover::services::{Condition, FailureRecord, RunningCall, Takeover};
+use crate::vrrp::{Past, State};
+
+/// The state of one takeover, saved for the next VRRP worker. Stored as JSON, so new fields need a default.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SavedTakeover {
+    name: String,
+    /// The services before and after `address`. The next worker's configuration may list others.
+    above: Vec<Arc<VrrpService>>,
+    below: Vec<Arc<VrrpService>>,
+    /// Services that a reload removed and that have not stopped yet, and whether each was listed before `address`.
+    former: Vec<(Arc<VrrpService>, bool)>,
+    call: Option<RunningCall>,
+    failures: FailureRecord,
+    /// The members were advertising. Their recorded state does not show this while the VIPs wait for services.
+    is_master: bool,
+}
+
+impl SavedTakeover {
+    pub(super) fn of(takeover: &Takeover, is_master: bool) -> Self {
+        Self {
+            former: takeover
+                .former_services()
+                .map(|(service, is_above)| (service.clone(), is_above))
+                .collect(),
+            call: takeover.running_call(),
+            failures: takeover.failure_record(),
+            is_master,
+            ..Self::blank(takeover.settings())
+        }
+    }
+
+    /// Returns the state of a takeover that no earlier worker has run.
+    pub(super) fn blank(settings: &VrrpTakeover) -> Self {
+        Self {
+            name: settings.name.clone(),
+            above: settings.above.clone(),
+            below: settings.below.clone(),
+            former: Vec::new(),
+            call: None,
+            failures: FailureRecord::default(),
+            is_master: false,
+        }
+    }
+
+    /// Returns the state of a previous worker that saved none, but left a start or stop running. It counts as MASTER if it has advertised
+    /// recently: the opposite error would let a peer start the service too.
+    pub fn inferred(settings: &VrrpTakeover, call: RunningCall) -> Self {
+        Self { call: Some(call), is_master: true, ..Self::blank(settings) }
+    }
+
+    /// Name of the `vrrp_takeover` block.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// The start or stop in progress. The next worker expects its result under the same id.
+    pub fn call(&self) -> Option<&RunningCall> {
+        self.call.as_ref()
+    }
+
+    /// Drops the call because its agent exited while no worker ran. The service is probed instead.
+    pub fn forget_call(&mut self) {
+        self.call = None;
+    }
+
+    /// All services whose agents the previous worker may have called.
+    pub fn services(&self) -> impl Iterator<Item = &Arc<VrrpService>> {
+        self.above.iter().chain(&self.below).chain(self.former.iter().map(|(service, _)| service))
+    }
+
+    /// Whether `member` was advertising without its VIPs, and so recently that no peer has taken over.
+    pub(super) fn was_withheld(&self, now: Instant, member: &VrrpInstance, past: &Past) -> bool {
+        let peers_wait = member.advert_interval.duration() * u32::from(member.down_timer_adverts.max(2));
+        self.is_master
+            && matches!(past.state, State::Init | State::Backup)
+            && now.since(past.last_advert) < peers_wait
+    }
+
+    /// Rebuilds the takeover, then applies `settings` as a reload would. `left_running` is [`Takeover::left_running`].
+    pub(super) fn resume(
+        self,
+        settings: &VrrpTakeover,
+        is_open: bool,
+        condition: impl Fn(&str) -> Condition,
+        mut left_running: Vec<u64>,
+    ) -> Takeover {
+        let before = VrrpTakeover { above: self.above, below: self.below, ..settings.clone() };
+        let mut takeover = Takeover::new(before, is_open, condition);
+        for (service, is_above) in self.former {
+            left_running.retain(|number| *number != service.number());
+            takeover.add_former(service, is_above);
+        }
+        takeover.assume_left_running(left_running);
+        takeover.restore(self.failures);
+        if let Some(call) = self.call {
+            takeover.adopt(call);
+        }
+        takeover.reconfigure(settings.clone());
+        takeover
+    }
+}

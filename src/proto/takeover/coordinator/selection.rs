@@ -1,0 +1,194 @@
+//! Queries about the takeovers of a set of instances, as operator commands need them.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use vrrpd_model::config::{OnFail, VrrpService};
+
+use super::entry::TakeoverEntry;
+use super::permit::Permit;
+use crate::takeover::services::{Failure, ServiceState, ServiceStatus, Takeover, Task};
+
+/// Time to terminate an agent after its timeout, plus slack.
+const KILL_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Queries between the start of a handover and the peer's grant: a return, a read and the grant itself.
+const QUERIES_PER_HANDOVER: u32 = 3;
+
+/// A failed action of a service on this node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedService {
+    /// Name of the service.
+    pub service: String,
+    /// How the action failed, with the agent's exit reason.
+    pub failure: Failure,
+}
+
+/// The takeovers that have a member in one of the given slots.
+#[derive(Clone, Copy)]
+pub(crate) struct Selection<'a> {
+    all: &'a [TakeoverEntry],
+    slots: &'a [usize],
+}
+
+impl<'a> Selection<'a> {
+    pub(super) fn new(all: &'a [TakeoverEntry], slots: &'a [usize]) -> Self {
+        Self { all, slots }
+    }
+
+    pub(crate) fn is_empty(self) -> bool {
+        self.entries().next().is_none()
+    }
+
+    /// Returns the selected takeovers that have at least one service, as opposed to only a lease.
+    pub(crate) fn with_services(self) -> impl Iterator<Item = &'a TakeoverEntry> {
+        self.entries().filter(|entry| entry.services().settings().services().next().is_some())
+    }
+
+    pub(crate) fn has_services(self) -> bool {
+        self.with_services().next().is_some()
+    }
+
+    /// Whether no service is running or being stopped.
+    pub(crate) fn is_stopped(self) -> bool {
+        self.entries().all(|entry| entry.services().is_at_rest())
+    }
+
+    /// Whether all services have started.
+    pub(crate) fn is_started(self) -> bool {
+        self.takeovers().all(Takeover::is_complete)
+    }
+
+    /// Whether a failed stop keeps the remaining services from stopping.
+    pub(crate) fn is_blocked(self) -> bool {
+        self.takeovers().any(Takeover::is_blocked)
+    }
+
+    /// Whether a service failed to stop and may still run here.
+    pub(crate) fn has_failed_stop(self) -> bool {
+        self.takeovers().any(Takeover::is_littered)
+    }
+
+    /// Whether the services now wait for a retry or for the operator, which can take any time.
+    pub(crate) fn is_start_stalled(self) -> bool {
+        let is_held = |status: ServiceStatus| {
+            matches!(status.state, ServiceState::StopFailed | ServiceState::Retrying) || !status.is_managed
+        };
+        self.takeovers().any(|takeover| takeover.pending().is_none() && takeover.statuses().any(is_held))
+    }
+
+    /// Whether a service has `on_fail retry`, so that a master keeps the VIP when its start fails.
+    pub(crate) fn retries_in_place(self) -> bool {
+        self.services().any(|service| service.on_fail == OnFail::Retry)
+    }
+
+    /// Whether a peer can fence this node before it starts the services.
+    pub(crate) fn can_be_fenced(self) -> bool {
+        self.with_services().all(TakeoverEntry::can_be_fenced)
+    }
+
+    /// Returns an unmanaged service. The node could not start it again if a move failed.
+    pub(crate) fn unmanaged_service(self) -> Option<String> {
+        self.takeovers()
+            .flat_map(Takeover::statuses)
+            .find(|status| !status.is_managed)
+            .map(|status| status.name)
+    }
+
+    /// Returns the service that could not be stopped.
+    pub(crate) fn stop_error(self) -> Option<FailedService> {
+        self.last_failure(|status, _| status.state == ServiceState::StopFailed)
+    }
+
+    /// Returns the service that failed to start.
+    pub(crate) fn start_error(self) -> Option<FailedService> {
+        self.last_failure(|status, failure| {
+            failure.task == Task::Start && status.state != ServiceState::Running
+        })
+    }
+
+    fn last_failure(self, matches: impl Fn(&ServiceStatus, &Failure) -> bool) -> Option<FailedService> {
+        let failures = self.takeovers().flat_map(Takeover::statuses).filter_map(|status| {
+            let failure = status.last_failure.clone().filter(|failure| matches(&status, failure))?;
+            Some(FailedService { service: status.name, failure })
+        });
+        failures.max_by_key(|failed| failed.failure.at)
+    }
+
+    /// Whether no peer could take over, because etcd is unreachable and `on_store_loss keep` is set.
+    pub(crate) fn is_pinned(self) -> bool {
+        self.permits().any(Permit::pins_vips)
+    }
+
+    /// Whether this node holds a lease that etcd must grant to a peer before the peer can take over.
+    pub(crate) fn peer_needs_grant(self) -> bool {
+        self.permits().any(Permit::peer_needs_grant)
+    }
+
+    /// Whether the etcd probe of every lease that a peer would need has ended.
+    pub(crate) fn is_probed(self) -> bool {
+        self.permits()
+            .filter(|permit| permit.peer_needs_grant())
+            .all(|permit| permit.probe().result().is_some())
+    }
+
+    /// Returns why etcd would not grant a peer the lease, according to the latest probe.
+    pub(crate) fn grant_error(self) -> Option<String> {
+        let mut held = self.permits().filter(|permit| permit.peer_needs_grant());
+        held.find_map(|permit| permit.probe().result()?.clone().err())
+    }
+
+    /// Returns how much longer than at the default TTL a slow etcd may take to move the lease.
+    pub(crate) fn handover_extension(self) -> Duration {
+        self.permits().map(|permit| permit.timeouts().extension()).max().unwrap_or_default()
+            * QUERIES_PER_HANDOVER
+    }
+
+    /// Returns the longest TTL of a lease that guards services, or zero.
+    pub(crate) fn lease_ttl(self) -> Duration {
+        let leases = self.takeovers().filter_map(|takeover| takeover.settings().lease.as_ref());
+        leases.map(|lease| lease.ttl).max().unwrap_or_default()
+    }
+
+    /// Returns an upper bound for stopping all services.
+    pub(crate) fn time_to_stop(self) -> Duration {
+        self.entries().map(|entry| entry.services().settings().longest_stop()).sum()
+    }
+
+    /// Returns an upper bound for probing, stopping and starting every service.
+    pub(crate) fn time_to_restart(self) -> Duration {
+        let each = |service: &VrrpService| {
+            service.timeout + service.start_timeout + service.stop_timeout + KILL_TIMEOUT * 3
+        };
+        self.services().map(each).sum()
+    }
+
+    /// Returns the time after which a peer with this configuration has either started its services or stopped them
+    /// again. A peer whose start fails keeps advertising until it has stopped its services.
+    pub(crate) fn time_to_start_or_resign(self) -> Duration {
+        self.services().map(|service| service.start_timeout + service.stop_timeout + KILL_TIMEOUT * 2).sum()
+    }
+
+    /// Returns the time for the two attempts that a new master makes to fence a node.
+    pub(crate) fn time_to_fence(self) -> Duration {
+        let fences = self.takeovers().filter_map(|takeover| takeover.settings().fence.as_ref());
+        let attempts = fences.flat_map(|fences| &fences.nodes).map(|node| node.timeout + KILL_TIMEOUT);
+        attempts.max().unwrap_or_default() * 2
+    }
+
+    fn entries(self) -> impl Iterator<Item = &'a TakeoverEntry> {
+        self.all.iter().filter(move |entry| entry.members().iter().any(|slot| self.slots.contains(slot)))
+    }
+
+    fn takeovers(self) -> impl Iterator<Item = &'a Takeover> {
+        self.with_services().map(TakeoverEntry::services)
+    }
+
+    fn services(self) -> impl Iterator<Item = &'a VrrpService> {
+        self.takeovers().flat_map(|takeover| takeover.settings().services()).map(|service| &**service)
+    }
+
+    fn permits(self) -> impl Iterator<Item = &'a Permit> {
+        self.entries().filter_map(TakeoverEntry::permit)
+    }
+}

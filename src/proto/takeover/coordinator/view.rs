@@ -1,0 +1,32 @@
+//! The coordinator's read-only view of the VRRP instances.
+
+use std::time::Duration;
+
+use crate::vrrp::{Instance, InstanceId};
+
+/// Read access to the instances and to the operator commands that affect them.
+///
+/// A slot is the index of an instance in the running configuration.
+pub(crate) trait InstanceView {
+    /// Returns the number of instances.
+    fn count(&self) -> usize;
+
+    fn instance(&self, slot: usize) -> &Instance;
+
+    fn id(&self, slot: usize) -> InstanceId;
+
+    /// Whether the operator has put the instance into maintenance mode.
+    fn is_in_maintenance(&self, slot: usize) -> bool;
+
+    /// Whether a switchover or maintenance command is waiting for the instance's services to stop.
+    fn is_moving_away(&self, slot: usize) -> bool;
+
+    /// Whether a command with `--force` is waiting for the instance's services to stop.
+    fn is_forced_away(&self, slot: usize) -> bool;
+
+    /// Whether `switchover --back` is waiting for the instance to become MASTER.
+    fn is_moving_back(&self, slot: usize) -> bool;
+
+    /// Returns the wall-clock time of the current event, since the Unix epoch.
+    fn unix_time(&self) -> Duration;
+}

@@ -1,0 +1,157 @@
+//! Checks that an instance with the advert cache reaches the same state and actions as one that decodes every
+//! advert.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use proptest::prelude::*;
+use vrrpd_model::config::{Preemption, VrrpInstance};
+use vrrpd_model::units::{Centiseconds, Family, IfName, WirePriority};
+
+use super::tests::well;
+use super::*;
+use crate::packet::{Addresses, Advert, Authentication, ChecksumForm};
+use crate::vrrp::{Action, Circumstances, Duty, Fault};
+
+#[derive(Clone, Debug)]
+enum Step {
+    //=> Receive
+    Hear(Packet),
+    /// The timer expires.
+    Due,
+    Conditions(u8, Duty, bool),
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Packet {
+    priority: u8,
+    from: u8,
+    centiseconds: u16,
+    is_listed: bool,
+    hop_limit: u8,
+    waited: u64,
+}
+
+fn packet() -> impl Strategy<Value = Packet> {
+    let usually = |usual: u8, other: u8| prop_oneof![9 => Just(usual), 1 => Just(other)];
+    let sender = (prop::sample::select(vec![0, 1, 50, 100, 150, 150, 150]), prop::sample::select(vec![4, 6]));
+    let sent = (usually(100, 200), usually(1, 0), usually(255, 254), usually(0, 20));
+    (sender, sent).prop_map(|((priority, from), (interval, listed, hop_limit, waited))| Packet {
+        priority,
+        from,
+        centiseconds: interval.into(),
+        is_listed: listed == 1,
+        hop_limit,
+        waited: waited.into(),
+    })
+}
+
+fn step() -> impl Strategy<Value = Step> {
+    let priority = prop::sample::select(vec![1, 100, 200]);
+    let duty = prop::sample::select(vec![Duty::Ordinary, Duty::Hold, Duty::Maintenance]);
+    let conditions = (priority, duty, prop::bool::weighted(0.2));
+    prop_oneof![
+        8 => packet().prop_map(Step::Hear),
+        1 => Just(Step::Due),
+        1 => conditions.prop_map(|(priority, duty, is_faulty)| Step::Conditions(priority, duty, is_faulty)),
+    ]
+}
+
+/// Applies one step, and returns whether the cache handled it.
+//=> apply
+fn take(instance: &mut Instance, step: &Step, now: Instant, use_cache: bool, out: &mut Vec<Action>) -> bool {
+    let settings = instance.settings().clone();
+    match step {
+        Step::Due => instance.due(now, out),
+        Step::Conditions(priority, duty, is_faulty) => {
+            let down = Fault::InterfaceDown(IfName::new("eth0").unwrap());
+            let faults = is_faulty.then_some(down).into_iter().collect();
+            let priority = Priority::new(*priority).unwrap();
+            let conditions = well(&settings);
+            instance.update(now, Circumstances { priority, duty: *duty, faults, ..conditions }, out);
+        }
+        Step::Hear(packet) => {
+            let advert = Advert {
+                vrid: settings.vrid,
+                priority: WirePriority::from_byte(packet.priority),
+                interval: AdvertInterval::V3(Centiseconds::new(packet.centiseconds).unwrap()),
+                addresses: if packet.is_listed {
+                    instance.listed.clone()
+                } else {
+                    Addresses::none(Family::V4)
+                },
+            };
+            let (source, group) = ([10, 0, 0, packet.from].into(), [224, 0, 0, 18].into());
+            let mut payload = Vec::new();
+            advert.encode(&Authentication::None, ChecksumForm::PseudoHeader, source, group, &mut payload);
+            let datagram = Datagram {
+                hop_limit: Some(packet.hop_limit),
+                waited: Duration::from_millis(packet.waited),
+                ..Datagram::new(source, group, &payload)
+            };
+            if use_cache && instance.hear_again(now, &datagram) {
+                return true;
+            }
+            instance.hear(now, &datagram, out);
+        }
+    }
+    false
+}
+
+/// Returns the instance's state without the cache, as sorted pieces because its hash maps have no order.
+fn state(instance: &mut Instance) -> Vec<String> {
+    let last = std::mem::take(&mut instance.last_heard);
+    let state = format!("{instance:?} {:?}", instance.deadline());
+    instance.last_heard = last;
+    let mut pieces: Vec<String> = state.split([',', '{', '}']).map(|piece| piece.trim().to_owned()).collect();
+    pieces.sort_unstable();
+    pieces
+}
+
+fn instance(preemption: Preemption) -> Instance {
+    Instance::new(Arc::new(VrrpInstance { preemption, ..test_settings() }), Instant::ZERO)
+}
+
+proptest! {
+    #[test]
+    //=> cached_and_decoded_adverts_have_the_same_effect
+    fn who_hears_the_same_again_comes_to_the_same(
+        steps in prop::collection::vec((step(), 1..4usize, 0..2_000u64), 1..60),
+        preemption in prop::sample::select(vec![
+            Preemption::Immediate, Preemption::Never, Preemption::Delayed(Duration::from_secs(3)),
+        ]),
+    ) {
+        let (mut quick, mut thorough) = (instance(preemption), instance(preemption));
+        let mut now = Instant::from_nanos(1_000_000_000_000);
+        for (step, times, milliseconds) in steps {
+            for _ in 0..times {
+                now = now + Duration::from_millis(milliseconds);
+                let (mut actions, mut expected) = (Vec::new(), Vec::new());
+                take(&mut quick, &step, now, true, &mut actions);
+                take(&mut thorough, &step, now, false, &mut expected);
+                prop_assert_eq!(format!("{actions:?}"), format!("{expected:?}"));
+                prop_assert_eq!(state(&mut quick), state(&mut thorough));
+            }
+        }
+    }
+}
+
+#[test]
+//=> repeated_advert_hits_the_cache
+fn a_master_that_says_the_same_is_heard_without_another_look() {
+    let mut backup = instance(Preemption::Immediate);
+    let master =
+        Packet { priority: 150, from: 6, centiseconds: 100, is_listed: true, hop_limit: 255, waited: 0 };
+    let mut hear =
+        |packet, at| take(&mut backup, &Step::Hear(packet), Instant::from_nanos(at), true, &mut Vec::new());
+    assert!(!hear(master, 1), "in INIT");
+    let begin = Step::Conditions(100, Duty::Ordinary, false);
+    take(&mut backup, &begin, Instant::from_nanos(2), true, &mut Vec::new());
+    let mut hear =
+        |packet, at| take(&mut backup, &Step::Hear(packet), Instant::from_nanos(at), true, &mut Vec::new());
+    let known = [master, master, Packet { priority: 160, ..master }, master, master];
+    assert_eq!(
+        (3..).zip(known).map(|(at, packet)| hear(packet, at)).collect::<Vec<_>>(),
+        [false, true, false, false, true]
+    );
+}

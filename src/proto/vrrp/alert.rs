@@ -1,0 +1,52 @@
+//! Takeover failures that need an operator's attention although the VRRP instance is healthy
+//! (`notify_alert`).
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// A kind of takeover failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> TakeoverAlert
+pub enum Trouble {
+    /// etcd does not respond, or would not grant the lease.
+    Store,
+    /// Another node holds the lease, but its adverts do not reach this node.
+    Path,
+    /// Another node is MASTER although no node holds the lease.
+    Unguarded,
+    /// A node that may still run the services cannot be fenced, or this node's own fence agent fails its
+    /// test.
+    Fence,
+    /// A service could not be stopped on this node.
+    Unclean,
+}
+
+impl Trouble {
+    /// Every kind of failure.
+    pub const ALL: [Self; 5] = [Self::Store, Self::Path, Self::Unguarded, Self::Fence, Self::Unclean];
+
+    /// Returns the code used in JSON output and notify scripts.
+    //=> code
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Store => "store",
+            Self::Path => "path",
+            Self::Unguarded => "unguarded",
+            Self::Fence => "fence",
+            Self::Unclean => "unclean",
+        }
+    }
+}
+
+impl fmt::Display for Trouble {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Store => "the store of its lease does not answer",
+            Self::Path => "another node has the lease, and its adverts are not heard here",
+            Self::Unguarded => "another node serves without the lease",
+            Self::Fence => "a node cannot be fenced",
+            Self::Unclean => "a service could not be stopped here",
+        })
+    }
+}

@@ -1,0 +1,314 @@
+//! The authentication and replay-protection state of one instance.
+//!
+//! `auth_type AH` uses one sequence number for all senders, as keepalived does: a new master continues from
+//! the last number that it received. `auth_hmac` uses wall-clock timestamps, and keeps the latest one of each
+//! sender.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use vrrpd_model::config as model;
+use vrrpd_model::config::{HmacMode, Transport, VrrpInstance};
+use vrrpd_model::units::Instant;
+
+use super::last_stamps::Marks;
+use crate::packet::{Authentication, Freshness, HeaderSeal, Proof, Stamp, TrailerKey, TrailerProof};
+
+/// AH sequence numbers that a restarted worker skips, so that it repeats none that the previous worker may
+/// have sent.
+//=> SEQUENCE_RESERVE
+const RESERVE: u32 = 1024;
+/// The number of AH sequence numbers after which a backup saves its replay state again.
+//=> SAVE_AFTER_SEQUENCES
+const HEARD_A_REPORT: u32 = 64;
+/// Interval at which the HMAC timestamps are saved for a restarted worker.
+//=> SAVE_INTERVAL
+const MARKS_LAST: Duration = Duration::from_secs(10);
+
+/// The replay-protection state of an instance, saved for a restarted worker.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+//=> ReplayState
+pub struct Memory {
+    /// No sequence number above this one has been sent.
+    sent_at_most: u32,
+    /// A lower bound for the last sequence number sent or received.
+    last_at_least: u32,
+    /// The last HMAC timestamp sent.
+    sent: Option<Stamp>,
+    /// The last HMAC timestamp received from each sender.
+    marks: Vec<(IpAddr, Stamp)>,
+}
+
+/// Authenticates the adverts of one instance, and detects replayed ones.
+#[derive(Clone, Debug)]
+//=> Authenticator
+pub(super) struct Authenticity {
+    kind: Kind,
+    /// Wall-clock time, since the Unix epoch, at [`Instant::ZERO`].
+    unix_at_zero: Duration,
+    /// The `sent_at_most` and `last_at_least` that were last saved.
+    //=> saved
+    told: (u32, u32),
+    //=> saved_at
+    told_at: Instant,
+}
+
+#[derive(Clone, Debug)]
+enum Kind {
+    Plain(Authentication),
+    Header(Header),
+    /// Boxed, because most instances do not use `auth_hmac`.
+    Trailer(Box<Trailer>),
+}
+
+/// The state of `auth_type AH`.
+#[derive(Clone, Copy, Debug)]
+struct Header {
+    seal: HeaderSeal,
+    /// A previous worker may have used the sequence numbers up to this one.
+    skip_to: u32,
+    /// No advert has been sent or received, so the sequence number of an earlier run is unknown.
+    is_fresh: bool,
+}
+
+/// The state of `auth_hmac`.
+#[derive(Clone, Debug)]
+struct Trailer {
+    keys: Vec<Arc<TrailerKey>>,
+    signs_with: Option<Arc<TrailerKey>>,
+    may_be_missing: bool,
+    window: Option<Duration>,
+    sent: Option<Stamp>,
+    //=> last_stamps
+    marks: Marks,
+}
+
+impl Authenticity {
+    pub(super) fn new(settings: &VrrpInstance) -> Self {
+        Self { kind: Kind::new(settings), unix_at_zero: Duration::ZERO, told: (0, 0), told_at: Instant::ZERO }
+    }
+
+    /// Restores the state that a previous worker saved.
+    //=> restore
+    pub(super) fn remember(&mut self, memory: &Memory) {
+        match &mut self.kind {
+            Kind::Plain(_) => {}
+            Kind::Header(header) => {
+                header.skip_to = memory.sent_at_most;
+                header.is_fresh &= memory.sent_at_most == 0;
+                header.seal.sequence = memory.last_at_least;
+            }
+            Kind::Trailer(trailer) => {
+                trailer.sent = memory.sent;
+                memory.marks.iter().for_each(|(from, stamp)| trailer.marks.set(*from, *stamp));
+            }
+        }
+        self.told = (memory.sent_at_most, memory.last_at_least);
+    }
+
+    /// Applies new settings and keeps the replay state.
+    pub(super) fn reconfigure(&mut self, settings: &VrrpInstance) {
+        let memory = self.memory();
+        let before = std::mem::replace(&mut self.kind, Kind::new(settings));
+        self.remember(&memory);
+        if let (Kind::Header(header), Kind::Header(before)) = (&mut self.kind, before) {
+            // The process is the same, so no sequence numbers need to be skipped.
+            header.skip_to = before.skip_to;
+            header.is_fresh = before.is_fresh;
+        }
+    }
+
+    /// Records the wall-clock time at [`Instant::ZERO`].
+    pub(super) fn set_clock(&mut self, unix_at_zero: Duration) {
+        self.unix_at_zero = unix_at_zero;
+    }
+
+    /// Returns the authentication that a packet from `from` must carry. `own` is the instance's source
+    /// address.
+    pub(super) fn proof(&self, now: Instant, from: IpAddr, own: Option<IpAddr>) -> Proof<'_> {
+        match &self.kind {
+            Kind::Plain(Authentication::Pass(password)) => Proof::Pass(*password),
+            Kind::Plain(_) => Proof::None,
+            Kind::Header(Header { seal, .. }) => {
+                Proof::Header { password: seal.password, after: seal.sequence }
+            }
+            Kind::Trailer(trailer) => Proof::Trailer(TrailerProof {
+                keys: &trailer.keys,
+                unix: self.unix(now),
+                window: trailer.window,
+                // One of our own packets that comes back counts as a replay.
+                after: if Some(from) == own { trailer.sent } else { trailer.marks.of(from) },
+                may_be_missing: trailer.may_be_missing,
+            }),
+        }
+    }
+
+    /// Records the sequence number or timestamp of an accepted advert.
+    //=> record_received
+    pub(super) fn heard(&mut self, from: IpAddr, freshness: Freshness) {
+        match (&mut self.kind, freshness) {
+            (Kind::Header(header), Freshness::Sequence(sequence)) => {
+                header.seal.sequence = sequence;
+                header.is_fresh = false;
+            }
+            (Kind::Trailer(trailer), Freshness::Stamp(stamp)) => trailer.marks.set(from, stamp),
+            _ => {}
+        }
+    }
+
+    /// Returns the authentication for the next advert. The copies of one advert for several peers share it.
+    pub(super) fn next(&mut self, now: Instant) -> Authentication {
+        let unix_at_zero = self.unix_at_zero;
+        let unix = || unix_at_zero + now.since(Instant::ZERO);
+        match &mut self.kind {
+            Kind::Plain(authentication) => authentication.clone(),
+            Kind::Header(header) => {
+                let last = header
+                    .seal
+                    .sequence
+                    .max(header.skip_to)
+                    .max(header.first(unix(), !unix_at_zero.is_zero()));
+                header.seal.sequence = last.saturating_add(1);
+                header.is_fresh = false;
+                Authentication::Header(header.seal)
+            }
+            Kind::Trailer(trailer) => trailer.next(unix()),
+        }
+    }
+
+    /// Whether the sender's clock differs from ours by more than half of `time_window`.
+    pub(super) fn is_skewed(&self, now: Instant, freshness: Freshness) -> bool {
+        match (&self.kind, freshness) {
+            (Kind::Trailer(trailer), Freshness::Stamp(stamp)) => {
+                trailer.window.is_some_and(|window| !stamp.is_within(window / 2, self.unix(now)))
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether the authentication has no replay protection, so that a packet that was valid once stays valid.
+    //=> is_stateless
+    pub(super) fn is_plain(&self) -> bool {
+        matches!(self.kind, Kind::Plain(_))
+    }
+
+    /// Whether `auth_hmac` is configured.
+    pub(super) fn has_trailers(&self) -> bool {
+        matches!(self.kind, Kind::Trailer(_))
+    }
+
+    /// Returns whether the replay state must be saved now. If so, it counts as saved.
+    //=> take_save_due
+    pub(super) fn is_worth_telling(&mut self, now: Instant) -> bool {
+        let is_due = match &self.kind {
+            Kind::Plain(_) => false,
+            Kind::Header(header) => {
+                let (last, (sent_at_most, last_at_least)) = (header.seal.sequence, self.told);
+                // Save early enough that the message arrives before the reserve is used up.
+                last.saturating_add(RESERVE / 2) > sent_at_most
+                    || last.saturating_sub(last_at_least) >= HEARD_A_REPORT
+            }
+            Kind::Trailer(_) => now.since(self.told_at) >= MARKS_LAST,
+        };
+        if is_due {
+            self.told_at = now;
+            if let Kind::Header(header) = &self.kind {
+                self.told = header.memory();
+            }
+        }
+        is_due
+    }
+
+    /// Returns the state to save for a restarted worker.
+    //=> replay_state
+    pub(super) fn memory(&self) -> Memory {
+        match &self.kind {
+            Kind::Plain(_) => Memory::default(),
+            Kind::Header(header) => {
+                let (sent_at_most, last_at_least) = header.memory();
+                Memory { sent_at_most, last_at_least, ..Memory::default() }
+            }
+            Kind::Trailer(trailer) => {
+                Memory { sent: trailer.sent, marks: trailer.marks.iter().collect(), ..Memory::default() }
+            }
+        }
+    }
+
+    fn unix(&self, now: Instant) -> Duration {
+        self.unix_at_zero + now.since(Instant::ZERO)
+    }
+}
+
+impl Kind {
+    fn new(settings: &VrrpInstance) -> Self {
+        match &settings.authentication {
+            model::Authentication::None => Self::Plain(Authentication::None),
+            model::Authentication::Pass(password) => {
+                Self::Plain(Authentication::Pass(*password.wire_bytes()))
+            }
+            model::Authentication::Ah(password) => Self::Header(Header {
+                seal: HeaderSeal { password: *password.wire_bytes(), sequence: 0 },
+                skip_to: 0,
+                is_fresh: true,
+            }),
+            model::Authentication::Hmac(hmac) => {
+                Self::Trailer(Box::new(Trailer::new(hmac, &settings.transport)))
+            }
+        }
+    }
+}
+
+impl Header {
+    /// Returns the initial sequence number. The Unix time in seconds exceeds any number that an earlier run
+    /// reached, so peers that remember that run accept the adverts. keepalived starts at 1.
+    //=> initial_sequence
+    fn first(&self, unix: Duration, is_clock_known: bool) -> u32 {
+        let seconds = u32::try_from(unix.as_secs()).unwrap_or(0);
+        if self.is_fresh && is_clock_known { seconds } else { 0 }
+    }
+
+    /// Returns the `sent_at_most` and `last_at_least` to save.
+    //=> bounds
+    fn memory(&self) -> (u32, u32) {
+        let last = self.seal.sequence;
+        (last.max(self.skip_to).saturating_add(RESERVE), last)
+    }
+}
+
+impl Trailer {
+    fn new(hmac: &model::Hmac, transport: &Transport) -> Self {
+        let keys: Vec<_> =
+            hmac.keys.iter().map(|key| Arc::new(TrailerKey::new(key.id, &key.secret))).collect();
+        let active = keys.iter().find(|key| key.id() == hmac.active).cloned();
+        Self {
+            signs_with: active.filter(|_| hmac.mode != HmacMode::ReceiveOnly),
+            keys,
+            may_be_missing: hmac.mode != HmacMode::Enforce,
+            window: hmac.window,
+            sent: None,
+            marks: match transport {
+                Transport::Multicast { .. } => Marks::of_a_group(),
+                Transport::Unicast(unicast) => Marks::of_peers(unicast.peers.len()),
+            },
+        }
+    }
+
+    fn next(&mut self, unix: Duration) -> Authentication {
+        let Some(key) = &self.signs_with else { return Authentication::None };
+        let current = Stamp::at(unix);
+        // After the clock was set back, every peer would reject a timestamp that is far ahead of it.
+        let usable = |sent: &Stamp| self.window.is_none_or(|window| sent.is_within(window, unix));
+        let stamp = match self.sent.filter(usable) {
+            Some(sent) if !current.is_after(sent) => sent.next(),
+            Some(_) | None => current,
+        };
+        self.sent = Some(stamp);
+        Authentication::Trailer(key.clone(), stamp)
+    }
+}
+
+#[cfg(test)]
+#[path = "authenticator_tests.rs"]
+mod tests;
