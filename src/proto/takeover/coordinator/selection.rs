@@ -135,7 +135,7 @@ impl<'a> Selection<'a> {
     /// Returns why etcd would not grant a peer the lease, according to the latest probe.
     pub(crate) fn grant_error(self) -> Option<String> {
         let mut held = self.permits().filter(|permit| permit.peer_needs_grant());
-        held.find_map(|permit| permit.probe().result()?.clone().err())
+        held.find_map(|permit| permit.probe().result()?.as_ref().err()).map(ToString::to_string)
     }
 
     /// Returns how much longer than at the default TTL a slow etcd may take to move the lease.

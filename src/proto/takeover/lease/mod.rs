@@ -10,6 +10,6 @@ mod state;
 mod timeouts;
 
 pub use machine::{Lease, Obstacle, Wish};
-pub use probe::Probe;
+pub use probe::{Probe, ProbeError};
 pub use query::{Answer, Asker, Claim, Finding, LeaseId, Mark, Question, QuestionId};
 pub use timeouts::Timeouts;

@@ -14,6 +14,11 @@ const INTERVAL: Duration = Duration::from_secs(60);
 /// Time from a failed probe to the next. An etcd leader election is over by then.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
+/// The reason why an etcd probe failed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct ProbeError(String);
+
 /// The probes of one lease. They run on a backup and on the holder, and pause while the node acquires or returns the lease.
 #[derive(Clone, Debug)]
 pub struct Probe {
@@ -26,7 +31,7 @@ pub struct Probe {
     //=> error
     fault: Option<(Instant, String)>,
     /// The latest result, unless [`Self::request`] has discarded it.
-    result: Option<Result<(), String>>,
+    result: Option<Result<(), ProbeError>>,
     /// Consecutive probes that found the lease free. A single one may have coincided with a failover.
     free: u8,
     /// This node receives adverts from a master.
@@ -83,7 +88,7 @@ impl Probe {
     }
 
     /// Returns the latest result, or `None` while a requested probe is outstanding.
-    pub fn result(&self) -> Option<&Result<(), String>> {
+    pub fn result(&self) -> Option<&Result<(), ProbeError>> {
         self.result.as_ref()
     }
 
@@ -153,7 +158,7 @@ impl Probe {
     }
 
     fn record_failure(&mut self, now: Instant, takeover: &str, error: String) {
-        (self.result, self.next_at) = (Some(Err(error.clone())), now + RETRY_INTERVAL);
+        (self.result, self.next_at) = (Some(Err(ProbeError(error.clone()))), now + RETRY_INTERVAL);
         if !std::mem::replace(&mut self.has_failed, true) {
             return;
         }
@@ -268,7 +273,7 @@ mod tests {
         let (to, _) = probe.go_on(at(1), &lease, &mut questions, fresh).unwrap();
         assert_eq!(probe.result(), None);
         probe.hear(at(9), "web", &Answer { to, sent: at(1), finding: Finding::Unknown("full".to_owned()) });
-        assert_eq!(probe.result(), Some(&Err("full".to_owned())));
+        assert_eq!(probe.result(), Some(&Err(ProbeError("full".to_owned()))));
     }
 
     #[test]
