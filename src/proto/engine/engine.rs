@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::{debug, info, warn};
+use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::config::{InstanceKey, Model, OwnInterface, Test};
 use vrrpd_model::units::{IfIndex, IfName, Instant, LogLimit, Priority};
 
@@ -73,6 +74,8 @@ pub struct Engine {
     link_delays: LinkDelays,
     tracking: Tracking,
     balancer: Balanced,
+    /// See [`Self::set_services`].
+    virtual_services: Vec<Service>,
 
     own_interfaces: OwnInterfaces,
     statics: StaticResources,
@@ -121,6 +124,7 @@ impl Engine {
             link_delays: LinkDelays::default(),
             tracking: Tracking::default(),
             balancer: Balanced::All,
+            virtual_services: Vec::new(),
             own_interfaces: OwnInterfaces::default(),
             statics: StaticResources::default(),
             pacing: Pacing::default(),
@@ -140,6 +144,14 @@ impl Engine {
             engine.routers.clear_pending(slot);
         }
         engine
+    }
+
+    /// Sets the services of the virtual servers that are not in the model because the checker process runs them. Must
+    /// precede [`Event::Start`] and each [`Event::Reload`].
+    //=> set_virtual_services
+    pub fn set_services(&mut self, services: Vec<Service>) {
+        self.virtual_services = services;
+        self.index.set_virtual_servers(&self.model, &self.virtual_services);
     }
 
     /// Returns when to call [`Self::handle`] with [`Event::Due`]; `None` means never.
@@ -571,7 +583,7 @@ impl Engine {
         self.statics.remove_unwanted(&model.statics, &mut self.interfaces, out);
         self.link_delays.set(&model.all_link_delays());
         self.pacing.set(now, &model.announce_limits, &self.interfaces, out);
-        self.index = Index::new(&model);
+        self.index = Index::new(&model, &self.virtual_services);
         self.model = Arc::new(model);
         removed
     }

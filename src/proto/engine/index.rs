@@ -25,13 +25,13 @@ pub(super) struct Index {
 }
 
 impl Index {
-    pub(super) fn new(model: &Model) -> Self {
+    pub(super) fn new(model: &Model, services: &[Service]) -> Self {
         let mut index = Self::default();
         index.vips.reserve(model.instances.len());
         for (slot, settings) in model.instances.iter().enumerate() {
             index.add_instance(slot, settings);
         }
-        index.add_virtual_servers(model);
+        index.set_virtual_servers(model, services);
         let addresses = model.statics.addresses.iter().filter_map(|address| address.dev.as_ref());
         let routes = model.statics.routes.iter().flat_map(route_devices);
         index.static_devices = addresses.chain(routes).cloned().collect();
@@ -58,9 +58,12 @@ impl Index {
         self.vips.extend(settings.all_addresses().map(|address| (address.prefix.address(), slot)));
     }
 
-    fn add_virtual_servers(&mut self, model: &Model) {
-        for server in &model.virtual_servers {
-            match &server.service {
+    /// Records the load-balanced addresses: those of the model's virtual servers and of `services`.
+    pub(super) fn set_virtual_servers(&mut self, model: &Model, services: &[Service]) {
+        self.balanced.clear();
+        self.has_fwmark_server = false;
+        for service in model.virtual_servers.iter().map(|server| &server.service).chain(services) {
+            match service {
                 Service::Address { address, .. } => drop(self.balanced.insert(*address)),
                 Service::Fwmark(_) => self.has_fwmark_server = true,
                 Service::Group(name) => {
