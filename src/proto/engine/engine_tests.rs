@@ -410,7 +410,7 @@ fn masters_that_began_together_advertise_in_groups_and_none_of_them_late() {
     while groups.iter().sum::<usize>() < 255 * 10 {
         let (now, mut out) = (engine.deadline().unwrap(), Vec::new());
         engine.handle(now, Event::Due, &mut out);
-        let sent = out.iter().filter_map(|order| match order {
+        let sent = out.iter().filter_map(|action| match action {
             Action::Vrrp(id, vrrp::Action::Send(_)) => Some(*id),
             _ => None,
         });

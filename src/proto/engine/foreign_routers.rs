@@ -214,7 +214,7 @@ mod tests {
             Action::Vrrp(_, vrrp::Action::Announce { addresses, .. }) => &addresses[..],
             _ => &[],
         });
-        assert_eq!(addresses.map(|one| one.address).collect::<Vec<_>>(), [ip("10.0.0.100"); 2]);
+        assert_eq!(addresses.map(|vip| vip.address).collect::<Vec<_>>(), [ip("10.0.0.100"); 2]);
     }
 
     #[test]

@@ -31,7 +31,7 @@ pub enum Action {
     Announce {
         /// The addresses to announce, in order.
         addresses: Arc<[Announcement]>,
-        /// The number of passes over the list; at least 1.
+        /// How many times to announce the whole list; at least 1.
         repeat: u32,
     },
     /// Run the notify scripts and write to the notify FIFOs.

@@ -454,8 +454,10 @@ impl Instance {
             (Phase::Backup(Backup { wait: Wait::Others | Wait::Deferred | Wait::Asker, .. }), _) => {
                 "nobody else took over".to_owned()
             }
-            (Phase::Backup(_), Some((from, _))) => format!("no better master is heard; the last was {from}"),
-            (Phase::Backup(_), None) => "no better master is heard".to_owned(),
+            (Phase::Backup(_), Some((from, _))) => {
+                format!("no higher-priority master is heard; the last was {from}")
+            }
+            (Phase::Backup(_), None) => "no higher-priority master is heard".to_owned(),
             (Phase::Init | Phase::Fault | Phase::Master(_), _) => "address owner".to_owned(),
         }
     }
@@ -727,7 +729,7 @@ impl Instance {
             warn!(instance = %self.name, %from, "the sender's clock is more than half of time_window away from ours");
         }
         self.authenticity.heard(from, freshness);
-        self.tell_a_successor(now, |order| out.push(order));
+        self.tell_a_successor(now, |action| out.push(action));
     }
 
     /// Checks `check_unicast_src` and the peer's TTL range. The sender of a signed unicast advert must always
@@ -1101,7 +1103,7 @@ impl Instance {
         }
         if master.listening {
             master.listening = false;
-            info!(instance = %self.name, "no better master was heard; staying in MASTER STATE");
+            info!(instance = %self.name, "no higher-priority master was heard; staying in MASTER STATE");
             self.start_mastership(now, now);
             self.send(now, WirePriority::Is(self.conditions.priority), out);
             self.take_addresses(out);

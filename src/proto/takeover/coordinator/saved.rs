@@ -51,8 +51,8 @@ impl SavedTakeover {
         }
     }
 
-    /// Returns the state of a previous worker that saved none, but left a start or stop running. It counts as MASTER if it has advertised
-    /// recently: the opposite error would let a peer start the service too.
+    /// Returns the state of a previous worker that saved none, but left a start or stop running. It counts as
+    /// MASTER if it has advertised recently: the opposite error would let a peer start the service too.
     pub fn inferred(settings: &VrrpTakeover, call: RunningCall) -> Self {
         Self { call: Some(call), is_master: true, ..Self::blank(settings) }
     }
