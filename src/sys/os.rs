@@ -1,8 +1,7 @@
-//! How this process is run: under what name, in the background, by what scheduler, on which processors, in what memory
-//! (`process_names`, `vrrp_rt_priority`, `vrrp_priority`, `vrrp_cpu_affinity`, `vrrp_rlimit_rttime`, `vrrp_no_swap`, those
-//! that begin with `checker`, `umask`).
+//! Process-level system calls: the process name, scheduling, CPU affinity, memory locking and umask from
+//! `global_defs`, and fork, signals, pidfds, descriptor passing and shared memory.
 //!
-//! The only file of this room with unsafe code: system calls that no crate wraps, and memory that processes share.
+//! They are collected here because they need `unsafe` code that no crate provides.
 #![allow(unsafe_code)]
 
 use std::ffi::CString;
@@ -32,40 +31,47 @@ use tokio::io::unix::AsyncFd;
 use tracing::{info, warn};
 use vrrpd_model::config::{ProcessOptions, Scheduling};
 
-/// keepalived's: what the daemon and its scripts make is for its owner.
+/// keepalived's default umask, which restricts the files of the daemon and its scripts to their owner.
 const UMASK: u32 = 0o177;
 
-/// Applies what `global_defs` asks of this process, by keywords that begin with `whose`; what the kernel refuses is a warning,
-/// the daemon works all the same.
-pub fn apply(whose: &str, wanted: &Scheduling) {
-    let complain = |keyword: &str, result| complain(&format!("{whose}_{keyword}"), result);
-    wanted.name.iter().for_each(|name| set_name(name));
+/// Applies the scheduling settings whose keywords begin with `prefix`, such as `vrrp_rt_priority`. A failure
+/// is only logged as a warning.
+//=> apply_scheduling
+pub fn apply(prefix: &str, wanted: &Scheduling) {
+    let warn_on_error = |keyword: &str, result| warn_on_error(&format!("{prefix}_{keyword}"), result);
+    if let Some(name) = &wanted.name {
+        set_name(name);
+    }
     match (wanted.rt_priority, wanted.nice) {
         (Some(priority), _) => {
-            complain("rt_priority", real_time(priority));
+            warn_on_error("rt_priority", real_time(priority));
             if let Some(limit) = wanted.rlimit_rttime {
-                complain("rlimit_rttime", limit_real_time(limit));
+                warn_on_error("rlimit_rttime", limit_real_time(limit));
             }
         }
         (None, 0) => {}
-        (None, level) => complain("priority", nice(level.into())),
+        (None, level) => warn_on_error("priority", nice(level.into())),
     }
     if !wanted.cpus.is_empty() {
-        complain("cpu_affinity", keep_to(&wanted.cpus));
+        warn_on_error("cpu_affinity", keep_to(&wanted.cpus));
     }
     if wanted.no_swap {
-        complain("no_swap", lock_memory(whose));
+        warn_on_error("no_swap", lock_memory(prefix));
     }
 }
 
-/// What the supervisor is told of how it is run; `umask` is that of the command line.
+/// Sets the supervisor's process name and umask. `umask` is from the command line and overrides the
+/// configuration.
 pub fn prepare_supervisor(options: &ProcessOptions, umask: Option<u16>) {
-    options.name.iter().for_each(|name| set_name(name));
+    if let Some(name) = &options.name {
+        set_name(name);
+    }
     let mask = umask.or(options.umask).map_or(UMASK, u32::from);
     nix::sys::stat::umask(Mode::from_bits_truncate(mask));
 }
 
-/// `max_auto_priority`: the worker was late.
+/// Raises the real-time priority after the worker was scheduled late (`max_auto_priority`).
+//=> raise_priority
 pub fn raise(priority: u8) {
     match real_time(priority) {
         Ok(()) => info!("Set realtime priority {priority}"),
@@ -73,45 +79,49 @@ pub fn raise(priority: u8) {
     }
 }
 
-/// A descriptor that the program before this one left open for it. Before anything is opened: numbers come again.
+/// Takes ownership of a descriptor that the previous binary left open across `exec`. Must be called before
+/// anything else is opened, since descriptor numbers are reused.
+//=> adopt_descriptor
 pub fn left_open(number: RawFd) -> io::Result<OwnedFd> {
-    // SAFETY: the call takes integers only, and fails for a number that nothing is open under.
+    // SAFETY: the call takes integers only, and fails if the descriptor is not open.
     if unsafe { libc::fcntl(number, libc::F_SETFD, libc::FD_CLOEXEC) } < 0 {
         return Err(io::Error::last_os_error());
     }
-    // SAFETY: it is open, and nothing of this program has it yet.
+    // SAFETY: the descriptor is open, and nothing in this program owns it yet.
     Ok(unsafe { OwnedFd::from_raw_fd(number) })
 }
 
-/// Which of two processes this one is.
+/// The result of a fork, in each of the two processes.
 pub enum Forked {
-    /// The one that was there before, and its child.
+    /// This is the parent, and the child has this PID.
     Parent(Pid),
-    /// The new one.
     Child,
 }
 
-/// Goes on as two processes.
+/// Forks. Must be called while the process has only one thread.
+//=> fork_process
 pub fn split() -> io::Result<Forked> {
-    // SAFETY: only called while this process has one thread, so the child finds no lock that another one holds.
+    // SAFETY: only called while this process has one thread, so the child inherits no lock held by another.
     match unsafe { fork() }? {
         ForkResult::Parent { child } => Ok(Forked::Parent(child)),
         ForkResult::Child => Ok(Forked::Child),
     }
 }
 
-/// Waits for a signal; all of them are blocked. Its number, since nix has none of real time.
+/// Waits for any signal and returns its raw number, since nix has no real-time signals. All signals must be
+/// blocked.
 pub fn next_signal() -> i32 {
     let mut signal = 0;
-    // SAFETY: both arguments are ours and outlive the call, which writes the number. It cannot fail with a whole set.
+    // SAFETY: both pointers are valid for the call, which cannot fail with a full signal set.
     unsafe { libc::sigwait(SigSet::all().as_ref(), &raw mut signal) };
     signal
 }
 
-/// Until one of these, which are blocked, waits to be answered. Needs the runtime.
+/// Waits until one of these blocked signals is pending, without consuming it. Needs a tokio runtime.
+//=> signal_pending
 pub async fn one_waits(signals: &SigSet) -> io::Result<()> {
     let signals = SignalFd::with_flags(signals, SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK)?;
-    // SAFETY: it holds one private descriptor, which stays open for as long as it lives.
+    // SAFETY: the `SignalFd` owns its descriptor, which stays open for as long as it lives.
     let signals = unsafe { AsyncFd::register_with_interest(signals, Interest::READABLE) }?;
     signals.readable().await.map(drop)
 }
@@ -120,11 +130,11 @@ pub async fn one_waits(signals: &SigSet) -> io::Result<()> {
 pub struct PidFd(AsyncFd<OwnedFd>);
 
 impl PidFd {
-    /// Needs the runtime.
+    /// Opens a pidfd for `pid`. Needs a tokio runtime.
     pub fn open(pid: i32) -> io::Result<Self> {
         // SAFETY: the call takes integers only, and returns a new descriptor.
         let pidfd = unsafe { new_descriptor(libc::syscall(libc::SYS_pidfd_open, pid, 0)) }?;
-        // SAFETY: it holds one private descriptor, which stays open for as long as it lives.
+        // SAFETY: the `OwnedFd` stays open for as long as it lives.
         Ok(Self(unsafe { AsyncFd::register_with_interest(pidfd, Interest::READABLE) }?))
     }
 
@@ -163,30 +173,34 @@ unsafe fn new_descriptor(result: libc::c_long) -> io::Result<OwnedFd> {
     }
 }
 
-/// Whether nobody has this file open to write to it, which is open to be read here; also false when its file system cannot
-/// tell. This process must have no other use for `SIGIO`.
+/// Whether no process has this file open for writing; `false` if the file system does not support leases.
+/// `file` must be open read-only. Sets `SIGIO` to be ignored.
+//=> has_no_writer
 pub fn nobody_writes(file: &File) -> bool {
-    // The kernel lends a file to readers only while it has no writer. It is given back at once, since writers would wait.
+    // The kernel grants a read lease only while the file has no writer. It is released at once, since writers
+    // would block on it.
     // SAFETY: the calls take integers only.
-    let lend = |how: libc::c_int| unsafe { libc::fcntl(file.as_raw_fd(), libc::F_SETLEASE, how) } == 0;
-    // Who opens it at this moment causes one, which would end the process.
-    // SAFETY: nothing runs when the signal comes.
+    let set_lease = |how: libc::c_int| unsafe { libc::fcntl(file.as_raw_fd(), libc::F_SETLEASE, how) } == 0;
+    // A process that opens the file during the lease causes a SIGIO, which would terminate us.
+    // SAFETY: ignoring a signal installs no handler.
     let is_ignored = unsafe { signal(Signal::SIGIO, SigHandler::SigIgn) }.is_ok();
-    is_ignored && lend(libc::F_RDLCK) && lend(libc::F_UNLCK)
+    is_ignored && set_lease(libc::F_RDLCK) && set_lease(libc::F_UNLCK)
 }
 
-/// Sends a signal on; one for a process that has ended is lost.
+/// Sends a signal by its raw number. It is not an error if the process has exited.
+//=> send_signal
 pub fn pass_on(signal: i32, process: Pid) {
     // SAFETY: the call takes integers only.
     unsafe { libc::kill(process.as_raw(), signal) };
 }
 
-/// The supplementary groups of who made this connection, when he did.
+/// The supplementary groups of a Unix socket's peer at the time when it connected (`SO_PEERGROUPS`).
 pub fn peer_groups(socket: impl AsFd) -> io::Result<Vec<u32>> {
     let mut groups = vec![0_u32; 64];
     loop {
         let mut bytes = libc::socklen_t::try_from(size_of_val(&groups[..])).map_err(io::Error::other)?;
-        // SAFETY: the kernel writes at most `bytes` bytes to the list, and how many there are to `bytes`.
+        // SAFETY: the kernel writes at most `bytes` bytes to `groups`, and stores the size of the full list
+        // in `bytes`.
         let result = unsafe {
             libc::getsockopt(
                 socket.as_fd().as_raw_fd(),
@@ -209,30 +223,34 @@ pub fn peer_groups(socket: impl AsFd) -> io::Result<Vec<u32>> {
     }
 }
 
-/// Tells when somebody connects to one of some listening sockets, and leaves the connection to who accepts.
+/// Detects a pending connection on any of several listening sockets, without accepting it.
+//=> ListenerWatch
 pub struct Doorbell(AsyncFd<OwnedFd>);
 
 impl Doorbell {
-    /// One at these sockets. Needs the runtime.
+    /// Watches these listening sockets. Needs a tokio runtime.
+    //=> new
     pub fn at(sockets: &[BorrowedFd<'_>]) -> io::Result<Self> {
         let all = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
         sockets.iter().try_for_each(|socket| all.add(socket, EpollEvent::new(EpollFlags::EPOLLIN, 0)))?;
-        // SAFETY: it holds one private descriptor, which stays open for as long as it lives.
+        // SAFETY: the `OwnedFd` stays open for as long as it lives.
         let all = unsafe { AsyncFd::register_with_interest(all.0, Interest::READABLE) }?;
         Ok(Self(all))
     }
 
-    /// Until somebody waits to be accepted. Cancel-safe.
+    /// Waits until a connection is pending. Cancel-safe.
+    //=> pending_connection
     pub async fn rings(&self) -> io::Result<()> {
         self.0.readable().await.map(drop)
     }
 }
 
-/// Descriptors that may go with one message.
+/// Maximum number of descriptors in one message.
+//=> MAX_DESCRIPTORS
 const ENCLOSED: usize = 8;
 
-/// Puts copies of these descriptors into a socket, for who takes them out at its other end by [`take_descriptors`]. Never
-/// waits.
+/// Sends copies of these descriptors over a Unix socket, for [`receive_descriptors`]. Never blocks.
+//=> send_descriptors
 pub fn put_descriptors(socket: impl AsFd, descriptors: &[BorrowedFd<'_>]) -> io::Result<()> {
     let raw: Vec<RawFd> = descriptors.iter().map(AsRawFd::as_raw_fd).collect();
     let (parts, enclosed) = ([IoSlice::new(&[0])], [ControlMessage::ScmRights(&raw)]);
@@ -240,16 +258,17 @@ pub fn put_descriptors(socket: impl AsFd, descriptors: &[BorrowedFd<'_>]) -> io:
     Ok(())
 }
 
-/// Takes out what was put into the other end at one time, which must have been done. Never waits.
+/// Receives the descriptors of one [`send_descriptors`] call, which must already have happened. Never blocks.
+//=> receive_descriptors
 pub fn take_descriptors(socket: impl AsFd) -> io::Result<Vec<OwnedFd>> {
-    let (mut byte, mut room) = ([0], nix::cmsg_space!([RawFd; ENCLOSED]));
+    let (mut byte, mut control) = ([0], nix::cmsg_space!([RawFd; ENCLOSED]));
     let mut parts = [IoSliceMut::new(&mut byte)];
     let flags = MsgFlags::MSG_CMSG_CLOEXEC | MsgFlags::MSG_DONTWAIT;
-    let message = recvmsg::<()>(socket.as_fd().as_raw_fd(), &mut parts, Some(&mut room), flags)?;
+    let message = recvmsg::<()>(socket.as_fd().as_raw_fd(), &mut parts, Some(&mut control), flags)?;
     let mut found = Vec::new();
     for enclosed in message.cmsgs()? {
         if let ControlMessageOwned::ScmRights(raw) = enclosed {
-            // SAFETY: the kernel has just made them for us, and nobody else knows their numbers.
+            // SAFETY: the kernel has just created these descriptors, so they have no other owner.
             found.extend(raw.into_iter().map(|raw| unsafe { OwnedFd::from_raw_fd(raw) }));
         }
     }
@@ -266,25 +285,27 @@ pub fn give_memory_back() {
     }
 }
 
-fn complain(keyword: &str, result: io::Result<()>) {
+fn warn_on_error(keyword: &str, result: io::Result<()>) {
     if let Err(error) = result {
         warn!("{keyword}: {error}");
     }
 }
 
-/// A name that holds a zero byte cannot come from a file.
+/// Sets the process name shown by `ps`. A name from the configuration cannot contain a NUL byte.
 fn set_name(name: &str) {
     let named = CString::new(name).map_err(io::Error::from);
     let result = named.and_then(|name| nix::sys::prctl::set_name(&name).map_err(io::Error::from));
-    complain("process_name", result);
+    warn_on_error("process_name", result);
 }
 
-/// RLIMIT_RTTIME: SIGXCPU, which is caught, comes at half of what ends the process.
+/// Sets `RLIMIT_RTTIME`. The soft limit, which raises a SIGXCPU that is caught, is half of the hard limit,
+/// which kills the process.
 fn limit_real_time(microseconds: u32) -> io::Result<()> {
     let hard = u64::from(microseconds);
     setrlimit(Resource::RLIMIT_RTTIME, hard / 2, hard).map_err(io::Error::from)
 }
 
+//=> set_affinity
 fn keep_to(cpus: &[u32]) -> io::Result<()> {
     let mut set = CpuSet::new();
     for cpu in cpus {
@@ -294,27 +315,29 @@ fn keep_to(cpus: &[u32]) -> io::Result<()> {
     sched_setaffinity(Pid::from_raw(0), &set).map_err(io::Error::from)
 }
 
-/// SCHED_RR with SCHED_RESET_ON_FORK, so that scripts do not inherit it.
+/// Switches to SCHED_RR with SCHED_RESET_ON_FORK, so that scripts do not inherit it.
 fn real_time(priority: u8) -> io::Result<()> {
-    // SAFETY: all fields of sched_param are integers, for which zero is a value.
+    // SAFETY: all fields of `sched_param` are integers, for which zero is valid.
     let mut param: libc::sched_param = unsafe { std::mem::zeroed() };
     param.sched_priority = i32::from(priority);
     let policy = libc::SCHED_RR | libc::SCHED_RESET_ON_FORK;
-    // SAFETY: the call reads `param`, which outlives it. By number, since musl's wrapper always fails.
+    // SAFETY: the call reads `param`, which outlives it. The raw system call is used because musl's wrapper
+    // always fails.
     let result = unsafe { libc::syscall(libc::SYS_sched_setscheduler, 0, policy, &raw const param) };
     if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
-/// Nice level of the calling thread.
+/// The nice level of the calling thread.
 pub fn niceness() -> i32 {
     // SAFETY: the call takes integers only. It cannot fail for the caller.
     unsafe { libc::getpriority(libc::PRIO_PROCESS, 0) }
 }
 
-/// Gives the calling thread, and with it the children that it starts, this nice level: `vrrp_priority` is for the worker.
+/// Sets the nice level of the calling thread and of the children that it starts, so that they do not inherit
+/// the worker's `vrrp_priority`.
 pub fn renice(level: i32) {
     if niceness() != level {
-        // One that may not go back is as nice as the worker.
+        // Without the privilege to lower it, the thread keeps the worker's level.
         let _ = nice(level);
     }
 }
@@ -325,8 +348,9 @@ fn nice(level: i32) -> io::Result<()> {
     if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
-/// Locks pages as they are touched, instead of the whole stack of 2 MB at once.
-fn lock_memory(whose: &str) -> io::Result<()> {
+/// Locks the process's memory. Pages are locked when first touched, so that the whole 2 MB stack does not
+/// become resident.
+fn lock_memory(prefix: &str) -> io::Result<()> {
     let on_fault = MlockAllFlags::from_bits_retain(libc::MCL_ONFAULT);
     let (most, _) = getrlimit(Resource::RLIMIT_MEMLOCK)?;
     let has_no_limit =
@@ -334,33 +358,33 @@ fn lock_memory(whose: &str) -> io::Result<()> {
     if has_no_limit {
         return Ok(mlockall(MlockAllFlags::MCL_CURRENT | MlockAllFlags::MCL_FUTURE | on_fault)?);
     }
-    // What goes beyond the limit later would not be had at all, and nobody can run without memory.
-    warn!("{whose}_no_swap: only the memory of this moment is locked; see LimitMEMLOCK= and CAP_IPC_LOCK");
+    // With MCL_FUTURE, any later allocation beyond the limit would fail and abort the process.
+    warn!("{prefix}_no_swap: only the memory of this moment is locked; see LimitMEMLOCK= and CAP_IPC_LOCK");
     Ok(mlockall(MlockAllFlags::MCL_CURRENT | on_fault)?)
 }
 
-/// Words of a file that processes share.
+/// A file mapped as an array of atomic 64-bit words, shared between processes.
 #[derive(Debug)]
 pub struct SharedWords {
     first: NonNull<AtomicU64>,
     len: usize,
 }
 
-// SAFETY: it is memory of the process that only atomic operations touch.
+// SAFETY: the mapping is accessed only through atomic operations.
 unsafe impl Send for SharedWords {}
 
 impl SharedWords {
-    /// Maps the first `len` words of `file`, which is made as long as that.
+    /// Maps the first `len` words of `file`, and extends the file if it is shorter.
     pub fn map(file: &File, len: usize) -> io::Result<Self> {
         let bytes = NonZeroUsize::new(len * size_of::<AtomicU64>()).ok_or(io::ErrorKind::InvalidInput)?;
         if file.metadata()?.len() < bytes.get() as u64 {
-            // Memory that is not there when it is written to would end the process by a signal.
+            // Allocate the blocks now: writing to a page that cannot be backed would raise SIGBUS.
             let len = i64::try_from(bytes.get()).map_err(io::Error::other)?;
             posix_fallocate(file, 0, len)?;
         }
         let access = ProtFlags::PROT_READ | ProtFlags::PROT_WRITE;
-        // SAFETY: the kernel chooses the place, so no other memory is touched; a file that somebody cuts off meanwhile
-        // ends the process by a signal.
+        // SAFETY: the kernel chooses the address, so no other memory is affected. If another process
+        // truncates the file, an access raises SIGBUS.
         let first = unsafe { mmap(None, bytes, access, MapFlags::MAP_SHARED, file, 0) }?;
         Ok(Self { first: first.cast(), len })
     }
@@ -369,14 +393,14 @@ impl SharedWords {
 impl Deref for SharedWords {
     type Target = [AtomicU64];
     fn deref(&self) -> &[AtomicU64] {
-        // SAFETY: the mapping is that long, aligned to a page, and there until `self` is dropped.
+        // SAFETY: the mapping has this length, is page-aligned, and lives until `self` is dropped.
         unsafe { std::slice::from_raw_parts(self.first.as_ptr(), self.len) }
     }
 }
 
 impl Drop for SharedWords {
     fn drop(&mut self) {
-        // SAFETY: nobody borrows it any more. The only error is a wrong address.
+        // SAFETY: no borrow of the mapping remains. The call fails only for a wrong address.
         let _ = unsafe { munmap(self.first.cast(), self.len * size_of::<AtomicU64>()) };
     }
 }

@@ -168,7 +168,7 @@ impl Balancer {
         Standing::new(&self.pools, self.factory.file_values())
     }
 
-    /// Describes a real server for the operator who has just overridden it; `None` if the names are unknown.
+    /// Describes a real server in reply to an override; `None` if the names are unknown.
     //=> describe_real_server
     pub fn told_of(&self, server: &str, real: &str) -> Option<String> {
         // The IPv4 and the IPv6 service of a fwmark have the same title.

@@ -102,9 +102,9 @@ impl<T: Owner> Watched<T> {
     }
 }
 
-/// The timer behind a copy of its descriptor; one of something else cannot be set.
+/// Wraps a duplicate of a timerfd descriptor. If it refers to anything else, setting the timer fails.
 pub(super) fn timer_of(descriptor: OwnedFd) -> TimerFd {
-    // SAFETY: it is open and nobody else's, and what it refers to only matters to the kernel, which refuses a wrong one.
+    // SAFETY: the descriptor is open and owned. If it is not a timer, the kernel rejects operations on it.
     unsafe { TimerFd::from_owned_fd(descriptor) }
 }
 
