@@ -8,6 +8,7 @@ use super::*;
 use crate::checker::test_support::{PASSED, SHORT, deaf, failed, look_at, refuse, target};
 
 #[test]
+//=> query_encodes_the_name_and_the_type
 fn a_question_has_the_name_and_the_type() {
     let header = b"\x12\x34\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00";
     let cases: [(&str, DnsType, &[u8]); 4] = [
@@ -25,6 +26,7 @@ fn a_question_has_the_name_and_the_type() {
 }
 
 #[test]
+//=> only_a_response_to_our_query_is_evaluated
 fn only_an_answer_to_the_question_counts() {
     type Verdict = Option<Result<(), Fault>>;
     let cases: [(&[u8], Verdict); 7] = [
@@ -70,6 +72,7 @@ async fn servers_answer_late_wrongly_or_not_at_all() {
 }
 
 #[tokio::test]
+//=> flood_of_unrelated_responses_still_times_out
 async fn a_flood_of_other_answers_is_none_in_time() {
     let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let mut endpoint = target(server.local_addr().unwrap());

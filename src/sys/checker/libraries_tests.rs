@@ -25,6 +25,7 @@ fn search(pattern: &str, options: u32, text: &str) -> Search {
 }
 
 #[test]
+//=> match_respects_the_offset_limits
 fn a_match_begins_where_it_may() {
     for (first, last, want) in [
         (0, None, true),
@@ -59,6 +60,7 @@ fn patterns_are_those_of_pcre2() {
 }
 
 #[test]
+//=> catastrophic_backtracking_is_aborted
 fn a_search_that_would_never_end_ends_in_time() {
     let until = Instant::now() + Duration::from_millis(200);
     let found = Search { until, ..search("(x+x+)+[yz]", 0, &"x".repeat(100_000)) }.run();

@@ -22,6 +22,7 @@ async fn run_dialogue(replies: &[&str]) -> (String, Outcome) {
 }
 
 #[tokio::test]
+//=> last_line_of_a_reply_decides
 async fn replies_are_judged_by_their_last_line() {
     let (helo, quit) = ("HELO probe.example\r\n", "HELO probe.example\r\nQUIT\r\n");
     let long = "x".repeat(5000);
@@ -49,6 +50,7 @@ async fn replies_are_judged_by_their_last_line() {
 }
 
 #[tokio::test]
+//=> smtp_server_passes_and_a_stalled_one_fails
 async fn a_server_that_speaks_smtp_passes_and_one_that_stops_speaking_does_not() {
     for (replies, want) in [
         (&["250 hello\r\n", "221 bye\r\n"][..], PASSED),

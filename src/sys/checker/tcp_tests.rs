@@ -21,6 +21,7 @@ async fn a_server_that_listens_passes_and_one_that_does_not_refuses() {
 }
 
 #[tokio::test]
+//=> full_accept_queue_times_out
 async fn a_server_that_takes_no_more_connections_has_no_answer_in_time() {
     let (mut full, socket) = deaf(Type::STREAM);
     socket.listen(0).unwrap();

@@ -24,6 +24,7 @@ async fn answered(reply: &[u8], expected: Option<&[(u8, u8)]>) -> Outcome {
 }
 
 #[tokio::test]
+//=> reply_is_compared_under_its_mask
 async fn a_reply_is_compared_where_it_counts() {
     let pong = [(b'p', 0xff), (0x60, 0xf0), (b'n', 0xff)];
     type Expected<'e> = Option<&'e [(u8, u8)]>;
@@ -44,6 +45,7 @@ async fn a_reply_is_compared_where_it_counts() {
 }
 
 #[tokio::test]
+//=> timeout_passes_unless_a_reply_is_required_and_port_unreachable_fails
 async fn silence_is_good_unless_a_reply_is_needed_and_a_refusal_never_is() {
     let (mut silent, socket) = deaf(Type::DGRAM);
     silent.timeout = SHORT;

@@ -30,6 +30,7 @@ fn untimed(line: &[u8]) -> String {
 }
 
 #[test]
+//=> instance_name_prefixes_the_message
 fn an_instance_stands_before_the_text_as_operators_know_it() {
     let lines = logged(0, || {
         info!(instance = "VI_1", "Entering MASTER STATE");
@@ -107,6 +108,7 @@ fn detail_chooses_the_levels() {
 }
 
 #[test]
+//=> control_characters_cannot_forge_a_line
 fn nothing_in_a_text_can_begin_another_line() {
     let lines = logged(0, || info!(instance = "a\nb", name = "\u{1b}[2J", "c\r\nd"));
     assert_eq!(lines, ["<142>vrrpd_vrrp[PID]: (a b) c  d name= [2J"]);

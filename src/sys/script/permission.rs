@@ -272,6 +272,7 @@ mod tests {
     }
 
     #[test]
+    //=> decisions_survive_serialization
     fn decisions_survive_the_way_to_the_worker() {
         let mut made = ScriptPermissions::default();
         let (good, missing) = (command(&["/bin/true"], Some("daemon")), command(&["/nonexistent"], None));

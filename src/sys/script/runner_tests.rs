@@ -168,6 +168,7 @@ async fn a_script_that_ignores_the_first_signal_falls_to_the_second() {
 }
 
 #[tokio::test]
+//=> background_process_survives_and_does_not_delay_the_result
 async fn what_a_script_left_in_the_background_lives_on_and_holds_nothing_up() {
     let mut lab = Lab::new();
     let text = "#!/bin/sh\nsleep 600 &\necho $! >$1/child\nexit 0\n";

@@ -161,6 +161,7 @@ async fn check_url(endpoint: &Target, url: Url) -> Outcome {
 }
 
 #[tokio::test]
+//=> body_ends_at_close_or_at_its_content_length
 async fn a_page_passes_when_the_server_closes_and_when_it_is_whole() {
     let url = Url { digest: Some(MD5.to_owned()), ..Url::default() };
     let (endpoint, _task) = server(|stream| async {

@@ -87,6 +87,7 @@ fn look(path: &std::path::Path) -> (bool, u32, u32) {
 }
 
 #[tokio::test]
+//=> fifo_is_created_for_its_owner_and_removed_at_shutdown
 async fn a_fifo_is_made_for_its_account_and_goes_with_us() {
     let mut lab = Lab::new();
     let fifos = [lab.fifo("a", account("root")), lab.fifo("b", account("daemon"))];
@@ -99,6 +100,7 @@ async fn a_fifo_is_made_for_its_account_and_goes_with_us() {
 }
 
 #[tokio::test]
+//=> configured_umask_is_applied
 async fn the_umask_of_the_operator_counts() {
     let mut lab = Lab::new();
     lab.files = FifoFiles::new(Some(0o027));
@@ -108,6 +110,7 @@ async fn the_umask_of_the_operator_counts() {
 }
 
 #[tokio::test]
+//=> existing_path_is_used_only_if_it_is_our_fifo_and_is_not_removed
 async fn what_was_there_is_used_only_if_it_is_our_fifo_and_stays() {
     let mut lab = Lab::new();
     let made = |name: &str, uid: u32| {

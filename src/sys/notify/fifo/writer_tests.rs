@@ -81,6 +81,7 @@ async fn a_reader_that_stalls_makes_lines_wait_and_gets_them_all_later() {
 }
 
 #[tokio::test]
+//=> path_that_is_not_a_fifo_is_skipped
 async fn what_is_no_fifo_is_left_out() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("file").to_str().unwrap().to_owned();

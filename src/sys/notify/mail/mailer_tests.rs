@@ -172,6 +172,7 @@ async fn a_relay_that_stalls_holds_the_end_up_for_five_seconds_only() {
 }
 
 #[tokio::test]
+//=> shutdown_is_immediate_if_the_server_is_down
 async fn without_a_relay_the_end_comes_at_once() {
     let (listener, port) = relay().await;
     drop(listener);
@@ -184,6 +185,7 @@ async fn without_a_relay_the_end_comes_at_once() {
 }
 
 #[tokio::test]
+//=> alerts_beyond_the_queue_capacity_are_dropped
 async fn what_is_too_much_is_left_out() {
     let (listener, port) = relay().await;
     let mut mailer = Mailer::start(envelope(port));
