@@ -112,6 +112,7 @@ impl Doors {
     }
 
     /// Stops watching for clients, and returns all sockets for the process that will accept them, the local one first.
+    //=> sockets
     pub(crate) fn hand_over(&mut self) -> Vec<BorrowedFd<'_>> {
         self.bell = None;
         self.local().into_iter().chain(self.remote.iter().map(|(_, socket)| socket.as_fd())).collect()

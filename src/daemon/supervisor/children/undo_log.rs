@@ -12,7 +12,7 @@ use crate::daemon::process::run_files::RunFile;
 
 /// The JSON format of the undo log, which other versions also read.
 #[derive(Debug, Default, Serialize, Deserialize)]
-//=> UndoFile
+//=> StoredUndoLog
 struct Written {
     /// Identifies the boot and the network namespace in which the file was written.
     here: u64,
@@ -21,7 +21,7 @@ struct Written {
 
 /// The undo log's file; `None` if no tmpfs is available.
 #[derive(Debug)]
-//=> UndoLog
+//=> UndoLogFile
 pub(super) struct TraceFile(Option<RunFile>);
 
 impl TraceFile {

@@ -71,11 +71,15 @@ pub(crate) enum Then {
 pub(crate) struct Duties {
     file: PathBuf,
     //=> instances
+    //=> instances
     kept: Vec<(InstanceKey, Ordered)>,
     unmanaged: Unmanaged,
     /// Incremented with each change, so that an older state never overwrites a newer one.
     version: u64,
+    /// The version that is on disk. The lock also serializes the writes.
+    //=> saved_version
     written: Arc<Mutex<u64>>,
+    //=> writes
     writing: JoinSet<(Then, io::Result<()>)>,
 }
 
@@ -165,6 +169,7 @@ impl Duties {
     }
 
     /// Waits until a write has succeeded or failed. Cancel-safe.
+    //=> next_write
     pub(crate) async fn written(&mut self) -> (Then, io::Result<()>) {
         match self.writing.join_next().await {
             Some(Ok(done)) => done,

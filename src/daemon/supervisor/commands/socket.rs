@@ -53,6 +53,7 @@ impl Who {
     }
 
     /// Returns the user name, or the uid if the name is unknown.
+    //=> name_or_uid
     pub(crate) fn short(&self) -> String {
         self.name.clone().unwrap_or_else(|| format!("uid {}", self.uid))
     }

@@ -89,6 +89,8 @@ pub(crate) struct Open {
     /// The pid files of the supervisor and the VRRP process.
     pub(crate) pid_files: [RawFd; 2],
     /// The pid file of the checker process.
+    #[serde(rename = "checkers")]
+    //=> checker_pid_file
     pub(crate) checkers: Option<RawFd>,
     /// Pid and socket of the VRRP process.
     pub(crate) worker: Option<(i32, RawFd)>,
