@@ -134,7 +134,8 @@ fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), u8> {
         let Some(read_again) = read(options)? else { return Ok(()) };
         findings = read_again;
     }
-    let LoadedConfig { model, pools, permissions, envelope, .. } = findings.for_start()?;
+    let LoadedConfig { model, pools, permissions, envelope } = findings.for_start()?;
+    let model = model.unpack();
     if options.dump_conf {
         dumps::log_configuration(&model, handle);
     }

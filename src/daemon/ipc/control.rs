@@ -1,5 +1,7 @@
 //! Messages between the supervisor and the control process.
 
+use std::io;
+
 use serde::{Deserialize, Serialize};
 use vrrpd_control::{BfdProblem, BusOrder, Changed, Daemon, Description, History, Slice};
 use vrrpd_proto::balancer::{Part, Place, Turn};
@@ -29,6 +31,17 @@ pub(in crate::daemon) enum Peer {
     MessageBus,
 }
 
+/// The text of the I/O error with which the supervisor failed to connect to a [`Peer`].
+#[derive(Debug, Serialize, Deserialize, thiserror::Error)]
+#[error("{0}")]
+pub(in crate::daemon) struct ConnectError(String);
+
+impl From<io::Error> for ConnectError {
+    fn from(error: io::Error) -> Self {
+        Self(error.to_string())
+    }
+}
+
 /// A message from the supervisor to the control process.
 #[derive(Debug, Serialize, Deserialize)]
 //=> ToControl
@@ -53,7 +66,7 @@ pub(in crate::daemon) enum News {
     BfdProblems(Vec<BfdProblem>),
     /// The result of [`Question::Connect`]. On success, the socket has been sent on the process's
     /// standard output.
-    Connection(Peer, Result<(), String>),
+    Connection(Peer, Result<(), ConnectError>),
     /// The shutdown has removed the virtual servers, which had this status.
     ServersRemoved(Part),
     /// A command has ended, so the cached status is out of date.

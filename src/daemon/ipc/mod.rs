@@ -6,7 +6,7 @@ pub(super) mod channel;
 pub(super) mod checker;
 pub(super) mod control;
 pub(super) mod etcd;
-pub(super) mod instances;
+pub(super) mod split_model;
 pub(super) mod state_file;
 pub(super) mod state_records;
 pub(super) mod vrrp;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use caps::{Capability, CapsHashSet};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
@@ -19,7 +20,7 @@ use vrrpd_sys::kernel::{self, ChangedSetting};
 use vrrpd_sys::notify::FifoFiles;
 use vrrpd_sys::script::ScriptPermissions;
 
-use crate::daemon::ipc::instances::Instances;
+use crate::daemon::ipc::split_model::{Instances, SplitModel};
 use crate::daemon::process::packed::Packed;
 use crate::daemon::process::run_files::RunFile;
 use crate::dump::Dump;
@@ -70,8 +71,35 @@ pub(in crate::daemon) struct WorkerConfig<S = Pool> {
     pub(in crate::daemon) fifos: Vec<String>,
 }
 
+impl<S> WorkerConfig<S> {
+    /// The capabilities that the VRRP process needs for this configuration.
+    pub(in crate::daemon) fn capabilities(&self) -> CapsHashSet {
+        let Self { model, permissions, fifos, .. } = self;
+        let (process, dumps) = (&model.global.process, &model.global.dumps);
+        let names_a_dump = [&dumps.state, &dumps.stats, &dumps.json].into_iter().any(Option::is_some);
+        let calls_agents = model.takeovers.iter().any(|one| !one.above.is_empty() || !one.below.is_empty());
+        let named = [
+            // Addresses, routes and the firewall; adverts and ARP.
+            (Capability::CAP_NET_ADMIN, true),
+            (Capability::CAP_NET_RAW, true),
+            // To kill scripts of other users on a timeout.
+            (Capability::CAP_KILL, permissions.run_as_others() || calls_agents),
+            // FIFOs, dump files and dump directories may belong to other users.
+            (Capability::CAP_DAC_OVERRIDE, !fifos.is_empty() || names_a_dump),
+            (Capability::CAP_DAC_READ_SEARCH, !model.track_files.is_empty()),
+            // To see other users' processes when /proc is mounted with `hidepid`, and to read the environment of
+            // orphaned agents.
+            (Capability::CAP_SYS_PTRACE, !model.track_processes.is_empty() || calls_agents),
+            // `max_auto_priority` raises the priority at run time, and `vrrp_no_swap` locks future allocations.
+            (Capability::CAP_SYS_NICE, process.max_auto_priority.is_some()),
+            (Capability::CAP_IPC_LOCK, process.no_swap),
+        ];
+        named.into_iter().filter_map(|(capability, needed)| needed.then_some(capability)).collect()
+    }
+}
+
 impl WorkerConfig {
-    /// Settles the names of interfaces of `model` and makes its FIFOs.
+    /// Chooses the names of the VMAC interfaces in `model`, and creates its notify FIFOs.
     pub(in crate::daemon) fn new(
         mut model: Model,
         pools: Pools,
@@ -85,8 +113,8 @@ impl WorkerConfig {
         Self::with_names(model, has_instances, pools, permissions, fifos)
     }
 
-    /// The same for a Model that needs no names; its instances may be elsewhere.
-    pub(in crate::daemon) fn with_names(
+    /// Creates the notify FIFOs of a model whose interface names are final. Its instances may have been split off.
+    fn with_names(
         model: Model,
         has_instances: bool,
         pools: Pools,
@@ -168,9 +196,9 @@ pub(in crate::daemon) struct StoredConfig {
 /// The serialized configuration of the VRRP worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(in crate::daemon) struct PackedConfig {
-    /// Everything else.
+    /// Everything but the instances.
     rest: Packed<WorkerConfig<Service>>,
-    pub(in crate::daemon) instances: Instances,
+    instances: Instances,
 }
 
 impl PackedConfig {
@@ -179,25 +207,24 @@ impl PackedConfig {
         &self,
         known: &FxHashMap<u64, Arc<VrrpInstance>>,
     ) -> (WorkerConfig<Service>, Vec<u64>) {
-        let mut config = self.without_instances();
+        let mut config = self.rest.unpack();
         let (instances, fingerprints) = self.instances.unpack_after(known);
         config.model.instances = instances;
         (config, fingerprints)
     }
 
-    /// The Model with those instances that differ from all `before`.
+    /// Deserializes the model with only the instances that `before` does not have in the same form.
     pub(in crate::daemon) fn differences(&self, before: &Self) -> Model {
-        Model { instances: self.instances.new_after(&before.instances), ..self.without_instances().model }
+        Model { instances: self.instances.new_after(&before.instances), ..self.rest.unpack().model }
     }
 
-    /// What there is besides them.
-    pub(in crate::daemon) fn without_instances(&self) -> WorkerConfig<Service> {
-        self.rest.unpack()
+    /// The capabilities that the VRRP process needs for this configuration.
+    pub(in crate::daemon) fn capabilities(&self) -> CapsHashSet {
+        self.rest.unpack().capabilities()
     }
 
-    /// The whole again.
     pub(in crate::daemon) fn unpack(&self) -> WorkerConfig<Service> {
-        let mut config = self.without_instances();
+        let mut config = self.rest.unpack();
         config.model.instances = self.instances.unpack();
         config
     }
@@ -209,8 +236,22 @@ impl StoredConfig {
         Self::with_instances(config, instances)
     }
 
-    /// The same with instances that have been taken out.
-    pub(in crate::daemon) fn with_instances(config: WorkerConfig, instances: Instances) -> Self {
+    /// Prepares a reloaded configuration like [`WorkerConfig::new`]. The instances are decoded only to choose VMAC names.
+    pub(in crate::daemon) fn for_reload(
+        model: SplitModel,
+        pools: Pools,
+        permissions: ScriptPermissions,
+        fifos: &mut FifoFiles,
+    ) -> Self {
+        if model.has_own_interfaces() {
+            return Self::new(WorkerConfig::new(model.unpack(), pools, permissions, fifos));
+        }
+        let (base, instances) = model.into_parts();
+        let config = WorkerConfig::with_names(base, !instances.is_empty(), pools, permissions, fifos);
+        Self::with_instances(config, instances)
+    }
+
+    fn with_instances(config: WorkerConfig, instances: Instances) -> Self {
         let services: Vec<Service> = config.services().cloned().collect();
         let WorkerConfig { model, pools, permissions, fifos } = config;
         let config = WorkerConfig { model, pools: services, permissions, fifos };

@@ -33,7 +33,6 @@ use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::signals::{self, Signalled, Signals};
 use crate::daemon::process::supervised::Exit;
 use crate::daemon::workers::config_reader::LoadedConfig;
-use crate::daemon::workers::vrrp::privileges;
 use crate::daemon::{dumps, systemd};
 use crate::dump::{Dump, DumpFile, DumpWriter};
 
@@ -534,21 +533,12 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Prepares email, the FIFOs and the inventory for a new configuration, and sends it to the VRRP process.
-    fn send_reload(&mut self, mut loaded: LoadedConfig) {
-        if loaded.needs_names {
-            loaded = loaded.with_instances();
-        }
-        let LoadedConfig { mut model, instances, needs_names, pools, permissions, envelope } = loaded;
+    fn send_reload(&mut self, loaded: LoadedConfig) {
+        let LoadedConfig { mut model, pools, permissions, envelope } = loaded;
         self.recovery.apply_proven_checks(&mut model);
         self.mailer.reload(envelope);
-        self.alerts.set_faults(model.global.mail.faults);
-        let config = if needs_names {
-            StoredConfig::new(WorkerConfig::new(model, pools, permissions, &mut self.fifos))
-        } else {
-            let config =
-                WorkerConfig::with_names(model, !instances.is_empty(), pools, permissions, &mut self.fifos);
-            StoredConfig::with_instances(config, instances)
-        };
+        self.alerts.set_faults(model.global().mail.faults);
+        let config = StoredConfig::for_reload(model, pools, permissions, &mut self.fifos);
         self.recovery.extend_inventory(&self.config.config, &config.config);
         systemd::extend(heartbeat::PATIENCE_AT_START);
         self.children.vrrp_mut().send(&Order::Reload(config.config.clone()));
@@ -587,12 +577,12 @@ impl<'a> Supervisor<'a> {
     /// Makes the configuration that the VRRP process has confirmed the running one.
     fn complete_reload(&mut self) {
         let Some(config) = self.reload.take_applying() else { return };
-        let old_privileges = privileges::needed(&self.config.config.without_instances());
+        let old_privileges = self.config.config.capabilities();
         self.config = config;
         // Done first, so that only one configuration is unpacked at a time: this is the peak memory use of a reload.
         self.write_inventory();
         let mut config = self.config.unpack();
-        if !privileges::needed(&config).is_subset(&old_privileges) {
+        if !config.capabilities().is_subset(&old_privileges) {
             // A process cannot regain the capabilities that it has dropped.
             self.children.vrrp_mut().replace();
         }

@@ -152,7 +152,7 @@ impl ControlProcess {
             let channel = self.process.kind().fd_channel.as_ref().ok_or(io::ErrorKind::NotConnected)?;
             os::put_descriptors(channel, &[socket.as_fd()])
         };
-        let result = connection.and_then(pass).map_err(|error| error.to_string());
+        let result = connection.and_then(pass).map_err(Into::into);
         self.send(&News::Connection(peer, result));
     }
 

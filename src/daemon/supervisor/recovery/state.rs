@@ -13,6 +13,7 @@ use vrrpd_sys::kernel::{self, ChangedSetting, LocalIgmp};
 use super::cleanup::{Leftovers, remove_interfaces};
 use super::inventory::Inventory;
 use super::predecessor::{Predecessor, may_withhold, past};
+use crate::daemon::ipc::split_model::SplitModel;
 use crate::daemon::ipc::state_file::{Records, StateFile, number};
 use crate::daemon::ipc::vrrp::{PackedConfig, Report};
 use crate::daemon::process::run_files::RunFile;
@@ -140,8 +141,8 @@ impl Recovery {
     }
 
     /// Puts the health checks of a reloaded `model` into effect that have succeeded before, and forgets those it does not have.
-    pub(crate) fn apply_proven_checks(&mut self, model: &mut Model) {
-        let checks: FxHashSet<&Test> = model.scripts.iter().map(|script| &script.test).collect();
+    pub(crate) fn apply_proven_checks(&mut self, model: &mut SplitModel) {
+        let checks: FxHashSet<&Test> = model.tests().collect();
         self.proven.retain(|test| checks.contains(test));
         model.trust(&self.proven);
     }

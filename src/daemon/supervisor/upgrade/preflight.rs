@@ -277,7 +277,8 @@ fn prepare(
             let reason = (!matches!(rejection, Rejection::Invalid)).then(|| rejection.to_string());
             Refusal::Configuration(reason.into_iter().chain(warnings.iter().cloned()).collect())
         })?;
-    let LoadedConfig { model, pools, permissions, envelope, .. } = config.with_instances();
+    let LoadedConfig { model, pools, permissions, envelope } = config;
+    let model = model.unpack();
     let keys: HashSet<_> = model.instances.iter().map(|instance| instance.key()).collect();
     let drops_instances = handover.instances.iter().any(|saved| !keys.contains(&saved.instance));
     Ok((PreparedConfig { model, pools, permissions, envelope, warnings }, drops_instances))

@@ -9,29 +9,17 @@ use vrrpd_model::config::{GlobalDefs, InstanceKey, Model, Place, TimedCommand, V
 use vrrpd_sys::notify::Envelope;
 use vrrpd_sys::script::ScriptPermissions;
 
-use crate::daemon::ipc::instances::Instances;
+use crate::daemon::ipc::split_model::SplitModel;
 use crate::daemon::ipc::vrrp::{Pool, Pools};
 
 /// A configuration that may run, with the results of its lookups on this host.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct LoadedConfig {
-    /// The configuration without its instances and virtual servers.
-    pub(crate) model: Model,
-    /// The instances in serialized form, which a reload forwards without decoding them.
-    pub(crate) instances: Instances,
-    /// Some instances need a VMAC or a similar interface, whose name is still to be chosen.
-    pub(crate) needs_names: bool,
+    /// The configuration without its virtual servers.
+    pub(crate) model: SplitModel,
     pub(crate) pools: Pools,
     pub(crate) permissions: ScriptPermissions,
     pub(crate) envelope: Envelope,
-}
-
-impl LoadedConfig {
-    /// Deserializes the instances and moves them into the model.
-    pub(crate) fn with_instances(mut self) -> Self {
-        self.model.instances = std::mem::take(&mut self.instances).unpack();
-        self
-    }
 }
 
 /// The result of reading the configuration, whether or not that is usable.
@@ -84,7 +72,7 @@ pub(crate) enum Rejection {
 impl Findings {
     /// Looks up the users and paths of the scripts in a parsed configuration, and serializes its large parts.
     pub(super) fn new(
-        mut model: Model,
+        model: Model,
         servers: Vec<ServerUpdate>,
         refusal: Option<Refusal>,
         messages: Vec<(String, bool)>,
@@ -98,24 +86,22 @@ impl Findings {
             ServerUpdate::Unchanged(index) => Server::Unchanged(index),
         };
         let servers = servers.into_iter().map(pack).collect();
-        let needs_names = !model.own_interfaces().is_empty();
         let unusable = model.instances.iter().filter(|instance| instance.authentication_unusable);
         let unusable_authentication =
             unusable.map(|instance| (instance.name.clone(), instance.key())).collect();
-        let instances = Instances::take(&mut model);
         let config =
-            LoadedConfig { model, instances, needs_names, pools: Pools::new(), permissions, envelope };
+            LoadedConfig { model: SplitModel::new(model), pools: Pools::new(), permissions, envelope };
         Self { config, servers, unusable_authentication, refusal, messages }
     }
 
     /// Returns the global settings, which apply to the daemon's startup even if the configuration is then rejected.
     pub(crate) fn global(&self) -> &GlobalDefs {
-        &self.config.model.global
+        self.config.model.global()
     }
 
     /// Returns the `startup_script`, if there is one, and the permissions to run it with.
     pub(crate) fn startup_script(&mut self) -> Option<(&TimedCommand, &mut ScriptPermissions)> {
-        Some((self.config.model.global.process.startup.as_ref()?, &mut self.config.permissions))
+        Some((self.config.model.global().process.startup.as_ref()?, &mut self.config.permissions))
     }
 
     /// Whether the configuration was rejected because of a resource shortage, so that reading it again may succeed.
@@ -135,7 +121,7 @@ impl Findings {
             error!("the configuration cannot be run (exit status {status})");
             return Err(status);
         }
-        Ok(self.complete(&[]).with_instances())
+        Ok(self.complete(&[]))
     }
 
     /// Logs the problems and accepts the configuration for a reload or an upgrade. The arguments describe the running

@@ -46,10 +46,10 @@ impl Bus {
     }
 
     /// Passes the result of a connection request to the task.
-    pub(super) fn connected(&self, made: Result<OwnedFd, String>) {
+    pub(super) fn connected(&self, made: io::Result<OwnedFd>) {
         let stream = |socket| UnixStream::from_std(StdUnixStream::from(socket));
         // The channel has space, because only one connection is requested at a time.
-        let _ = self.made.try_send(made.map_err(io::Error::other).and_then(stream));
+        let _ = self.made.try_send(made.and_then(stream));
     }
 
     /// Waits for the task to exit. The service must already have been notified of the shutdown.

@@ -23,7 +23,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The result of a connection request. A TCP socket is wrapped in the same stream type.
 //=> Connection
-pub(super) type Made = Result<StdStream, String>;
+pub(super) type Made = io::Result<StdStream>;
 
 /// Handle to the AgentX subagent task.
 pub(super) struct MasterAgent {
@@ -75,7 +75,7 @@ async fn keep(mut agent: Agent, wanted: Rc<Notify>, mut connections: mpsc::Recei
         let began = Instant::now();
         let ended = match made {
             Ok(stream) => converse(&mut agent, stream, &mut is_logged).await,
-            Err(error) => Err(io::Error::other(error)),
+            Err(error) => Err(error),
         };
         let Err(error) = ended else { continue };
         if !is_logged {

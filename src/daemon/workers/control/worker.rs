@@ -183,7 +183,7 @@ pub(super) async fn follow(
             Some(News::BfdProblems(problems)) => service.update(|board| board.set_bfd_problems(problems)),
             Some(News::Turns(turns)) => turns.iter().for_each(|turn| service.turned(turn)),
             Some(News::Connection(peer, made)) => {
-                let socket = made.and_then(|()| socket_from_supervisor().map_err(|error| error.to_string()));
+                let socket = made.map_err(io::Error::other).and_then(|()| socket_from_supervisor());
                 match (peer, &agent) {
                     (Peer::MessageBus, _) => bus.connected(socket),
                     (Peer::MasterAgent, Some(agent)) => agent.connected(socket.map(Into::into)),

@@ -12,7 +12,7 @@ mod executor;
 mod job;
 mod orphans;
 mod outbox;
-pub(in crate::daemon) mod privileges;
+mod privileges;
 mod reload;
 mod reporter;
 mod rollback;

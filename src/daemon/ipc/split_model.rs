@@ -1,38 +1,83 @@
-//! The VRRP instances of a configuration in serialized form. There may be thousands, of which a reload
-//! changes a few.
+//! A configuration whose VRRP instances are serialized individually. There may be thousands, of which a reload changes a few.
 
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
-use vrrpd_model::config::{Model, NotifyScripts, VrrpInstance};
+use vrrpd_model::config::{GlobalDefs, Model, NotifyScripts, Test, VrrpInstance};
 
 use crate::daemon::ipc::state_file::number;
 use crate::daemon::process::packed::{PackedList, unpack};
 
+/// A [`Model`] with serialized instances, which the supervisor forwards in a reload without decoding them.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct SplitModel {
+    /// Everything but the instances.
+    base: Model,
+    instances: Instances,
+    has_own_interfaces: bool,
+}
+
+impl SplitModel {
+    pub(crate) fn new(mut model: Model) -> Self {
+        let has_own_interfaces = !model.own_interfaces().is_empty();
+        let instances = Instances::take(&mut model);
+        Self { base: model, instances, has_own_interfaces }
+    }
+
+    /// Deserializes the instances.
+    pub(crate) fn unpack(self) -> Model {
+        Model { instances: self.instances.unpack(), ..self.base }
+    }
+
+    pub(crate) fn global(&self) -> &GlobalDefs {
+        &self.base.global
+    }
+
+    /// What each track script runs or probes.
+    pub(crate) fn tests(&self) -> impl Iterator<Item = &Test> {
+        self.base.scripts.iter().map(|script| &script.test)
+    }
+
+    /// Marks the track scripts in `proven` as having succeeded once.
+    pub(crate) fn trust(&mut self, proven: &[Test]) {
+        self.base.trust(proven);
+    }
+
+    /// Whether an instance needs a VMAC or ipvlan interface, whose name must still be chosen.
+    pub(super) fn has_own_interfaces(&self) -> bool {
+        self.has_own_interfaces
+    }
+
+    /// Returns the model without instances, and the instances.
+    pub(super) fn into_parts(self) -> (Model, Instances) {
+        (self.base, self.instances)
+    }
+}
+
 /// A list of individually serialized instances, so that a change is detected by comparing bytes. Clones share
 /// the bytes.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(in crate::daemon) struct Instances(PackedList<VrrpInstance>);
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Instances(PackedList<VrrpInstance>);
 
 impl Instances {
     /// Moves the instances out of `model`.
-    pub(in crate::daemon) fn take(model: &mut Model) -> Self {
+    pub(super) fn take(model: &mut Model) -> Self {
         Self(PackedList::of(std::mem::take(&mut model.instances)))
     }
 
-    pub(in crate::daemon) fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.0.each().next().is_none()
     }
 
     /// Deserializes all instances.
-    pub(in crate::daemon) fn unpack(&self) -> Vec<Arc<VrrpInstance>> {
+    pub(super) fn unpack(&self) -> Vec<Arc<VrrpInstance>> {
         self.unpack_unknown(std::iter::repeat(None))
     }
 
     /// A hash of each instance, by which the next reload recognizes unchanged ones. The chance of a collision
     /// is 1 in 2^64.
-    pub(super) fn fingerprints(&self) -> Vec<u64> {
+    fn fingerprints(&self) -> Vec<u64> {
         self.0.each().map(|bytes| number(&bytes)).collect()
     }
 
@@ -64,7 +109,7 @@ impl Instances {
     }
 
     /// Deserializes only the instances that are not in `before`.
-    pub(in crate::daemon) fn new_after(&self, before: &Self) -> Vec<Arc<VrrpInstance>> {
+    pub(super) fn new_after(&self, before: &Self) -> Vec<Arc<VrrpInstance>> {
         let mut known = FxHashSet::default();
         known.reserve(before.0.each().count());
         known.extend(before.0.each());
