@@ -19,4 +19,5 @@ pub(super) mod run_files;
 pub(super) mod shm_owner;
 pub(super) mod signals;
 pub(super) mod supervised;
+pub(super) mod unprivileged;
 pub(super) mod wall_clock;

@@ -24,10 +24,10 @@ pub(super) struct Teller {
 }
 
 impl Teller {
-    pub(super) fn new(socket: OwnedFd, hears: fn(&BfdInstance) -> bool) -> io::Result<Self> {
+    pub(super) fn new(socket: OwnedFd, filter: fn(&BfdInstance) -> bool) -> io::Result<Self> {
         let socket = UnixDatagram::from(socket);
         socket.set_nonblocking(true)?;
-        Ok(Self { socket, hears, is_behind: false })
+        Ok(Self { socket, hears: filter, is_behind: false })
     }
 
     /// Sends the current state of these sessions.

@@ -21,6 +21,7 @@ const LAST_WORDS: Duration = Duration::from_millis(500);
 
 /// Handle to the D-Bus service task, which is idle unless the configuration enables D-Bus.
 pub(super) struct Bus {
+    //=> requests
     asks: mpsc::Receiver<BusAsks>,
     //=> connections
     made: mpsc::Sender<io::Result<UnixStream>>,
@@ -37,6 +38,7 @@ impl Bus {
     }
 
     /// Waits for the task's next request to the supervisor. Cancel-safe.
+    //=> next_request
     pub(super) async fn asks(&mut self) -> Question {
         match self.asks.recv().await {
             Some(BusAsks::Connect) => Question::Connect(Peer::MessageBus),

@@ -11,4 +11,4 @@ mod pool_query;
 mod worker;
 
 pub(in crate::daemon) use embedded::EmbeddedServer;
-pub(in crate::daemon) use worker::{give_up_privileges, nobody, run};
+pub(in crate::daemon) use worker::run;

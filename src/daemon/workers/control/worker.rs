@@ -7,10 +7,10 @@ use std::os::fd::OwnedFd;
 use std::rc::Rc;
 use std::time::Duration;
 
-use nix::unistd::{Gid, Uid, User, geteuid, setgid, setgroups, setuid};
+use nix::unistd::{Gid, Uid, User};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::task::{LocalSet, spawn_local};
-use tracing::{debug, warn};
+use tracing::warn;
 use vrrpd_control as control;
 use vrrpd_control::Service;
 use vrrpd_sys::kernel;
@@ -29,6 +29,7 @@ use crate::daemon::process::doing::Doing;
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;
+use crate::daemon::process::unprivileged::{drop_privileges, fallback_user};
 
 /// The process exits after this time without a client. It is slightly longer than Prometheus's default scrape
 /// interval.
@@ -42,40 +43,14 @@ const USERS: [&str; 2] = ["vrrpd", "nobody"];
 /// over standard output.
 pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
     run_child("control process", name, log, async |_log| {
-        give_up_privileges(somebody_known)?;
+        drop_privileges(control_user)?;
         LocalSet::new().run_until(work()).await
     })
 }
 
-/// Who reads what strangers send must not be able to do anything else.
-pub(in crate::daemon) fn give_up_privileges(somebody_else: fn() -> (Uid, Gid)) -> io::Result<()> {
-    if geteuid().is_root()
-        && let Err(error) = become_somebody_else(somebody_else())
-    {
-        // So it is in some containers. Without capabilities it can do little more than read what is root's.
-        debug!("the control process stays with its user: {error}");
-    }
-    // What is in effect must be permitted, so it goes first.
-    for set in [caps::CapSet::Effective, caps::CapSet::Permitted] {
-        caps::clear(None, set).map_err(io::Error::other)?;
-    }
-    Ok(nix::sys::prctl::set_no_new_privs()?)
-}
-
-/// Nobody, without asking for the name: a directory service may be behind the network that has just failed.
-pub(in crate::daemon) fn nobody() -> (Uid, Gid) {
-    (Uid::from_raw(65_534), Gid::from_raw(65_534))
-}
-
-fn somebody_known() -> (Uid, Gid) {
-    let known = USERS.into_iter().find_map(|name| User::from_name(name).ok().flatten());
-    known.map_or_else(nobody, |user| (user.uid, user.gid))
-}
-
-fn become_somebody_else((uid, gid): (Uid, Gid)) -> nix::Result<()> {
-    setgroups(&[])?;
-    setgid(gid)?;
-    setuid(uid)
+fn control_user() -> (Uid, Gid) {
+    let user = USERS.into_iter().find_map(|name| User::from_name(name).ok().flatten());
+    user.map_or_else(fallback_user, |user| (user.uid, user.gid))
 }
 
 async fn work() -> io::Result<()> {

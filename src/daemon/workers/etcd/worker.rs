@@ -17,7 +17,7 @@ use crate::cli::exit;
 use crate::daemon::ipc::channel;
 use crate::daemon::ipc::etcd::{Report, Request};
 use crate::daemon::process::role;
-use crate::daemon::workers::control::{give_up_privileges, nobody};
+use crate::daemon::process::unprivileged::{drop_privileges, fallback_user};
 
 /// The process exits after this time without a query. Every probe thus gets a new process, which reads the files, logs in and
 /// learns the cluster ID again, as it would in a failover.
@@ -47,7 +47,7 @@ fn work() -> io::Result<()> {
     let (began, store) = (kernel::now(), request.query.store.clone());
     let mut files = Watched::new(&store.access, began);
     let secrets = Secrets::read(&store.access);
-    give_up_privileges(nobody)?;
+    drop_privileges(fallback_user)?;
     let mut client = secrets.map(|Secrets { tls, credentials }| {
         Client::new(
             Transport::new(store, tls, Resolver::new()),
