@@ -80,7 +80,7 @@ pub enum Verdict {
 
 /// The schedule and state of one `vrrp_script`.
 #[derive(Clone, Debug)]
-//=> TrackedScript
+//=> ScriptMonitor
 pub struct Check {
     settings: Arc<VrrpScript>,
     next_run: Instant,
