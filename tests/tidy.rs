@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 /// The modules of a crate, from the lowest layer to the highest. A module may import only modules that are listed before it.
 /// The compiler enforces the layering between crates.
 const LAYERS: &[(&str, &[&str])] = &[
-    ("src/config", &["text", "source", "tree", "draft", "keyword", "complete"]),
+    ("src/config", &["text", "source", "tree", "draft", "keyword", "validate"]),
     ("src/proto", &["packet", "bfd", "track", "balancer", "vrrp", "notify", "engine"]),
 ];
 
