@@ -35,15 +35,18 @@ pub(in crate::daemon) struct Start {
 }
 
 /// Changes to IPVS settings outside the table, recorded so that a replacement checker process can undo them.
+/// The undo file and the upgrade handover store this as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 //=> UndoLog
 pub(in crate::daemon) struct Traces {
     /// The IPVS connection timeouts before they were changed.
     pub(in crate::daemon) timeouts: Option<Timeouts>,
     /// `lvs_sync_daemon` was configured, so sync daemons may be running.
+    #[serde(rename = "synchronised")]
     //=> had_sync_daemon
     pub(in crate::daemon) synchronised: bool,
     /// Name of the last `nftables_ipvs` table.
+    #[serde(rename = "marks")]
     //=> marks_table
     pub(in crate::daemon) marks: Option<String>,
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use vrrpd_config::decode_password;
 use vrrpd_model::config::{StoreAccess, StoreUser};
 use vrrpd_model::units::Instant;
-use vrrpd_sys::checker::Verified;
+use vrrpd_sys::checker::{TlsError, Verified};
 
 /// Delay between a file change and rereading, because a certificate and its key are replaced one after the
 /// other.
@@ -63,12 +63,8 @@ pub(super) struct Watched {
 
 impl Secrets {
     /// Reads the files. Fails if one of the TLS files is unusable.
-    pub(super) fn read(access: &StoreAccess) -> Result<Self, String> {
-        let tls = access
-            .is_encrypted
-            .then(|| Verified::new(&access.tls))
-            .transpose()
-            .map_err(|error| error.to_string())?;
+    pub(super) fn read(access: &StoreAccess) -> Result<Self, TlsError> {
+        let tls = access.is_encrypted.then(|| Verified::new(&access.tls)).transpose()?;
         let credentials = access.user.clone().map(|user| {
             let path = &user.password_file;
             let password = read(path)

@@ -12,7 +12,7 @@ use vrrpd_model::config::{HostPort, LeaseStore};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::takeover::lease::Timeouts;
 use vrrpd_proto::takeover::lease::etcd::{self, Reply, login};
-use vrrpd_sys::checker::{Verified, http_answer};
+use vrrpd_sys::checker::{TlsError, Verified, http_answer};
 use vrrpd_sys::kernel;
 
 use super::resolver::Resolver;
@@ -48,8 +48,8 @@ enum Failure {
     #[error(transparent)]
     Connection(#[from] io::Error),
     /// One side did not accept the other's certificate or TLS version.
-    #[error("{0}")]
-    Tls(String),
+    #[error(transparent)]
+    Tls(TlsError),
     #[error("the response is not HTTP")]
     NotHttp,
     #[error(transparent)]
@@ -287,9 +287,7 @@ impl Connection {
         let mut is_broken = false;
         let response =
             tls.ask(server, request, &mut |bytes| self.exchange(bytes).inspect_err(|_| is_broken = true));
-        response.map_err(|error| {
-            if is_broken { io::Error::other(error).into() } else { Failure::Tls(error.to_string()) }
-        })
+        response.map_err(|error| if is_broken { io::Error::other(error).into() } else { Failure::Tls(error) })
     }
 
     /// Sends `bytes` and returns the next bytes received, or none if the server has closed the connection.

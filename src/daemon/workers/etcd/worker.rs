@@ -59,7 +59,7 @@ fn work() -> io::Result<()> {
         let sent = kernel::now();
         let (finding, token) = match &mut client {
             Ok(client) => client.run(&request),
-            Err(error) => (Finding::Unknown(error.clone()), None),
+            Err(error) => (Finding::Unknown(error.to_string()), None),
         };
         let succeeded = !matches!(finding, Finding::Unknown(_));
         if let Ok(client) = &mut client {
