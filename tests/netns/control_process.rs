@@ -46,7 +46,7 @@ fn a_reload_recreates_removed_control_sockets() {
             node.signal(Signal::SIGHUP);
             lab.wait(LIMIT, "the reload is complete", || node.said("Reload complete") > reloads);
             assert_succeeds(&node, &["status"]);
-            assert_succeeds(&node, &["announce", "web"]);
+            assert_succeeds(&node, &["maintenance", "off", "web"]);
         };
         // The first time without a control process, then with one that still holds the old socket.
         for _ in 0..2 {

@@ -385,7 +385,14 @@ mod tests {
         process.kill();
         assert!(matches!(next(&mut process).await, Event::Exited(_)));
         assert!(process.is_running() && !process.has_standby());
-        assert!(matches!(next(&mut process).await, Event::Message(echo) if echo == "first"));
+        process.send(&"second".to_owned());
+        // The echo of the first message is discarded if it arrives while the process is still the standby.
+        loop {
+            let Event::Message(echo) = next(&mut process).await else { unreachable!("cat keeps running") };
+            if echo == "second" {
+                break;
+            }
+        }
     }
 
     #[tokio::test]
