@@ -46,6 +46,8 @@ fn a_reload_recreates_removed_control_sockets() {
             node.signal(Signal::SIGHUP);
             lab.wait(LIMIT, "the reload is complete", || node.said("Reload complete") > reloads);
             assert_succeeds(&node, &["status"]);
+            // The daemon accepts one `announce` per second.
+            std::thread::sleep(Duration::from_secs(1));
             assert_succeeds(&node, &["maintenance", "off", "web"]);
         };
         // The first time without a control process, then with one that still holds the old socket.

@@ -14,17 +14,6 @@ use crate::script::executable;
 const LIMIT: Duration = Duration::from_secs(30);
 
 #[test]
-fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_keeps_its_lease() {
-    let cluster = Cluster::new();
-    let began = Instant::now();
-    cluster.nodes[0].kill();
-    cluster.nodes[0].start_again();
-    cluster.stays(Duration::from_secs(8), 0);
-    let times = cluster.asker.since(began);
-    assert!(times.are_nothing(), "{times:?}");
-}
-
-#[test]
 fn a_hung_etcd_client_is_replaced_before_the_vip_expires() {
     let cluster = Cluster::new();
     let client = || {
@@ -158,6 +147,18 @@ fn a_service_runs_on_one_node_whichever_cable_is_cut() {
 /// A real-time process occupies a CPU and the RTNL lock.
 mod exclusive {
     use super::*;
+
+    /// The restart has as little as one second: a master resumes only within two intervals of its last advert.
+    #[test]
+    fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_keeps_its_lease() {
+        let cluster = Cluster::new();
+        let began = Instant::now();
+        cluster.nodes[0].kill();
+        cluster.nodes[0].start_again();
+        cluster.stays(Duration::from_secs(8), 0);
+        let times = cluster.asker.since(began);
+        assert!(times.are_nothing(), "{times:?}");
+    }
 
     #[test]
     fn the_lease_of_an_address_that_comes_back_is_not_returned() {
