@@ -10,7 +10,7 @@ const HEAD: &str = "\
 `vrrpd --check-config` also finds what is valid and yet will not fail over, or will fight. It changes nothing of what a daemon
 accepts, and no exit status unless `--deny CODE` or `--deny warnings` asks for it: each finding is a warning. `--allow CODE` is silent about one, and so is
 the comment `# vrrpd: allow CODE` at the line or above it. `vrrpd --explain CODE` prints what stands here, which is made from
-`src/lint/` by `UPDATE=1 cargo test --release --test keywords`.
+`src/config/lint/` by `UPDATE=1 cargo test --release --test keywords`.
 ";
 
 const READ: &str = "
