@@ -71,7 +71,6 @@ pub(crate) enum Then {
 pub(crate) struct Duties {
     file: PathBuf,
     //=> instances
-    //=> instances
     kept: Vec<(InstanceKey, Ordered)>,
     unmanaged: Unmanaged,
     /// Incremented with each change, so that an older state never overwrites a newer one.
