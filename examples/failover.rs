@@ -8,8 +8,8 @@ use std::net::Ipv4Addr;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use vrrpd_test_support::command::{exit_code, say};
-use vrrpd_test_support::lan::observer::{Observer, Seen, What};
+use vrrpd_test_support::command::{exit_code, print_line};
+use vrrpd_test_support::lan::observer::{NetworkEvent, Observation, Observer};
 use vrrpd_test_support::lan::{self, Daemon, Host};
 
 /// The virtual IP that moves from node A to node B.
@@ -50,7 +50,7 @@ fn demonstrate() -> io::Result<()> {
     let observer = Observer::new(&host_b)?;
     let wait_for_advert_of_a = || observer.wait(TIMEOUT, |event| event.is_advert_of(&host_a));
 
-    say(&format!(
+    print_line(&format!(
         "A ({}) and B ({}) share {VIP}; A has priority {PRIORITY_A}, B {PRIORITY_B}.",
         host_a.address(),
         host_b.address()
@@ -59,22 +59,23 @@ fn demonstrate() -> io::Result<()> {
     wait_for_advert_of_a().map_err(|error| a.with_log(&error))?;
 
     let b = Daemon::start_embedded(&host_b, directory.path(), &configuration(PRIORITY_B))?;
-    say("A serves, B is started and listens ...")?;
+    print_line("A serves, B is started and listens ...")?;
     wait_for_advert_of_a()?;
     wait_for_advert_of_a()?;
     let mut events = vec![wait_for_advert_of_a()?];
 
-    say("kill -9 of A.\n")?;
+    print_line("kill -9 of A.\n")?;
     let killed = a.kill();
-    let takeover = observer.collect(TIMEOUT, |event| *event == What::Announced(VIP));
+    let takeover = observer.collect(TIMEOUT, |event| *event == NetworkEvent::GratuitousArp(VIP));
     events.extend(takeover.map_err(|error| b.with_log(&error))?);
     print_timeline(killed, &events, &host_a, &host_b)
 }
 
 /// Prints the steps of the failover in chronological order, relative to the time at which A was killed.
-fn print_timeline(killed: Duration, events: &[Seen], a: &Host, b: &Host) -> io::Result<()> {
-    let first = |wanted: &dyn Fn(&What) -> bool| events.iter().find(|it| wanted(&it.what)).map(|it| it.at);
-    let last_advert_of_a = events.iter().rfind(|it| it.what.is_advert_of(a)).map(|it| it.at);
+fn print_timeline(killed: Duration, events: &[Observation], a: &Host, b: &Host) -> io::Result<()> {
+    let first =
+        |wanted: &dyn Fn(&NetworkEvent) -> bool| events.iter().find(|it| wanted(&it.event)).map(|it| it.at);
+    let last_advert_of_a = events.iter().rfind(|it| it.event.is_advert_of(a)).map(|it| it.at);
     // RFC 9568 §6.1.
     let master_down_interval = ADVERT_INTERVAL * 3 + ADVERT_INTERVAL * (256 - u32::from(PRIORITY_B)) / 256;
     let mut steps = vec![
@@ -85,14 +86,17 @@ fn print_timeline(killed: Duration, events: &[Seen], a: &Host, b: &Host) -> io::
             "B's down time for A ends: 3 intervals and (256 - priority)/256 after the last advert",
         ),
         (first(&|event| event.is_advert_of(b)), "first advert of B"),
-        (first(&|event| *event == What::AddressCame(VIP)), "the address is on B"),
-        (first(&|event| *event == What::Announced(VIP)), "first gratuitous ARP of B: the network knows"),
+        (first(&|event| *event == NetworkEvent::AddressAdded(VIP)), "the address is on B"),
+        (
+            first(&|event| *event == NetworkEvent::GratuitousArp(VIP)),
+            "first gratuitous ARP of B: the network knows",
+        ),
     ];
     steps.sort_by_key(|(at, _)| *at);
-    say("     ms since the kill")?;
+    print_line("     ms since the kill")?;
     for (at, step) in steps {
         let at = at.ok_or_else(|| io::Error::other(format!("not observed: {step}")))?;
-        say(&format!("{:>14.3}  {step}", (at.as_secs_f64() - killed.as_secs_f64()) * 1000.0))?;
+        print_line(&format!("{:>14.3}  {step}", (at.as_secs_f64() - killed.as_secs_f64()) * 1000.0))?;
     }
     Ok(())
 }

@@ -48,7 +48,7 @@ pub fn main(mut args: impl Iterator<Item = OsString>) -> ExitCode {
     daemon::hold_signals_back();
     let first = args.next();
     let name = cli::ProgramName::of(first.as_deref());
-    let mut args = cli::implied_by(first.as_deref()).into_iter().chain(args).peekable();
+    let mut args = cli::implied_option(first.as_deref()).into_iter().chain(args).peekable();
     if args.next_if(|arg| arg == script::SCRIPT_ROLE).is_some() {
         // The script would inherit the blocked signals.
         daemon::let_signals_through();
@@ -69,7 +69,7 @@ pub fn main(mut args: impl Iterator<Item = OsString>) -> ExitCode {
 fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>) -> u8 {
     let invocation = match cli::parse(name, args) {
         Ok(invocation) => invocation,
-        Err(outcome) => return outcome.tell(),
+        Err(outcome) => return outcome.print(),
     };
     let (options, warnings) = (&invocation.options, &invocation.warnings);
     if invocation.action != cli::Action::Run {
@@ -89,18 +89,18 @@ fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>
             cli::warn(warnings);
             cli::check_cluster(options, nodes)
         }
-        cli::Action::Alive => daemon::alive(options).tell(),
+        cli::Action::Alive => daemon::alive(options).print(),
         cli::Action::Query(query) => cli::run_query(query, &daemon::control_socket(options)).print_utf8(),
         cli::Action::Command { command, json } => {
             cli::run_command(command, *json, &daemon::control_socket(options)).print_utf8()
         }
-        cli::Action::Simulate(arguments) => cli::simulate(arguments).tell(),
-        cli::Action::Format(arguments) => cli::format_config(arguments).tell(),
+        cli::Action::Simulate(arguments) => cli::simulate(arguments).print(),
+        cli::Action::Format(arguments) => cli::format_config(arguments).print(),
         cli::Action::Genhash(arguments) => {
             cli::warn(warnings);
             let (out, err) =
                 vrrpd_sys::checker::genhash(&arguments.target, &arguments.probe, arguments.verbose);
-            cli::Outcome { out, err, status: cli::Exit::Success.code() }.tell()
+            cli::Outcome { out, err, status: cli::Exit::Success.code() }.print()
         }
     }
 }

@@ -58,7 +58,8 @@ fn the_protocol_crate_does_no_io() {
     for source in sources().iter().filter(|source| source.path.starts_with("src/proto/")) {
         let code = source.code();
         let uses = ["std::fs", "std::process", "std::thread", "Instant::now", "SystemTime::now"];
-        violations.extend(uses.iter().filter(|io| code.contains(*io)).map(|io| format!("{}: {io}", source.path)));
+        violations
+            .extend(uses.iter().filter(|io| code.contains(*io)).map(|io| format!("{}: {io}", source.path)));
     }
     assert_none(&violations);
 }
@@ -116,7 +117,8 @@ fn every_test_that_the_documentation_names_exists() {
 #[test]
 fn every_path_that_the_documentation_names_exists() {
     let is_path = |text: &&str| {
-        let is_plain = text.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "/._-".contains(c));
+        let is_plain =
+            text.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "/._-".contains(c));
         is_plain && ["src/", "tests/", "examples/", "packaging/"].iter().any(|top| text.starts_with(top))
     };
     let mut missing = Vec::new();

@@ -7,7 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use vrrpd_test_support::lan::Host;
-use vrrpd_test_support::lan::observer::{Observer, What};
+use vrrpd_test_support::lan::observer::{NetworkEvent, Observer};
 
 use super::VIP;
 
@@ -15,11 +15,10 @@ use super::VIP;
 pub(super) const REQUEST_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The numbers of the hosts that replied to one ARP request.
-//=> Replies
-pub(super) type Tick = Vec<u8>;
+pub(super) type Replies = Vec<u8>;
 
 /// Sends ARP requests from a background thread until the program exits.
-pub(super) struct Client(Arc<Mutex<Vec<Tick>>>);
+pub(super) struct Client(Arc<Mutex<Vec<Replies>>>);
 
 impl Client {
     pub(super) fn start(host: &Host) -> io::Result<Self> {
@@ -32,10 +31,12 @@ impl Client {
                 // A request that cannot be sent counts as unanswered.
                 let _unsent = observer.send(&request);
                 next += REQUEST_INTERVAL;
-                let mut replies = Tick::new();
+                let mut replies = Replies::new();
                 while let Some(seen) = observer.next(next) {
-                    match seen.what {
-                        What::Answer { host, address: VIP } if !replies.contains(&host) => replies.push(host),
+                    match seen.event {
+                        NetworkEvent::ArpReply { host, address: VIP } if !replies.contains(&host) => {
+                            replies.push(host)
+                        }
                         _ => {}
                     }
                 }
@@ -46,8 +47,7 @@ impl Client {
     }
 
     /// Returns the replies to each request sent since the previous call.
-    //=> take_replies
-    pub(super) fn ticks(&self) -> Vec<Tick> {
+    pub(super) fn take_replies(&self) -> Vec<Replies> {
         take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }

@@ -8,13 +8,12 @@ use std::process::{Child, Command, Stdio};
 use vrrpd_test_support::lan::Host;
 
 /// A running etcd cluster. Its members are killed on drop.
-//=> Etcd
-pub(super) struct Store {
+pub(super) struct Etcd {
     members: Vec<Child>,
     endpoints: Vec<String>,
 }
 
-impl Store {
+impl Etcd {
     pub(super) fn start(hosts: &[Host], directory: &Path) -> io::Result<Self> {
         let url = |host: &Host, port: u16| format!("http://{}:{port}", host.address());
         let name = |host: &Host| format!("member-{}", host.address());
@@ -52,7 +51,7 @@ impl Store {
     }
 }
 
-impl Drop for Store {
+impl Drop for Etcd {
     fn drop(&mut self) {
         for member in &mut self.members {
             let _gone_already = member.kill();

@@ -17,14 +17,13 @@ use std::process::ExitCode;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use vrrpd_test_support::command::{exit_code, say};
-use vrrpd_test_support::lan::observer::{Observer, Seen, What};
+use client::{Client, Replies};
+use etcd::Etcd;
+use service::Service;
+use vrrpd_test_support::command::{exit_code, print_line};
+use vrrpd_test_support::lan::observer::{NetworkEvent, Observation, Observer};
 use vrrpd_test_support::lan::switch::{Switch, hosts_on_a_switch};
 use vrrpd_test_support::lan::{self, Daemon, Host, now};
-
-use client::{Client, Tick};
-use etcd::Store;
-use service::Service;
 
 const VIP: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 100);
 /// Default duration of a partition: longer than the lease TTL plus an election.
@@ -35,10 +34,9 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 const STABLE_TIME: Duration = Duration::from_secs(3);
 
 /// Maps the index of the active node to the indices of the hosts to isolate.
-//=> Partition
-type Cut = fn(usize) -> Vec<usize>;
+type Partition = fn(usize) -> Vec<usize>;
 
-const PARTITIONS: [(&str, Cut); 7] = [
+const PARTITIONS: [(&str, Partition); 7] = [
     ("the active node", |active| vec![active]),
     ("the standby node", |active| vec![1 - active]),
     ("both nodes", |_| vec![0, 1]),
@@ -61,10 +59,10 @@ fn run(time: Duration) -> io::Result<()> {
     let (hosts, switch) = hosts_on_a_switch::<6>()?;
     let [_, _, members @ .., client_host] = &hosts;
     let directory = tempfile::tempdir()?;
-    let etcd = Store::start(members, directory.path())?;
+    let etcd = Etcd::start(members, directory.path())?;
     let service = Service::new(directory.path())?;
     let mut cluster =
-        Scene { nodes: Nodes::watch(&hosts)?, client: Client::start(client_host)?, hosts: &hosts, switch };
+        Cluster { nodes: Nodes::watch(&hosts)?, client: Client::start(client_host)?, hosts: &hosts, switch };
     let start = |node: usize| {
         let text = configuration(node, &etcd.endpoints(), &service.agent(node)?);
         Daemon::start_embedded(&hosts[node], directory.path(), &text)
@@ -73,21 +71,21 @@ fn run(time: Duration) -> io::Result<()> {
     let logs = || daemons.iter().map(Daemon::log).collect::<Vec<_>>().join("\n");
 
     let mut twice = false;
-    say(&format!(
+    print_line(&format!(
         "{:<34}{:>14}{:>14}{:>14}{:>14}",
         "isolated (times in s)", "split brain", "two replies", "no reply", "runs twice"
     ))?;
     for (name, cut) in PARTITIONS {
-        let Some(active) = cluster.settles() else {
+        let Some(active) = cluster.wait_for_active_node() else {
             return Err(io::Error::other(format!("no active node before isolating {name}:\n{}", logs())));
         };
-        let outcome = cluster.cut(&cut(active), time)?;
+        let outcome = cluster.partition(&cut(active), time)?;
         let runs_twice = service.ran_twice();
         let [on_two, two, none] =
-            [outcome.on_two, outcome.two_answer, outcome.none_answers].map(|time| time.as_secs_f64());
+            [outcome.split_brain, outcome.two_answer, outcome.none_answers].map(|time| time.as_secs_f64());
         let runs = if runs_twice { "yes" } else { "no" };
-        say(&format!("{name:<34}{on_two:>14.3}{two:>14.3}{none:>14.3}{runs:>14}"))?;
-        twice |= runs_twice || !outcome.on_two.is_zero();
+        print_line(&format!("{name:<34}{on_two:>14.3}{two:>14.3}{none:>14.3}{runs:>14}"))?;
+        twice |= runs_twice || !outcome.split_brain.is_zero();
     }
     if twice { Err(io::Error::other(format!("both nodes were active at once:\n{}", logs()))) } else { Ok(()) }
 }
@@ -106,8 +104,7 @@ fn configuration(node: usize, endpoints: &str, agent: &str) -> String {
 }
 
 /// The switch and the hosts connected to it.
-//=> Cluster
-struct Scene<'a> {
+struct Cluster<'a> {
     nodes: Nodes,
     client: Client,
     hosts: &'a [Host],
@@ -115,25 +112,22 @@ struct Scene<'a> {
 }
 
 /// Time spent in each abnormal condition during one partition.
-//=> Outcome
-struct Found {
+struct Outcome {
     /// Both nodes held the VIP, whether or not the client could reach them.
-    //=> split_brain
-    on_two: Duration,
+    split_brain: Duration,
     two_answer: Duration,
     none_answers: Duration,
 }
 
-impl Scene<'_> {
+impl Cluster<'_> {
     /// Waits until exactly one node holds the VIP and returns its index, or `None` on timeout.
-    //=> wait_for_active_node
-    fn settles(&mut self) -> Option<usize> {
+    fn wait_for_active_node(&mut self) -> Option<usize> {
         let end = Instant::now() + SETTLE_TIMEOUT;
         let (mut active, mut since) = (None, Instant::now());
         while Instant::now() < end {
             sleep(STABLE_TIME / 10);
-            self.nodes.follow();
-            let one = match self.nodes.have {
+            self.nodes.update();
+            let one = match self.nodes.holds_vip {
                 [true, false] => Some(0),
                 [false, true] => Some(1),
                 [false, false] | [true, true] => None,
@@ -150,23 +144,22 @@ impl Scene<'_> {
     }
 
     /// Isolates the hosts in `isolated` for `time`, reconnects them and waits until one node is active again.
-    //=> partition
-    fn cut(&mut self, isolated: &[usize], time: Duration) -> io::Result<Found> {
-        self.nodes.judge();
-        self.client.ticks();
+    fn partition(&mut self, isolated: &[usize], time: Duration) -> io::Result<Outcome> {
+        self.nodes.take_split_brain_time();
+        self.client.take_replies();
         let set = |connected| {
             isolated.iter().try_for_each(|host| self.switch.connect(&self.hosts[*host], connected))
         };
         set(false)?;
         sleep(time);
         set(true)?;
-        self.settles();
-        let (on_two, ticks) = (self.nodes.judge(), self.client.ticks());
-        let count = |condition: fn(&Tick) -> bool| {
+        self.wait_for_active_node();
+        let (on_two, ticks) = (self.nodes.take_split_brain_time(), self.client.take_replies());
+        let count = |condition: fn(&Replies) -> bool| {
             client::REQUEST_INTERVAL * ticks.iter().filter(|tick| condition(tick)).count() as u32
         };
-        Ok(Found {
-            on_two,
+        Ok(Outcome {
+            split_brain: on_two,
             two_answer: count(|tick| tick.len() > 1),
             none_answers: count(|tick| tick.is_empty()),
         })
@@ -176,54 +169,50 @@ impl Scene<'_> {
 /// Tracks which of the two nodes holds the VIP, from their netlink notifications.
 struct Nodes {
     observers: [Observer; 2],
-    //=> holds_vip
-    have: [bool; 2],
+    holds_vip: [bool; 2],
     /// Start of the current split brain, if there is one.
-    //=> split_brain_since
-    both: Option<Duration>,
-    //=> split_brain
-    on_two: Duration,
+    split_brain_since: Option<Duration>,
+    split_brain: Duration,
 }
 
 impl Nodes {
     fn watch(hosts: &[Host]) -> io::Result<Self> {
         let observers = [Observer::new(&hosts[0])?, Observer::new(&hosts[1])?];
-        Ok(Self { observers, have: [false; 2], both: None, on_two: Duration::ZERO })
+        Ok(Self { observers, holds_vip: [false; 2], split_brain_since: None, split_brain: Duration::ZERO })
     }
 
     /// Processes the queued address notifications.
-    //=> update
-    fn follow(&mut self) {
+    fn update(&mut self) {
         let mut changes = Vec::new();
         for (node, observer) in self.observers.iter().enumerate() {
-            while let Some(Seen { at, what }) = observer.next(Instant::now()) {
+            while let Some(Observation { at, event: what }) = observer.next(Instant::now()) {
                 match what {
-                    What::AddressCame(VIP) => changes.push((at, node, true)),
-                    What::AddressWent(VIP) => changes.push((at, node, false)),
+                    NetworkEvent::AddressAdded(VIP) => changes.push((at, node, true)),
+                    NetworkEvent::AddressRemoved(VIP) => changes.push((at, node, false)),
                     _ => {}
                 }
             }
         }
         changes.sort_unstable();
         for (at, node, has) in changes {
-            self.have[node] = has;
-            match (self.have, self.both) {
-                ([true, true], None) => self.both = Some(at),
+            self.holds_vip[node] = has;
+            match (self.holds_vip, self.split_brain_since) {
+                ([true, true], None) => self.split_brain_since = Some(at),
                 ([true, true], Some(_)) | (_, None) => {}
                 (_, Some(since)) => {
-                    self.on_two += at.saturating_sub(since);
-                    self.both = None;
+                    self.split_brain += at.saturating_sub(since);
+                    self.split_brain_since = None;
                 }
             }
         }
     }
 
     /// Returns the total duration of split brain since the previous call.
-    //=> take_split_brain_time
-    fn judge(&mut self) -> Duration {
-        self.follow();
+    fn take_split_brain_time(&mut self) -> Duration {
+        self.update();
         let now = now();
-        let lasting = self.both.as_mut().map(|since| now.saturating_sub(std::mem::replace(since, now)));
-        std::mem::take(&mut self.on_two) + lasting.unwrap_or_default()
+        let lasting =
+            self.split_brain_since.as_mut().map(|since| now.saturating_sub(std::mem::replace(since, now)));
+        std::mem::take(&mut self.split_brain) + lasting.unwrap_or_default()
     }
 }

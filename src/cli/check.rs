@@ -7,11 +7,11 @@ use std::io::{self, IsTerminal, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use vrrpd_config::lint::{Member, judge};
+use vrrpd_config::lint::{Member, lint_cluster};
 use vrrpd_config::{Level, Problem, Request, Severity, read};
 use vrrpd_model::text::visible;
 
-use super::lint_policy::placed;
+use super::lint_policy::locate;
 use super::message::{self, MessageFormat};
 use super::outcome::print;
 use super::{Exit, Options, patterns};
@@ -35,9 +35,9 @@ pub fn config_test(options: &Options, options_status: Exit, log: Option<&Path>) 
     let reading = read(&request);
     let mut problems = reading.problems.clone();
     let patterns = reading.model.as_ref().map(patterns::findings).unwrap_or_default();
-    problems.extend(placed(&request, patterns.iter()));
+    problems.extend(locate(&request, patterns.iter()));
     let terminal = log.is_none() && io::stderr().is_terminal();
-    tell(&mut to, terminal, MessageFormat::Log, options, &problems);
+    print_problems(&mut to, terminal, MessageFormat::Log, options, &problems);
     let status = reading.exit_status();
     let is_overridden =
         options_status == Exit::Reported && [Exit::Success.code(), Exit::Permission.code()].contains(&status);
@@ -47,21 +47,20 @@ pub fn config_test(options: &Options, options_status: Exit, log: Option<&Path>) 
 /// Runs `--check-config`, which checks each file separately without inspecting this host. Returns the highest
 /// exit status.
 pub fn check_config(options: &Options, files: &[PathBuf]) -> u8 {
-    let (status, found) = judged(options, files);
+    let (status, found) = check_files(options, files);
     report(options, &found);
     status
 }
 
 /// Returns the exit status and the problems of the files, checked separately.
-//=> check_files
-pub(super) fn judged(options: &Options, files: &[PathBuf]) -> (u8, Vec<Problem>) {
+pub(super) fn check_files(options: &Options, files: &[PathBuf]) -> (u8, Vec<Problem>) {
     let (mut status, mut found) = (Exit::Success.code(), Vec::new());
     for file in files {
         let request = request(options, file, Level::Offline);
         let reading = read(&request);
         let mut problems = reading.problems.clone();
-        options.judging.judge(&request, reading.model.as_ref(), &mut problems);
-        status = status.max(options.judging.status(reading.exit_status(), &problems));
+        options.lint_policy.run_lints(&request, reading.model.as_ref(), &mut problems);
+        status = status.max(options.lint_policy.status(reading.exit_status(), &problems));
         found.extend(problems);
     }
     (status, found)
@@ -70,9 +69,9 @@ pub(super) fn judged(options: &Options, files: &[PathBuf]) -> (u8, Vec<Problem>)
 /// Runs `--check-config --cluster`, which checks the nodes' files separately and against each other. Also
 /// prints the expected master of each instance, unless the output format is machine-readable.
 pub fn check_cluster(options: &Options, nodes: &[(String, PathBuf)]) -> u8 {
-    let (status, problems, roles) = judged_together(options, nodes);
+    let (status, problems, roles) = check_nodes(options, nodes);
     report(options, &problems);
-    if !options.message_format.is_some_and(|format| format.is_document() || format == MessageFormat::Json) {
+    if !options.message_format.is_some_and(|format| format.is_for_ci() || format == MessageFormat::Json) {
         print(&mut io::stdout(), &roles);
     }
     status
@@ -80,8 +79,7 @@ pub fn check_cluster(options: &Options, nodes: &[(String, PathBuf)]) -> u8 {
 
 /// Returns the exit status and the problems of a cluster's files, and a description of each instance's
 /// expected master.
-//=> check_nodes
-pub(super) fn judged_together(options: &Options, nodes: &[(String, PathBuf)]) -> (u8, Vec<Problem>, String) {
+pub(super) fn check_nodes(options: &Options, nodes: &[(String, PathBuf)]) -> (u8, Vec<Problem>, String) {
     let (mut status, mut problems, mut models) = (Exit::Success.code(), Vec::new(), Vec::new());
     let options_of = |name: &str| Options { config_id: name.to_owned(), ..options.clone() };
     for (name, file) in nodes {
@@ -89,7 +87,7 @@ pub(super) fn judged_together(options: &Options, nodes: &[(String, PathBuf)]) ->
         let request = request(&options, file, Level::Offline);
         let reading = read(&request);
         let mut found = reading.problems.clone();
-        options.judging.judge(&request, reading.model.as_ref(), &mut found);
+        options.lint_policy.run_lints(&request, reading.model.as_ref(), &mut found);
         // This lint guesses the peers' priorities. The cluster check knows them and repeats the test.
         found.retain(|problem| problem.code != "weight-too-small");
         status = status.max(reading.exit_status());
@@ -99,10 +97,10 @@ pub(super) fn judged_together(options: &Options, nodes: &[(String, PathBuf)]) ->
     let mut roles = String::new();
     if models.len() == nodes.len() {
         let members = nodes.iter().zip(&models).map(|((name, _), model)| Member { name, model });
-        let cluster = judge(&members.collect::<Vec<_>>());
+        let cluster = lint_cluster(&members.collect::<Vec<_>>());
         for (node, (name, file)) in nodes.iter().enumerate() {
             let findings = cluster.findings.iter().filter(|(of, _)| *of == node).map(|(_, finding)| finding);
-            options.judging.place(
+            options.lint_policy.add_findings(
                 &request(&options_of(name), file, Level::Offline),
                 findings,
                 &mut problems[node],
@@ -111,7 +109,7 @@ pub(super) fn judged_together(options: &Options, nodes: &[(String, PathBuf)]) ->
         cluster.roles.iter().for_each(|role| roles.extend([&visible(role), "\n"]));
     }
     let problems = problems.concat();
-    (options.judging.status(status, &problems), problems, roles)
+    (options.lint_policy.status(status, &problems), problems, roles)
 }
 
 fn report(options: &Options, found: &[Problem]) {
@@ -119,19 +117,18 @@ fn report(options: &Options, found: &[Problem]) {
     let default_format = if terminal { MessageFormat::Human } else { MessageFormat::Short };
     // CI formats go to stdout, so that they can be redirected to a file. Diagnostics for people and editors
     // go to stderr.
-    let is_document = options.message_format.is_some_and(MessageFormat::is_document);
+    let is_document = options.message_format.is_some_and(MessageFormat::is_for_ci);
     let mut to: Box<dyn Write> = if is_document { Box::new(io::stdout()) } else { Box::new(io::stderr()) };
-    tell(&mut to, terminal, default_format, options, found);
+    print_problems(&mut to, terminal, default_format, options, found);
     if [MessageFormat::Human, MessageFormat::Short]
         .contains(&options.message_format.unwrap_or(default_format))
     {
-        print(&mut to, &count(found));
+        print(&mut to, &summary(found));
     }
 }
 
 /// Returns a line with the number of errors and warnings, or nothing if there are only a few.
-//=> summary
-fn count(found: &[Problem]) -> String {
+fn summary(found: &[Problem]) -> String {
     const MANY: usize = 20;
     if found.len() <= MANY {
         return String::new();
@@ -154,8 +151,7 @@ fn request<'a>(options: &'a Options, file: &'a Path, level: Level) -> Request<'a
     }
 }
 
-//=> print_problems
-fn tell(
+fn print_problems(
     to: &mut dyn Write,
     terminal: bool,
     default_format: MessageFormat,
@@ -165,7 +161,7 @@ fn tell(
     let format = options.message_format.unwrap_or(default_format);
     // An empty NO_COLOR counts as unset, see no-color.org.
     let colours = terminal && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    print(to, &message::told(problems, format, colours));
+    print(to, &message::render_problems(problems, format, colours));
 }
 
 fn open_log(path: &Path) -> io::Result<std::fs::File> {
@@ -187,7 +183,7 @@ mod tests {
         let file = directory.path().join("keepalived.conf");
         let counted = |lines: usize| {
             std::fs::write(&file, "wrong\n".repeat(lines)).unwrap();
-            count(&read(&Request::offline(&file)).problems)
+            summary(&read(&Request::offline(&file)).problems)
         };
         assert_eq!(counted(20), "");
         assert_eq!(counted(3_000), "3000 errors and 0 warnings in 1 file\n");

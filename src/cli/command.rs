@@ -7,16 +7,16 @@ use std::path::Path;
 
 use nix::unistd::{Gid, Group};
 use vrrpd_control::client::{self, ClientError};
-use vrrpd_control::text::plain;
-use vrrpd_control::{Order, STEERING};
+use vrrpd_control::text::escape;
+use vrrpd_control::{COMMAND_SOCKET, ControlCommand};
 
 use super::outcome::print;
 use super::{Exit, Outcome};
 
 /// Sends `command` to the daemon whose read-only socket is `read_socket`, and returns the text to print.
-pub fn run_command(command: &Order, json: bool, read_socket: &Path) -> Outcome {
-    let socket = read_socket.with_file_name(STEERING);
-    if command.takes_its_time() && !json && io::stderr().is_terminal() {
+pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> Outcome {
+    let socket = read_socket.with_file_name(COMMAND_SOCKET);
+    if command.waits_for_peer() && !json && io::stderr().is_terminal() {
         // Show an interactive user that the command has not hung.
         print(&mut io::stderr(), "another node is to take over, which takes a few seconds ...\n");
     }
@@ -28,13 +28,13 @@ pub fn run_command(command: &Order, json: bool, read_socket: &Path) -> Outcome {
             }
             (reply.value.message, exit)
         }
-        Err(ClientError::Rejected(400, _)) if matches!(command, Order::Upgrade {}) => {
+        Err(ClientError::Rejected(400, _)) if matches!(command, ControlCommand::Upgrade {}) => {
             let message = "the daemon that runs is older than `vrrpd upgrade`: start it again, this once";
             (message.to_owned(), Exit::Usage)
         }
         Err(error) => describe(&error, &socket),
     };
-    let text: String = message.lines().map(|line| plain(line) + "\n").collect();
+    let text: String = message.lines().map(|line| escape(line) + "\n").collect();
     if exit == Exit::Success {
         Outcome::output(text)
     } else {

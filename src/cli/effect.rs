@@ -27,8 +27,7 @@ mod tests {
     use crate::cli::flags::Flags;
 
     #[test]
-    //=> the_help_marks_options_without_effect
-    fn the_help_says_of_each_option_what_becomes_of_it() {
+    fn the_help_marks_options_without_effect() {
         for arg in Flags::command().get_arguments().filter(|arg| !arg.is_hide_set()) {
             let (long, help) = (arg.get_long().unwrap(), arg.get_help().unwrap().to_string());
             match of(long) {

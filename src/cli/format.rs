@@ -14,21 +14,17 @@ use vrrpd_model::units::any_bytes::text_of;
 use super::{Exit, Options, Outcome, getopt};
 
 /// The file name that means standard input.
-//=> STDIN
-const INPUT: &str = "-";
+const STDIN: &str = "-";
 
 /// The parsed arguments of `--format-config`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> FormatArgs
-pub struct Formatting {
+pub struct FormatArgs {
     files: Vec<PathBuf>,
-    //=> mode
-    how: How,
+    mode: Mode,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> Mode
-enum How {
+enum Mode {
     Print,
     Write,
     Check,
@@ -62,38 +58,38 @@ struct Flags {
 pub(super) fn parse(
     args: impl IntoIterator<Item = OsString>,
     default_file: Option<OsString>,
-) -> Result<Formatting, Outcome> {
+) -> Result<FormatArgs, Outcome> {
     let flags: Flags = getopt::parse(args).map_err(Outcome::usage)?;
     if flags.help {
         return Err(Outcome::output(Flags::command().render_help().to_string()));
     }
     let how = match (flags.write, flags.check) {
         (true, true) => return Err(Outcome::usage("--write and --check exclude each other")),
-        (true, false) => How::Write,
-        (false, true) => How::Check,
-        (false, false) => How::Print,
+        (true, false) => Mode::Write,
+        (false, true) => Mode::Check,
+        (false, false) => Mode::Print,
     };
     let mut files: Vec<PathBuf> = flags.operands.into_iter().map(PathBuf::from).collect();
     if files.is_empty() {
         files.push(default_file.map_or_else(|| Options::FILE.into(), PathBuf::from));
     }
-    if how == How::Write && files.iter().any(|file| is_input(file)) {
+    if how == Mode::Write && files.iter().any(|file| is_input(file)) {
         return Err(Outcome::usage("--write: standard input is no file"));
     }
-    Ok(Formatting { files, how })
+    Ok(FormatArgs { files, mode: how })
 }
 
 fn is_input(file: &Path) -> bool {
-    file == Path::new(INPUT)
+    file == Path::new(STDIN)
 }
 
 /// Formats the files. The exit status is 1 if `--check` finds an unformatted file, 4 if a file cannot be read
 /// or written, and 5 if its braces are unbalanced. Such a file is left unchanged, and the others are still
 /// processed.
-pub fn format_config(arguments: &Formatting) -> Outcome {
+pub fn format_config(arguments: &FormatArgs) -> Outcome {
     let mut outcome = Outcome::default();
     for file in &arguments.files {
-        if let Err((status, reason)) = one(file, arguments.how, &mut outcome) {
+        if let Err((status, reason)) = format_file(file, arguments.mode, &mut outcome) {
             outcome.status = outcome.status.max(status);
             outcome.err += &format!("{}: {}\n", visible_path(file), visible(&reason));
         }
@@ -101,8 +97,7 @@ pub fn format_config(arguments: &Formatting) -> Outcome {
     outcome
 }
 
-//=> format_file
-fn one(file: &Path, how: How, outcome: &mut Outcome) -> Result<(), (u8, String)> {
+fn format_file(file: &Path, how: Mode, outcome: &mut Outcome) -> Result<(), (u8, String)> {
     let before = if is_input(file) {
         read_stdin().map_err(|error| error.to_string())
     } else {
@@ -111,16 +106,16 @@ fn one(file: &Path, how: How, outcome: &mut Outcome) -> Result<(), (u8, String)>
     let before = before.map_err(|reason| (Exit::Permission.code(), reason))?;
     let after = format(before.clone()).map_err(|reason| (Exit::Reported.code(), reason.to_string()))?;
     match how {
-        How::Print => outcome.out.push_str(&text_of(after)),
-        How::Check if before != after => {
+        Mode::Print => outcome.out.push_str(&text_of(after)),
+        Mode::Check if before != after => {
             outcome.out += &format!("{}\n", visible_path(file));
             outcome.status = outcome.status.max(Exit::Failure.code());
         }
-        How::Write if before != after => {
+        Mode::Write if before != after => {
             replace(file, &after)
                 .map_err(|error| (Exit::Permission.code(), format!("cannot be written: {error}")))?;
         }
-        How::Check | How::Write => {}
+        Mode::Check | Mode::Write => {}
     }
     Ok(())
 }
@@ -171,8 +166,7 @@ mod tests {
     }
 
     #[test]
-    //=> a_file_is_printed_checked_or_written
-    fn a_file_is_printed_judged_or_written() {
+    fn a_file_is_printed_checked_or_written() {
         let directory = tempfile::tempdir().unwrap();
         let (file, link) = (directory.path().join("a.conf"), directory.path().join("link"));
         fs::write(&file, BAD).unwrap();
@@ -191,8 +185,7 @@ mod tests {
     }
 
     #[test]
-    //=> a_file_that_cannot_be_formatted_is_reported_and_left_unchanged
-    fn what_cannot_be_formatted_is_named_and_stays() {
+    fn a_file_that_cannot_be_formatted_is_reported_and_left_unchanged() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("a.conf");
         fs::write(&file, "a {\n  b {\n}\n").unwrap();

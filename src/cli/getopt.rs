@@ -17,8 +17,7 @@ pub(super) const FORMAT: &str = "format-config";
 
 /// vrrpd's own options that cannot be abbreviated, so that they do not make abbreviations of keepalived's
 /// options ambiguous.
-//=> UNABBREVIATED
-const WHOLE: [&str; 7] = ["allow", "cluster", "deny", "explain", "fenced", FORMAT, SIMULATE];
+const UNABBREVIATED: [&str; 7] = ["allow", "cluster", "deny", "explain", "fenced", FORMAT, SIMULATE];
 
 /// One element of a command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,14 +27,12 @@ pub(super) enum Item {
     /// An argument that belongs to no option.
     Operand(OsString),
     /// An invalid option.
-    //=> Error
-    Fault(Fault),
+    Error(OptionError),
 }
 
 /// An invalid option, with its name as it was typed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-//=> OptionError
-pub(super) enum Fault {
+pub(super) enum OptionError {
     /// An unknown option, an ambiguous abbreviation, or an argument to an option that takes none.
     #[error("Unknown option {0}")]
     Unknown(String),
@@ -51,7 +48,7 @@ pub(super) enum Fault {
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ParseError {
     #[error(transparent)]
-    Option(Fault),
+    Option(OptionError),
     #[error(transparent)]
     Clap(#[from] clap::Error),
 }
@@ -59,7 +56,7 @@ pub(super) enum ParseError {
 /// Parses `args` into the options `F`.
 pub(super) fn parse<F: Parser>(args: impl IntoIterator<Item = OsString>) -> Result<F, ParseError> {
     let items = read(&mut F::command(), args);
-    if let Some(Item::Fault(error)) = items.iter().find(|item| matches!(item, Item::Fault(_))) {
+    if let Some(Item::Error(error)) = items.iter().find(|item| matches!(item, Item::Error(_))) {
         return Err(ParseError::Option(error.clone()));
     }
     Ok(F::try_parse_from(canonical(&items))?)
@@ -67,13 +64,12 @@ pub(super) fn parse<F: Parser>(args: impl IntoIterator<Item = OsString>) -> Resu
 
 /// Splits `args`, which exclude the program name, according to the options of `command`.
 fn read(command: &mut Command, args: impl IntoIterator<Item = OsString>) -> Vec<Item> {
-    read_to_verb(command, args, |_, _| false).0
+    read_to_subcommand(command, args, |_, _| false).0
 }
 
 /// Like [`read`], but stops if the first operand is a subcommand, and also returns the arguments from the subcommand on.
 /// `is_subcommand` gets the operand and the items before it.
-//=> read_to_subcommand
-pub(super) fn read_to_verb(
+pub(super) fn read_to_subcommand(
     command: &mut Command,
     args: impl IntoIterator<Item = OsString>,
     is_subcommand: impl Fn(&OsStr, &[Item]) -> bool,
@@ -109,18 +105,17 @@ pub(super) fn read_to_verb(
 /// operands.
 pub(super) fn canonical(items: &[Item]) -> Vec<OsString> {
     let options = items.iter().filter_map(|item| match item {
-        Item::Option(name, value) => Some(long_word(name, value.as_deref())),
-        Item::Operand(_) | Item::Fault(_) => None,
+        Item::Option(name, value) => Some(long_option(name, value.as_deref())),
+        Item::Operand(_) | Item::Error(_) => None,
     });
     let operands = items.iter().filter_map(|item| match item {
         Item::Operand(argument) => Some(argument.clone()),
-        Item::Option(..) | Item::Fault(_) => None,
+        Item::Option(..) | Item::Error(_) => None,
     });
     options.chain([OsString::from("--")]).chain(operands).collect()
 }
 
-//=> long_option
-fn long_word(name: &str, value: Option<&OsStr>) -> OsString {
+fn long_option(name: &str, value: Option<&OsStr>) -> OsString {
     let mut argument = OsString::from(format!("--{name}"));
     if let Some(value) = value {
         argument.push("=");
@@ -162,36 +157,35 @@ fn read_long(table: &[Opt], typed: &[u8], rest: &mut impl Iterator<Item = OsStri
         None => (typed, None),
     };
     let shown = || format!("--{}", String::from_utf8_lossy(name));
-    let Some(option) = named(table, name) else {
+    let Some(option) = find_long(table, name) else {
         let shown = format!("--{}", String::from_utf8_lossy(typed));
         let names = table.iter().map(|option| option.long.as_str());
-        return Item::Fault(match nearest(&String::from_utf8_lossy(name), names) {
-            Some(suggestion) => Fault::Mistyped(shown, suggestion.to_owned()),
-            None => Fault::Unknown(shown),
+        return Item::Error(match nearest(&String::from_utf8_lossy(name), names) {
+            Some(suggestion) => OptionError::Mistyped(shown, suggestion.to_owned()),
+            None => OptionError::Unknown(shown),
         });
     };
     let value = match (option.takes, attached) {
         (Takes::Nothing, Some(_)) => {
-            return Item::Fault(Fault::Unknown(format!("--{}", String::from_utf8_lossy(typed))));
+            return Item::Error(OptionError::Unknown(format!("--{}", String::from_utf8_lossy(typed))));
         }
         (Takes::Always, None) => rest.next(),
         (_, attached) => attached,
     };
     // keepalived accepts an empty argument for a short option, but not for a long one.
     if option.takes == Takes::Always && value.as_ref().is_none_or(|value| value.is_empty()) {
-        return Item::Fault(Fault::Missing(shown()));
+        return Item::Error(OptionError::Missing(shown()));
     }
     Item::Option(option.long.clone(), value)
 }
 
 /// Finds the option with this name, or the only option that it abbreviates.
-//=> find_long
-fn named<'a>(table: &'a [Opt], name: &[u8]) -> Option<&'a Opt> {
+fn find_long<'a>(table: &'a [Opt], name: &[u8]) -> Option<&'a Opt> {
     if let Some(exact) = table.iter().find(|option| option.long.as_bytes() == name) {
         return Some(exact);
     }
     let is_candidate =
-        |option: &&Opt| option.long.as_bytes().starts_with(name) && !WHOLE.contains(&&*option.long);
+        |option: &&Opt| option.long.as_bytes().starts_with(name) && !UNABBREVIATED.contains(&&*option.long);
     let mut longer = table.iter().filter(is_candidate);
     let found = longer.next()?;
     longer.next().is_none().then_some(found)
@@ -208,7 +202,7 @@ fn read_cluster(
         letters = after;
         let shown = || format!("-{}", String::from_utf8_lossy(&[*letter]));
         let Some(option) = table.iter().find(|option| option.short == Some(char::from(*letter))) else {
-            items.push(Item::Fault(Fault::Unknown(shown())));
+            items.push(Item::Error(OptionError::Unknown(shown())));
             continue;
         };
         let attached = (!after.is_empty()).then(|| OsString::from_vec(after.to_vec()));
@@ -217,7 +211,7 @@ fn read_cluster(
             Takes::Attached => attached,
             Takes::Always => match attached.or_else(|| rest.next()) {
                 Some(value) => Some(value),
-                None => return items.push(Item::Fault(Fault::Missing(shown()))),
+                None => return items.push(Item::Error(OptionError::Missing(shown()))),
             },
         };
         items.push(Item::Option(option.long.clone(), value));
@@ -235,8 +229,7 @@ mod tests {
     use crate::cli::flags::Flags;
 
     /// Splits `line` at spaces and shows the items as `name`, `name=value`, `(operand)` or `!error!`.
-    //=> items_of
-    fn said(line: &str) -> String {
+    fn items_of(line: &str) -> String {
         let items = read(&mut Flags::command(), line.split(' ').map(OsString::from));
         let words: Vec<String> = items.iter().map(show).collect();
         words.join(" ")
@@ -247,7 +240,7 @@ mod tests {
             Item::Option(name, None) => name.clone(),
             Item::Option(name, Some(value)) => format!("{name}={}", value.display()),
             Item::Operand(argument) => format!("({})", argument.display()),
-            Item::Fault(fault) => format!("!{fault}!"),
+            Item::Error(fault) => format!("!{fault}!"),
         }
     }
 
@@ -299,17 +292,16 @@ mod tests {
             ("--dont-re", "!Unknown option --dont-re!"),
         ];
         for (line, want) in cases {
-            assert_eq!(said(line), want, "{line}");
+            assert_eq!(items_of(line), want, "{line}");
         }
     }
 
     #[test]
-    //=> invalid_utf8_is_kept_in_values_and_reported_in_option_names
-    fn bytes_that_are_no_text_pass_through_values_and_are_named_in_faults() {
+    fn invalid_utf8_is_kept_in_values_and_reported_in_option_names() {
         let argument = |bytes: &[u8]| OsString::from_vec(bytes.to_vec());
         let items = read(&mut Flags::command(), [argument(b"-f\xff"), argument(b"-\xfe")]);
         assert_eq!(items[0], Item::Option("use-file".into(), Some(argument(b"\xff"))));
-        assert!(matches!(items[1], Item::Fault(Fault::Unknown(_))), "{items:?}");
+        assert!(matches!(items[1], Item::Error(OptionError::Unknown(_))), "{items:?}");
         assert_eq!(canonical(&items), [argument(b"--use-file=\xff"), argument(b"--")]);
     }
 }

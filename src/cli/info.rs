@@ -13,14 +13,13 @@ use crate::dump::Dump;
 
 /// Returns the output of the first informational option, preceded by the errors found before it. Later
 /// arguments are ignored, as in keepalived.
-//=> first_output
-pub(super) fn at_once(name: ProgramName, items: &[Item]) -> Option<Outcome> {
+pub(super) fn first_output(name: ProgramName, items: &[Item]) -> Option<Outcome> {
     let mut errors = String::new();
     for item in items {
         match item {
-            Item::Fault(error) => errors.extend([error.to_string().as_str(), "\n"]),
+            Item::Error(error) => errors.extend([error.to_string().as_str(), "\n"]),
             Item::Option(option, value) => {
-                if let Some(answer) = answer(name, option, value.as_deref()) {
+                if let Some(answer) = output_for(name, option, value.as_deref()) {
                     return Some(Outcome { err: errors + &answer.err, ..answer });
                 }
             }
@@ -30,11 +29,10 @@ pub(super) fn at_once(name: ProgramName, items: &[Item]) -> Option<Outcome> {
     None
 }
 
-//=> output_for
-fn answer(name: ProgramName, option: &str, value: Option<&OsStr>) -> Option<Outcome> {
+fn output_for(name: ProgramName, option: &str, value: Option<&OsStr>) -> Option<Outcome> {
     match option {
-        "version" => Some(complaint(version(name), Exit::Success)),
-        "help" => Some(complaint(definition(name).render_help().to_string(), Exit::Success)),
+        "version" => Some(on_stderr(version(name), Exit::Success)),
+        "help" => Some(on_stderr(definition(name).render_help().to_string(), Exit::Success)),
         "signum" => Some(signum(value.unwrap_or_default())),
         "explain" => Some(explain(value.unwrap_or_default())),
         "list-keywords" => Some(list_keywords(value.unwrap_or_default())),
@@ -42,8 +40,7 @@ fn answer(name: ProgramName, option: &str, value: Option<&OsStr>) -> Option<Outc
     }
 }
 
-//=> on_stderr
-fn complaint(err: String, exit: Exit) -> Outcome {
+fn on_stderr(err: String, exit: Exit) -> Outcome {
     Outcome { out: String::new(), err, status: exit.code() }
 }
 
@@ -73,7 +70,7 @@ fn explain(code: &OsStr) -> Outcome {
     let text = code.to_string_lossy();
     let Some(lint) = lint::find(&text) else {
         let codes: Vec<&str> = lint::ALL.iter().chain(lint::READING).map(|lint| lint.code).collect();
-        return complaint(
+        return on_stderr(
             format!("--explain: no code `{text}`; there are {}\n", codes.join(", ")),
             Exit::Failure,
         );
@@ -85,7 +82,7 @@ fn explain(code: &OsStr) -> Outcome {
 /// Prints a JSON array with one keyword on each line, which suits both `jq` and `grep`.
 fn list_keywords(format: &OsStr) -> Outcome {
     if format != "json" {
-        return complaint(
+        return on_stderr(
             format!("--list-keywords: no format `{}`; there is json\n", format.display()),
             Exit::Failure,
         );
@@ -102,7 +99,7 @@ fn signum(name: &OsStr) -> Outcome {
         Some("STATS") => Dump::Stats.signal(),
         Some("STATS_CLEAR") => Dump::StatsThenClear.signal(),
         Some("JSON") => Dump::Json.signal(),
-        _ => return complaint(format!("Unknown sigfunc {}\n", name.display()), Exit::Failure),
+        _ => return on_stderr(format!("Unknown sigfunc {}\n", name.display()), Exit::Failure),
     };
     Outcome { out: format!("{number}\n"), ..Outcome::default() }
 }

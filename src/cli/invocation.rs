@@ -4,14 +4,16 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
 use clap::{CommandFactory, FromArgMatches};
-use vrrpd_control::Order;
+use vrrpd_control::ControlCommand;
 use vrrpd_model::text::visible;
 
 use super::effect::{self, Effect};
 use super::flags::Flags;
 use super::getopt::{self, Item};
 use super::subcommand::{self, Query, Subcommand};
-use super::{Exit, Formatting, Genhash, Judging, MessageFormat, Options, Outcome, ProgramName, Simulation};
+use super::{
+    Exit, FormatArgs, Genhash, LintPolicy, MessageFormat, Options, Outcome, ProgramName, Simulation,
+};
 use super::{format, genhash, info, nodes, simulate};
 
 /// A parsed command line.
@@ -51,7 +53,7 @@ pub enum Action {
     Query(Query),
     /// A subcommand that changes the state of the running daemon.
     Command {
-        command: Order,
+        command: ControlCommand,
         /// Print the daemon's reply as JSON.
         json: bool,
     },
@@ -60,12 +62,11 @@ pub enum Action {
     /// `--simulate`: simulate a failure scenario.
     Simulate(Box<Simulation>),
     /// `--format-config`: normalize the indentation of configuration files.
-    Format(Formatting),
+    Format(FormatArgs),
 }
 
 /// Returns `--genhash` if `argv0` shows that the program was started under the name `genhash`.
-//=> implied_option
-pub fn implied_by(argv0: Option<&OsStr>) -> Option<OsString> {
+pub fn implied_option(argv0: Option<&OsStr>) -> Option<OsString> {
     let name = argv0.map(Path::new).and_then(Path::file_name);
     name.filter(|name| *name == getopt::GENHASH).map(|_| "--genhash".into())
 }
@@ -81,8 +82,8 @@ pub fn parse(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Res
         let has_builtins = name == ProgramName::Vrrpd && position_of("check-config", before).is_none();
         arg.to_str().is_some_and(|arg| subcommand::exists(arg, has_builtins))
     };
-    let (items, mut subcommand_args) = getopt::read_to_verb(&mut command, args, is_subcommand);
-    if let Some(output) = info::at_once(name, &items) {
+    let (items, mut subcommand_args) = getopt::read_to_subcommand(&mut command, args, is_subcommand);
+    if let Some(output) = info::first_output(name, &items) {
         return Err(output);
     }
     if let Some(position) = position_of(getopt::GENHASH, &items) {
@@ -147,7 +148,7 @@ fn position_of(option: &str, items: &[Item]) -> Option<usize> {
 fn args_after(items: &[Item], position: usize) -> impl Iterator<Item = OsString> {
     items[position + 1..].iter().filter_map(|item| match item {
         Item::Operand(arg) => Some(arg.clone()),
-        Item::Option(..) | Item::Fault(_) => None,
+        Item::Option(..) | Item::Error(_) => None,
     })
 }
 
@@ -159,7 +160,7 @@ fn without_options(name: ProgramName, action: Action) -> Invocation {
 
 fn reject_invalid_options(items: &[Item]) -> Result<(), Outcome> {
     let message = |item: &Item| match item {
-        Item::Fault(error) => Some(error.to_string()),
+        Item::Error(error) => Some(error.to_string()),
         Item::Option(..) | Item::Operand(_) => None,
     };
     let messages: Vec<String> = items.iter().filter_map(message).collect();
@@ -168,7 +169,7 @@ fn reject_invalid_options(items: &[Item]) -> Result<(), Outcome> {
 
 fn from_flags(name: ProgramName, flags: &Flags, items: &[Item]) -> Result<Invocation, Outcome> {
     if let Some(format) =
-        flags.message_format.as_ref().filter(|format| MessageFormat::named(format).is_none())
+        flags.message_format.as_ref().filter(|format| MessageFormat::from_name(format).is_none())
     {
         let known = "human, short, json, log, sarif, github and gitlab";
         let message = format!("--message-format: no format `{}`; there are {known}", format.display());
@@ -176,8 +177,8 @@ fn from_flags(name: ProgramName, flags: &Flags, items: &[Item]) -> Result<Invoca
     }
     let mut warnings = Vec::new();
     let judging =
-        Judging::of(&flags.allow, &flags.deny).map_err(|error| Outcome::error(Exit::Failure, error))?;
-    let options = Options { judging, ..Options::new(name, flags, &mut warnings) };
+        LintPolicy::new(&flags.allow, &flags.deny).map_err(|error| Outcome::error(Exit::Failure, error))?;
+    let options = Options { lint_policy: judging, ..Options::new(name, flags, &mut warnings) };
     let has_bad_facility =
         flags.log_facility.is_some() && warnings.iter().any(|line| line.contains("facility"));
     warn_about_ignored_options(items, &mut warnings);
@@ -213,7 +214,7 @@ fn select_action(flags: &Flags, options: &Options, warnings: &mut Vec<String>) -
         if flags.operands.is_empty() {
             return Err(Outcome::error(Exit::Failure, "--cluster: expected the configurations of its nodes"));
         }
-        let nodes = nodes::named(&flags.operands)
+        let nodes = nodes::name_nodes(&flags.operands)
             .map_err(|error| Outcome::error(Exit::Failure, format!("--cluster: {error}")))?;
         return Ok(Action::CheckCluster { nodes });
     }

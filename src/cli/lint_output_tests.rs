@@ -4,16 +4,15 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::PathBuf;
 
-use super::check::{judged, judged_together};
-use super::{MessageFormat, Options, ProgramName, parse, told};
+use super::check::{check_files, check_nodes};
+use super::{MessageFormat, Options, ProgramName, parse, render_problems};
 
 fn options() -> Options {
     parse(ProgramName::of(None), ["--check-config".into()] as [OsString; 1]).unwrap().options
 }
 
 /// Returns the output of `--check-config` for one file, or with `--cluster` for several.
-//=> output
-fn said(files: &[(&str, &str)]) -> String {
+fn output(files: &[(&str, &str)]) -> String {
     let directory = tempfile::tempdir().unwrap();
     let nodes = files.iter().map(|(name, text)| {
         let file = directory.path().join(format!("{name}.conf"));
@@ -23,13 +22,13 @@ fn said(files: &[(&str, &str)]) -> String {
     let nodes: Vec<(String, PathBuf)> = nodes.collect();
     let (status, problems, roles) = match &nodes[..] {
         [(_, file)] => {
-            let (status, problems) = judged(&options(), std::slice::from_ref(file));
+            let (status, problems) = check_files(&options(), std::slice::from_ref(file));
             (status, problems, String::new())
         }
-        _ => judged_together(&options(), &nodes),
+        _ => check_nodes(&options(), &nodes),
     };
     assert_eq!(status, 0, "lints do not change the exit status");
-    let text = told(&problems, MessageFormat::Human, false) + &roles;
+    let text = render_problems(&problems, MessageFormat::Human, false) + &roles;
     text.replace(&format!("{}/", directory.path().display()), "")
 }
 
@@ -51,7 +50,7 @@ fn instance(name: &str, priority: u8, lines: &str, address: &str) -> String {
 fn a_weight_that_is_too_small() {
     let track = "    track_script {\n        chk weight -5\n    }\n";
     let check = "vrrp_script chk {\n    script /bin/true\n    interval 2\n}\n\n".to_owned();
-    insta::assert_snapshot!(said(&[("a", &(check + &instance("web", 150, track, "10.0.0.100")))]), @r"
+    insta::assert_snapshot!(output(&[("a", &(check + &instance("web", 150, track, "10.0.0.100")))]), @r"
     warning[weight-too-small]: whatever fails, the priority stays at 145 or above: a backup of 100 does not take over
       --> a.conf:10:5
        |
@@ -67,7 +66,7 @@ fn equal_priorities_and_peers_of_one_side() {
             format!("    unicast_src_ip 10.0.0.{own}\n    unicast_peer {{\n        10.0.0.{peer}\n    }}\n");
         instance("web", 100, &lines, "10.0.0.100")
     };
-    insta::assert_snapshot!(said(&[("a", &node(1, 2)), ("b", &node(2, 3))]), @r"
+    insta::assert_snapshot!(output(&[("a", &node(1, 2)), ("b", &node(2, 3))]), @r"
     warning[equal-priority]: b has priority 100 too: the node with the higher address becomes MASTER
      --> a.conf:4:5
       |
@@ -86,7 +85,7 @@ fn equal_priorities_and_peers_of_one_side() {
 #[test]
 fn two_clusters_on_one_virtual_router_id() {
     let files = [instance("web", 150, "", "10.0.0.100"), instance("mail", 100, "", "10.0.0.200")];
-    insta::assert_snapshot!(said(&[("a", &files[0]), ("b", &files[1])]), @r"
+    insta::assert_snapshot!(output(&[("a", &files[0]), ("b", &files[1])]), @r"
     warning[alone]: no other node has a virtual router of this one
      --> a.conf:5:5
       |

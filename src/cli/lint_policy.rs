@@ -19,16 +19,13 @@ use super::{Exit, patterns};
 const WARNINGS: &str = "warnings";
 /// File permissions are only checked below this directory. Elsewhere they say nothing about the installed
 /// file.
-//=> SYSTEM_CONFIG_DIR
-const INSTALLED: &str = "/etc";
+const SYSTEM_CONFIG_DIR: &str = "/etc";
 /// Starts a comment that lists the codes allowed on its own line and the next one.
-//=> ALLOW_COMMENT
-const ALLOWED_HERE: &str = "vrrpd: allow ";
+const ALLOW_COMMENT: &str = "vrrpd: allow ";
 
 /// The diagnostic codes given to `--allow` and `--deny`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-//=> LintPolicy
-pub struct Judging {
+pub struct LintPolicy {
     allowed: Vec<String>,
     denied: Vec<String>,
 }
@@ -42,10 +39,9 @@ pub(super) struct UnknownCode {
     similar: Option<&'static str>,
 }
 
-impl Judging {
+impl LintPolicy {
     /// Parses the comma-separated codes given to `--allow` and `--deny`.
-    //=> new
-    pub(super) fn of(allowed: &[OsString], denied: &[OsString]) -> Result<Self, UnknownCode> {
+    pub(super) fn new(allowed: &[OsString], denied: &[OsString]) -> Result<Self, UnknownCode> {
         Ok(Self {
             allowed: parse_codes("--allow", allowed, &[])?,
             denied: parse_codes("--deny", denied, &[WARNINGS])?,
@@ -53,11 +49,15 @@ impl Judging {
     }
 
     /// Runs the lints on `model` and adds their findings to `problems`. Then removes the allowed warnings.
-    //=> run_lints
-    pub(super) fn judge(&self, request: &Request<'_>, model: Option<&Model>, problems: &mut Vec<Problem>) {
+    pub(super) fn run_lints(
+        &self,
+        request: &Request<'_>,
+        model: Option<&Model>,
+        problems: &mut Vec<Problem>,
+    ) {
         let mut findings = model.map(lint::lint).unwrap_or_default();
         findings.extend(model.into_iter().flat_map(patterns::findings));
-        let is_exposed = model.is_some_and(has_password) && request.file.starts_with(INSTALLED);
+        let is_exposed = model.is_some_and(has_password) && request.file.starts_with(SYSTEM_CONFIG_DIR);
         if is_exposed {
             let outline = Outline::of(request);
             if outline.files().any(is_readable) {
@@ -65,18 +65,17 @@ impl Judging {
                 problems.extend(outline.warning("readable-password", ("", "", ""), text));
             }
         }
-        self.place(request, findings.iter(), problems);
+        self.add_findings(request, findings.iter(), problems);
     }
 
     /// Adds `findings` to `problems`, located in the request's files. Then removes the allowed warnings.
-    //=> add_findings
-    pub(super) fn place<'f>(
+    pub(super) fn add_findings<'f>(
         &self,
         request: &Request<'_>,
         findings: impl Iterator<Item = &'f Finding>,
         problems: &mut Vec<Problem>,
     ) {
-        problems.extend(placed(request, findings));
+        problems.extend(locate(request, findings));
         let mut files = HashMap::new();
         problems.retain(|problem| {
             let is_allowed =
@@ -119,8 +118,7 @@ fn parse_codes(
 }
 
 /// Converts lint findings to warnings with file and line.
-//=> locate
-pub(super) fn placed<'f>(request: &Request<'_>, findings: impl Iterator<Item = &'f Finding>) -> Vec<Problem> {
+pub(super) fn locate<'f>(request: &Request<'_>, findings: impl Iterator<Item = &'f Finding>) -> Vec<Problem> {
     let mut findings = findings.peekable();
     if findings.peek().is_none() {
         return Vec::new();
@@ -153,7 +151,7 @@ fn is_allowed_at(problem: &Problem, files: &mut HashMap<Arc<Path>, Vec<String>>)
     });
     let allows = |number: usize| {
         let line = number.checked_sub(1).and_then(|index| lines.get(index));
-        let codes = line.and_then(|line| line.split_once(ALLOWED_HERE)).map(|(_, codes)| codes);
+        let codes = line.and_then(|line| line.split_once(ALLOW_COMMENT)).map(|(_, codes)| codes);
         codes.is_some_and(|codes| codes.split([' ', ',']).any(|code| code == problem.code))
     };
     let line = problem.line as usize;
@@ -169,38 +167,35 @@ mod tests {
     const FILE: &str = "vrrp_instance a {\n interface eth0\n virtual_router_id 1\n version 3\n advert_int 0.01\n \
                         virtual_ipaddress {\n 10.0.0.1/24\n }\n}\n";
 
-    //=> check
-    fn judged(text: &str, allowed: &str, denied: &str) -> (Vec<String>, u8) {
+    fn check(text: &str, allowed: &str, denied: &str) -> (Vec<String>, u8) {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("keepalived.conf");
         fs::write(&file, text).unwrap();
         let words = |words: &str| {
             words.split(' ').filter(|word| !word.is_empty()).map(OsString::from).collect::<Vec<_>>()
         };
-        let judging = Judging::of(&words(allowed), &words(denied)).unwrap();
+        let judging = LintPolicy::new(&words(allowed), &words(denied)).unwrap();
         let request = Request::offline(&file);
         let reading = read(&request);
         let mut problems = reading.problems.clone();
-        judging.judge(&request, reading.model.as_ref(), &mut problems);
+        judging.run_lints(&request, reading.model.as_ref(), &mut problems);
         let places =
             problems.iter().map(|problem| format!("{}:{}:{}", problem.line, problem.column, problem.code));
         (places.collect(), judging.status(reading.exit_status(), &problems))
     }
 
     #[test]
-    //=> lints_point_at_their_keyword_and_fail_the_check_when_denied
-    fn lints_stand_at_their_keywords_and_count_when_they_are_denied() {
+    fn lints_point_at_their_keyword_and_fail_the_check_when_denied() {
         let found = vec!["5:2:short-interval".to_owned()];
-        assert_eq!(judged(FILE, "", ""), (found.clone(), 0));
-        assert_eq!(judged(FILE, "", "short-interval"), (found.clone(), 5));
-        assert_eq!(judged(FILE, "", "warnings"), (found.clone(), 5));
-        assert_eq!(judged(FILE, "", "address-twice"), (found, 0));
-        assert_eq!(judged(FILE, "short-interval", "warnings"), (vec![], 0));
+        assert_eq!(check(FILE, "", ""), (found.clone(), 0));
+        assert_eq!(check(FILE, "", "short-interval"), (found.clone(), 5));
+        assert_eq!(check(FILE, "", "warnings"), (found.clone(), 5));
+        assert_eq!(check(FILE, "", "address-twice"), (found, 0));
+        assert_eq!(check(FILE, "short-interval", "warnings"), (vec![], 0));
     }
 
     #[test]
-    //=> a_bmc_password_counts_as_a_password
-    fn the_password_of_a_management_board_is_one() {
+    fn a_bmc_password_counts_as_a_password() {
         for (param, is_secret) in [
             ("password secret", true),
             ("passwd secret", true),
@@ -227,14 +222,13 @@ mod tests {
     }
 
     #[test]
-    //=> a_comment_allows_a_lint_on_its_line_and_the_next
-    fn a_comment_allows_them_at_its_line_and_below() {
+    fn a_comment_allows_a_lint_on_its_line_and_the_next() {
         for comment in [
             " advert_int 0.01 # vrrpd: allow short-interval",
             " # vrrpd: allow short-interval, address-twice\n advert_int 0.01",
         ] {
             assert_eq!(
-                judged(&FILE.replace(" advert_int 0.01", comment), "", "warnings"),
+                check(&FILE.replace(" advert_int 0.01", comment), "", "warnings"),
                 (vec![], 0),
                 "{comment}"
             );
@@ -242,22 +236,20 @@ mod tests {
     }
 
     #[test]
-    //=> an_invalid_regex_is_reported_at_its_real_server
-    fn a_regex_that_nothing_can_match_stands_at_its_real_server() {
+    fn an_invalid_regex_is_reported_at_its_real_server() {
         let file = |regex: &str| {
             let check = format!("HTTP_GET {{\n url {{\n path /\n regex {regex}\n }}\n }}");
             let server =
                 "virtual_server 10.0.0.1 80 {\n delay_loop 9\n lb_algo rr\n lb_kind NAT\n protocol TCP\n";
             format!("{server} real_server 10.0.1.1 80 {{\n {check}\n }}\n}}\n")
         };
-        assert_eq!(judged(&file("a(b"), "", ""), (vec!["6:2:unusable-regex".to_owned()], 0));
-        assert_eq!(judged(&file("a(b)"), "", ""), (vec![], 0));
+        assert_eq!(check(&file("a(b"), "", ""), (vec!["6:2:unusable-regex".to_owned()], 0));
+        assert_eq!(check(&file("a(b)"), "", ""), (vec![], 0));
     }
 
     #[test]
-    //=> an_unknown_code_gets_a_suggestion
-    fn a_code_that_nothing_has_is_named() {
-        let wrong = Judging::of(&[], &["short-intervall".into()]).unwrap_err();
+    fn an_unknown_code_gets_a_suggestion() {
+        let wrong = LintPolicy::new(&[], &["short-intervall".into()]).unwrap_err();
         assert_eq!(wrong.to_string(), "--deny: no code `short-intervall`; did you mean short-interval?");
     }
 }

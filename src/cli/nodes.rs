@@ -14,8 +14,7 @@ pub(super) struct DuplicateName {
 
 /// Pairs each file with a node name. The name comes from `NAME=FILE`, else from the file's stem, or from its
 /// directory if several files have the same stem.
-//=> name_nodes
-pub(super) fn named(args: &[OsString]) -> Result<Vec<(String, PathBuf)>, DuplicateName> {
+pub(super) fn name_nodes(args: &[OsString]) -> Result<Vec<(String, PathBuf)>, DuplicateName> {
     let split = |arg: &OsString| {
         let parts = arg.to_str().filter(|_| !Path::new(arg).exists()).and_then(|arg| arg.split_once('='));
         match parts {
@@ -46,10 +45,9 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> nodes_are_named_explicitly_or_after_their_file_or_directory
-    fn nodes_are_called_by_their_names_files_or_folders() {
+    fn nodes_are_named_explicitly_or_after_their_file_or_directory() {
         let names = |args: &[&str]| {
-            let nodes = named(&args.iter().map(OsString::from).collect::<Vec<_>>());
+            let nodes = name_nodes(&args.iter().map(OsString::from).collect::<Vec<_>>());
             nodes.map(|nodes| nodes.into_iter().map(|(name, _)| name).collect::<Vec<_>>().join(" "))
         };
         assert_eq!(names(&["a.conf", "x/b.conf"]).unwrap(), "a b");

@@ -8,7 +8,7 @@ use vrrpd_sys::log::Facility;
 
 use super::flags::Flags;
 use super::getopt;
-use super::lint_policy::Judging;
+use super::lint_policy::LintPolicy;
 use super::message::MessageFormat;
 use super::program_name::ProgramName;
 
@@ -72,8 +72,7 @@ pub struct Options {
     /// `--message-format`. The default depends on the mode and on whether stderr is a terminal.
     pub message_format: Option<MessageFormat>,
     /// The codes given to `--allow` and `--deny`.
-    //=> lint_policy
-    pub judging: Judging,
+    pub lint_policy: LintPolicy,
 }
 
 impl Options {
@@ -121,8 +120,8 @@ impl Options {
             snmp: flags.snmp,
             snmp_socket: flags.snmp_agent_socket.as_ref().map(|path| path.to_string_lossy().into_owned()),
             umask: flags.umask.as_deref().and_then(|arg| umask(arg, warnings)),
-            message_format: flags.message_format.as_deref().and_then(MessageFormat::named),
-            judging: Judging::default(),
+            message_format: flags.message_format.as_deref().and_then(MessageFormat::from_name),
+            lint_policy: LintPolicy::default(),
         }
     }
 
@@ -198,8 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> a_umask_may_be_decimal_octal_or_hexadecimal
-    fn a_mask_is_a_number_of_any_base_c_knows() {
+    fn a_umask_may_be_decimal_octal_or_hexadecimal() {
         let cases = [
             ("022", Some(0o22)),
             ("18", Some(18)),

@@ -43,8 +43,7 @@ impl Outcome {
     }
 
     /// Prints both texts and returns the exit status.
-    //=> print
-    pub fn tell(&self) -> u8 {
+    pub fn print(&self) -> u8 {
         print(&mut io::stdout().lock(), &self.out);
         print(&mut io::stderr().lock(), &self.err);
         self.status
@@ -64,8 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> a_closed_pipe_does_not_cause_a_panic
-    fn a_reader_who_left_ends_the_writing_without_a_panic() {
+    fn a_closed_pipe_does_not_cause_a_panic() {
         let (reader, mut writer) = io::pipe().unwrap();
         drop(reader);
         print(&mut writer, "text\n");

@@ -4,7 +4,7 @@
 use vrrpd_config::lint::{Finding, name_of_service};
 use vrrpd_model::config::Model;
 use vrrpd_model::config::virtual_server::Checker;
-use vrrpd_sys::checker::fault_of_pattern;
+use vrrpd_sys::checker::pattern_error;
 
 /// Returns a finding for each invalid pattern. Finds nothing if this host lacks the regex library.
 pub(super) fn findings(model: &Model) -> Vec<Finding> {
@@ -15,7 +15,7 @@ pub(super) fn findings(model: &Model) -> Vec<Finding> {
                 Checker::Http(check) => Some(check),
                 _ => None,
             });
-            for reason in checks.flat_map(|check| &check.urls).filter_map(fault_of_pattern) {
+            for reason in checks.flat_map(|check| &check.urls).filter_map(pattern_error) {
                 found.push(Finding {
                     code: "unusable-regex",
                     block: "virtual_server",

@@ -24,8 +24,7 @@ impl ProgramName {
     }
 
     /// Returns the process name that `ps` and `pidof` show.
-    //=> process_name
-    pub const fn of_process(self) -> &'static CStr {
+    pub const fn process_name(self) -> &'static CStr {
         match self {
             Self::Vrrpd => c"vrrpd",
             Self::Keepalived => c"keepalived",
@@ -55,8 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> the_name_is_the_last_component_of_argv0
-    fn the_last_part_of_the_first_word_is_the_name() {
+    fn the_name_is_the_last_component_of_argv0() {
         for (word, want) in [
             ("keepalived", ProgramName::Keepalived),
             ("/usr/sbin/keepalived", ProgramName::Keepalived),

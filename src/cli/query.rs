@@ -7,7 +7,7 @@ use std::time::Duration;
 use chrono::Utc;
 use vrrpd_control::api::{self, Change, Node};
 use vrrpd_control::client::{self, ClientError, Reply, Written};
-use vrrpd_control::{is_called, text};
+use vrrpd_control::{matches_server_name, text};
 
 use super::{Exit, Outcome, Query};
 
@@ -71,7 +71,7 @@ fn describe(error: &ClientError, socket: &Path) -> String {
             let hint = "one does that runs without `control off` in `global_defs`";
             format!("no daemon answers at {}: {cause}; {hint}", socket.display())
         }
-        ClientError::Rejected(_, cause) => text::plain(&cause.to_string()),
+        ClientError::Rejected(_, cause) => text::escape(&cause.to_string()),
     }
 }
 
@@ -96,7 +96,8 @@ fn watch(socket: &Path, names: &[String], json: bool) -> Result<(), ClientError>
 
 /// Formats one line of the event stream. Returns `None` if it does not concern any of `names`.
 fn format_event(line: &str, names: &[String], json: bool) -> Option<String> {
-    let is_wanted = |name: &String| names.is_empty() || names.iter().any(|wanted| is_called(name, wanted));
+    let is_wanted =
+        |name: &String| names.is_empty() || names.iter().any(|wanted| matches_server_name(name, wanted));
     if let Ok(change) = serde_json::from_str::<Change>(line) {
         let format = || if json { line.to_owned() } else { text::change(&change) + "\n" };
         return is_wanted(&change.name).then(format);

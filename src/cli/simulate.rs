@@ -6,10 +6,10 @@ use std::{fs, io};
 
 use clap::{CommandFactory, Parser};
 use vrrpd_config::{Level, Request, read};
-use vrrpd_simulate::scenario::{Kind, Node, Plan, Report, try_out};
+use vrrpd_simulate::scenario::{Kind, Node, Plan, Report, run_scenario};
 
-use super::message::{MessageFormat, told};
-use super::nodes::named;
+use super::message::{MessageFormat, render_problems};
+use super::nodes::name_nodes;
 use super::{Exit, Outcome, getopt};
 
 /// The parsed arguments of `--simulate`.
@@ -105,22 +105,26 @@ pub(super) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Simulati
         ));
     }
     let output = flags.output.map(PathBuf::from);
-    if let Some(path) = output.as_ref().filter(|path| !is_picture(path) && !has_end(path, "json")) {
+    if let Some(path) = output.as_ref().filter(|path| !is_picture(path) && !has_extension(path, "json")) {
         return Err(Outcome::usage(format!(
             "--output {}: expected a name that ends in .svg or .json",
             path.display()
         )));
     }
-    Ok(Simulation { nodes: named(&flags.operands).map_err(Outcome::usage)?, plan, output, json: flags.json })
+    Ok(Simulation {
+        nodes: name_nodes(&flags.operands).map_err(Outcome::usage)?,
+        plan,
+        output,
+        json: flags.json,
+    })
 }
 
-//=> has_extension
-fn has_end(path: &Path, wanted: &str) -> bool {
+fn has_extension(path: &Path, wanted: &str) -> bool {
     path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case(wanted))
 }
 
 fn is_picture(path: &Path) -> bool {
-    has_end(path, "svg")
+    has_extension(path, "svg")
 }
 
 /// Runs the simulation. The exit status is 0 if all expectations hold, 1 if not, 2 for a usage error, and
@@ -130,7 +134,7 @@ pub fn simulate(arguments: &Simulation) -> Outcome {
         Ok(nodes) => nodes,
         Err(outcome) => return outcome,
     };
-    let report = match try_out(nodes, &arguments.plan) {
+    let report = match run_scenario(nodes, &arguments.plan) {
         Ok(report) => report,
         Err(error) => return Outcome::usage(error),
     };
@@ -148,7 +152,7 @@ pub fn simulate(arguments: &Simulation) -> Outcome {
 }
 
 fn write(path: &Path, report: &Report) -> io::Result<()> {
-    fs::write(path, if is_picture(path) { report.picture() } else { report.json() })
+    fs::write(path, if is_picture(path) { report.svg() } else { report.json() })
 }
 
 fn node((name, file): &(String, PathBuf)) -> Result<Node, Outcome> {
@@ -161,7 +165,7 @@ fn node((name, file): &(String, PathBuf)) -> Result<Node, Outcome> {
         namespace: None,
     });
     let status = reading.exit_status();
-    let problems = told(&reading.problems, MessageFormat::Short, false);
+    let problems = render_problems(&reading.problems, MessageFormat::Short, false);
     reading.for_start().map(|model| Node { name: name.clone(), model }).map_err(|refusal| Outcome {
         err: problems,
         status: status.max(refusal.status),

@@ -9,8 +9,8 @@ use std::time::Duration;
 use clap::builder::{PossibleValuesParser, Resettable, TypedValueParser};
 use clap::error::{ContextKind, ContextValue};
 use clap::{Arg, ArgAction, Args, CommandFactory, FromArgMatches, Subcommand as _, ValueEnum, ValueHint};
-use vrrpd_control::api::Awaited;
-use vrrpd_control::{Order, ServerDuty, ServerWish};
+use vrrpd_control::api::WaitCondition;
+use vrrpd_control::{ControlCommand, RealServerAction, RealServerCommand};
 use vrrpd_model::text::{nearest, visible};
 use vrrpd_proto::engine::ServiceAction;
 
@@ -85,7 +85,7 @@ pub enum Query {
         name: String,
         /// The condition to wait for
         #[arg(ignore_case = true)]
-        #[arg(value_parser = PossibleValuesParser::new(Awaited::WORDS).map(|state| state.to_ascii_lowercase()))]
+        #[arg(value_parser = PossibleValuesParser::new(WaitCondition::NAMES).map(|state| state.to_ascii_lowercase()))]
         state: String,
         /// Give up after this many seconds
         #[arg(long, value_name = "SECONDS", default_value = "30", value_parser = duration::parse_timeout)]
@@ -285,38 +285,51 @@ impl CommandArgs {
     ///
     /// # Errors
     /// A usage error that clap cannot detect, because it depends on the value of an argument.
-    pub(super) fn into_command(self) -> Result<(Order, bool), Outcome> {
+    pub(super) fn into_command(self) -> Result<(ControlCommand, bool), Outcome> {
         let (command, json) = match self {
-            Self::Reload { json } => (Order::Reload {}, json),
-            Self::Upgrade { json } => (Order::Upgrade {}, json),
+            Self::Reload { json } => (ControlCommand::Reload {}, json),
+            Self::Upgrade { json } => (ControlCommand::Upgrade {}, json),
             Self::Announce { instances: Instances { names, all }, json } => {
-                (Order::Announce { names, all }, json)
+                (ControlCommand::Announce { names, all }, json)
             }
-            Self::Fenced { names, json } => (Order::Fenced { names }, json),
+            Self::Fenced { names, json } => (ControlCommand::Fenced { names }, json),
             Self::Service { name, action, lasts, json } => {
-                (Order::Service { name, action, lasts: lasts.map(u64::from) }, json)
+                (ControlCommand::Service { name, action, lasts: lasts.map(u64::from) }, json)
             }
-            Self::Switchover { instances: Instances { names, all }, back, release, force, lasts, json } => {
-                (Order::Switchover { names, all, release, force, back, lasts: lasts.map(u64::from) }, json)
-            }
+            Self::Switchover { instances: Instances { names, all }, back, release, force, lasts, json } => (
+                ControlCommand::Switchover { names, all, release, force, back, lasts: lasts.map(u64::from) },
+                json,
+            ),
             Self::Maintenance { mode, instances, reason, lasts, until_boot, release, force, json } => {
                 let Instances { names, all } = instances;
                 let on = mode == MaintenanceMode::On;
                 let reason = reason.unwrap_or_default();
                 let lasts = lasts.map(u64::from);
-                (Order::Maintenance { on, names, all, reason, lasts, until_boot, release, force }, json)
+                (
+                    ControlCommand::Maintenance { on, names, all, reason, lasts, until_boot, release, force },
+                    json,
+                )
             }
             Self::Server { virtual_server, real_server, action, weight, seconds, reason, json } => {
                 let task = match (action, weight) {
-                    (ServerAction::Drain, None) => ServerDuty::Drain,
-                    (ServerAction::Ready, None) => ServerDuty::Ready,
-                    (ServerAction::Weight, Some(weight)) => ServerDuty::Weight(weight),
+                    (ServerAction::Drain, None) => RealServerAction::Drain,
+                    (ServerAction::Ready, None) => RealServerAction::Ready,
+                    (ServerAction::Weight, Some(weight)) => RealServerAction::Weight(weight),
                     _ => return Err(Outcome::usage("error: only `weight` takes a number")),
                 };
-                (Order::Server(ServerWish { virtual_server, real_server, task, seconds, reason }), json)
+                (
+                    ControlCommand::Server(RealServerCommand {
+                        virtual_server,
+                        real_server,
+                        task,
+                        seconds,
+                        reason,
+                    }),
+                    json,
+                )
             }
         };
-        let command = command.check().map_err(|error| Outcome::usage(format!("error: {error}")))?;
+        let command = command.validate().map_err(|error| Outcome::usage(format!("error: {error}")))?;
         Ok((command, json))
     }
 }
@@ -400,7 +413,7 @@ fn parse_expectation(arg: &str) -> Result<(String, String), &'static str> {
 }
 
 fn service_action_parser() -> impl TypedValueParser<Value = ServiceAction> {
-    PossibleValuesParser::new(ServiceAction::ALL.map(ServiceAction::word)).try_map(|name| {
-        ServiceAction::ALL.into_iter().find(|action| action.word() == name).ok_or("unknown action")
+    PossibleValuesParser::new(ServiceAction::ALL.map(ServiceAction::as_str)).try_map(|name| {
+        ServiceAction::ALL.into_iter().find(|action| action.as_str() == name).ok_or("unknown action")
     })
 }

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::time::Duration;
 
-use vrrpd_control::{Order, ServerDuty, ServerWish};
+use vrrpd_control::{ControlCommand, RealServerAction, RealServerCommand};
 
 use super::ProgramName::{Keepalived, Vrrpd};
 use super::{Action, Invocation, Outcome, ProgramName, Query, definition, parse};
@@ -16,7 +16,7 @@ fn action(line: &str) -> Action {
     parse_as(Vrrpd, line).unwrap_or_else(|outcome| panic!("{line}: {outcome:?}")).action
 }
 
-fn command(line: &str) -> Order {
+fn command(line: &str) -> ControlCommand {
     match action(line) {
         Action::Command { command, .. } => command,
         other => panic!("{line}: {other:?}"),
@@ -172,16 +172,16 @@ fn commands_round_trip_through_their_requests() {
         "service restart manage",
     ] {
         let command = command(line);
-        let (path, body) = command.request();
+        let (path, body) = command.to_request();
         let name = path.strip_prefix("/v1/").unwrap();
         assert!(line.starts_with(name));
-        assert_eq!(Order::of_request(name, body.as_bytes()), Ok(command));
+        assert_eq!(ControlCommand::from_request(name, body.as_bytes()), Ok(command));
     }
 }
 
 #[test]
 fn a_plain_switchover_has_no_field_that_the_released_daemon_rejects() {
-    assert!(!command("switchover web").request().1.contains("force"));
+    assert!(!command("switchover web").to_request().1.contains("force"));
 }
 
 #[test]
@@ -222,15 +222,15 @@ fn incomplete_or_contradictory_commands_are_usage_errors() {
 #[test]
 fn server_takes_an_action_and_names_what_is_wrong() {
     let server = |arguments: &str| match command(&format!("server {arguments}")) {
-        Order::Server(command) => command,
+        ControlCommand::Server(command) => command,
         other => panic!("{arguments}: {other:?}"),
     };
     let drain = server("10.0.0.100:80 10.0.0.5:80 drain --for 2h --reason=disk");
     assert_eq!(
         (drain.task, drain.seconds, drain.reason.as_deref()),
-        (ServerDuty::Drain, Some(7200), Some("disk"))
+        (RealServerAction::Drain, Some(7200), Some("disk"))
     );
-    assert_eq!(server("fwmark:3 10.0.0.5:80 weight 7").task, ServerDuty::Weight(7));
+    assert_eq!(server("fwmark:3 10.0.0.5:80 weight 7").task, RealServerAction::Weight(7));
     for (line, message) in [
         ("server", "<VIRTUAL_SERVER>"),
         ("server fwmark:3 drain", "<ACTION>"),
@@ -245,5 +245,9 @@ fn server_takes_an_action_and_names_what_is_wrong() {
     ] {
         assert!(usage_error(line).contains(message), "{line}: {}", usage_error(line));
     }
-    assert!(Order::Server(ServerWish { reason: Some("a\nb".to_owned()), ..drain }).check().is_err());
+    assert!(
+        ControlCommand::Server(RealServerCommand { reason: Some("a\nb".to_owned()), ..drain })
+            .validate()
+            .is_err()
+    );
 }

@@ -9,23 +9,21 @@ use vrrpd_sys::log::Facility;
 use super::flags::Flags;
 use super::*;
 
-//=> args
-fn words(line: &str) -> Vec<OsString> {
+fn args(line: &str) -> Vec<OsString> {
     line.split_whitespace().map(OsString::from).collect()
 }
 
 fn run(line: &str) -> Invocation {
-    parse(ProgramName::Vrrpd, words(line)).unwrap_or_else(|outcome| panic!("{line}: {outcome:?}"))
+    parse(ProgramName::Vrrpd, args(line)).unwrap_or_else(|outcome| panic!("{line}: {outcome:?}"))
 }
 
 fn stopped(line: &str) -> Outcome {
-    parse(ProgramName::Vrrpd, words(line))
+    parse(ProgramName::Vrrpd, args(line))
         .map_or_else(|outcome| outcome, |invocation| panic!("{line}: {invocation:?}"))
 }
 
 #[test]
-//=> the_option_definitions_are_consistent
-fn clap_has_no_complaint_about_the_table_of_options() {
+fn the_option_definitions_are_consistent() {
     Flags::command().debug_assert();
 }
 
@@ -60,7 +58,7 @@ fn the_options_of_a_service_unit_reach_the_daemon() {
         namespace: None,
         umask: Some(0o22),
         message_format: None,
-        judging: Judging::default(),
+        lint_policy: LintPolicy::default(),
     };
     assert_eq!((parsed.action, parsed.options, parsed.warnings), (Action::Run, want, vec![]));
 }
@@ -100,8 +98,7 @@ fn a_config_test_takes_its_log_only_attached() {
 }
 
 #[test]
-//=> a_misspelt_subcommand_starts_no_daemon
-fn a_verb_that_is_misspelt_starts_no_daemon() {
+fn a_misspelt_subcommand_starts_no_daemon() {
     let outcome = stopped("-n stauts");
     assert_eq!(outcome.err, "there is no `stauts`; did you mean `vrrpd status`?\n");
     assert_eq!(outcome.status, Exit::Usage.code());
@@ -109,8 +106,7 @@ fn a_verb_that_is_misspelt_starts_no_daemon() {
 }
 
 #[test]
-//=> the_fenced_option_takes_one_node_and_no_subcommand
-fn the_option_that_confirms_a_fenced_node_takes_one_and_no_verb_beside_it() {
+fn the_fenced_option_takes_one_node_and_no_subcommand() {
     assert!(matches!(run("--fenced node1").action, Action::Command { .. }));
     for more in ["--fenced node2", "status", "node2"] {
         let outcome = stopped(&format!("--fenced node1 {more}"));
@@ -120,8 +116,7 @@ fn the_option_that_confirms_a_fenced_node_takes_one_and_no_verb_beside_it() {
 }
 
 #[test]
-//=> check_config_takes_files_as_operands_and_defaults_to_f
-fn check_config_takes_files_as_words_and_falls_back_to_that_of_f() {
+fn check_config_takes_files_as_operands_and_defaults_to_f() {
     let check = |files: &[&str]| Action::CheckConfig { files: files.iter().map(PathBuf::from).collect() };
     assert_eq!(run("--check-config a b").action, check(&["a", "b"]));
     assert_eq!(run("a --check-config b -f c").action, check(&["a", "b"]));
@@ -130,8 +125,7 @@ fn check_config_takes_files_as_words_and_falls_back_to_that_of_f() {
 }
 
 #[test]
-//=> every_invalid_option_is_reported_with_status_1
-fn all_faults_are_named_and_exit_1() {
+fn every_invalid_option_is_reported_with_status_1() {
     let outcome = stopped("-Z --bogus -n -f");
     assert_eq!(outcome.err, "Unknown option -Z\nUnknown option --bogus\nMissing parameter for option -f\n");
     assert_eq!((outcome.out.as_str(), outcome.status), ("", Exit::Failure.code()));
@@ -173,8 +167,7 @@ fn signum_prints_the_numbers_that_scripts_send() {
 }
 
 #[test]
-//=> version_and_help_options_print_to_stderr_and_end_parsing
-fn version_and_help_answer_on_stderr_and_read_no_further() {
+fn version_and_help_options_print_to_stderr_and_end_parsing() {
     let version = stopped("-v -Z");
     assert!(version.err.starts_with(concat!("vrrpd v", env!("CARGO_PKG_VERSION"), "\n")), "{}", version.err);
     assert_eq!((version.out.as_str(), version.status), ("", Exit::Success.code()));
@@ -192,7 +185,7 @@ fn version_and_help_answer_on_stderr_and_read_no_further() {
 
 #[test]
 fn under_keepalived_s_name_tools_find_the_version_and_the_builds_that_they_look_for() {
-    let version = parse(ProgramName::Keepalived, words("-v")).unwrap_err();
+    let version = parse(ProgramName::Keepalived, args("-v")).unwrap_err();
     let mut first = version.err.split(' ');
     assert_eq!((first.next(), first.next()), (Some("Keepalived"), Some("v2.4.3")), "{}", version.err);
     for option in ["--enable-json", "--enable-nftables"] {
@@ -202,7 +195,7 @@ fn under_keepalived_s_name_tools_find_the_version_and_the_builds_that_they_look_
 
 #[test]
 fn the_version_lists_features_in_keepalived_s_words() {
-    let version = parse(ProgramName::Vrrpd, words("-v")).unwrap_err().err;
+    let version = parse(ProgramName::Vrrpd, args("-v")).unwrap_err().err;
     for (label, features) in [
         ("configure options:", "--enable-bfd --enable-snmp --enable-snmp-rfc --enable-dbus --enable-regex"),
         ("Config options:", "LVS REGEX VRRP BFD SNMP_VRRP SNMP_CHECKER SNMP_RFCV2 SNMP_RFCV3 DBUS"),
@@ -215,8 +208,7 @@ fn the_version_lists_features_in_keepalived_s_words() {
 }
 
 #[test]
-//=> genhash_has_its_own_options
-fn behind_genhash_stand_options_of_its_own() {
+fn genhash_has_its_own_options() {
     let parsed = |line: &str| match run(line).action {
         Action::Genhash(parsed) => *parsed,
         action => panic!("{line}: {action:?}"),
@@ -229,13 +221,12 @@ fn behind_genhash_stand_options_of_its_own() {
     assert_eq!((page.target.fwmark, page.target.timeout.as_secs()), (5, 9));
     assert_eq!(page.probe.virtualhost.as_deref(), Some("a.example"));
     assert_eq!(run("-n -T -s 192.0.2.1 -p 80 -u /x").warnings.len(), 1);
-    let implied = implied_by(Some(OsStr::new("/usr/bin/genhash")));
-    assert_eq!((implied, implied_by(Some(OsStr::new("vrrpd")))), (Some("--genhash".into()), None));
+    let implied = implied_option(Some(OsStr::new("/usr/bin/genhash")));
+    assert_eq!((implied, implied_option(Some(OsStr::new("vrrpd")))), (Some("--genhash".into()), None));
 }
 
 #[test]
-//=> genhash_errors_have_keepalived_s_wording
-fn what_genhash_cannot_take_is_named_as_keepalived_names_it() {
+fn genhash_errors_have_keepalived_s_wording() {
     for (line, want) in [
         ("-T", "Print"),
         ("-T -h", "Print"),
@@ -266,8 +257,7 @@ fn options_of_a_stop_and_of_roles_reach_the_daemon() {
 }
 
 #[test]
-//=> the_log_file_is_attached_to_its_option_or_has_a_default
-fn a_log_file_is_attached_or_the_usual_one() {
+fn the_log_file_is_attached_to_its_option_or_has_a_default() {
     let file = |line: &str| run(line).options.log_file;
     assert_eq!(file("-g/var/log/x.log --flush-log-file"), Some("/var/log/x.log".into()));
     assert_eq!(file("--log-file=/x"), Some("/x".into()));
@@ -340,8 +330,7 @@ fn each_code_that_a_check_prints_is_explained() {
 }
 
 #[test]
-//=> format_config_takes_files_as_operands_and_defaults_to_f
-fn files_to_format_stand_behind_the_option_or_are_that_of_f() {
+fn format_config_takes_files_as_operands_and_defaults_to_f() {
     let file = |line: &str| match run(line).action {
         Action::Format(parsed) => format!("{parsed:?}"),
         other => panic!("{line}: {other:?}"),

@@ -6,14 +6,14 @@ use std::time::Duration;
 use vrrpd_model::config::{Authentication, Hmac, HmacKey, HmacMode, OldChecksum, Transport, VrrpInstance};
 use vrrpd_model::units::Priority;
 
-use super::tests::{VALID, check, on_small_host};
+use super::tests::{VALID, check, on_fake_host};
 use super::{Level, Request, read};
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 
 /// Reads an instance that contains `inner`. Returns it with the reported problems.
 fn instance(inner: &str) -> (VrrpInstance, String) {
-    let (reading, problems) = on_small_host(&VALID.replace("@@", inner));
+    let (reading, problems) = on_fake_host(&VALID.replace("@@", inner));
     (Arc::unwrap_or_clone(reading.model.expect("a model").instances.swap_remove(0)), problems)
 }
 
@@ -23,8 +23,7 @@ fn hmac(lines: &str) -> (Authentication, String) {
 }
 
 #[test]
-//=> auth_hmac_has_the_defaults_of_keepalived
-fn auth_hmac_has_keepalived_s_defaults() {
+fn auth_hmac_has_the_defaults_of_keepalived() {
     let (parsed, problems) = hmac(&format!("key 7 {SECRET}\nkey 8 hex:{}\nactive_key 7", "0a".repeat(64)));
     assert_eq!(problems, "");
     let keys =
@@ -50,8 +49,7 @@ fn the_window_is_three_intervals_between_its_bounds_unless_given() {
 }
 
 #[test]
-//=> a_key_file_is_read_and_an_invalid_secret_drops_the_key
-fn a_secret_of_a_file_reaches_the_model_and_a_wrong_one_leaves_the_key_out() {
+fn a_key_file_is_read_and_an_invalid_secret_drops_the_key() {
     let (parsed, problems) = hmac("key 7 file:/key\nactive_key 7");
     let Authentication::Hmac(hmac_) = parsed else { panic!("{problems}") };
     assert_eq!(hmac_.keys, [HmacKey { id: 7, secret: vec![7; 32] }]);
@@ -156,8 +154,7 @@ fn authentication_that_cannot_be_used_holds_the_instance_in_fault() {
 }
 
 #[test]
-//=> auth_hmac_replaces_authentication_and_is_enforced_in_strict_mode
-fn auth_hmac_takes_the_place_of_authentication_and_must_be_enforced_in_strict_mode() {
+fn auth_hmac_replaces_authentication_and_is_enforced_in_strict_mode() {
     let block = format!(
         "authentication {{\nauth_type PASS\nauth_pass secret\n}}\nauth_hmac {{\nkey 7 {SECRET}\nactive_key 7\n}}"
     );
@@ -182,8 +179,7 @@ fn ah_is_for_vrrpv2_over_ipv4() {
 }
 
 #[test]
-//=> strict_mode_overrides_advert_handling_and_accept_mode
-fn strict_mode_decides_who_is_answered_and_heard() {
+fn strict_mode_overrides_advert_handling_and_accept_mode() {
     let (parsed, problems) = instance("strict_mode");
     assert!(parsed.lower_prio_no_advert && !parsed.higher_prio_send_advert && !parsed.accept, "{parsed:?}");
     assert_eq!((parsed.announce.lower_prio_repeat, parsed.owner_ignore_adverts), (0, false));
@@ -203,11 +199,10 @@ fn timer_expired_backup_needs_nopreempt() {
 }
 
 #[test]
-//=> the_receive_buffer_comes_from_the_instance_or_the_global_policy
-fn the_receive_buffer_is_the_instance_s_own_or_that_of_the_policy() {
+fn the_receive_buffer_comes_from_the_instance_or_the_global_policy() {
     let buffer = |global: &str, inner: &str| {
         let text = format!("global_defs {{\n{global}\n}}\n") + &VALID.replace("@@", inner);
-        let (reading, _) = on_small_host(&text);
+        let (reading, _) = on_fake_host(&text);
         reading.model.expect("a model").instances[0].receive_buffer
     };
     for (global, inner, bytes) in [
@@ -242,8 +237,7 @@ fn old_unicast_checksum_is_sent_accepted_or_refused() {
 }
 
 #[test]
-//=> a_signed_advert_holds_one_ipv6_address_less
-fn a_signed_advert_has_room_for_one_ipv6_address_less() {
+fn a_signed_advert_holds_one_ipv6_address_less() {
     let list: String = (1..=89).map(|n| format!("fe80::{n:x}/64\n")).collect();
     let problems_of = |block: &str| check(&VALID.replace("@@", block).replace("192.0.2.100/24", &list));
     assert!(!problems_of("version 3").contains("has room"), "{}", problems_of("version 3"));

@@ -1,10 +1,9 @@
 //! Tests of sync groups, tracking, routes and rules, using whole files.
 
-use super::tests::{VALID, check, on_small_host, reading_offline};
+use super::tests::{VALID, check, on_fake_host, reading_offline};
 
 #[test]
-//=> invalid_sync_group_members_are_reported
-fn a_sync_group_names_the_members_that_it_cannot_have() {
+fn invalid_sync_group_members_are_reported() {
     let group = "vrrp_sync_group G {\n    group {\n        VI_1 VI_1 VI_2\n    }\n}";
     insta::assert_snapshot!(check(&(group.to_owned() + &VALID.replace("@@", ""))), @"
     keepalived.conf:1:17: error: vrrp_sync_group `G` has only one member
@@ -15,8 +14,7 @@ fn a_sync_group_names_the_members_that_it_cannot_have() {
 }
 
 #[test]
-//=> a_tracked_object_must_be_defined_before_use
-fn what_is_tracked_must_be_defined_before() {
+fn a_tracked_object_must_be_defined_before_use() {
     let files = "track_file quorum {\n    file /run/quorum\n}\n";
     let inner = "track_file {\n        qourum weight 5\n        quorum weight 400\n    }";
     insta::assert_snapshot!(check(&(files.to_owned() + &VALID.replace("@@", inner))), @"
@@ -27,8 +25,7 @@ fn what_is_tracked_must_be_defined_before() {
 }
 
 #[test]
-//=> route_and_rule_errors_point_at_the_offending_word
-fn faults_of_routes_and_rules_are_on_their_words() {
+fn route_and_rule_errors_point_at_the_offending_word() {
     let inner = "virtual_routes {
         10.0.0.0/8 via 2001:db8::1
         default metric many
@@ -53,7 +50,7 @@ fn faults_of_routes_and_rules_are_on_their_words() {
 #[test]
 fn names_of_tables_are_looked_up_on_the_host_only() {
     let text = VALID.replace("@@", "virtual_routes {\ndefault table blue\ndefault table green\n}");
-    insta::assert_snapshot!(on_small_host(&text).1, @"
+    insta::assert_snapshot!(on_fake_host(&text).1, @"
     k.conf:7:15: error: expected a routing table by number or name, found `green`
     ");
     assert!(check(&text).ends_with("exit 0"), "{}", check(&text));
@@ -78,8 +75,7 @@ fn a_sync_group_reaches_the_model_with_the_members_it_has() {
 }
 
 #[test]
-//=> members_inherit_the_tracking_of_their_sync_group
-fn what_a_group_tracks_its_members_track_with_its_weight() {
+fn members_inherit_the_tracking_of_their_sync_group() {
     let scripts = "vrrp_script a {\nscript /bin/true\n}\nvrrp_script b {\nscript /bin/true\n}\n";
     let group = "vrrp_sync_group G {\ngroup {\nVI_1\n}\nsync_group_tracking_weight\ntrack_script {\na weight 5\nb\n}\n\
                  track_interface {\neth0\neth7\n}\n}\n";
@@ -124,8 +120,7 @@ fn tracked_files_and_processes_reach_the_model() {
 }
 
 #[test]
-//=> link_delays_are_capped_below_the_master_down_interval
-fn a_delay_of_a_link_is_no_longer_than_its_instances_may_be_silent() {
+fn link_delays_are_capped_below_the_master_down_interval() {
     let delays = "global_defs {\ndynamic_interfaces\n}\ninterface_up_down_delays {\neth0 5 5\neth5 9\n}\n\
                   linkbeat_interfaces {\neth5 ETHTOOL\n}\n";
     let inner = "advert_int 1\nlinkbeat_use_polling";

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use vrrpd_host::{Host, IprouteFolders};
+use vrrpd_host::{Host, IprouteDirs};
 use vrrpd_model::config::VrrpScript;
 use vrrpd_model::config::virtual_server::RealServer;
 use vrrpd_model::units::{Family, IfName, Weight};
@@ -19,8 +19,7 @@ pub(crate) struct Context<'c> {
     pub(crate) problems: &'c mut Problems,
     pub(crate) host: &'c dyn Host,
     /// Returns the name of the block in which a keyword is valid, for reporting a misplaced keyword.
-    //=> block_of_keyword
-    pub(crate) home: fn(&str) -> Option<&'static str>,
+    pub(crate) block_of_keyword: fn(&str) -> Option<&'static str>,
     /// This node's name (`-i`).
     pub(crate) config_id: &'c str,
     /// `-P`: ignore virtual servers.
@@ -28,12 +27,11 @@ pub(crate) struct Context<'c> {
     /// `dynamic_interfaces` was given.
     pub(crate) dynamic_interfaces: bool,
     /// The network namespace cannot be entered. `keepalived -t` then exits with status 0.
-    //=> namespace_unavailable
-    pub(crate) elsewhere: bool,
+    pub(crate) namespace_unavailable: bool,
     /// An interface is missing. keepalived then exits before it checks scripts.
     pub(crate) interface_missing: bool,
     /// The `vrrp_script` blocks read so far. The first block of each name is used.
-    pub(crate) scripts: FxHashMap<String, KnownScript>,
+    pub(crate) scripts: FxHashMap<String, TrackDefaults>,
     /// The other objects that must be defined before they are used.
     pub(crate) defined: Defined,
 }
@@ -42,9 +40,9 @@ pub(crate) struct Context<'c> {
 #[derive(Debug, Default)]
 pub(crate) struct Defined {
     /// `track_file` blocks, each with its weight.
-    pub(crate) files: FxHashMap<String, KnownScript>,
+    pub(crate) files: FxHashMap<String, TrackDefaults>,
     /// `vrrp_track_process` blocks, each with its weight.
-    pub(crate) processes: FxHashMap<String, KnownScript>,
+    pub(crate) processes: FxHashMap<String, TrackDefaults>,
     /// `bfd_instance` blocks, including incomplete ones that are dropped later.
     pub(crate) bfd_instances: FxHashMap<String, KnownBfd>,
     pub(crate) track_groups: FxHashMap<String, Position>,
@@ -57,7 +55,7 @@ pub(crate) struct Defined {
     /// Directory of the main file, against which relative paths are resolved.
     pub(crate) directory: PathBuf,
     /// `iproute_etc_dir` and `iproute_usr_dir`.
-    pub(crate) iproute: IprouteFolders,
+    pub(crate) iproute: IprouteDirs,
     /// `default_interface`.
     pub(crate) default_interface: Option<IfName>,
     /// The default preference of the next routing rule.
@@ -75,8 +73,7 @@ impl Defined {
 
 /// The default weight that a `track_*` entry inherits from the block that it names.
 #[derive(Clone, Copy, Debug, Default)]
-//=> TrackDefaults
-pub(crate) struct KnownScript {
+pub(crate) struct TrackDefaults {
     pub(crate) weight: Weight,
     pub(crate) reverse: bool,
 }
@@ -85,14 +82,14 @@ pub(crate) struct KnownScript {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KnownBfd {
     /// The default weight of `track_bfd` entries.
-    pub(crate) weight: KnownScript,
+    pub(crate) weight: TrackDefaults,
     /// Whether a `track_bfd` may name it.
     pub(crate) for_vrrp: bool,
     /// Whether a `BFD_CHECK` may name it.
     pub(crate) for_checkers: bool,
 }
 
-impl KnownScript {
+impl TrackDefaults {
     pub(crate) fn of(script: &VrrpScript) -> Self {
         Self { weight: script.weight, reverse: script.reverse }
     }
@@ -106,7 +103,7 @@ impl Context<'_> {
 
     /// Looks up `name` in an iproute2 database, in the directories that `global_defs` sets.
     pub(crate) fn number_of(&self, file: &'static str, name: &str) -> Option<u32> {
-        self.host.number_of(&self.defined.iproute, file, name)
+        self.host.iproute_number(&self.defined.iproute, file, name)
     }
 
     /// Whether the configuration may name this interface: it exists, existed earlier, or may be created later.

@@ -29,8 +29,7 @@ fn utf16(text: &str) -> Vec<u8> {
 }
 
 #[test]
-//=> encoding_and_line_endings_change_nothing
-fn the_form_in_which_an_editor_saves_changes_nothing() {
+fn encoding_and_line_endings_change_nothing() {
     let text = clean();
     for bytes in [
         format!("\u{feff}{}", text.trim_start()).into_bytes(),
@@ -45,8 +44,7 @@ fn the_form_in_which_an_editor_saves_changes_nothing() {
 }
 
 #[test]
-//=> included_files_may_have_their_own_encoding
-fn included_files_are_read_in_their_own_form() {
+fn included_files_may_have_their_own_encoding() {
     let directory = tempfile::tempdir().unwrap();
     let main = directory.path().join("k.conf");
     std::fs::write(&main, "include part.conf\n").unwrap();
@@ -56,8 +54,7 @@ fn included_files_are_read_in_their_own_form() {
 }
 
 #[test]
-//=> lookalike_whitespace_is_reported_once
-fn blanks_that_are_none_are_named_once() {
+fn lookalike_whitespace_is_reported_once() {
     for (blank, name) in
         [("\u{a0}", "U+00A0"), ("\u{200b}", "U+200B"), ("\u{3000}", "U+3000"), ("\u{feff}", "U+FEFF")]
     {
@@ -70,8 +67,7 @@ fn blanks_that_are_none_are_named_once() {
 }
 
 #[test]
-//=> a_lone_carriage_return_in_a_comment_is_reported
-fn a_line_that_is_lost_in_a_comment_of_an_old_mac_is_told() {
+fn a_lone_carriage_return_in_a_comment_is_reported() {
     let (_, problems) = reading_bytes(clean().replace("priority", "# old\rpriority").as_bytes());
     assert!(problems.starts_with("k.conf:5:10: warning: this carriage return ends no line"), "{problems}");
     assert_eq!(problems.lines().count(), 1, "{problems}");
@@ -101,8 +97,7 @@ fn a_password_has_the_bytes_of_the_file() {
 }
 
 #[test]
-//=> punctuation_after_a_prefix_length_does_not_change_it
-fn a_comma_behind_a_prefix_length_does_not_change_it() {
+fn punctuation_after_a_prefix_length_does_not_change_it() {
     for (written, length) in [("/24,", 24), ("/24;", 24), ("/24\u{a0}", 24), ("/,", 32), ("/99,", 32)] {
         let (reading, problems) = reading_bytes(clean().replace("/24", written).as_bytes());
         let address = &reading.model.as_ref().unwrap().instances[0].addresses[0];
@@ -112,8 +107,7 @@ fn a_comma_behind_a_prefix_length_does_not_change_it() {
 }
 
 #[test]
-//=> a_definition_may_contain_a_condition
-fn a_condition_may_stand_in_a_definition() {
+fn a_definition_may_contain_a_condition() {
     for (condition, priority) in [("@node1", 240), ("@other", 150), ("@^node1", 150), ("@^other", 240)] {
         for line in ["$MAIN priority 240", "  ${MAIN} priority 240", "$MAIN $X=240\n$MAIN priority $X"] {
             let text = format!(
@@ -136,8 +130,7 @@ fn a_condition_may_stand_in_a_definition() {
 }
 
 #[test]
-//=> control_characters_are_escaped_in_messages
-fn no_character_of_a_file_steers_a_terminal() {
+fn control_characters_are_escaped_in_messages() {
     let (reading, problems) =
         reading_bytes("\u{1b}[32mvrrp_script \u{9b}x {\n}\npriority\u{202e}1 2\n".as_bytes());
     assert!(
@@ -149,8 +142,7 @@ fn no_character_of_a_file_steers_a_terminal() {
 }
 
 #[test]
-//=> malformed_encodings_yield_a_model_or_problems
-fn any_form_of_anything_ends_in_a_model_or_problems() {
+fn malformed_encodings_yield_a_model_or_problems() {
     for bytes in [
         &b"\xff\xfe"[..],
         b"\xff\xfe\0",

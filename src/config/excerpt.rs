@@ -23,9 +23,9 @@ impl Excerpt {
         if physical.number == 0 {
             return None;
         }
-        let line = readable(beginning(physical.text, physical.byte + SHOWN_BEHIND)).into_owned();
+        let line = readable(truncate(physical.text, physical.byte + MAX_TRAILING_BYTES)).into_owned();
         let start = readable(physical.before()).len();
-        let end = start + word(line.get(start..).unwrap_or_default());
+        let end = start + word_length(line.get(start..).unwrap_or_default());
         Some(Self { line, span: start..end })
     }
 
@@ -39,20 +39,17 @@ impl Excerpt {
 }
 
 /// Bytes kept after the marked position. A line may be as large as the file, and each problem holds a copy.
-//=> MAX_TRAILING_BYTES
-const SHOWN_BEHIND: usize = 2_000;
+const MAX_TRAILING_BYTES: usize = 2_000;
 
 /// Truncates `text` at the first character boundary from byte `max_len` on.
-//=> truncate
-fn beginning(text: &str, max_len: usize) -> &str {
+fn truncate(text: &str, max_len: usize) -> &str {
     let end = (max_len..text.len()).find(|byte| text.is_char_boundary(*byte));
     end.and_then(|end| text.get(..end)).unwrap_or(text)
 }
 
 /// Length in bytes of the word at the start of `rest`: a quoted string, a `$` reference, a brace, or the text
 /// up to the next blank.
-//=> word_length
-fn word(rest: &str) -> usize {
+fn word_length(rest: &str) -> usize {
     let upto = |end: usize| rest.char_indices().nth(end).map_or(rest.len(), |(at, _)| at);
     let mut letters = rest.chars();
     match letters.next() {
@@ -72,8 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> the_span_covers_one_word
-    fn what_is_underlined_is_one_word() {
+    fn the_span_covers_one_word() {
         let cases = [
             ("state MASTER", "state"),
             ("\"a b\" c", "\"a b\""),
@@ -86,7 +82,7 @@ mod tests {
             ("é è", "é"),
         ];
         for (rest, want) in cases {
-            assert_eq!(&rest[..word(rest)], want, "{rest}");
+            assert_eq!(&rest[..word_length(rest)], want, "{rest}");
         }
     }
 }

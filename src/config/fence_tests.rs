@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use vrrpd_model::config::FenceAction;
 
-use super::tests::{VALID, on_small_host};
+use super::tests::{VALID, on_fake_host};
 
 const GOOD: &str = "
 vrrp_service fs {
@@ -47,9 +47,8 @@ fn file(text: &str) -> String {
 }
 
 #[test]
-//=> fence_blocks_list_all_nodes_and_identify_the_local_one
-fn a_fence_knows_each_node_and_which_of_them_this_one_is() {
-    let (reading, problems) = on_small_host(&file(GOOD));
+fn fence_blocks_list_all_nodes_and_identify_the_local_one() {
+    let (reading, problems) = on_fake_host(&file(GOOD));
     assert_eq!((problems.as_str(), reading.exit_status()), ("", 0));
     let model = reading.for_start().unwrap();
     let fences = model.takeovers[0].fence.as_ref().unwrap();
@@ -64,8 +63,7 @@ fn a_fence_knows_each_node_and_which_of_them_this_one_is() {
 }
 
 #[test]
-//=> a_mistake_rejects_start_and_reload_with_a_suggestion
-fn a_mistake_ends_a_start_and_a_reload_and_names_what_may_have_been_meant() {
+fn a_mistake_rejects_start_and_reload_with_a_suggestion() {
     for (right, wrong, message) in [
         (
             "plug 7",
@@ -116,7 +114,7 @@ fn a_mistake_ends_a_start_and_a_reload_and_names_what_may_have_been_meant() {
     ] {
         let text = GOOD.replacen(right, wrong, 1);
         assert_ne!(text, GOOD, "{right}");
-        let (reading, problems) = on_small_host(&file(&text));
+        let (reading, problems) = on_fake_host(&file(&text));
         assert!(problems.contains(message), "{wrong}:\n{problems}");
         assert!(reading.clone().for_reload().is_err(), "{wrong}:\n{problems}");
         assert_eq!(reading.for_start().map_err(|refusal| refusal.status), Err(2), "{wrong}:\n{problems}");

@@ -2,11 +2,10 @@
 
 use vrrpd_model::config::FirewallTable;
 
-use super::tests::{VALID, on_small_host};
+use super::tests::{VALID, on_fake_host};
 
 #[test]
-//=> accept_mode_follows_the_last_keyword_or_strict_mode_and_ownership
-fn who_takes_packets_is_what_was_said_last_else_what_strict_mode_and_ownership_say() {
+fn accept_mode_follows_the_last_keyword_or_strict_mode_and_ownership() {
     for (inner, accept, blocks) in [
         ("", true, false),
         ("accept", true, false),
@@ -18,7 +17,7 @@ fn who_takes_packets_is_what_was_said_last_else_what_strict_mode_and_ownership_s
         ("strict_mode\npriority 255", true, false),
         ("priority 255\nno_accept", false, false),
     ] {
-        let (reading, problems) = on_small_host(&VALID.replace("@@", inner));
+        let (reading, problems) = on_fake_host(&VALID.replace("@@", inner));
         let made = reading.model.expect("a model").instances.swap_remove(0);
         assert_eq!((made.accept, made.blocks_packets()), (accept, blocks), "{inner}: {problems}");
         assert!(!problems.contains("accept"), "{problems}");
@@ -27,7 +26,7 @@ fn who_takes_packets_is_what_was_said_last_else_what_strict_mode_and_ownership_s
 
 #[test]
 fn strict_vrrp_version_2_has_no_accept_mode() {
-    let (reading, problems) = on_small_host(&VALID.replace("@@", "strict_mode\nversion 2\naccept"));
+    let (reading, problems) = on_fake_host(&VALID.replace("@@", "strict_mode\nversion 2\naccept"));
     assert!(reading.model.expect("a model").instances[0].blocks_packets());
     assert!(problems.contains("is taken back in strict mode, which keeps to RFC 3768"), "{problems}");
 }
@@ -43,7 +42,7 @@ fn the_table_of_the_firewall_is_the_one_that_was_named_first() {
         ("vrrp_iptables INPUT OUTPUT\nvrrp_ipsets guard", of("keepalived", -1, false)),
     ] {
         let text = format!("global_defs {{\n{lines}\n}}\n{}", VALID.replace("@@", ""));
-        let (reading, problems) = on_small_host(&text);
+        let (reading, problems) = on_fake_host(&text);
         assert_eq!(reading.model.expect("a model").global.firewall, table, "{lines}: {problems}");
         for keyword in ["vrrp_iptables", "vrrp_ipsets"] {
             let warned = problems.contains(&format!("`{keyword}` is served by nftables"));

@@ -11,8 +11,7 @@ fn formatted(text: &str) -> String {
 }
 
 #[test]
-//=> lines_are_indented_by_block_depth
-fn lines_are_as_far_in_as_their_blocks_are_deep() {
+fn lines_are_indented_by_block_depth() {
     let cases = [
         ("a {\nb {\n1\n}\n}\n", "a {\n    b {\n        1\n    }\n}\n"),
         ("\n\na{\r\n\n\n\tpriority   100   \r\n}\n\n", "a {\n\n    priority 100\n}\n"),
@@ -49,8 +48,7 @@ fn lines_are_as_far_in_as_their_blocks_are_deep() {
 }
 
 #[test]
-//=> unbalanced_braces_are_an_error
-fn a_file_whose_braces_do_not_fit_is_left_alone() {
+fn unbalanced_braces_are_an_error() {
     let error = |text: &str| format(text.as_bytes().to_vec()).unwrap_err().to_string();
     assert_eq!(error("a {\n b {\n }\n"), "a block that begins in line 1 is never closed");
     assert_eq!(error("a {\n }\n}\n"), "the `}` in line 3 closes nothing");
@@ -91,8 +89,7 @@ fn readings(files: &[PathBuf]) -> Vec<(PathBuf, String)> {
 /// Covers all configurations in this repository, keepalived's samples, and the directory named by
 /// `CONFIGURATIONS` if that is set.
 #[test]
-//=> formatting_preserves_the_model_and_is_idempotent
-fn no_model_changes_and_a_second_time_changes_nothing() {
+fn formatting_preserves_the_model_and_is_idempotent() {
     let (root, directory) =
         (Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")), tempfile::tempdir().unwrap());
     let more = std::env::var_os("CONFIGURATIONS").map(PathBuf::from);
@@ -123,8 +120,7 @@ fn no_model_changes_and_a_second_time_changes_nothing() {
 }
 
 #[test]
-//=> the_examples_are_formatted
-fn the_examples_are_in_form() {
+fn the_examples_are_formatted() {
     let directory = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).join("examples");
     let files = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     for file in files.filter(|file| file.extension().is_some_and(|end| end == "conf")) {

@@ -61,8 +61,7 @@ fn files_that_include_themselves_or_each_other_end() {
 }
 
 #[test]
-//=> special_files_are_reported_without_blocking
-fn what_is_no_readable_file_is_named_and_never_waited_for() {
+fn special_files_are_reported_without_blocking() {
     let directory = tempfile::tempdir().unwrap();
     let (main, pipe) = (directory.path().join("k.conf"), directory.path().join("pipe"));
     nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRUSR).unwrap();
@@ -85,8 +84,7 @@ fn what_is_no_readable_file_is_named_and_never_waited_for() {
 }
 
 #[test]
-//=> crlf_is_accepted_and_a_line_with_a_nul_is_ignored
-fn line_ends_of_windows_are_blanks_and_a_line_with_a_zero_does_not_count() {
+fn crlf_is_accepted_and_a_line_with_a_nul_is_ignored() {
     let text = VALID.replace("@@", "priority 150");
     let (windows, problems) = reading_bytes(text.replace('\n', "\r\n").as_bytes());
     assert_eq!((windows.exit_status(), problems.as_str()), (0, ""));
@@ -105,8 +103,7 @@ fn a_macro_that_names_itself_ends() {
 }
 
 #[test]
-//=> quotes_must_be_closed_in_skipped_lines_and_definitions
-fn what_conditions_and_definitions_take_out_of_sight_must_close_its_quotes_all_the_same() {
+fn quotes_must_be_closed_in_skipped_lines_and_definitions() {
     for line in ["@other bogus \"x", "@^node1 \"", "$X=\"x", "$X=a \\\n\"b"] {
         let (reading, problems) = reading_offline(&format!("{line}\n{}", VALID.replace("@@", "")));
         assert_eq!(reading.exit_status(), 5, "{line:?}: {problems}");

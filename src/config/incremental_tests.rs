@@ -51,29 +51,27 @@ const SERVICES: [&str; 5] = ["192.0.2.1 80", "192.0.2.2 80", "192.0.2.3 80", "gr
 const IDS: [&str; 2] = ["node1", "node2"];
 
 /// A deterministic pseudo-random number generator.
-//=> Rng
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
-    //=> below
-    fn throw(&mut self, sides: usize) -> usize {
+impl Rng {
+    fn below(&mut self, sides: usize) -> usize {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) as usize % sides
     }
 
     fn one_of<'a>(&mut self, all: &[&'a str]) -> &'a str {
-        all[self.throw(all.len())]
+        all[self.below(all.len())]
     }
 
     fn block(&mut self) -> String {
-        if self.throw(4) == 0 {
+        if self.below(4) == 0 {
             return self.one_of(&OTHERS).to_owned();
         }
         let mut text = format!("virtual_server {} {{\nprotocol TCP\nlb_algo rr\n", self.one_of(&SERVICES));
         text += self.one_of(&["lb_kind NAT\n", "lb_kind NAT\n", "lb_kind DR # \"}\n", "quorum 9\n"]);
-        for real in 0..=self.throw(2) {
+        for real in 0..=self.below(2) {
             // Prefer the first few bodies, or hardly any block would be valid.
-            let kinds = [4, 4, BODIES.len()][self.throw(3)];
+            let kinds = [4, 4, BODIES.len()][self.below(3)];
             text += &format!("  real_server 10.0.0.{real} 80 {{\n{}  }}\n", self.one_of(&BODIES[..kinds]));
         }
         text + self.one_of(&["}\n", "}\n", "}\n", "} # end\n", "  }\n", "} }\n", "}\n\n"])
@@ -81,19 +79,19 @@ impl Dice {
 
     /// Applies a random edit: to a block, to the order of blocks, or to a single line.
     fn change(&mut self, blocks: &mut Vec<String>) {
-        let at = self.throw(blocks.len());
-        match self.throw(7) {
+        let at = self.below(blocks.len());
+        match self.below(7) {
             0 => blocks[at] = self.block(),
             1 => blocks.insert(at, self.block()),
             2 if blocks.len() > 1 => drop(blocks.remove(at)),
             3 => {
-                let other = self.throw(blocks.len());
+                let other = self.below(blocks.len());
                 blocks.swap(at, other);
             }
             4 => blocks[at] = blocks[at].replace("weight 1\n", "weight 2\n"),
             kind => {
                 let mut lines: Vec<&str> = blocks[at].split_inclusive('\n').collect();
-                let line = self.throw(lines.len() + 1);
+                let line = self.below(lines.len() + 1);
                 if kind == 5 && line < lines.len() {
                     lines.remove(line);
                 } else {
@@ -145,12 +143,11 @@ fn summary(reading: &Reading) -> String {
 }
 
 #[test]
-//=> an_incremental_read_equals_a_full_read
-fn a_file_that_is_read_again_means_what_it_would_mean_to_who_reads_it_first() {
+fn an_incremental_read_equals_a_full_read() {
     let (mut left_out, mut read, mut wrong) = (0, 0, 0);
     for seed in 0..300 {
-        let mut rng = Dice(seed);
-        let mut blocks: Vec<String> = (0..2 + rng.throw(6)).map(|_| rng.block()).collect();
+        let mut rng = Rng(seed);
+        let mut blocks: Vec<String> = (0..2 + rng.below(6)).map(|_| rng.block()).collect();
         let mut before = Known::default();
         for _ in 0..8 {
             let more = "=== body.conf\nweight 4\n=== more.conf\n";
@@ -158,7 +155,7 @@ fn a_file_that_is_read_again_means_what_it_would_mean_to_who_reads_it_first() {
                 rng.one_of(&["", "virtual_server 192.0.2.9 80 {\nreal_server 10.0.0.9 80 {\n}\n}\n"]);
             let text = blocks.concat() + more + included;
             let request =
-                Request { config_id: IDS[rng.throw(8) / 7], ..Request::offline(Path::new(Memory::MAIN)) };
+                Request { config_id: IDS[rng.below(8) / 7], ..Request::offline(Path::new(Memory::MAIN)) };
             let files = Memory::of(text.as_bytes());
             let first = read_from(&files, &request, &Offline);
             let again = read_update_from(&files, &request, &Offline, &before.texts);
@@ -169,7 +166,7 @@ fn a_file_that_is_read_again_means_what_it_would_mean_to_who_reads_it_first() {
             read += known.servers.len();
             wrong += usize::from(!first.problems.is_empty());
             before = known;
-            (0..=rng.throw(2)).for_each(|_| rng.change(&mut blocks));
+            (0..=rng.below(2)).for_each(|_| rng.change(&mut blocks));
         }
     }
     assert!(

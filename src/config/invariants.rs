@@ -51,10 +51,10 @@ pub fn model_or_problems(bytes: &[u8]) -> Reading {
         assert!(!problem.text.is_empty() && !problem.text.contains('\n'), "{problem:?}");
         let related = problem.related.as_ref().map(|related| (related.column, &related.excerpt));
         let here = problem.excerpt.as_ref().map(|excerpt| (problem.column, excerpt));
-        here.into_iter().chain(related).for_each(|(column, excerpt)| shows_its_word(column, excerpt));
+        here.into_iter().chain(related).for_each(|(column, excerpt)| assert_excerpt_matches(column, excerpt));
     }
     if let Some(model) = &reading.model {
-        is_sound(model);
+        assert_sound(model);
     }
     // Only check that neither call panics. Other tests check the results.
     let _ = (reading.clone().for_start(), reading.clone().for_reload());
@@ -82,8 +82,7 @@ pub fn formatted_is_the_same(bytes: &[u8]) {
     assert_eq!(before, after, "{}", String::from_utf8_lossy(bytes));
 }
 
-//=> assert_excerpt_matches
-fn shows_its_word(column: u32, excerpt: &Excerpt) {
+fn assert_excerpt_matches(column: u32, excerpt: &Excerpt) {
     let before = excerpt.line.get(..excerpt.span.start).expect("the span begins in the line");
     assert!(excerpt.line.get(excerpt.span.clone()).is_some(), "{excerpt:?}");
     assert_eq!(before.chars().count() + 1, column as usize, "{excerpt:?}");
@@ -91,8 +90,7 @@ fn shows_its_word(column: u32, excerpt: &Excerpt) {
 
 /// Asserts that the model survives serialization, that instance names are unique, and that VIP lists fit in
 /// an advert.
-//=> assert_sound
-fn is_sound(model: &Model) {
+fn assert_sound(model: &Model) {
     let sent = postcard::to_stdvec(model).expect("a Model can be sent");
     let received: Model = postcard::from_bytes(&sent).expect("a Model can be received");
     assert_eq!(&received, model);

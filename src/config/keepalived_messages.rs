@@ -3,8 +3,7 @@
 use super::problem_kind::ProblemKind;
 
 /// Returns keepalived's message for a problem, or `None` if no tool is known to depend on it.
-//=> keepalived_message
-pub(super) fn words(problem: &ProblemKind) -> Option<String> {
+pub(super) fn keepalived_message(problem: &ProblemKind) -> Option<String> {
     Some(match problem {
         ProblemKind::UnknownKeyword { word, .. } | ProblemKind::Misplaced { word, .. } => {
             format!("Unknown keyword '{word}'")

@@ -13,8 +13,7 @@ use super::*;
 
 /// Asserts that the check fails, that start and reload are rejected, and that exactly one message explains
 /// why.
-//=> assert_unusable
-fn cannot_be_used(reading: &Reading, expected: &str) {
+fn assert_unusable(reading: &Reading, expected: &str) {
     let messages: Vec<String> = reading.problems.iter().map(ToString::to_string).collect();
     assert!(messages.len() == 1 && messages[0].contains(expected), "{expected}: {messages:?}");
     assert_ne!(reading.exit_status(), 0, "{messages:?}");
@@ -46,13 +45,12 @@ fn a_file_beyond_a_limit_of_the_reader_cannot_be_used() {
     ];
     for (text, expected) in cases {
         let (reading, _) = reading_bytes((text + &valid).as_bytes());
-        cannot_be_used(&reading, expected);
+        assert_unusable(&reading, expected);
     }
 }
 
 #[test]
-//=> a_recursive_definition_drops_only_its_line_at_startup
-fn a_definition_that_names_itself_costs_a_start_its_line_alone() {
+fn a_recursive_definition_drops_only_its_line_at_startup() {
     for text in ["$A=x ${A}\n$A\n", "$A=x$B\n$B=y$A\n$A\n", "$R= \\\n$R \\\n$R\n$R\n"] {
         let (reading, problems) = reading_bytes((text.to_owned() + &VALID.replace("@@", "")).as_bytes());
         assert!(problems.contains("leads back to itself, so it is left out"), "{problems}");
@@ -81,20 +79,18 @@ fn includes_that_nest_too_deep_are_not_left_out() {
     let texts: Vec<String> = (1..71).map(|next| format!("include {next}.conf\n")).collect();
     let files: Vec<(&str, &str)> =
         names.iter().map(String::as_str).zip(texts.iter().map(String::as_str)).collect();
-    cannot_be_used(&reading(&files).0, "63.conf:1:1: error: includes nest deeper than 64");
+    assert_unusable(&reading(&files).0, "63.conf:1:1: error: includes nest deeper than 64");
 }
 
 #[test]
-//=> a_comment_may_have_any_length
-fn a_comment_may_be_as_long_as_it_likes() {
+fn a_comment_may_have_any_length() {
     let comment = format!("# {}\n", "x".repeat(5000));
     let (reading, problems) = reading_bytes((comment + &VALID.replace("@@", "")).as_bytes());
     assert_eq!((reading.exit_status(), reading.for_start().unwrap().instances.len()), (5, 1), "{problems}");
 }
 
 #[test]
-//=> a_line_that_is_too_long_for_keepalived_is_read_whole
-fn a_line_that_is_too_long_for_keepalived_counts_as_it_is_written() {
+fn a_line_that_is_too_long_for_keepalived_is_read_whole() {
     let (long, half) = ("x".repeat(1100), "x".repeat(600));
     for (before, line) in [
         (String::new(), format!("notify \"/x/y {long}\"")),
@@ -134,11 +130,11 @@ impl Files for Failing {
 #[test]
 fn an_include_that_is_there_but_cannot_be_read_is_not_left_out() {
     let read = |text| read_from(&Failing(text), &request(Path::new("k.conf")), &Offline);
-    cannot_be_used(
+    assert_unusable(
         &read("include broken.conf\n"),
         "k.conf:1:1: error: cannot include `broken.conf`: Input/output error",
     );
-    cannot_be_used(&read("include conf.d/*.conf\n"), "cannot include `conf.d/*.conf`: Permission denied");
+    assert_unusable(&read("include conf.d/*.conf\n"), "cannot include `conf.d/*.conf`: Permission denied");
     let missing = read("include missing.conf\n");
     assert_eq!(missing.exit_status(), 0, "keepalived ignores a missing include");
     assert!(missing.for_reload().is_ok());

@@ -7,7 +7,7 @@ use std::time::Duration;
 use vrrpd_model::config::*;
 use vrrpd_model::units::{Family, IfName, Priority, Version};
 
-use super::tests::{VALID, check, on_small_host, reading, reading_offline};
+use super::tests::{VALID, check, on_fake_host, reading, reading_offline};
 
 fn instance(inner: &str) -> VrrpInstance {
     let (reading, problems) = reading(&[("k.conf", &VALID.replace("@@", inner))]);
@@ -17,8 +17,7 @@ fn instance(inner: &str) -> VrrpInstance {
 }
 
 #[test]
-//=> defaults_match_keepalived
-fn defaults_are_keepalived_s() {
+fn defaults_match_keepalived() {
     let made = instance("");
     assert_eq!((made.name.as_str(), made.vrid.get()), ("VI_1", 51));
     assert_eq!((made.family, made.version()), (Family::V4, Version::V2));
@@ -47,8 +46,7 @@ fn the_state_decides_the_priority_and_the_other_way_round() {
 }
 
 #[test]
-//=> conflicting_keywords_override_preemption_settings
-fn preemption_gives_way_to_what_forbids_it() {
+fn conflicting_keywords_override_preemption_settings() {
     let delay = |seconds| Preemption::Delayed(Duration::from_secs(seconds));
     let cases = [
         ("nopreempt", Preemption::Never),
@@ -67,8 +65,7 @@ fn preemption_gives_way_to_what_forbids_it() {
 }
 
 #[test]
-//=> intervals_are_rounded_to_the_unit_of_the_version
-fn intervals_are_rounded_to_what_the_version_can_say() {
+fn intervals_are_rounded_to_the_unit_of_the_version() {
     let cases = [
         ("advert_int 0.5", 1_000),
         ("advert_int 1.5", 2_000),
@@ -99,8 +96,7 @@ fn unicast_peers_make_the_transport() {
 }
 
 #[test]
-//=> unicast_ttl_without_peers_only_changes_the_exit_status
-fn unicast_ttl_without_peers_changes_nothing_but_the_verdict() {
+fn unicast_ttl_without_peers_only_changes_the_exit_status() {
     let text = check(&VALID.replace("@@", "unicast_ttl 3"));
     assert!(text.contains("unicast_ttl") && text.ends_with("exit 5"), "{text}");
     let with = instance("unicast_ttl 3");
@@ -124,8 +120,7 @@ fn address_options_reach_the_model() {
 }
 
 #[test]
-//=> global_defaults_apply_to_instances_defined_before_them
-fn global_defaults_reach_the_instances_wherever_they_stand() {
+fn global_defaults_apply_to_instances_defined_before_them() {
     let global = "global_defs {
     vrrp_version 3
     vrrp_min_garp
@@ -169,8 +164,7 @@ fn tracked_scripts_take_their_weight_from_the_script() {
 }
 
 #[test]
-//=> an_out_of_range_weight_is_clamped
-fn a_weight_beyond_the_limit_is_the_nearest_one_within() {
+fn an_out_of_range_weight_is_clamped() {
     for (given, want) in [("300", 253), ("-300", -253), ("253", 253)] {
         let script = format!("vrrp_script check {{\nscript /bin/true\nweight {given}\n}}\n");
         let (reading, problems) = reading(&[("k.conf", &(script + &VALID.replace("@@", "")))]);
@@ -181,7 +175,7 @@ fn a_weight_beyond_the_limit_is_the_nearest_one_within() {
 #[test]
 fn the_delay_after_boot_counts_from_the_boot() {
     let text = "global_defs {\nvrrp_delay_after_boot 90\n}\n".to_owned() + &VALID.replace("@@", "");
-    let (reading, _) = on_small_host(&text);
+    let (reading, _) = on_fake_host(&text);
     assert_eq!(reading.model.unwrap().global.startup_delay, Duration::from_secs(60));
     let (reading, _) = reading_offline(&text);
     assert_eq!(reading.model.unwrap().global.startup_delay, Duration::ZERO);

@@ -9,7 +9,7 @@ use vrrpd_model::text::{visible, visible_path};
 
 use super::consequence::{Class, Consequence};
 use super::excerpt::Excerpt;
-use super::keepalived_messages::words;
+use super::keepalived_messages::keepalived_message;
 use super::problem_kind::ProblemKind;
 use super::text::{Lines, Position};
 
@@ -101,13 +101,11 @@ impl fmt::Display for Problem {
 }
 
 /// Number of problems that are stored unconditionally.
-//=> MAX_PROBLEMS
-const MOST: usize = 10_000;
+const MAX_PROBLEMS: usize = 10_000;
 
 /// A recorded problem with its position and an optional labelled second position.
 #[derive(Debug)]
-//=> Recorded
-struct Found {
+struct Recorded {
     position: Position,
     kind: ProblemKind,
     related: Option<(Position, &'static str)>,
@@ -116,17 +114,15 @@ struct Found {
 /// Collects problems while a configuration is read.
 #[derive(Debug, Default)]
 pub(super) struct Problems {
-    found: Vec<Found>,
+    found: Vec<Recorded>,
     /// Number of problems added, including those that were not stored.
     added: usize,
     consequences: HashSet<Consequence>,
     /// The unsupported keywords that have been reported, by block and keyword, with the index into `found` if
     /// the problem was stored.
-    //=> reported_once
-    told: HashMap<(&'static str, &'static str), Option<usize>>,
+    reported_once: HashMap<(&'static str, &'static str), Option<usize>>,
     /// Lines with further occurrences of a keyword that is reported only once.
-    //=> repeated_lines
-    told_again: Vec<u32>,
+    repeated_lines: Vec<u32>,
 }
 
 impl Problems {
@@ -137,8 +133,7 @@ impl Problems {
     }
 
     /// Whether part of the text could not be read. Other problems may then be spurious.
-    //=> is_incomplete
-    pub(super) fn read_in_part(&self) -> bool {
+    pub(super) fn is_incomplete(&self) -> bool {
         self.consequences.contains(&Consequence::ReadInPart)
     }
 
@@ -157,8 +152,8 @@ impl Problems {
         self.added += 1;
         let consequence = kind.consequence();
         let is_new_consequence = self.consequences.insert(consequence);
-        if is_new_consequence || self.found.len() < MOST {
-            self.found.push(Found { position, kind, related });
+        if is_new_consequence || self.found.len() < MAX_PROBLEMS {
+            self.found.push(Recorded { position, kind, related });
         }
     }
 
@@ -171,14 +166,14 @@ impl Problems {
         kind: ProblemKind,
     ) {
         let next = self.found.len();
-        match self.told.get(&(block, keyword)) {
+        match self.reported_once.get(&(block, keyword)) {
             None => {
                 self.add(position, kind);
                 let kept = (self.found.len() > next).then_some(next);
-                self.told.insert((block, keyword), kept);
+                self.reported_once.insert((block, keyword), kept);
             }
             Some(index) => {
-                self.told_again.push(position.line);
+                self.repeated_lines.push(position.line);
                 if let Some(found) = index.and_then(|index| self.found.get_mut(index)) {
                     found.position = found.position.min(position);
                 }
@@ -189,7 +184,7 @@ impl Problems {
     /// Adds the problems that another step collected.
     pub(super) fn absorb(&mut self, other: Self) {
         self.added += other.added - other.found.len();
-        for Found { position, kind, related } in other.found {
+        for Recorded { position, kind, related } in other.found {
             self.add_related(position, kind, related);
         }
     }
@@ -201,7 +196,7 @@ impl Problems {
             let related = found.related.map(|(position, _)| position.line);
             [found.position.line].into_iter().chain(related)
         });
-        let mut lines: Vec<u32> = found.chain(self.told_again.iter().copied()).collect();
+        let mut lines: Vec<u32> = found.chain(self.repeated_lines.iter().copied()).collect();
         lines.sort_unstable();
         (self.added == self.found.len()).then_some(lines)
     }
@@ -213,8 +208,8 @@ impl Problems {
     }
 }
 
-fn problem(lines: &Lines, found: &Found) -> Option<Problem> {
-    let Found { position, kind, related } = found;
+fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
+    let Recorded { position, kind, related } = found;
     let consequence = kind.consequence();
     let severity = match consequence {
         Consequence::Noted
@@ -230,17 +225,17 @@ fn problem(lines: &Lines, found: &Found) -> Option<Problem> {
     }
     Some(Problem {
         severity,
-        keepalived: words(kind).map(|words| visible(&words).into_owned()),
+        keepalived: keepalived_message(kind).map(|words| visible(&words).into_owned()),
         suggestion: kind.suggestion().map(|word| visible(&word).into_owned()),
         consequence,
-        related: related.and_then(|(position, label)| elsewhere(lines, position, label)),
+        related: related.and_then(|(position, label)| to_related(lines, position, label)),
         ..remark
     })
 }
 
 /// Creates a warning without consequences. Returns `None` if the position does not exist.
 pub(super) fn remark(lines: &Lines, position: Position, code: &'static str, text: &str) -> Option<Problem> {
-    let spot = lines.spot(position)?;
+    let spot = lines.location(position)?;
     Some(Problem {
         file: spot.file,
         line: spot.line,
@@ -256,8 +251,7 @@ pub(super) fn remark(lines: &Lines, position: Position, code: &'static str, text
     })
 }
 
-//=> to_related
-fn elsewhere(lines: &Lines, position: Position, label: &'static str) -> Option<Related> {
-    let (spot, excerpt) = (lines.spot(position)?, Excerpt::of(lines.physical(position)?)?);
+fn to_related(lines: &Lines, position: Position, label: &'static str) -> Option<Related> {
+    let (spot, excerpt) = (lines.location(position)?, Excerpt::of(lines.physical(position)?)?);
     Some(Related { label, file: spot.file, line: spot.line, column: spot.column, excerpt })
 }

@@ -117,8 +117,7 @@ mod tests {
     use super::ProblemKind;
 
     #[test]
-    //=> every_code_is_listed
-    fn every_code_stands_in_the_list() {
+    fn every_code_is_listed() {
         let (_, code) = include_str!("problem_code.rs").split_once("pub const fn code").unwrap();
         let (code, _) = code.split_once("#[cfg(test)]").unwrap();
         let words: Vec<&str> = code.split('"').skip(1).step_by(2).collect();

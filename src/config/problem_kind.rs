@@ -204,7 +204,7 @@ pub enum ProblemKind {
         what: &'static str,
     },
     /// An argument has an invalid value.
-    #[error("expected {want}, found `{found}`{}", then(.instead))]
+    #[error("expected {want}, found `{found}`{}", fallback_suffix(.instead))]
     Expected {
         /// Description of the valid values.
         want: String,
@@ -398,8 +398,7 @@ pub enum ProblemKind {
     },
 }
 
-//=> fallback_suffix
-fn then(instead: &str) -> String {
+fn fallback_suffix(instead: &str) -> String {
     if instead.is_empty() { String::new() } else { format!("; {instead}") }
 }
 
@@ -443,11 +442,13 @@ impl ProblemKind {
             Self::UnknownUser { .. } => Consequence::EndsReload(Class::General),
             // Never run with less split-brain protection than the configuration asks for.
             Self::UnknownKeyword { word, suggestion: meant, .. }
-                if [word, meant.unwrap_or_default()].iter().any(|word| protects(word)) =>
+                if [word, meant.unwrap_or_default()].iter().any(|word| is_protective_keyword(word)) =>
             {
                 Consequence::EndsDaemon(Class::UnknownKeyword)
             }
-            Self::Misplaced { word, .. } if protects(word) => Consequence::EndsDaemon(Class::UnknownKeyword),
+            Self::Misplaced { word, .. } if is_protective_keyword(word) => {
+                Consequence::EndsDaemon(Class::UnknownKeyword)
+            }
             Self::UnknownKeyword { .. } | Self::Misplaced { .. } => {
                 Consequence::Reported(Class::UnknownKeyword)
             }
@@ -491,7 +492,6 @@ impl ProblemKind {
 }
 
 /// Whether `word` is the keyword of a block that protects against split brain.
-//=> is_protective_keyword
-fn protects(word: &str) -> bool {
+fn is_protective_keyword(word: &str) -> bool {
     matches!(word, "vrrp_takeover" | "vrrp_service" | "lease" | "fence")
 }

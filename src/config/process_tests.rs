@@ -21,8 +21,7 @@ fn micros(micros: u64) -> Duration {
 }
 
 #[test]
-//=> the_first_namespace_and_instance_name_apply
-fn the_place_of_a_daemon_is_what_the_file_names_first() {
+fn the_first_namespace_and_instance_name_apply() {
     let place =
         model("net_namespace blue\nnet_namespace green\ninstance one\nnet_namespace_ipvs", "").global.place;
     assert_eq!((place.net_namespace.as_deref(), place.instance.as_deref()), (Some("blue"), Some("one")));

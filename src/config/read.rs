@@ -94,8 +94,8 @@ fn read_once(
 ) -> (Reading<ModelUpdate>, bool) {
     let mut problems = Problems::default();
     let mut lines = source::read(request, files, known, &mut problems);
-    if problems.read_in_part() {
-        return (Reading::in_part(problems.into_problems(&lines)), true);
+    if problems.is_incomplete() {
+        return (Reading::incomplete(problems.into_problems(&lines)), true);
     }
     let missing_namespace = request.namespace.filter(|namespace| !host.enter(namespace));
     if let Some(name) = missing_namespace {
@@ -106,27 +106,27 @@ fn read_once(
         lines: &lines,
         problems: &mut problems,
         host,
-        home: keyword::home,
+        block_of_keyword: keyword::block_of_keyword,
         config_id: request.config_id,
         vrrp_only: request.vrrp_only,
         dynamic_interfaces: false,
-        elsewhere: missing_namespace.is_some(),
+        namespace_unavailable: missing_namespace.is_some(),
         interface_missing: false,
         scripts: FxHashMap::default(),
         defined: Defined::in_directory(request.file.parent().unwrap_or(Path::new(""))),
     };
     let mut tree = Tree::new(&lines, keyword::shapes());
     let mut draft = keyword::apply(&mut tree, lines.last_global_defs(), &mut context);
-    let needs_full_read = tree.is_lost();
+    let needs_full_read = tree.needs_full_read();
     context.problems.absorb(tree.into_problems());
-    let all_problems_fatal = draft.global.every_fault_ends;
-    if context.problems.read_in_part() {
-        return (Reading::in_part(problems.into_problems(&lines)), true);
+    let all_problems_fatal = draft.global.all_problems_fatal;
+    if context.problems.is_incomplete() {
+        return (Reading::incomplete(problems.into_problems(&lines)), true);
     }
-    script_permissions::judge(&mut draft, &mut context);
+    script_permissions::check(&mut draft, &mut context);
     let has_ssl = draft.ssl.is_some();
     let update = validate::complete(draft, &mut context);
-    let namespace_unavailable = context.elsewhere;
+    let namespace_unavailable = context.namespace_unavailable;
     let wants_copy = update.base.global.reload.copies.is_some();
     let copy = wants_copy.then(|| lines.copy());
     let mut reading =

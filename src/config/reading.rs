@@ -27,11 +27,9 @@ pub struct Reading<M = Model> {
     /// The origin of each virtual server of a [`Model`], for use with `read_again`.
     pub origins: Vec<Origin>,
     /// `reload_check_config` is set, so keepalived treats every reported problem as fatal.
-    //=> all_problems_fatal
-    every_fault_ends: bool,
+    all_problems_fatal: bool,
     /// The network namespace cannot be entered, so the configuration could not be checked against it.
-    //=> namespace_unavailable
-    elsewhere: bool,
+    namespace_unavailable: bool,
 }
 
 /// Why a configuration prevents the daemon from starting.
@@ -58,36 +56,56 @@ impl<M> Reading<M> {
             matches!(problem.consequence, Consequence::NoMainFile | Consequence::ReadInPart)
         };
         let model = (!problems.iter().any(unread)).then_some(model);
-        Self { model, problems, every_fault_ends, elsewhere, copy: None, origins: Vec::new() }
+        Self {
+            model,
+            problems,
+            all_problems_fatal: every_fault_ends,
+            namespace_unavailable: elsewhere,
+            copy: None,
+            origins: Vec::new(),
+        }
     }
 
     /// Creates the result for an incompletely read configuration. It has no model, and keeps only the
     /// problems that caused this, because the others may be spurious.
-    //=> incomplete
-    pub(super) fn in_part(mut problems: Vec<Problem>) -> Self {
+    pub(super) fn incomplete(mut problems: Vec<Problem>) -> Self {
         problems.retain(|problem| {
             matches!(problem.consequence, Consequence::ReadInPart | Consequence::IncludeFailed)
         });
         Self {
             model: None,
             problems,
-            every_fault_ends: false,
-            elsewhere: false,
+            all_problems_fatal: false,
+            namespace_unavailable: false,
             copy: None,
             origins: Vec::new(),
         }
     }
 
     pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Reading<N> {
-        let Self { model, problems, copy, origins, every_fault_ends, elsewhere } = self;
-        Reading { model: model.map(convert), problems, copy, origins, every_fault_ends, elsewhere }
+        let Self {
+            model,
+            problems,
+            copy,
+            origins,
+            all_problems_fatal: every_fault_ends,
+            namespace_unavailable: elsewhere,
+        } = self;
+        Reading {
+            model: model.map(convert),
+            problems,
+            copy,
+            origins,
+            all_problems_fatal: every_fault_ends,
+            namespace_unavailable: elsewhere,
+        }
     }
 
     /// Exit status of `-t` and `--check-config`. It is keepalived's, except that it is never 0 if the daemon
     /// would not start.
     pub fn exit_status(&self) -> u8 {
         match self.keepalived_status() {
-            0 if self.elsewhere || self.start_status() != 0 => EXIT_REPORTED,
+            0 if self.namespace_unavailable || self.start_status() != 0 => EXIT_REPORTED,
             status => status,
         }
     }
@@ -101,7 +119,7 @@ impl<M> Reading<M> {
         if self.has(|consequence| consequence == Consequence::IncludeFailed) {
             return EXIT_NOT_CONFIGURED;
         }
-        if self.elsewhere {
+        if self.namespace_unavailable {
             return 0;
         }
         if self.has(|consequence| matches!(consequence, Consequence::MissingWord { .. })) {
@@ -120,7 +138,7 @@ impl<M> Reading<M> {
             (0, Some(model)) => Ok(model),
             (0, None) => Err(StartRefusal { status: EXIT_NOT_CONFIGURED, problems: self.problems }),
             (status, _) => {
-                let ends = |problem: &Problem| ends_start(problem.consequence, self.every_fault_ends);
+                let ends = |problem: &Problem| prevents_start(problem.consequence, self.all_problems_fatal);
                 let problems = self.problems.into_iter().filter(ends).collect();
                 Err(StartRefusal { status, problems })
             }
@@ -134,7 +152,7 @@ impl<M> Reading<M> {
             EXIT_CONFIG
         } else if self.has(unread) {
             EXIT_NOT_CONFIGURED
-        } else if self.has(|consequence| ends_start(consequence, self.every_fault_ends)) {
+        } else if self.has(|consequence| prevents_start(consequence, self.all_problems_fatal)) {
             EXIT_CONFIG
         } else {
             0
@@ -143,10 +161,10 @@ impl<M> Reading<M> {
 
     /// Returns the model if a running daemon may reload it. An unusable configuration must change nothing.
     pub fn for_reload(self) -> Result<M, ReloadRefusal> {
-        let every = self.every_fault_ends;
+        let every = self.all_problems_fatal;
         let ends = |problem: &Problem| {
             matches!(problem.consequence, Consequence::EndsReload(_))
-                || ends_start(problem.consequence, every)
+                || prevents_start(problem.consequence, every)
         };
         match self.model {
             Some(model) if !self.problems.iter().any(ends) => Ok(model),
@@ -159,8 +177,7 @@ impl<M> Reading<M> {
     }
 }
 
-//=> prevents_start
-fn ends_start(consequence: Consequence, every_fault_ends: bool) -> bool {
+fn prevents_start(consequence: Consequence, every_fault_ends: bool) -> bool {
     match consequence {
         Consequence::Refused
         | Consequence::EndsDaemon(_)

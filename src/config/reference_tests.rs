@@ -1,20 +1,19 @@
 //! Tests of references to host objects and to other blocks of the configuration.
 
-use super::tests::{VALID, check, on_small_host, reading_offline};
+use super::tests::{VALID, check, on_fake_host, reading_offline};
 
 #[test]
-//=> global_scripts_are_validated_like_the_others
-fn scripts_of_the_daemon_are_judged_with_the_others() {
+fn global_scripts_are_validated_like_the_others() {
     let global = |lines: &str| format!("global_defs {{\n{lines}\n}}\n{}", VALID.replace("@@", ""));
     let (reading, problems) =
-        on_small_host(&global("startup_script /bin/check\nshutdown_script /bin/check who"));
+        on_fake_host(&global("startup_script /bin/check\nshutdown_script /bin/check who"));
     insta::assert_snapshot!(problems, @"
     k.conf:2:16: warning: scripts are run, but `enable_script_security` is not set
     k.conf:3:17: error: script `/bin/check` runs as user `who` that does not exist; it is left out
     ");
     assert_eq!(reading.exit_status(), 6);
     let text = global("enable_script_security\nstartup_script /bin/check\nnotify_fifo_script /bin/check");
-    insta::assert_snapshot!(on_small_host(&text).1, @"
+    insta::assert_snapshot!(on_fake_host(&text).1, @"
     k.conf:3:16: error: `startup_script` has no user to run as and is left out: name one in `script_user`
     k.conf:4:20: error: `notify_fifo_script` has no user to run as and is left out: name one in `script_user`
     ");
@@ -24,8 +23,7 @@ fn scripts_of_the_daemon_are_judged_with_the_others() {
 /// The user database may be temporarily unavailable, and a node whose script was failing must not become
 /// MASTER because the script is dropped.
 #[test]
-//=> an_unknown_script_user_rejects_a_reload_but_not_a_start
-fn a_script_user_who_is_unknown_makes_a_reload_unusable_but_not_a_start() {
+fn an_unknown_script_user_rejects_a_reload_but_not_a_start() {
     let check =
         |user: &str| format!("vrrp_script c {{\nscript /bin/check\n{user}\n}}\n{}", VALID.replace("@@", ""));
     let global = |lines: &str| format!("global_defs {{\n{lines}\n}}\n{}", check(""));
@@ -36,7 +34,7 @@ fn a_script_user_who_is_unknown_makes_a_reload_unusable_but_not_a_start() {
         (check("user who"), false, 0),
         (check("user root"), true, 1),
     ] {
-        let (reading, problems) = on_small_host(&text);
+        let (reading, problems) = on_fake_host(&text);
         assert_eq!(reading.clone().for_reload().is_ok(), reloads, "{text}{problems}");
         assert_eq!(reading.for_start().unwrap().scripts.len(), checks, "{text}{problems}");
     }
@@ -53,21 +51,20 @@ fn a_mail_server_must_resolve_on_the_host_and_look_like_one_anywhere() {
         ("mail.example 0", 5, 5),
     ] {
         assert_eq!(reading_offline(&global(host)).0.exit_status(), offline, "{host} offline");
-        assert_eq!(on_small_host(&global(host)).0.exit_status(), here, "{host}");
+        assert_eq!(on_fake_host(&global(host)).0.exit_status(), here, "{host}");
     }
 }
 
 #[test]
 fn a_mail_server_that_does_not_resolve_now_may_do_so_later() {
     let text = VALID.replace("@@", "");
-    let (reading, _) = on_small_host(&format!("global_defs {{\nsmtp_server mail.invalid\n}}\n{text}"));
+    let (reading, _) = on_fake_host(&format!("global_defs {{\nsmtp_server mail.invalid\n}}\n{text}"));
     let server = reading.for_start().unwrap().global.mail.server;
     assert_eq!(server.map(|server| server.host).as_deref(), Some("mail.invalid"));
 }
 
 #[test]
-//=> a_vmac_or_ipvlan_name_must_be_unused_or_of_the_same_type
-fn a_name_for_an_interface_of_our_own_must_be_free_or_of_its_kind() {
+fn a_vmac_or_ipvlan_name_must_be_unused_or_of_the_same_type() {
     for (line, taken) in [
         ("use_vmac mac0", false),
         ("use_vmac new0", false),
@@ -76,30 +73,28 @@ fn a_name_for_an_interface_of_our_own_must_be_free_or_of_its_kind() {
         ("use_ipvlan ip0 192.0.2.5", false),
         ("use_ipvlan mac0 192.0.2.5", true),
     ] {
-        let (_, problems) = on_small_host(&VALID.replace("@@", line));
+        let (_, problems) = on_fake_host(&VALID.replace("@@", line));
         assert_eq!(problems.contains("which exists and is not"), taken, "{line}: {problems}");
     }
 }
 
 #[test]
-//=> a_macvlan_shares_the_link_of_its_parent
-fn what_stands_on_an_interface_is_on_its_link() {
+fn a_macvlan_shares_the_link_of_its_parent() {
     let second = VALID.replace("VI_1", "VI_2").replace("eth0", "mac0").replace("@@", "");
     let text = VALID.replace("@@", "") + &second;
-    let (reading, problems) = on_small_host(&text);
+    let (reading, problems) = on_fake_host(&text);
     assert_eq!(reading.for_start().map_err(|refusal| refusal.status), Err(2), "{problems}");
     let text = format!("global_defs {{\ndynamic_interfaces allow_if_changes\n}}\n{text}");
-    let (reading, problems) = on_small_host(&text);
+    let (reading, problems) = on_fake_host(&text);
     insta::assert_snapshot!(problems, @"k.conf:14:15: warning: `vrrp_instance` `VI_2` has the virtual_router_id 51 of `VI_1` on the same link and is left out");
     assert_eq!(reading.exit_status(), 0);
     assert_eq!(reading.for_start().unwrap().instances.len(), 1);
 }
 
 #[test]
-//=> a_missing_namespace_hides_no_other_problem
-fn a_namespace_that_cannot_be_entered_hides_no_other_fault() {
+fn a_missing_namespace_hides_no_other_problem() {
     let text = format!("net_namespace nowhere\n{}", VALID.replace("@@", "bogus"));
-    let (reading, problems) = on_small_host(&text);
+    let (reading, problems) = on_fake_host(&text);
     insta::assert_snapshot!(problems, @"
     k.conf:1:15: warning: `net_namespace` names `nowhere`, which cannot be entered; interfaces are not looked up
     k.conf:6:5: error: unknown keyword `bogus` in vrrp_instance
@@ -109,8 +104,7 @@ fn a_namespace_that_cannot_be_entered_hides_no_other_fault() {
 }
 
 #[test]
-//=> track_bfd_requires_a_session_that_is_enabled_for_vrrp
-fn a_bfd_instance_is_known_to_those_for_whom_it_is() {
+fn track_bfd_requires_a_session_that_is_enabled_for_vrrp() {
     let bfd = |inner: &str| format!("bfd_instance b {{\nneighbor_ip 192.0.2.9\n{inner}\n}}\n");
     let track = VALID.replace("@@", "track_bfd {\nb\n}");
     for (inner, known) in [("", true), ("vrrp", true), ("checker", false), ("vrrp\nchecker", true)] {
@@ -124,8 +118,7 @@ fn a_bfd_instance_is_known_to_those_for_whom_it_is() {
 }
 
 #[test]
-//=> a_duplicate_entry_points_at_the_first_one
-fn what_is_listed_twice_shows_where_it_stands_first() {
+fn a_duplicate_entry_points_at_the_first_one() {
     let inner = "track_interface {\neth1\neth1\n}\nvirtual_ipaddress_excluded {\n192.0.2.101\n192.0.2.101\n}";
     let text = VALID.replace("@@", inner).replace("192.0.2.100/24", "192.0.2.100/24\n192.0.2.100/24");
     let (reading, _) = reading_offline(&text);
@@ -138,8 +131,7 @@ fn what_is_listed_twice_shows_where_it_stands_first() {
 }
 
 #[test]
-//=> a_virtual_server_command_is_reported_at_its_position
-fn a_command_of_a_virtual_server_is_told_where_it_stands() {
+fn a_virtual_server_command_is_reported_at_its_position() {
     let text = "virtual_server 192.0.2.1 80 {
     protocol TCP
     lb_algo rr
@@ -153,7 +145,7 @@ fn a_command_of_a_virtual_server_is_told_where_it_stands() {
     }
 }
 ";
-    let (_, problems) = on_small_host(text);
+    let (_, problems) = on_fake_host(text);
     let lines: Vec<&str> = problems.lines().filter(|line| line.contains("script `")).collect();
     insta::assert_snapshot!(lines.join("\n"), @"
     k.conf:5:15: warning: script `/gone` does not exist; it is left out
@@ -164,8 +156,7 @@ fn a_command_of_a_virtual_server_is_told_where_it_stands() {
 }
 
 #[test]
-//=> a_check_without_a_port_is_reported
-fn a_check_without_a_port_is_named() {
+fn a_check_without_a_port_is_reported() {
     let (tcp, ping) = ("TCP_CHECK {\n}", "PING_CHECK {\n}");
     for (service, check_block, is_named) in [
         ("192.0.2.1", tcp, true),
@@ -185,8 +176,7 @@ fn a_check_without_a_port_is_named() {
 }
 
 #[test]
-//=> a_misc_check_with_a_missing_program_is_dropped
-fn a_program_that_is_missing_judges_no_real_server() {
+fn a_misc_check_with_a_missing_program_is_dropped() {
     let text = |alpha: &str| {
         format!(
             "virtual_server 192.0.2.1 80 {{\nprotocol TCP\nlb_algo rr\nlb_kind NAT\n{alpha}\nreal_server 192.0.2.2 80 \
@@ -194,7 +184,7 @@ fn a_program_that_is_missing_judges_no_real_server() {
         )
     };
     let checks = |text: &str| {
-        let (reading, problems) = on_small_host(text);
+        let (reading, problems) = on_fake_host(text);
         (reading.for_start().unwrap().virtual_servers[0].real_servers[0].checkers.len(), problems)
     };
     let (count, problems) = checks(&text(""));

@@ -26,12 +26,10 @@ const ADDRESSES: [&str; 7] =
     ["10.0.0.1 80", "10.0.0.2 80", "10.0.0.3 8080", "10.0.0.4", "2001:db8::1 80", "fe80::1 80", "nowhere 80"];
 
 /// A deterministic pseudo-random number generator.
-//=> Rng
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
-    //=> below
-    fn throw(&mut self, sides: usize) -> usize {
+impl Rng {
+    fn below(&mut self, sides: usize) -> usize {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) as usize % sides
     }
@@ -40,17 +38,17 @@ impl Dice {
 /// Generates virtual servers with random real server bodies. `mark` follows the opening brace of each real
 /// server.
 fn text(seed: u64, mark: &str) -> String {
-    let mut rng = Dice(seed);
-    let bodies: Vec<&str> = (0..3).map(|_| BODIES[rng.throw(BODIES.len())]).collect();
+    let mut rng = Rng(seed);
+    let bodies: Vec<&str> = (0..3).map(|_| BODIES[rng.below(BODIES.len())]).collect();
     let mut text = String::new();
     for server in 0..4 {
         text += &format!("virtual_server 192.0.2.{server} 80 {{\nprotocol TCP\nlb_algo rr\n");
-        if rng.throw(2) == 0 {
+        if rng.below(2) == 0 {
             text += "lb_kind NAT\n";
         }
-        for _ in 0..rng.throw(6) {
-            let (address, body) = (ADDRESSES[rng.throw(ADDRESSES.len())], bodies[rng.throw(3)]);
-            let indent = ["", "  "][rng.throw(2)];
+        for _ in 0..rng.below(6) {
+            let (address, body) = (ADDRESSES[rng.below(ADDRESSES.len())], bodies[rng.below(3)]);
+            let indent = ["", "  "][rng.below(2)];
             text += &format!("{indent}real_server {address} {{{mark}\n{body}{indent}}}\n");
         }
         text += "lb_kind TUN\n}\n";
@@ -65,8 +63,7 @@ fn read(text: &str) -> (Option<Model>, String) {
 }
 
 #[test]
-//=> cached_blocks_give_the_same_result_as_parsed_ones
-fn blocks_that_read_alike_mean_what_each_would_mean_alone() {
+fn cached_blocks_give_the_same_result_as_parsed_ones() {
     let (mut models, mut problems) = (0, 0);
     for seed in 0..400 {
         let plain = text(seed, "");

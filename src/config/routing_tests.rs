@@ -8,7 +8,7 @@ use vrrpd_model::config::{
 };
 use vrrpd_model::units::{Family, IfName, Weight};
 
-use super::tests::{on_small_host, reading_offline};
+use super::tests::{on_fake_host, reading_offline};
 
 fn instance(block: &str, line: &str) -> VrrpInstance {
     let text = format!(
@@ -40,8 +40,7 @@ fn dev(name: &str) -> Option<IfName> {
 }
 
 #[test]
-//=> route_options_reach_the_model
-fn a_route_line_keeps_what_it_says() {
+fn route_options_reach_the_model() {
     let plain = |to: &str| Route::plain(prefix(to));
     let ip = |text: &str| Some(text.parse().unwrap());
     let cases = [
@@ -144,8 +143,7 @@ fn a_route_line_keeps_what_it_says() {
 }
 
 #[test]
-//=> metrics_use_kernel_units_and_keep_their_lock
-fn metrics_are_in_the_kernel_s_units_and_a_lock_stays() {
+fn metrics_use_kernel_units_and_keep_their_lock() {
     let made = route(
         "10.1.0.0/16 dev eth0 mtu lock 1400 mtu 1500 rtt 500ms rttvar 800 rto_min 0.1s congctl lock cubic features ecn",
     );
@@ -162,8 +160,7 @@ fn metrics_are_in_the_kernel_s_units_and_a_lock_stays() {
 }
 
 #[test]
-//=> rule_options_reach_the_model
-fn a_rule_line_keeps_what_it_says() {
+fn rule_options_reach_the_model() {
     let plain = |priority| Rule::plain(Family::V4, priority, RuleAction::Table(5));
     let cases = [
         ("from 10.0.0.0/8 table 5 preference 7", Rule { from: Some(prefix("10.0.0.0/8")), ..plain(7) }),
@@ -224,7 +221,7 @@ fn rules_without_a_preference_count_down_for_each_family() {
 #[test]
 fn names_of_tables_and_protocols_are_those_of_the_host() {
     let text = "vrrp_instance V {\ninterface eth0\nvirtual_router_id 5\nvirtual_routes {\ndefault dev eth0 table blue\n}\nvirtual_rules {\nipproto tcp table blue preference 5\n}\nvirtual_ipaddress {\n10.0.0.1\n}\n}\n";
-    let (reading, problems) = on_small_host(text);
+    let (reading, problems) = on_fake_host(text);
     assert_eq!(problems, "");
     let made = reading.model.unwrap().instances.remove(0);
     assert_eq!(made.routes[0].table, RouteTable::Number(100));

@@ -11,23 +11,22 @@ use super::problem_kind::ProblemKind;
 use super::text::Position;
 
 /// Reports and removes the scripts that their user may not run.
-//=> check
-pub(super) fn judge(draft: &mut Draft, context: &mut Context<'_>) {
+pub(super) fn check(draft: &mut Draft, context: &mut Context<'_>) {
     let Draft { global, scripts, instances, sync_groups, .. } = draft;
     scripts.retain(|script| match &script.value.test {
-        Test::Run(command) => stays(command, script.position, false, global, context),
+        Test::Run(command) => is_kept(command, script.position, false, global, context),
         Test::Readable(_) => true,
     });
     let of_groups = sync_groups.iter_mut().map(|group| &mut group.notify);
     let notify = instances.iter_mut().map(|instance| &mut instance.notify).chain(of_groups);
     for slot in notify.flat_map(NotifyDraft::all) {
-        slot.take_if(|slot| !stays(&slot.value, slot.position, true, global, context));
+        slot.take_if(|slot| !is_kept(&slot.value, slot.position, true, global, context));
     }
     let (mut global_scripts, mut removed) = (std::mem::take(&mut global.scripts), Vec::new());
     global_scripts.retain(|script| {
         let Located { value: command, position } = &script.command;
         let lacks_user = script.lacks_user && !context.host.account(Identity::DEFAULT_USER, None);
-        let stays = lacks_user || stays(command, *position, true, global, context);
+        let stays = lacks_user || is_kept(command, *position, true, global, context);
         removed.extend((!stays).then_some(script.keyword));
         stays
     });
@@ -38,15 +37,14 @@ pub(super) fn judge(draft: &mut Draft, context: &mut Context<'_>) {
 }
 
 /// Whether the command is kept for validation. `noted` is whether keepalived only logs a problem with it.
-//=> is_kept
-fn stays(
+fn is_kept(
     command: &Command,
     position: Position,
     noted: bool,
     global: &GlobalDraft,
     context: &mut Context<'_>,
 ) -> bool {
-    let Some(why) = refusal(command, global, context) else { return true };
+    let Some(why) = permission_error(command, global, context) else { return true };
     // keepalived keeps such a script and only fails at run time.
     let is_kept_anyway = why == BadProgram::NotExecutable;
     let path = command.argv.first().cloned().unwrap_or_default();
@@ -57,8 +55,7 @@ fn stays(
 }
 
 /// Returns why the command's user may not run a program that is otherwise usable.
-//=> permission_error
-fn refusal(command: &Command, global: &GlobalDraft, context: &Context<'_>) -> Option<BadProgram> {
+fn permission_error(command: &Command, global: &GlobalDraft, context: &Context<'_>) -> Option<BadProgram> {
     let secure = global.model.script_security;
     let account = command.account.as_ref().or(global.model.script_user.as_ref());
     let no_default_user =

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vrrpd_model::config::{Agent, Preemption};
 
-use super::tests::{VALID, check, on_small_host};
+use super::tests::{VALID, check, on_fake_host};
 
 const GOOD: &str = "
 vrrp_service fs {
@@ -34,9 +34,8 @@ fn file(text: &str) -> String {
 }
 
 #[test]
-//=> services_are_split_at_the_address_entry
-fn a_takeover_knows_what_runs_before_its_addresses_and_after_them() {
-    let (reading, problems) = on_small_host(&file(GOOD));
+fn services_are_split_at_the_address_entry() {
+    let (reading, problems) = on_fake_host(&file(GOOD));
     assert_eq!((problems.as_str(), reading.exit_status()), ("", 0));
     let model = reading.for_start().unwrap();
     let takeover = &model.takeovers[0];
@@ -55,16 +54,14 @@ fn a_takeover_knows_what_runs_before_its_addresses_and_after_them() {
 }
 
 #[test]
-//=> without_an_address_entry_the_vips_come_first
-fn without_the_word_the_addresses_come_first() {
-    let (reading, _) = on_small_host(&file(&GOOD.replace("        address\n", "")));
+fn without_an_address_entry_the_vips_come_first() {
+    let (reading, _) = on_fake_host(&file(&GOOD.replace("        address\n", "")));
     let takeover = &reading.for_start().unwrap().takeovers[0];
     assert_eq!((takeover.above.len(), takeover.below.len()), (0, 2));
 }
 
 #[test]
-//=> every_mistake_rejects_start_and_reload_with_a_suggestion
-fn every_mistake_ends_a_start_and_a_reload_and_names_what_may_have_been_meant() {
+fn every_mistake_rejects_start_and_reload_with_a_suggestion() {
     for (right, wrong, message) in [
         (
             "stop_timeout 60",
@@ -106,7 +103,7 @@ fn every_mistake_ends_a_start_and_a_reload_and_names_what_may_have_been_meant() 
     ] {
         let text = GOOD.replacen(right, wrong, 1);
         assert_ne!(text, GOOD, "{right}");
-        let (reading, problems) = on_small_host(&file(&text));
+        let (reading, problems) = on_fake_host(&file(&text));
         assert!(problems.contains(message), "{wrong}:\n{problems}");
         assert_ne!(reading.exit_status(), 0, "{wrong}:\n{problems}");
         assert!(reading.clone().for_reload().is_err(), "{wrong}:\n{problems}");
@@ -140,34 +137,32 @@ fn backup() -> String {
 }
 
 #[test]
-//=> lease_settings_reach_the_model
-fn a_lease_knows_its_store() {
-    let (reading, problems) = on_small_host(&backup());
+fn lease_settings_reach_the_model() {
+    let (reading, problems) = on_fake_host(&backup());
     assert!(problems.contains("`etcd` is not encrypted"), "{problems}");
     assert_eq!(reading.exit_status(), 0, "{problems}");
     let model = reading.for_start().unwrap();
     let lease = model.takeovers[0].lease.as_ref().unwrap();
     let servers = ["10.0.0.11:2379", "[2001:db8::1]:2379"].map(|server| server.parse().unwrap());
     assert_eq!((&lease.servers[..], lease.ttl), (&servers[..], Duration::from_secs(10)));
-    let (reading, _) = on_small_host(&backup().replace("        ttl 10\n", ""));
+    let (reading, _) = on_fake_host(&backup().replace("        ttl 10\n", ""));
     assert_eq!(reading.for_start().unwrap().takeovers[0].lease.as_ref().unwrap().ttl, Duration::from_secs(6));
 }
 
 #[test]
 fn an_etcd_endpoint_may_be_a_host_name_that_does_not_resolve() {
     let text = backup().replace("10.0.0.11", "Etcd-1.invalid.").replace("[2001:db8::1]", "127.0.0.1");
-    let (reading, problems) = on_small_host(&text);
+    let (reading, problems) = on_fake_host(&text);
     assert!(problems.contains("`etcd` is not encrypted") && reading.exit_status() == 0, "{problems}");
     let model = reading.for_start().unwrap();
     let lease = model.takeovers[0].lease.as_ref().unwrap();
     let hosts: Vec<_> = lease.hosts.iter().map(|host| (host.name.as_str(), host.port)).collect();
     assert_eq!((&hosts[..], lease.servers.len()), (&[("etcd-1.invalid.", 2379)][..], 1));
-    assert_eq!(on_small_host(&text.replace("Etcd-1.invalid.", "localhost")).1, "");
+    assert_eq!(on_fake_host(&text.replace("Etcd-1.invalid.", "localhost")).1, "");
 }
 
 #[test]
-//=> a_lease_does_not_restrict_preemption
-fn a_lease_leaves_the_choice_whether_an_address_comes_back() {
+fn a_lease_does_not_restrict_preemption() {
     for (lines, preempts) in [
         ("state BACKUP\n    nopreempt\n", false),
         ("state MASTER\n", true),
@@ -175,7 +170,7 @@ fn a_lease_leaves_the_choice_whether_an_address_comes_back() {
         ("", true),
     ] {
         let text = file(LEASE).replacen("virtual_router_id", &format!("{lines}    virtual_router_id"), 1);
-        let (reading, problems) = on_small_host(&text);
+        let (reading, problems) = on_fake_host(&text);
         assert!(problems.lines().count() == 1 && reading.exit_status() == 0, "{lines}:\n{problems}");
         let model = reading.for_start().unwrap();
         assert_eq!(model.instances[0].preemption != Preemption::Never, preempts, "{lines}");
@@ -183,8 +178,7 @@ fn a_lease_leaves_the_choice_whether_an_address_comes_back() {
 }
 
 #[test]
-//=> an_invalid_lease_rejects_start_and_reload
-fn a_lease_that_would_protect_less_than_was_asked_for_ends_a_start_and_a_reload() {
+fn an_invalid_lease_rejects_start_and_reload() {
     for (right, wrong, message) in [
         (
             "on_store_loss release",
@@ -211,21 +205,20 @@ fn a_lease_that_would_protect_less_than_was_asked_for_ends_a_start_and_a_reload(
     ] {
         let text = backup().replacen(right, wrong, 1);
         assert_ne!(text, backup(), "{right}");
-        let (reading, problems) = on_small_host(&text);
+        let (reading, problems) = on_fake_host(&text);
         assert!(problems.contains(message), "{wrong}:\n{problems}");
         assert!(reading.clone().for_reload().is_err(), "{wrong}:\n{problems}");
         assert_eq!(reading.for_start().map_err(|refusal| refusal.status), Err(2), "{wrong}:\n{problems}");
     }
-    let (reading, problems) = on_small_host(&backup().replace("ttl 10", "ttl 4"));
+    let (reading, problems) = on_fake_host(&backup().replace("ttl 10", "ttl 4"));
     assert!(problems.contains("`ttl` is short") && reading.exit_status() == 0, "{problems}");
 }
 
 #[test]
-//=> a_lease_supports_tls_and_authentication
-fn a_store_and_its_node_may_have_to_prove_who_they_are() {
+fn a_lease_supports_tls_and_authentication() {
     let more = "ca_file /ca\ncert_file /cert\nkey_file /its_key\nuser vrrpd\npassword_file /key";
     let text = backup().replace("http://", "https://").replace("ttl 10", more);
-    let (reading, problems) = on_small_host(&text);
+    let (reading, problems) = on_fake_host(&text);
     assert_eq!((problems.as_str(), reading.exit_status()), ("", 0), "no warning with TLS");
     let model = reading.for_start().unwrap();
     let access = &model.takeovers[0].lease.as_ref().unwrap().access;
@@ -233,15 +226,14 @@ fn a_store_and_its_node_may_have_to_prove_who_they_are() {
     assert_eq!((access.is_encrypted, files), (true, [Some("/ca"), Some("/cert"), Some("/its_key")]));
     let user = access.user.as_ref().unwrap();
     assert_eq!((user.name.as_str(), user.password_file.as_str()), ("vrrpd", "/key"));
-    let (_, problems) = on_small_host(&text.replace("/its_key", "/open_key"));
+    let (_, problems) = on_fake_host(&text.replace("/its_key", "/open_key"));
     assert!(problems.contains("/open_key") && problems.lines().count() == 1, "{problems}");
-    let (_, problems) = on_small_host(&backup().replace("ttl 10", "user vrrpd\npassword_file /key"));
+    let (_, problems) = on_fake_host(&backup().replace("ttl 10", "user vrrpd\npassword_file /key"));
     assert!(problems.contains("an eavesdropper can read the password"), "{problems}");
 }
 
 #[test]
-//=> a_misspelt_or_misplaced_lease_rejects_start_and_reload
-fn a_lease_that_is_misspelt_or_stands_elsewhere_ends_a_start_and_a_reload() {
+fn a_misspelt_or_misplaced_lease_rejects_start_and_reload() {
     let inner = LEASE.split_once("{\n").unwrap().1.rsplit_once('}').unwrap().0;
     let within = backup().replace(LEASE, "");
     let within = |block: &str| within.replacen("nopreempt", &format!("nopreempt\n{block}"), 1);
@@ -252,7 +244,7 @@ fn a_lease_that_is_misspelt_or_stands_elsewhere_ends_a_start_and_a_reload() {
         within(LEASE),
         within("fence node1 {\n}\n"),
     ] {
-        let (reading, problems) = on_small_host(&text);
+        let (reading, problems) = on_fake_host(&text);
         assert_eq!(reading.exit_status(), 5, "{text}\n{problems}");
         assert!(reading.clone().for_reload().is_err(), "{text}\n{problems}");
         assert_eq!(reading.for_start().map_err(|refusal| refusal.status), Err(2), "{text}\n{problems}");

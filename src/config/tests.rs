@@ -3,7 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use vrrpd_host::{Advice, AgentError, BadProgram, FenceAdvice, Host, IprouteFolders, Kind, Link, Secret};
+use vrrpd_host::{
+    AgentError, AgentMetadata, BadProgram, FenceMetadata, Host, IprouteDirs, Kind, Link, Secret,
+};
 use vrrpd_model::config::Authentication;
 use vrrpd_model::units::IfName;
 
@@ -54,8 +56,7 @@ pub(super) fn check(text: &str) -> String {
 }
 
 #[test]
-//=> misspelt_keywords_get_a_suggestion
-fn misspelt_keywords_name_what_may_have_been_meant() {
+fn misspelt_keywords_get_a_suggestion() {
     insta::assert_snapshot!(check("vrrp_instance VI_1 {
     interface eth0
     virtual_routerid 51
@@ -105,8 +106,7 @@ vrrp_instance VI_2 {
 }
 
 #[test]
-//=> an_instance_is_parsed_after_an_unclosed_block
-fn an_instance_counts_although_the_block_before_it_is_open() {
+fn an_instance_is_parsed_after_an_unclosed_block() {
     for before in ["vrrp_script chk {\nscript /bin/true\n", "global_defs {\n"] {
         let (reading, _) = reading(&[("k.conf", &(before.to_owned() + &VALID.replace("@@", "")))]);
         assert_eq!(reading.model.unwrap().instances.len(), 1, "{before}");
@@ -162,8 +162,7 @@ fn a_vrid_out_of_range_leaves_an_instance_that_cannot_run() {
 }
 
 #[test]
-//=> virtual_server_and_bfd_blocks_are_validated
-fn the_insides_of_virtual_servers_and_bfd_are_judged() {
+fn virtual_server_and_bfd_blocks_are_validated() {
     let text = "bfd_instance b {
     neighbor_ip 192.0.2.9
     max_hop 3
@@ -212,8 +211,7 @@ fn virtual_servers_are_waived_when_only_vrrp_runs() {
 }
 
 #[test]
-//=> failed_includes_are_reported_in_file_order
-fn includes_that_fail_are_told_in_their_place() {
+fn failed_includes_are_reported_in_file_order() {
     let main = "include none.conf\n@node1 include a.conf\nincludem *.none\nincludea none.conf\nbogus 1\n";
     let files = [("k.conf", main), ("a.conf", "global_defs {\n  bogus 2\n}\n")];
     let (reading, problems) = reading(&files);
@@ -267,8 +265,7 @@ fn a_file_that_includes_itself_is_one_problem() {
 }
 
 #[test]
-//=> nested_loops_and_floods_of_errors_are_bounded
-fn a_loop_over_loops_and_a_flood_of_faults_end() {
+fn nested_loops_and_floods_of_errors_are_bounded() {
     let (looping, _) = reading(&[("k.conf", "~SEQ(i,1000000) ~SEQ(j,1000000) $X=1\n")]);
     assert_eq!(looping.problems[0].code, "too-many-lines");
     let flood = "{ bogus 1\n".repeat(50_000) + "vrrp_script {\n";
@@ -277,8 +274,7 @@ fn a_loop_over_loops_and_a_flood_of_faults_end() {
 }
 
 #[test]
-//=> positions_survive_conditions_definitions_and_loops
-fn places_survive_conditions_definitions_and_loops() {
+fn positions_survive_conditions_definitions_and_loops() {
     let inner = "@node1 priority 300\n    $P=priority\n    ~SEQ(i,256,257) $P $i\n    $M=\\\n  state FOO\\\n  state BAR\n  $M";
     insta::assert_snapshot!(check(&VALID.replace("@@", inner)), @"
     keepalived.conf:5:21: error: expected 1 to 255, found `300`
@@ -302,8 +298,7 @@ fn an_open_quote_or_brace_makes_a_reload_unusable_but_not_a_start() {
 }
 
 #[test]
-//=> any_error_is_fatal_with_reload_check_config
-fn a_fault_ends_the_start_when_reload_check_config_is_set() {
+fn any_error_is_fatal_with_reload_check_config() {
     let text = "global_defs {\n  reload_check_config\n}\n".to_owned() + &VALID.replace("@@", "bogus 1");
     let (reading, _) = reading(&[("k.conf", &text)]);
     assert_eq!(reading.for_start().map_err(|refusal| refusal.status), Err(2));
@@ -320,8 +315,7 @@ fn the_password_never_shows() {
 }
 
 #[test]
-//=> an_unrendered_template_fails_the_check
-fn a_template_that_nobody_filled_in_is_no_configuration() {
+fn an_unrendered_template_fails_the_check() {
     let text = VALID.replace("@@", "");
     let entry = text.replace("192.0.2.100/24", "{% for vip in vips %}\n192.0.2.100/24\n{% endfor %}");
     let hook = format!("global_defs {{\nstartup_script /bin/true\n{{% endif %}}\n}}\n{text}");
@@ -341,10 +335,9 @@ fn two_instances_of_one_vrid_on_a_link_are_in_conflict() {
 }
 
 /// A fake host with one interface, a macvlan and an ipvlan on top of it, one user and a few programs.
-//=> FakeHost
-struct Small;
+struct FakeHost;
 
-impl Host for Small {
+impl Host for FakeHost {
     fn link(&self, name: &IfName) -> Option<Link> {
         let plain = Link { loopback: false, multicast: true, mtu: 1500, kind: Kind::Other, base: None };
         match name.as_str() {
@@ -367,7 +360,7 @@ impl Host for Small {
             Err(BadProgram::Missing)
         }
     }
-    fn number_of(&self, _: &IprouteFolders, file: &'static str, name: &str) -> Option<u32> {
+    fn iproute_number(&self, _: &IprouteDirs, file: &'static str, name: &str) -> Option<u32> {
         ((file, name) == ("rt_tables", "blue")).then_some(100)
     }
     fn resolves(&self, host: &str) -> bool {
@@ -386,16 +379,21 @@ impl Host for Small {
     fn uptime(&self) -> Option<Duration> {
         Some(Duration::from_secs(30))
     }
-    fn advice(&self, _: &Path) -> Result<Advice, AgentError> {
+    fn agent_metadata(&self, _: &Path) -> Result<AgentMetadata, AgentError> {
         let device = vec!["device".to_owned()];
         let start = Some(Duration::from_secs(7));
-        Ok(Advice { params: Some(device.clone()), required: device, start, ..Advice::default() })
+        Ok(AgentMetadata {
+            params: Some(device.clone()),
+            required: device,
+            start,
+            ..AgentMetadata::default()
+        })
     }
-    fn fence_advice(&self, _: &Path) -> Result<Option<FenceAdvice>, AgentError> {
+    fn fence_metadata(&self, _: &Path) -> Result<Option<FenceMetadata>, AgentError> {
         let list = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
         let params = list(&["action", "ip", "ipaddr", "plug"]);
         let required = vec![list(&["ip", "ipaddr"])];
-        Ok(Some(FenceAdvice { params, required, actions: list(&["off", "status"]) }))
+        Ok(Some(FenceMetadata { params, required, actions: list(&["off", "status"]) }))
     }
     fn units(&self) -> Option<Vec<String>> {
         Some(vec!["nginx.service".to_owned()])
@@ -409,24 +407,22 @@ impl Host for Small {
     }
 }
 
-//=> on_fake_host
-pub(super) fn on_small_host(text: &str) -> (Reading, String) {
+pub(super) fn on_fake_host(text: &str) -> (Reading, String) {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), text).unwrap();
-    let reading = read_from(&Disk, &Request { level: Level::Host, ..request(file.path()) }, &Small);
+    let reading = read_from(&Disk, &Request { level: Level::Host, ..request(file.path()) }, &FakeHost);
     let name = file.path().display().to_string();
     let text: Vec<String> = reading.problems.iter().map(|p| p.to_string().replace(&name, "k.conf")).collect();
     (reading, text.join("\n"))
 }
 
 #[test]
-//=> a_missing_interface_is_fatal_without_dynamic_interfaces
-fn an_interface_that_is_missing_ends_the_start_unless_they_may_come_and_go() {
+fn a_missing_interface_is_fatal_without_dynamic_interfaces() {
     let text = VALID.replace("eth0", "eth7").replace("@@", "");
-    let (reading, problems) = on_small_host(&text);
+    let (reading, problems) = on_fake_host(&text);
     insta::assert_snapshot!(problems, @"k.conf:3:15: error: interface `eth7` does not exist");
     assert_eq!((reading.exit_status(), reading.for_start().map_err(|refusal| refusal.status)), (5, Err(2)));
-    let (reading, problems) = on_small_host(&("global_defs {\ndynamic_interfaces\n}\n".to_owned() + &text));
+    let (reading, problems) = on_fake_host(&("global_defs {\ndynamic_interfaces\n}\n".to_owned() + &text));
     assert_eq!((problems.as_str(), reading.exit_status()), ("", 0));
 }
 
@@ -435,7 +431,7 @@ fn scripts_that_cannot_run_are_left_out_with_their_uses() {
     let scripts = "vrrp_script gone {\nscript /gone\n}\nvrrp_script who {\nscript /bin/check\nuser who\n}\n";
     let inner =
         "track_script {\ngone\nwho\n}\nnotify /gone\nnotify_master /bin/check who\nnotify_stop /bin/check";
-    let (reading, problems) = on_small_host(&(scripts.to_owned() + &VALID.replace("@@", inner)));
+    let (reading, problems) = on_fake_host(&(scripts.to_owned() + &VALID.replace("@@", inner)));
     insta::assert_snapshot!(problems, @"
     k.conf:1:1: error: script `/gone` does not exist; it is left out
     k.conf:6:6: error: `user` names user `who` that does not exist; the script is left out

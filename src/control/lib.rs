@@ -17,14 +17,16 @@ mod state;
 pub mod text;
 mod web;
 
-pub use api::{BfdProblem, Order, Outcome, Refused, ServerDuty, ServerWish};
-pub use dbus::{BusAsks, BusOrder, connect as connect_to_bus, relay as relay_bus, serve_bus};
+pub use api::{BfdProblem, ControlCommand, Outcome, RealServerAction, RealServerCommand, RefusalReason};
+pub use dbus::{BusCommand, BusRequest, connect as connect_to_bus, relay as relay_bus, serve_bus};
 pub use server::{
-    STEERING, Service, Sought, hear_order, outcome_of, serve, serve_privileged, serve_remote, tell_outcome,
+    COMMAND_SOCKET, ControlService, StatusQuery, outcome_of, read_command, serve, serve_privileged,
+    serve_remote, write_outcome,
 };
 pub use snmp::Agent;
 #[cfg(any(test, fuzzing))]
 pub use snmp::invariants as agentx_invariants;
 pub use state::{
-    AdvertDelays, Changed, CheckStatus, Daemon, Description, History, Identity, Overall, Slice, is_called,
+    AdvertDelays, CheckStatus, DaemonStatus, Description, GlobalStatus, History, Identity,
+    InstanceTransition, StatusBatch, matches_server_name,
 };

@@ -6,11 +6,11 @@ use chrono::Utc;
 use vrrpd_config::{Request, read};
 use vrrpd_model::config::MetricNames;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::engine::{Engine, GaveUp, Remark, TakeoverStatus};
+use vrrpd_proto::engine::{CommandInfo, Engine, GaveUp, TakeoverStatus};
 use vrrpd_proto::takeover::services::{Failure, FailureCause, ServiceState, ServiceStatus, Task};
 use vrrpd_proto::vrrp::State;
 
-use crate::state::{Board, Description};
+use crate::state::{Description, StateCache};
 use crate::{metrics, text, web};
 
 const CONFIG: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\nvirtual_ipaddress {\n10.0.0.100/24\n}\n}\n\
@@ -18,12 +18,13 @@ const CONFIG: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\
                       vrrp_sync_group site {\ngroup {\nweb\nwan\n}\n}\n";
 
 /// Returns a cache with a sync group of two backups, whose takeover has one service, `db`.
-fn board(service: ServiceStatus, change: impl FnOnce(&mut TakeoverStatus)) -> Board {
+fn board(service: ServiceStatus, change: impl FnOnce(&mut TakeoverStatus)) -> StateCache {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("keepalived.conf");
     std::fs::write(&file, CONFIG).unwrap();
     let model = read(&Request::offline(&file)).for_start().unwrap();
-    let remark = (!service.is_managed).then(|| Arc::new(Remark { by: "alice".into(), ..Remark::default() }));
+    let remark =
+        (!service.is_managed).then(|| Arc::new(CommandInfo { by: "alice".into(), ..CommandInfo::default() }));
     let mut takeover = TakeoverStatus {
         name: "site".into(),
         services: vec![(service, remark)],
@@ -33,14 +34,14 @@ fn board(service: ServiceStatus, change: impl FnOnce(&mut TakeoverStatus)) -> Bo
         removed_service_may_run: false,
     };
     change(&mut takeover);
-    let mut board = Board::default();
-    board.describe(Description::of(&model, "node1"));
+    let mut board = StateCache::default();
+    board.set_description(Description::of(&model, "node1"));
     let mut statuses = Engine::new(model, Instant::ZERO).statuses(0, 2);
     for (_, status, _) in &mut statuses {
         status.state = State::Backup;
         status.takeover = Some(Box::new(takeover.clone()));
     }
-    board.note(statuses);
+    board.set_statuses(statuses);
     board
 }
 
@@ -62,7 +63,7 @@ fn failed(state: ServiceState, task: Task, reason: &str) -> ServiceStatus {
     ServiceStatus { is_failed: true, failure_count: 3, last_failure: Some(failure), ..healthy(state) }
 }
 
-fn check(board: &Board) -> (String, u8) {
+fn check(board: &StateCache) -> (String, u8) {
     text::check(&board.node(None).unwrap(), &[])
 }
 
@@ -111,7 +112,7 @@ fn every_output_shows_state_failure_count_and_exit_reason() {
     assert_eq!(row.split_whitespace().take(4).collect::<Vec<_>>(), ["db", "site", "FAILED", "3"]);
     assert!(row.ends_with("start exited with status 1: no disk"), "{row}");
 
-    let why = text::why(&board.why("wan").unwrap());
+    let why = text::why(&board.explain_instance("wan").unwrap());
     for words in ["Service db has failed; failure count 3;", "no disk", "`vrrpd service db cleanup`"] {
         assert!(why.contains(words), "{why}");
     }
@@ -126,7 +127,7 @@ fn every_output_shows_state_failure_count_and_exit_reason() {
         assert_eq!(page.matches(words).count(), 1, "{words} in {page}");
     }
 
-    let metrics = metrics::text(&board, &[MetricNames::Vrrpd]);
+    let metrics = metrics::render(&board, &[MetricNames::Vrrpd]);
     for sample in [
         r#"vrrpd_service_state{takeover="site",service="db",state="failed"} 1"#,
         r#"vrrpd_service_state{takeover="site",service="db",state="running"} 0"#,
@@ -149,9 +150,9 @@ fn an_exit_reason_cannot_break_out_of_any_output() {
     assert_eq!((line.lines().count(), line.matches('|').count()), (1, 1), "{line}");
     let page = web::document(&board, true, Utc::now());
     assert!(page.contains("&lt;b&gt;&quot;} 1"), "{page}");
-    let metrics = metrics::text(&board, &[MetricNames::Vrrpd]);
+    let metrics = metrics::render(&board, &[MetricNames::Vrrpd]);
     assert!(metrics.contains(r#"reason="<b>\"} 1\\x0aOK"#), "{metrics}");
-    let why = text::why(&board.why("web").unwrap());
+    let why = text::why(&board.explain_instance("web").unwrap());
     let json = serde_json::to_string(&node).unwrap();
     for output in [line, page, metrics, why, json, text::table(&node, Utc::now())] {
         assert!(!output.contains(['\r', '\x1b', '\u{9b}', '\u{202e}']), "{output}");

@@ -15,10 +15,10 @@ use crate::cli::{Options, Outcome, exit};
 ///
 /// The configuration is not read, because a half-written one must not fail the probe.
 pub fn alive(options: &Options) -> Outcome {
-    let global = CommandLine::alone(options);
+    let global = CommandLine::global_defs(options);
     let paths = PidPaths::of_running(options, &global);
     for path in [&paths.daemon, &paths.worker] {
-        if !pid_file::holder(path).is_some_and(runs) {
+        if !pid_file::holder(path).is_some_and(is_running) {
             let err = format!("no daemon runs that is named in {}\n", path.display());
             return Outcome { err, status: exit::FATAL, ..Outcome::default() };
         }
@@ -28,12 +28,11 @@ pub fn alive(options: &Options) -> Outcome {
 
 /// Returns the path of the running daemon's read-only control socket.
 pub fn control_socket(options: &Options) -> PathBuf {
-    PidPaths::of_running(options, &CommandLine::alone(options)).control_socket()
+    PidPaths::of_running(options, &CommandLine::global_defs(options)).control_socket()
 }
 
 /// Whether the process exists, even if the caller lacks permission to signal it.
-//=> is_running
-fn runs(pid: i32) -> bool {
+fn is_running(pid: i32) -> bool {
     kill(Pid::from_raw(pid), None) != Err(nix::errno::Errno::ESRCH)
 }
 
@@ -44,15 +43,14 @@ mod tests {
     use crate::daemon::process::pid_file::PidFile;
 
     #[test]
-    //=> the_probe_succeeds_only_while_both_processes_run
-    fn a_probe_tells_a_daemon_that_runs_from_one_that_does_not() {
+    fn the_probe_succeeds_only_while_both_processes_run() {
         let directory = tempfile::tempdir().unwrap();
         let [daemon, worker] = ["daemon", "worker"].map(|name| directory.path().join(name));
         let args = ["--alive".into(), "-p".into(), daemon.clone().into(), "-r".into(), worker.clone().into()];
         let parsed = parse(ProgramName::Vrrpd, args).unwrap();
         let status = || alive(&parsed.options).status;
         assert_eq!(status(), exit::FATAL, "no daemon has run");
-        let (daemon, worker) = (PidFile::take(&daemon).unwrap(), PidFile::take(&worker).unwrap());
+        let (daemon, worker) = (PidFile::acquire(&daemon).unwrap(), PidFile::acquire(&worker).unwrap());
         daemon.write(std::process::id());
         assert_eq!(status(), exit::FATAL, "no worker has started");
         worker.write(std::process::id());

@@ -12,12 +12,10 @@ use vrrpd_sys::log::LogHandle;
 use crate::dump::configuration;
 
 /// Total time that `-d` may spend waiting for a slow log.
-//=> LOG_TIMEOUT
-const LOG_PATIENCE: Duration = Duration::from_secs(5);
+const LOG_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the content of the supervisor's data dump: the global settings, without runtime state.
-//=> supervisor_snapshot
-pub(super) fn of_supervisor(global: &GlobalDefs) -> Snapshot {
+pub(super) fn supervisor_snapshot(global: &GlobalDefs) -> Snapshot {
     info!("Printing parent data for process({}) on signal", std::process::id());
     let model = Model { global: global.clone(), ..Model::default() };
     Snapshot { model: Arc::new(model), ..Snapshot::default() }
@@ -28,7 +26,7 @@ pub(super) fn log_configuration(model: &Model, log: Option<&LogHandle>) {
     let began = kernel::now();
     let snapshot = Engine::new(model.clone(), began).snapshot();
     for line in configuration(&snapshot).lines() {
-        let left = LOG_PATIENCE.saturating_sub(kernel::now().since(began));
+        let left = LOG_TIMEOUT.saturating_sub(kernel::now().since(began));
         if let Some(log) = log {
             log.wait_for_room(left);
         }

@@ -14,18 +14,16 @@ use crate::cli::exit;
 
 /// Seconds that pid 1 stays alive after the supervisor was killed, so that the VRRP process can release its
 /// VIPs before the container ends.
-//=> RELEASE_SECONDS
-const LAST_WORDS: u32 = 5;
+const RELEASE_SECONDS: u32 = 5;
 
 /// If this process is pid 1, forks, reaps processes until the child exits and returns the child's exit
 /// status. Returns `None` in the child and in any process other than pid 1.
-//=> run_as_init
-pub(super) fn look_after_daemon() -> Option<u8> {
+pub(super) fn run_as_init() -> Option<u8> {
     if getpid() != Pid::from_raw(1) {
         return None;
     }
-    match os::split() {
-        Ok(Forked::Parent(daemon)) => Some(until_it_ends(daemon)),
+    match os::fork_process() {
+        Ok(Forked::Parent(daemon)) => Some(reap_until_exit(daemon)),
         Ok(Forked::Child) => None,
         Err(error) => {
             error!("cannot start a process: {error}");
@@ -34,8 +32,7 @@ pub(super) fn look_after_daemon() -> Option<u8> {
     }
 }
 
-//=> reap_until_exit
-fn until_it_ends(daemon: Pid) -> u8 {
+fn reap_until_exit(daemon: Pid) -> u8 {
     let mut status = None;
     loop {
         let signal = os::next_signal();
@@ -43,7 +40,7 @@ fn until_it_ends(daemon: Pid) -> u8 {
             if status.is_some() && signal == libc::SIGALRM {
                 break;
             }
-            os::pass_on(signal, daemon);
+            os::send_signal(signal, daemon);
             continue;
         }
         loop {
@@ -53,7 +50,7 @@ fn until_it_ends(daemon: Pid) -> u8 {
                 }
                 Ok(WaitStatus::Signaled(pid, signal, _)) if pid == daemon => {
                     status = u8::try_from(128 + signal as i32).ok();
-                    alarm::set(LAST_WORDS);
+                    alarm::set(RELEASE_SECONDS);
                 }
                 Ok(WaitStatus::StillAlive) => break,
                 Ok(_) | Err(Errno::EINTR) => {}

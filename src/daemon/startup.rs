@@ -25,19 +25,18 @@ use super::supervisor::recovery::Predecessor;
 use super::supervisor::reload::Reader;
 use super::supervisor::upgrade::{InheritedState, PreparedConfig};
 use super::supervisor::{Logs, Startup, Supervisor, global_script};
-use super::workers::config_reader::{CommandLine, Findings, LoadedConfig, Wanted};
+use super::workers::config_reader::{CommandLine, LoadedConfig, ReadRequest, ReadResult};
 use crate::cli::{Options, exit};
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::background::{self, Caller};
 
 /// Time that a read of the configuration may still take after SIGTERM. Most finish by then, and a shutdown
 /// with a configuration cleans up more than one without.
-//=> READ_GRACE
-const LAST_MOMENT: Duration = Duration::from_millis(500);
+const READ_GRACE: Duration = Duration::from_millis(500);
 
 /// Runs the daemon until it is stopped, and returns its exit status.
 pub fn run(options: &Options, warnings: &[String]) -> u8 {
-    if let Some(status) = init::look_after_daemon() {
+    if let Some(status) = init::run_as_init() {
         return status;
     }
     let inherited = InheritedState::receive();
@@ -48,10 +47,10 @@ pub fn run(options: &Options, warnings: &[String]) -> u8 {
     // Startup errors also go to stderr, unless the log goes there anyway. In the foreground this applies only
     // to a terminal.
     if is_first && !log.stderr && (!options.dont_fork || io::stderr().is_terminal()) {
-        let name = options.name.of_process().to_string_lossy();
+        let name = options.name.process_name().to_string_lossy();
         let console = io::stderr().as_fd().try_clone_to_owned();
         if let (Some(handle), Ok(console)) = (&handle, console) {
-            handle.keep_caller(&name, console);
+            handle.attach_caller(&name, console);
         }
     }
     info!("Starting {}", options.name.with_version());
@@ -88,7 +87,11 @@ fn configure_logs(options: &Options, handle: Option<&LogHandle>, place: &Place) 
         handle.rename(format!("{program}{suffix}"));
     }
     let child = |name: &str, file_suffix: Option<&str>| LogSettings {
-        file: options.log_file.as_deref().zip(file_suffix).map(|(file, suffix)| of_process(file, suffix)),
+        file: options
+            .log_file
+            .as_deref()
+            .zip(file_suffix)
+            .map(|(file, suffix)| log_file_with_suffix(file, suffix)),
         ..log_settings(options, format!("{program}_{name}{suffix}"))
     };
     Logs {
@@ -101,7 +104,7 @@ fn configure_logs(options: &Options, handle: Option<&LogHandle>, place: &Place) 
 }
 
 fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), u8> {
-    let Some(mut findings) = read(options)? else { return Ok(()) };
+    let Some(mut findings) = read_configuration(options)? else { return Ok(()) };
     // The global settings that concern the process apply before the whole configuration is known to be
     // usable.
     let global = findings.global();
@@ -115,7 +118,7 @@ fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), u8> {
             PidFileError::AlreadyRunning(_) | PidFileError::Running { .. } => {
                 info!("{error}");
                 if let Some(handle) = handle {
-                    handle.tell_caller(&error.to_string());
+                    handle.write_to_caller(&error.to_string());
                 }
                 exit::OK
             }
@@ -129,9 +132,9 @@ fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), u8> {
         adopt_lvs_files(&PidPaths::with_vrrp(options, global).worker, &pid_files.paths().worker);
     }
     os::prepare_supervisor(&global.process, options.umask);
-    if startup_script(&mut findings)? {
+    if run_startup_script(&mut findings)? {
         // The script may have created interfaces or files that the configuration names.
-        let Some(read_again) = read(options)? else { return Ok(()) };
+        let Some(read_again) = read_configuration(options)? else { return Ok(()) };
         findings = read_again;
     }
     let LoadedConfig { model, pools, permissions, envelope } = findings.for_start()?;
@@ -141,9 +144,9 @@ fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), u8> {
     }
     // An upgrade returns to this directory, so that relative paths name the same files.
     let directory = std::env::current_dir().ok();
-    let caller = if options.dont_fork { Caller::default() } else { to_background()? }.reads(handle);
+    let caller = if options.dont_fork { Caller::default() } else { to_background()? }.with_log(handle);
     pid_files.write_daemon_pid();
-    serve(options, || {
+    run_supervisor(options, || {
         let mut fifos = FifoFiles::new(options.umask.or(model.global.process.umask));
         let config = WorkerConfig::new(model, pools, permissions, &mut fifos);
         let (log, inherited) = (handle.cloned(), None);
@@ -171,7 +174,7 @@ fn adopt_lvs_files(vrrp: &Path, worker: &Path) {
 /// rollback.
 fn take_over(options: &Options, handle: Option<&LogHandle>, mut inherited: InheritedState) -> Result<(), u8> {
     // The binary was executed as `/proc/self/fd/N`, which has made the process name a number.
-    let _ = nix::sys::prctl::set_name(options.name.of_process());
+    let _ = nix::sys::prctl::set_name(options.name.process_name());
     let directory = std::env::current_dir().ok();
     if !options.dont_fork {
         // The previous binary left `/` only for the `execve`.
@@ -190,7 +193,7 @@ fn take_over(options: &Options, handle: Option<&LogHandle>, mut inherited: Inher
     let PreparedConfig { model, pools, permissions, envelope, .. } = found;
     let logs = configure_logs(options, handle, &model.global.place);
     os::prepare_supervisor(&model.global.process, options.umask);
-    serve(options, || {
+    run_supervisor(options, || {
         let mut fifos = FifoFiles::new(options.umask.or(model.global.process.umask));
         inherited.restore_fifos(&mut fifos)?;
         let config = WorkerConfig::new(model, pools, permissions, &mut fifos);
@@ -199,8 +202,7 @@ fn take_over(options: &Options, handle: Option<&LogHandle>, mut inherited: Inher
     })
 }
 
-//=> run_supervisor
-fn serve(options: &Options, begin: impl FnOnce() -> io::Result<Startup>) -> Result<(), u8> {
+fn run_supervisor(options: &Options, begin: impl FnOnce() -> io::Result<Startup>) -> Result<(), u8> {
     runtime()?.block_on(async {
         let supervisor = begin().and_then(|startup| Supervisor::new(options, startup));
         let supervisor = supervisor.map_err(|error| fatal("cannot start the worker", &error))?;
@@ -209,14 +211,13 @@ fn serve(options: &Options, begin: impl FnOnce() -> io::Result<Startup>) -> Resu
 }
 
 /// Reads the configuration in a child process. Returns `None` if the daemon is asked to stop meanwhile.
-//=> read_configuration
-fn read(options: &Options) -> Result<Option<Findings>, u8> {
+fn read_configuration(options: &Options) -> Result<Option<ReadResult>, u8> {
     let found = runtime()?.block_on(async {
         let stopping = async {
-            end_is_wanted().await;
-            tokio::time::sleep(LAST_MOMENT).await;
+            stop_requested().await;
+            tokio::time::sleep(READ_GRACE).await;
         };
-        let read = async { Reader::start(&Wanted::for_start(options))?.result().await };
+        let read = async { Reader::start(&ReadRequest::for_start(options))?.result().await };
         tokio::select! {
             found = read => found.map(Some),
             () = stopping => Ok(None),
@@ -228,16 +229,15 @@ fn read(options: &Options) -> Result<Option<Findings>, u8> {
     })?;
     if found.is_none() {
         info!("Stopping");
-        tidy_up(options);
+        clean_up_without_configuration(options);
     }
     Ok(found)
 }
 
 /// Removes what a killed daemon has left, when this one stops before it has a configuration. The runtime
 /// files are located from the command line alone.
-//=> clean_up_without_configuration
-fn tidy_up(options: &Options) {
-    let global = CommandLine::alone(options);
+fn clean_up_without_configuration(options: &Options) {
+    let global = CommandLine::global_defs(options);
     if options.keep_at_stop || options.without_vrrp || enter_namespace(&global.place).is_err() {
         return;
     }
@@ -245,22 +245,20 @@ fn tidy_up(options: &Options) {
     let Ok(pid_files) = PidFiles::acquire(PidPaths::of(options, &global), options) else { return };
     let [states, inventory] =
         ["state", "inventory"].map(|extension| RunFile::beside(&pid_files.paths().worker, extension));
-    Predecessor::find(states.as_ref(), inventory.as_ref()).clear_away(&Model::default(), &[]);
+    Predecessor::find(states.as_ref(), inventory.as_ref()).clean_up(&Model::default(), &[]);
     states.iter().chain(&inventory).for_each(RunFile::remove);
 }
 
 /// Waits for SIGTERM or SIGINT. If that wait fails, the signal stays pending until the supervisor runs.
-//=> stop_requested
-async fn end_is_wanted() {
-    if signals::end_is_wanted().await.is_err() {
+async fn stop_requested() {
+    if signals::termination_pending().await.is_err() {
         std::future::pending().await
     }
 }
 
 /// Returns the log file of a child process: `suffix` is inserted before the extension, as keepalived
 /// documents it.
-//=> log_file_with_suffix
-fn of_process(file: &Path, suffix: &str) -> PathBuf {
+fn log_file_with_suffix(file: &Path, suffix: &str) -> PathBuf {
     let mut name = file.file_stem().unwrap_or_default().to_owned();
     name.push(suffix);
     if let Some(extension) = file.extension() {
@@ -277,7 +275,7 @@ fn to_background() -> Result<Caller, u8> {
 fn runtime() -> Result<tokio::runtime::Runtime, u8> {
     // Only the main thread may receive signals: one that another thread caught just before an upgrade would
     // be lost.
-    blocking::on_thread_start(signals::hold_back);
+    blocking::on_thread_start(signals::block_all);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(|error| fatal("no runtime", &error))
 }
@@ -291,10 +289,9 @@ fn enter_namespace(place: &Place) -> Result<(), u8> {
 }
 
 /// Runs the `startup_script`, and returns whether there is one.
-//=> run_startup_script
-fn startup_script(findings: &mut Findings) -> Result<bool, u8> {
+fn run_startup_script(findings: &mut ReadResult) -> Result<bool, u8> {
     let Some((script, permissions)) = findings.startup_script() else { return Ok(false) };
-    let run = global_script::run("startup_script", script, permissions, end_is_wanted());
+    let run = global_script::run("startup_script", script, permissions, stop_requested());
     runtime()?.block_on(run);
     Ok(true)
 }

@@ -15,55 +15,50 @@ pub(super) fn started_us() -> bool {
 
 /// Sends `READY=1`: startup or a reload is complete.
 pub(super) fn ready() {
-    tell(&[NotifyState::Ready]);
+    send(&[NotifyState::Ready]);
 }
 
 /// Sends `STOPPING=1`: shutdown has begun.
 pub(super) fn stopping() {
-    tell(&[NotifyState::Stopping]);
+    send(&[NotifyState::Stopping]);
 }
 
 /// Sends `RELOADING=1`. [`ready`] marks the end of the reload.
 pub(super) fn reloading() {
     match NotifyState::monotonic_usec_now() {
-        Ok(now) => tell(&[NotifyState::Reloading, now]),
+        Ok(now) => send(&[NotifyState::Reloading, now]),
         Err(error) => debug!("no monotonic time: {error}"),
     }
 }
 
 /// Asks systemd to allow the current start, reload or stop `time` longer, so that `TimeoutStartSec=` or
 /// `TimeoutStopSec=` does not interrupt it.
-//=> extend_timeout
-pub(super) fn extend(time: Duration) {
+pub(super) fn extend_timeout(time: Duration) {
     let microseconds = u32::try_from((time + MARGIN).as_micros()).unwrap_or(u32::MAX);
-    tell(&[NotifyState::ExtendTimeoutUsec(microseconds)]);
+    send(&[NotifyState::ExtendTimeoutUsec(microseconds)]);
 }
 
 /// Sets the line that `systemctl status` shows.
 pub(super) fn status(line: &str) {
-    tell(&[NotifyState::Status(line)]);
+    send(&[NotifyState::Status(line)]);
 }
 
 /// Returns the interval for watchdog pings, which is half of `WatchdogSec=`, or `None` without a watchdog.
-//=> watchdog_interval
-pub(super) fn watchdog() -> Option<Duration> {
+pub(super) fn watchdog_interval() -> Option<Duration> {
     sd_notify::watchdog_enabled().map(|timeout| timeout / 2)
 }
 
 /// Sends `MAINPID=`. systemd accepts it only from the current main process.
-//=> set_main_pid
-pub(super) fn is_served_by(pid: u32) {
-    tell(&[NotifyState::MainPid(pid)]);
+pub(super) fn set_main_pid(pid: u32) {
+    send(&[NotifyState::MainPid(pid)]);
 }
 
 /// Sends a watchdog ping.
-//=> ping_watchdog
-pub(super) fn alive() {
-    tell(&[NotifyState::Watchdog]);
+pub(super) fn ping_watchdog() {
+    send(&[NotifyState::Watchdog]);
 }
 
-//=> send
-fn tell(state: &[NotifyState<'_>]) {
+fn send(state: &[NotifyState<'_>]) {
     if let Err(error) = notify(state) {
         debug!("systemd was not told: {error}");
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use vrrpd_proto::bfd::{Fault, Session};
+use vrrpd_proto::bfd::{PacketError, Session};
 use vrrpd_proto::engine::Snapshot;
 
 use super::global::write_global;
@@ -15,7 +15,7 @@ use super::values::date_time;
 pub(super) fn bfd_data(
     snapshot: &Snapshot,
     sessions: &[Session],
-    discarded: &BTreeMap<Fault, u64>,
+    discarded: &BTreeMap<PacketError, u64>,
 ) -> String {
     let mut page = Page::default();
     let mut scripts = Scripts::new(&snapshot.model);
@@ -33,7 +33,7 @@ fn write_session(page: &mut Page, snapshot: &Snapshot, session: &Session) {
     let (block, peer) = (session.config(), session.peer());
     page.object("BFD Instance", &block.name);
     page.field("Neighbor IP", block.neighbor);
-    page.fields("Source IP", &block.source);
+    page.optional_field("Source IP", &block.source);
     page.field("Required min RX interval", micros(block.min_rx));
     page.field("Desired min TX interval", micros(block.min_tx));
     page.field("Desired idle TX interval", micros(block.idle_tx));
@@ -54,13 +54,13 @@ fn write_session(page: &mut Page, snapshot: &Snapshot, session: &Session) {
     page.field("local demand", 0);
     page.field("remote demand", u8::from(peer.demand));
     page.field("remote detect multiplier", peer.multiplier);
-    page.note(if session.polls() { "poll, !final" } else { "!poll, !final" });
+    page.note(if session.is_polling() { "poll, !final" } else { "!poll, !final" });
     let (ours, theirs) = (session.tx_interval(), session.rx_interval());
     page.field("local tx intv", micros(ours));
     page.field("remote tx intv", micros(theirs));
-    page.field("local detection time", micros(session.detection()));
+    page.field("local detection time", micros(session.detection_time()));
     page.field("remote detection time", micros(ours * u32::from(block.multiplier.get())));
-    if let Some(heard) = session.heard() {
+    if let Some(heard) = session.last_received() {
         let date = date_time(snapshot, heard);
         page.field("last seen", date);
     }

@@ -62,8 +62,7 @@ mod tests {
     }
 
     #[test]
-    //=> an_inotify_reader_finds_the_complete_text
-    fn who_waits_for_the_close_of_the_name_finds_the_whole_text() {
+    fn an_inotify_reader_finds_the_complete_text() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("keepalived.json");
         let inotify = Inotify::init(InitFlags::IN_NONBLOCK).unwrap();
@@ -78,8 +77,7 @@ mod tests {
     }
 
     #[test]
-    //=> a_concurrent_reader_always_finds_a_complete_text
-    fn who_reads_at_any_moment_finds_a_whole_text() {
+    fn a_concurrent_reader_always_finds_a_complete_text() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("keepalived.data");
         let texts = ["a", "b"].map(|letter| letter.repeat(300_000));
@@ -115,8 +113,7 @@ mod tests {
     }
 
     #[test]
-    //=> a_failed_replacement_leaves_no_temporary_file
-    fn what_cannot_be_replaced_stays_and_nothing_is_left_beside_it() {
+    fn a_failed_replacement_leaves_no_temporary_file() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("keepalived.data");
         fs::create_dir(&path).unwrap();

@@ -15,10 +15,10 @@ pub(super) fn write_global(page: &mut Page, scripts: &mut Scripts, snapshot: &Sn
     page.object("Network namespace", line(&global.place.net_namespace, "(default)"));
     let ipvs = line(&global.place.net_namespace_ipvs, "(main namespace)");
     page.object("Network namespace ipvs", ipvs);
-    page.objects("Instance name", &global.place.instance);
-    page.objects("Parent process name", &global.process.name);
-    page.objects("VRRP process name", &global.process.worker_name);
-    page.objects("Router ID", &global.router_id);
+    page.optional_object("Instance name", &global.place.instance);
+    page.optional_object("Parent process name", &global.process.name);
+    page.optional_object("VRRP process name", &global.process.worker_name);
+    page.optional_object("Router ID", &global.router_id);
     write_mail(page, &global.mail);
     page.remark_if(global.dumps.use_instance, "Use instance name in data dumps");
     page.object("Dynamic interfaces", global.dynamic_interfaces != DynamicInterfaces::Off);
@@ -51,11 +51,11 @@ fn write_mail(page: &mut Page, mail: &Mail) {
         page.object("Smtp server", &server.host);
         page.object("Smtp server port", server.port);
     }
-    page.objects("Smtp HELO name", &mail.helo_name);
+    page.optional_object("Smtp HELO name", &mail.helo_name);
     if mail.server.is_some() {
         page.object("Smtp server connection timeout", mail.timeout.as_secs());
     }
-    page.objects("Email notification from", &mail.from);
+    page.optional_object("Email notification from", &mail.from);
     if !mail.recipients.is_empty() {
         page.remark("Email notification to:");
         mail.recipients.iter().for_each(|recipient| page.note(recipient));
@@ -81,7 +81,7 @@ fn write_process_options(page: &mut Page, process: &ProcessOptions) {
         let cpus: Vec<String> = process.cpus.iter().map(ToString::to_string).collect();
         page.object("VRRP CPU Affinity", cpus.join(" "));
     }
-    page.objects("VRRP realtime limit", &process.rlimit_rttime);
+    page.optional_object("VRRP realtime limit", &process.rlimit_rttime);
 }
 
 fn write_script_settings(page: &mut Page, scripts: &mut Scripts, global: &GlobalDefs) {
@@ -89,7 +89,7 @@ fn write_script_settings(page: &mut Page, scripts: &mut Scripts, global: &Global
     page.remark(format_args!("Script security {security}"));
     let account = scripts.account(None);
     page.remark(format_args!("Default script uid:gid {account}"));
-    page.objects("umask", &global.process.umask.map(|mask| format!("0{mask:o}")));
+    page.optional_object("umask", &global.process.umask.map(|mask| format!("0{mask:o}")));
     if !global.startup_delay.is_zero() {
         page.object("vrrp_startup_delay", global.startup_delay.as_secs_f64());
     }

@@ -8,7 +8,7 @@ use vrrpd_model::config::TrackFile;
 use vrrpd_model::config::virtual_server::{
     Checker, DnsType, FileCheck, HttpGet, HttpProtocol, MiscCheck, UdpCheck, Url,
 };
-use vrrpd_proto::balancer::{CheckStanding, Outcome, Standing, Target};
+use vrrpd_proto::balancer::{BalancerSnapshot, CheckSnapshot, Outcome, Target};
 use vrrpd_proto::engine::Snapshot;
 
 use super::page::Page;
@@ -23,13 +23,13 @@ pub(super) fn write_check(
     scripts: &mut Scripts,
     snapshot: &Snapshot,
     checker: &Checker,
-    check: &CheckStanding,
+    check: &CheckSnapshot,
     is_suspended: bool,
 ) {
     page.field("Enabled", yes(!is_suspended));
     page.field("Up", yes(check.is_up));
     page.field("Has run", yes(check.has_run));
-    page.field("Current weight", check.adds);
+    page.field("Current weight", check.weight_adjustment);
     if !matches!(checker, Checker::File(_) | Checker::Bfd(_)) {
         write_schedule(page, checker, check);
     }
@@ -43,7 +43,7 @@ pub(super) fn write_check(
         Checker::Udp(udp) => write_udp(page, udp),
         Checker::Dns(dns) => {
             page.field("Keepalive method", "DNS_CHECK");
-            page.field("Type", dns_word(dns.kind));
+            page.field("Type", dns_type_name(dns.kind));
             page.field("Name", dns.name.as_deref().unwrap_or_default());
         }
         Checker::Smtp(smtp) => {
@@ -65,7 +65,7 @@ pub(super) fn write_check(
     }
 }
 
-fn write_schedule(page: &mut Page, checker: &Checker, check: &CheckStanding) {
+fn write_schedule(page: &mut Page, checker: &Checker, check: &CheckSnapshot) {
     let micros = |time: Duration| format!("{} us", time.as_micros());
     page.field("Alpha", yes(check.alpha));
     page.field("Delay loop", micros(check.delay_loop));
@@ -123,7 +123,7 @@ fn write_udp(page: &mut Page, udp: &UdpCheck) {
     }
 }
 
-fn write_http(page: &mut Page, http: &HttpGet, check: &CheckStanding) {
+fn write_http(page: &mut Page, http: &HttpGet, check: &CheckSnapshot) {
     let set = |value: bool| if value { "set" } else { "unset" };
     let version = match http.protocol {
         HttpProtocol::V1_0 => "1.0",
@@ -132,9 +132,9 @@ fn write_http(page: &mut Page, http: &HttpGet, check: &CheckStanding) {
     };
     let kind = if http.tls { "SSL_GET" } else { "HTTP_GET" };
     page.field("Keepalive method", format_args!("{kind}, http protocol {version}"));
-    page.fields("Virtualhost", &http.virtualhost);
+    page.optional_field("Virtualhost", &http.virtualhost);
     page.note(format_args!("Enable SNI {}", set(http.sni)));
-    page.fields("SNI name", &http.sni_name);
+    page.optional_field("SNI name", &http.sni_name);
     page.note(format_args!("Fast recovery {}", set(http.fast_recovery)));
     if http.tls {
         page.note(format_args!("tls_compliant {}", set(http.tls_compliant)));
@@ -143,8 +143,8 @@ fn write_http(page: &mut Page, http: &HttpGet, check: &CheckStanding) {
         page.field("Checked url", &url.path);
         write_url(page, url, set(url.tls_compliant.unwrap_or(http.tls && http.tls_compliant)));
     }
-    let failed = check.failed_page.and_then(|page| http.urls.get(page));
-    page.fields("Failed URL", &failed.map(|url| &url.path));
+    let failed = check.failed_url.and_then(|page| http.urls.get(page));
+    page.optional_field("Failed URL", &failed.map(|url| &url.path));
 }
 
 fn write_url(page: &mut Page, url: &Url, tls_compliant: &str) {
@@ -183,13 +183,13 @@ fn write_misc(
     scripts: &mut Scripts,
     snapshot: &Snapshot,
     misc: &MiscCheck,
-    check: &CheckStanding,
+    check: &CheckSnapshot,
 ) {
     page.field("Keepalive method", "MISC_CHECK");
     let path = scripts.executed(&misc.command);
-    page.fields("path", &path);
+    page.optional_field("path", &path);
     let script = scripts.command_line(&misc.command);
-    page.fields("script", &script);
+    page.optional_field("script", &script);
     page.field("timeout", misc.timeout.unwrap_or_default().as_secs());
     page.field("dynamic", if misc.dynamic { "YES" } else { "NO" });
     let account = scripts.account(misc.command.account.as_ref());
@@ -199,15 +199,20 @@ fn write_misc(
         let date = date.format("%a %b %e %H:%M:%S %Y%.6f");
         let ran = format!("{} ({date})", unix_time(snapshot, *at));
         page.field("Last ran", ran);
-        page.field("Last status", status_word(outcome));
+        page.field("Last status", exit_status(outcome));
     }
 }
 
-pub(super) fn write_track_file(page: &mut Page, snapshot: &Snapshot, file: &TrackFile, standing: &Standing) {
+pub(super) fn write_track_file(
+    page: &mut Page,
+    snapshot: &Snapshot,
+    file: &TrackFile,
+    standing: &BalancerSnapshot,
+) {
     let model = &snapshot.model;
     page.object("Track file", &file.name);
     page.field("File", &file.path);
-    page.field("Status", standing.numbers.get(&file.path).unwrap_or(&0));
+    page.field("Status", standing.file_values.get(&file.path).unwrap_or(&0));
     page.field("Weight", weighted(file.weight.get().into(), file.reverse));
     let mut users = Vec::new();
     for (server, standing) in model.virtual_servers.iter().zip(&standing.servers) {
@@ -239,8 +244,7 @@ fn weighted(weight: i32, reverse: bool) -> String {
 }
 
 /// Formats a `MISC_CHECK` result: the exit status, or a description if the script did not exit normally.
-//=> exit_status
-fn status_word(outcome: &Outcome) -> String {
+fn exit_status(outcome: &Outcome) -> String {
     match outcome {
         Outcome::Passed { weight } => weight.map_or(0, |weight| weight + 2).to_string(),
         Outcome::Failed(reason) => reason.strip_prefix("exited with status ").unwrap_or(reason).to_owned(),
@@ -248,8 +252,7 @@ fn status_word(outcome: &Outcome) -> String {
     }
 }
 
-//=> dns_type_name
-fn dns_word(kind: DnsType) -> &'static str {
+fn dns_type_name(kind: DnsType) -> &'static str {
     match kind {
         DnsType::A => "A",
         DnsType::Ns => "NS",

@@ -9,7 +9,7 @@ use vrrpd_model::config::{
 };
 use vrrpd_model::units::{Family, Instant, Priority, Version, master_down};
 use vrrpd_proto::engine::{InstanceSnapshot, Snapshot};
-use vrrpd_proto::track::Verdict;
+use vrrpd_proto::track::ScriptState;
 use vrrpd_proto::vrrp::{Fault, State};
 
 use super::notify::write_notify_scripts;
@@ -99,7 +99,7 @@ fn write_state(page: &mut Page, snapshot: &Snapshot, instance: &InstanceSnapshot
     let waits = |tracked: &&TrackScript| {
         let mut checks = snapshot.checks.iter();
         let check = checks.find(|check| check.settings().name == tracked.name);
-        check.is_some_and(|check| check.verdict() == Verdict::Unknown)
+        check.is_some_and(|check| check.state() == ScriptState::Unknown)
     };
     page.field("Number of track scripts init", settings.track_scripts.iter().filter(waits).count());
     page.field("Last transition", date_time(snapshot, instance.since));
@@ -137,14 +137,14 @@ fn write_interface(page: &mut Page, snapshot: &Snapshot, settings: &VrrpInstance
         },
     );
     page.field("Interface", advert_interface);
-    page.fields("VRF", &settings.vrf);
+    page.optional_field("VRF", &settings.vrf);
     page.note_if(settings.dont_track_primary, "VRRP interface tracking disabled");
     page.note_if(settings.skip_check_adv_addr, "Skip checking advert IP addresses");
     page.note_if(settings.strict, "Enforcing strict VRRP compliance");
 }
 
 fn write_own_interface(page: &mut Page, snapshot: &Snapshot, own: &OwnInterface, settings: &VrrpInstance) {
-    let up = snapshot.interfaces.named(&own.name).is_some_and(|link| link.up);
+    let up = snapshot.interfaces.by_name(&own.name).is_some_and(|link| link.up);
     let name = &own.name;
     match &own.kind {
         OwnKind::Vmac(mac) => {
@@ -182,7 +182,7 @@ fn write_advert_settings(
     };
     page.field("Using src_ip", source);
     if let Transport::Multicast { group } = settings.transport {
-        let link = settings.advert_interface().and_then(|name| snapshot.interfaces.named(name));
+        let link = settings.advert_interface().and_then(|name| snapshot.interfaces.by_name(name));
         let index = link.filter(|_| group.is_ipv6()).map(|link| format!(", ifindex {}", link.index.get()));
         page.note(format_args!("Multicast address {group}{}", index.unwrap_or_default()));
     }
@@ -272,26 +272,25 @@ fn write_unicast(page: &mut Page, unicast: &UnicastPeers, family: Family) {
 
 /// Writes the objects that the instance tracks itself. Those of its sync group are listed with the group.
 fn write_tracked(page: &mut Page, settings: &VrrpInstance, group: Option<&SyncGroup>) {
-    let interfaces = own(&settings.track_interfaces, group.map(|group| &*group.track_interfaces));
+    let interfaces = not_inherited(&settings.track_interfaces, group.map(|group| &*group.track_interfaces));
     page.list("Tracked interfaces :", interfaces.map(tracked_interface));
-    let scripts = own(&settings.track_scripts, group.map(|group| &*group.track_scripts));
+    let scripts = not_inherited(&settings.track_scripts, group.map(|group| &*group.track_scripts));
     page.list("Tracked scripts :", scripts.map(tracked_script));
-    let files = own(&settings.track_files, group.map(|group| &*group.track_files));
+    let files = not_inherited(&settings.track_files, group.map(|group| &*group.track_files));
     page.list("Tracked files :", files.map(tracked_other));
-    let processes = own(&settings.track_processes, group.map(|group| &*group.track_processes));
+    let processes = not_inherited(&settings.track_processes, group.map(|group| &*group.track_processes));
     page.list("Tracked processes :", processes.map(tracked_other));
-    let sessions = own(&settings.track_bfds, group.map(|group| &*group.track_bfds));
+    let sessions = not_inherited(&settings.track_bfds, group.map(|group| &*group.track_bfds));
     page.list("Tracked BFDs :", sessions.map(tracked_session));
 }
 
 /// keepalived's names for the causes of FAULT, in its order. Only the log names the affected interface.
-const FLAGS: [&str; 5] = [TRACKER, DOWN, NO_SOURCE, NO_PEER, DEAF];
+const FLAGS: [&str; 5] = [TRACKER, DOWN, NO_SOURCE, NO_PEER, NO_SOCKET];
 const TRACKER: &str = "unspecified";
 const DOWN: &str = "i/f down";
 const NO_SOURCE: &str = "no source IP address";
 const NO_PEER: &str = "config error";
-//=> NO_SOCKET
-const DEAF: &str = "no socket";
+const NO_SOCKET: &str = "no socket";
 
 /// Returns keepalived's name for a cause of FAULT, or `None` if the cause is another member of the sync
 /// group.
@@ -305,14 +304,13 @@ fn flag(fault: &Fault) -> Option<&'static str> {
         Fault::InterfaceMissing(_) | Fault::InterfaceDown(_) | Fault::NoMulticast(_) => Some(DOWN),
         Fault::NoSource => Some(NO_SOURCE),
         Fault::NoPeers | Fault::AuthenticationUnusable => Some(NO_PEER),
-        Fault::Deaf => Some(DEAF),
+        Fault::Deaf => Some(NO_SOCKET),
         Fault::SyncGroup(_) => None,
     }
 }
 
 /// Iterates over the tracked objects of an instance that its sync group does not track.
-//=> not_inherited
-pub(super) fn own<'a, 'g, T: PartialEq>(
+pub(super) fn not_inherited<'a, 'g, T: PartialEq>(
     all: &'a [T],
     of_group: Option<&'g [T]>,
 ) -> impl Iterator<Item = &'a T> + use<'a, 'g, T> {

@@ -26,7 +26,7 @@ pub(super) fn write_interface(page: &mut Page, snapshot: &Snapshot, link: &Link)
     page.field("MTU", link.mtu);
     let instances = snapshot.model.instances.iter();
     let tracking = instances.filter_map(|instance| {
-        let (weight, reverse) = looks_at(instance, &link.name)?;
+        let (weight, reverse) = tracking_weight(instance, &link.name)?;
         Some(weighted(&format!("{},", instance.name), weight, reverse))
     });
     page.list("Tracking VRRP instances :", tracking);
@@ -44,8 +44,7 @@ fn state(link: &Link) -> String {
 
 /// Returns the weight and `reverse` flag with which `instance` tracks an interface. Its own interface has
 /// weight 0.
-//=> tracking_weight
-fn looks_at(instance: &VrrpInstance, name: &IfName) -> Option<(Weight, bool)> {
+fn tracking_weight(instance: &VrrpInstance, name: &IfName) -> Option<(Weight, bool)> {
     let tracked = instance.track_interfaces.iter().find(|tracked| tracked.name == *name);
     let own = || instance.interface.as_ref() == Some(name) && !instance.dont_track_primary;
     tracked

@@ -14,7 +14,7 @@ use vrrpd_proto::engine::{InstanceSnapshot, Snapshot};
 use vrrpd_proto::track::Quorum;
 use vrrpd_proto::vrrp::{Counters, State};
 
-use super::instance::{groups_by_member, own};
+use super::instance::{groups_by_member, not_inherited};
 use super::route::route;
 use super::rule::rule;
 use super::scripts::Scripts;
@@ -23,22 +23,20 @@ use super::values::virtual_address;
 /// One instance with its counters.
 #[derive(Serialize)]
 struct Instance<'a> {
-    data: Facts<'a>,
+    data: InstanceData<'a>,
     stats: Stats,
 }
 
 /// The top-level object of `json_version 2`.
 #[derive(Serialize)]
-//=> DocumentV2
-struct Everything<'a> {
+struct DocumentV2<'a> {
     vrrp: Vec<Instance<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     track_process: Vec<Process<'a>>,
 }
 
 #[derive(Serialize)]
-//=> InstanceData
-struct Facts<'a> {
+struct InstanceData<'a> {
     iname: &'a str,
     dont_track_primary: u8,
     skip_check_adv_addr: u8,
@@ -176,7 +174,7 @@ pub(super) fn json(snapshot: &Snapshot) -> Option<String> {
         JsonVersion::Instances => serde_json::to_string(&instances),
         JsonVersion::Everything => {
             let track_process = snapshot.quorums.iter().map(process).collect();
-            serde_json::to_string(&Everything { vrrp: instances, track_process })
+            serde_json::to_string(&DocumentV2 { vrrp: instances, track_process })
         }
     };
     // keepalived escapes slashes. They only occur inside strings, so a global replacement is safe.
@@ -200,7 +198,7 @@ fn json_instance<'s>(
         Authentication::Pass(_) => (1, Some("********")),
         Authentication::Ah(_) => (2, Some("********")),
     };
-    let data = Facts {
+    let data = InstanceData {
         iname: &settings.name,
         dont_track_primary: settings.dont_track_primary.into(),
         skip_check_adv_addr: settings.skip_check_adv_addr.into(),
@@ -248,11 +246,11 @@ fn json_instance<'s>(
         evips: settings.excluded.iter().map(shown).collect(),
         vroutes: settings.routes.iter().map(route).collect(),
         vrules: settings.rules.iter().map(rule).collect(),
-        track_ifp: own(&settings.track_interfaces, group.map(|group| &*group.track_interfaces))
+        track_ifp: not_inherited(&settings.track_interfaces, group.map(|group| &*group.track_interfaces))
             .map(|tracked| tracked.name.as_str())
             .collect(),
         track_script: tracked_commands(scripts, snapshot, settings, group),
-        track_process: own(&settings.track_processes, group.map(|group| &*group.track_processes))
+        track_process: not_inherited(&settings.track_processes, group.map(|group| &*group.track_processes))
             .map(|tracked| tracked.name.as_str())
             .collect(),
         auth_type,
@@ -273,7 +271,7 @@ fn tracked_commands(
     settings: &VrrpInstance,
     group: Option<&SyncGroup>,
 ) -> Vec<String> {
-    let tracked = own(&settings.track_scripts, group.map(|group| &*group.track_scripts));
+    let tracked = not_inherited(&settings.track_scripts, group.map(|group| &*group.track_scripts));
     let checks = tracked.filter_map(|tracked| {
         snapshot.checks.iter().map(|check| check.settings()).find(|script| script.name == tracked.name)
     });

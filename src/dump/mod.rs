@@ -31,5 +31,5 @@ mod writer;
 pub use data::configuration;
 pub use paths::DumpFile;
 pub use request::Dump;
-pub use source::Subject;
+pub use source::DumpSource;
 pub use writer::DumpWriter;

@@ -23,8 +23,7 @@ impl Page {
     }
 
     /// Writes an object line if there is a value.
-    //=> optional_object
-    pub(super) fn objects<T: Display>(&mut self, kind: &str, value: &Option<T>) {
+    pub(super) fn optional_object<T: Display>(&mut self, kind: &str, value: &Option<T>) {
         if let Some(value) = value {
             self.object(kind, value);
         }
@@ -59,8 +58,7 @@ impl Page {
     }
 
     /// Writes a field if there is a value.
-    //=> optional_field
-    pub(super) fn fields<T: Display>(&mut self, key: &str, value: &Option<T>) {
+    pub(super) fn optional_field<T: Display>(&mut self, key: &str, value: &Option<T>) {
         if let Some(value) = value {
             self.field(key, value);
         }

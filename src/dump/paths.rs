@@ -26,7 +26,7 @@ impl DumpFile {
     pub(super) fn paths(self, directory: &Path, global: &GlobalDefs) -> Vec<PathBuf> {
         let DumpOptions { state, stats, json, .. } = &global.dumps;
         let beside = |name: &str, other: &Option<String>| {
-            let other = other.iter().map(|path| named(directory, path, name));
+            let other = other.iter().map(|path| resolve(directory, path, name));
             std::iter::once(directory.join(name)).chain(other).collect()
         };
         match self {
@@ -41,15 +41,13 @@ impl DumpFile {
 }
 
 /// Returns `$TMPDIR` if it is an absolute path, else `/tmp`, as keepalived does.
-//=> default_directory
-pub(super) fn default_folder() -> PathBuf {
+pub(super) fn default_directory() -> PathBuf {
     let set = std::env::var_os("TMPDIR").map(PathBuf::from);
     set.filter(|directory| directory.is_absolute()).unwrap_or_else(|| "/tmp".into())
 }
 
 /// Resolves a configured path against `directory`. If it ends with `/`, the file name `default` is appended.
-//=> resolve
-fn named(directory: &Path, path: &str, default: &str) -> PathBuf {
+fn resolve(directory: &Path, path: &str, default: &str) -> PathBuf {
     let path = directory.join(path).into_os_string();
     let is_directory = path.as_encoded_bytes().ends_with(b"/");
     let path = PathBuf::from(path);
@@ -60,7 +58,8 @@ fn named(directory: &Path, path: &str, default: &str) -> PathBuf {
 /// the extension.
 fn data(directory: &Path, state: &Option<String>, suffix: &str, global: &GlobalDefs) -> PathBuf {
     let default = "keepalived.data";
-    let path = state.as_ref().map_or_else(|| directory.join(default), |path| named(directory, path, default));
+    let path =
+        state.as_ref().map_or_else(|| directory.join(default), |path| resolve(directory, path, default));
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let (stem, extension) = name.rfind('.').map_or((&*name, ""), |dot| name.split_at(dot));
     let place = global.dumps.use_instance.then(|| global.place.suffix().replacen('_', ".", 1));
@@ -110,8 +109,7 @@ mod tests {
     }
 
     #[test]
-    //=> configured_stats_and_json_paths_are_written_in_addition_to_the_defaults
-    fn named_files_of_counters_stand_beside_the_default_ones() {
+    fn configured_stats_and_json_paths_are_written_in_addition_to_the_defaults() {
         let options = DumpOptions {
             stats: Some("/run/s".to_owned()),
             json: Some("j".to_owned()),

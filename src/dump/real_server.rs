@@ -6,7 +6,7 @@ use vrrpd_model::config::VirtualServer;
 use vrrpd_model::config::virtual_server::{
     CONNECT_TIMEOUT, Checker, Checksum, DELAY_LOOP, Forwarding, RealServer, Service, Tunnel,
 };
-use vrrpd_proto::balancer::RealStanding;
+use vrrpd_proto::balancer::RealServerSnapshot;
 use vrrpd_proto::engine::Snapshot;
 
 use super::health_check::weight_of;
@@ -20,7 +20,7 @@ pub(super) fn write_real_server(
     snapshot: &Snapshot,
     real: &RealServer,
     server: &VirtualServer,
-    standing: &RealStanding,
+    standing: &RealServerSnapshot,
 ) {
     let (own, inherited) = (&real.defaults, &server.defaults);
     let port = match server.service {
@@ -47,13 +47,13 @@ pub(super) fn write_real_server(
         [("RS up notify script", &real.notify_up), ("RS down notify script", &real.notify_down)]
     {
         let command = script.as_ref().and_then(|script| scripts.command(script));
-        page.fields(key, &command);
+        page.optional_field(key, &command);
     }
     if let Some(name) = &own.virtualhost {
         page.note(format_args!(" VirtualHost = '{name}'"));
     }
-    page.fields("SNMP name", &own.snmp_name);
-    page.field("Using smtp notification", yes(standing.mails));
+    page.optional_field("SNMP name", &own.snmp_name);
+    page.field("Using smtp notification", yes(standing.smtp_alert));
     page.field("initial weight", real.weight.unwrap_or(server.weight));
     page.field("effective weight", weight);
     page.field("previous effective_weight", 0);
@@ -77,9 +77,9 @@ pub(super) fn write_retries(
     delay_before_retry: Option<Duration>,
     warmup: Option<Duration>,
 ) {
-    page.fields("Retry count", &retry);
-    page.fields("Retry delay", &delay_before_retry.map(precise_seconds));
-    page.fields("Warmup", &warmup.map(precise_seconds));
+    page.optional_field("Retry count", &retry);
+    page.optional_field("Retry delay", &delay_before_retry.map(precise_seconds));
+    page.optional_field("Warmup", &warmup.map(precise_seconds));
 }
 
 pub(super) fn forwarding(method: Forwarding) -> String {

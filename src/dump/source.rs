@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use vrrpd_proto::balancer::Standing;
-use vrrpd_proto::bfd::{Fault, Session};
+use vrrpd_proto::balancer::BalancerSnapshot;
+use vrrpd_proto::bfd::{PacketError, Session};
 use vrrpd_proto::engine::Snapshot;
 
 use super::bfd::bfd_data;
@@ -15,19 +15,18 @@ use super::virtual_server::check_data;
 
 /// The data from which a dump is rendered. Each process fills in the parts that it has.
 #[derive(Debug)]
-//=> DumpSource
-pub struct Subject {
+pub struct DumpSource {
     /// The configuration, and the state of the VRRP instances.
     pub snapshot: Snapshot,
     /// The state of the virtual servers, from the checker process.
-    pub standing: Standing,
+    pub standing: BalancerSnapshot,
     /// The BFD sessions, from the BFD process.
     pub sessions: Vec<Session>,
     /// The number of BFD packets that were discarded, by reason.
-    pub discarded: BTreeMap<Fault, u64>,
+    pub discarded: BTreeMap<PacketError, u64>,
 }
 
-impl From<Snapshot> for Subject {
+impl From<Snapshot> for DumpSource {
     fn from(snapshot: Snapshot) -> Self {
         let (standing, sessions, discarded) = Default::default();
         Self { snapshot, standing, sessions, discarded }
@@ -35,10 +34,9 @@ impl From<Snapshot> for Subject {
 }
 
 /// Renders a dump. Returns `None` if no file is to be written.
-//=> render
-pub(super) fn text(
+pub(super) fn render(
     file: DumpFile,
-    Subject { snapshot, standing, sessions, discarded }: &Subject,
+    DumpSource { snapshot, standing, sessions, discarded }: &DumpSource,
 ) -> Option<String> {
     match file {
         DumpFile::ParentData => Some(parent_data(snapshot)),

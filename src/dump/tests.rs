@@ -7,7 +7,7 @@ use vrrpd_model::config::{Authentication, Hmac, HmacKey, HmacMode, Model, Passwo
 use vrrpd_model::units::{AdvertInterval, Instant, Seconds, Vrid};
 use vrrpd_proto::engine::{Engine, Snapshot};
 
-use super::source::text;
+use super::source::render;
 use super::*;
 
 fn instance(name: &str) -> VrrpInstance {
@@ -31,7 +31,7 @@ fn no_dump_holds_a_secret() {
     );
     let mut texts = vec![configuration(&snapshot)];
     for file in [DumpFile::ParentData, DumpFile::Data, DumpFile::CheckData, DumpFile::Stats, DumpFile::Json] {
-        texts.push(text(file, &snapshot.clone().into()).unwrap());
+        texts.push(render(file, &snapshot.clone().into()).unwrap());
     }
     for text in texts {
         assert!(!text.is_empty() && !text.contains("geheim"), "{text}");
@@ -40,13 +40,12 @@ fn no_dump_holds_a_secret() {
 
 #[test]
 fn without_instances_there_is_no_json() {
-    assert_eq!(text(DumpFile::Json, &snapshot(vec![]).into()), None);
-    assert_eq!(text(DumpFile::Stats, &snapshot(vec![]).into()).as_deref(), Some(""));
+    assert_eq!(render(DumpFile::Json, &snapshot(vec![]).into()), None);
+    assert_eq!(render(DumpFile::Stats, &snapshot(vec![]).into()).as_deref(), Some(""));
 }
 
 #[test]
-//=> a_name_cannot_forge_another_line
-fn a_name_cannot_pretend_to_be_another_line() {
-    let data = text(DumpFile::Data, &snapshot(vec![instance("A\n VRRP Instance = B")]).into()).unwrap();
+fn a_name_cannot_forge_another_line() {
+    let data = render(DumpFile::Data, &snapshot(vec![instance("A\n VRRP Instance = B")]).into()).unwrap();
     assert!(data.contains("\n VRRP Instance = A  VRRP Instance = B\n"), "{data}");
 }

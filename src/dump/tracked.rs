@@ -6,7 +6,7 @@ use std::sync::Arc;
 use vrrpd_model::config::{BfdInstance, ParameterMatch, Test, TrackFile, VrrpInstance};
 use vrrpd_model::units::Weight;
 use vrrpd_proto::engine::Snapshot;
-use vrrpd_proto::track::{Check, Quorum, Verdict};
+use vrrpd_proto::track::{Quorum, ScriptMonitor, ScriptState};
 
 use super::page::Page;
 use super::scripts::Scripts;
@@ -17,7 +17,7 @@ pub(super) fn write_script(
     scripts: &mut Scripts,
     snapshot: &Snapshot,
     with_state: bool,
-    check: &Check,
+    check: &ScriptMonitor,
 ) {
     let script = &**check.settings();
     let (command, account) = match &script.test {
@@ -28,7 +28,7 @@ pub(super) fn write_script(
     page.field("Command", command);
     if let Test::Run(command) = &script.test {
         let file = scripts.executed(command);
-        page.fields("Path", &file);
+        page.optional_field("Path", &file);
     }
     page.field("Interval", seconds(script.interval));
     page.field("Timeout", seconds(script.timeout.unwrap_or_default()));
@@ -36,9 +36,9 @@ pub(super) fn write_script(
     page.field("Rise", script.rise);
     page.field("Fall", script.fall);
     if with_state {
-        let up = check.verdict() == Verdict::Up;
+        let up = check.state() == ScriptState::Up;
         page.field("Result", result(check));
-        page.field("Init state", if check.is_judged() { "unknown" } else { "INIT" });
+        page.field("Init state", if check.has_result() { "unknown" } else { "INIT" });
         page.field("Status", if up { "GOOD" } else { "BAD" });
     }
     page.field("Script uid:gid", scripts.account(account));
@@ -150,10 +150,10 @@ fn weight(weight: Weight, reverse: bool) -> String {
 
 /// Returns keepalived's `Result` counter, which rises with each success and falls with each failure. The
 /// script is good from `rise` upwards.
-fn result(check: &Check) -> u32 {
+fn result(check: &ScriptMonitor) -> u32 {
     let maximum = (check.settings().rise.get() - 1).saturating_add(check.settings().fall.get());
-    match check.verdict() {
-        Verdict::Up => maximum.saturating_sub(check.against()),
-        Verdict::Down | Verdict::Unknown | Verdict::Unproven => check.against(),
+    match check.state() {
+        ScriptState::Up => maximum.saturating_sub(check.contrary_results()),
+        ScriptState::Down | ScriptState::Unknown | ScriptState::Unproven => check.contrary_results(),
     }
 }

@@ -5,7 +5,7 @@ use vrrpd_model::config::virtual_server::{
 };
 use vrrpd_model::config::{Model, TableAtStop, VirtualServer, VirtualServerGroup};
 use vrrpd_model::units::Family;
-use vrrpd_proto::balancer::{ServerStanding, Standing};
+use vrrpd_proto::balancer::{BalancerSnapshot, VirtualServerSnapshot};
 use vrrpd_proto::engine::Snapshot;
 
 use super::global::write_global;
@@ -16,7 +16,7 @@ use super::scripts::Scripts;
 use super::values::{enabled, on, precise_seconds, yes};
 
 /// Renders the file from the state that the checker process reports.
-pub(super) fn check_data(snapshot: &Snapshot, standing: &Standing) -> String {
+pub(super) fn check_data(snapshot: &Snapshot, standing: &BalancerSnapshot) -> String {
     let mut page = Page::default();
     let mut scripts = Scripts::new(&snapshot.model);
     let model: &Model = &snapshot.model;
@@ -39,7 +39,7 @@ pub(super) fn check_data(snapshot: &Snapshot, standing: &Standing) -> String {
         for (real, real_standing) in server.real_servers.iter().zip(&standing.reals) {
             for (checker, check) in real.checkers.iter().zip(&real_standing.checks) {
                 page.remark(format_args!("{} -> {}", standing.name, real_standing.name));
-                write_check(&mut page, &mut scripts, snapshot, checker, check, standing.rests);
+                write_check(&mut page, &mut scripts, snapshot, checker, check, standing.is_suspended);
             }
         }
     }
@@ -62,7 +62,7 @@ fn write_ipvs_settings(page: &mut Page, scripts: &mut Scripts, snapshot: &Snapsh
         ("LVS TCP FIN timeout", timeouts.tcp_fin),
         ("LVS UDP timeout", timeouts.udp),
     ] {
-        page.objects(key, &timeout.map(|timeout| timeout.as_secs()));
+        page.optional_object(key, &timeout.map(|timeout| timeout.as_secs()));
     }
     page.object("LVS flush", balancing.flush_at_start);
     let at_stop = match balancing.at_stop {
@@ -106,8 +106,13 @@ fn write_tls(page: &mut Page, snapshot: &Snapshot) {
     }
 }
 
-fn write_group(page: &mut Page, snapshot: &Snapshot, group: &VirtualServerGroup, standing: &Standing) {
-    let users: Vec<(&VirtualServer, &ServerStanding)> = snapshot
+fn write_group(
+    page: &mut Page,
+    snapshot: &Snapshot,
+    group: &VirtualServerGroup,
+    standing: &BalancerSnapshot,
+) {
+    let users: Vec<(&VirtualServer, &VirtualServerSnapshot)> = snapshot
         .model
         .virtual_servers
         .iter()
@@ -162,7 +167,7 @@ fn write_virtual_server(
     scripts: &mut Scripts,
     snapshot: &Snapshot,
     server: &VirtualServer,
-    standing: &ServerStanding,
+    standing: &VirtualServerSnapshot,
 ) {
     let own = &server.defaults;
     page.remark("------< Virtual server >------");
@@ -173,14 +178,14 @@ fn write_virtual_server(
         Service::Fwmark(mark) => page.object("VS FWMARK", mark),
         Service::Group(_) => page.object("VS GROUP", &standing.name),
     }
-    page.fields("VirtualHost", &own.virtualhost);
-    page.fields("SNMP name", &own.snmp_name.as_ref().map(|name| format!("'{name}'")));
+    page.optional_field("VirtualHost", &own.virtualhost);
+    page.optional_field("SNMP name", &own.snmp_name.as_ref().map(|name| format!("'{name}'")));
     let family = if server.family == Some(Family::V6) { "inet6" } else { "inet" };
     page.field("Address family", family);
     page.field("connection timeout", precise_seconds(own.connect_timeout.unwrap_or(CONNECT_TIMEOUT)));
     page.field("delay_loop", precise_seconds(own.delay_loop.unwrap_or(DELAY_LOOP)));
     write_scheduler(page, server);
-    page.field("protocol", server.protocol.map_or("none", protocol_word));
+    page.field("protocol", server.protocol.map_or("none", protocol_name));
     page.note(format_args!("alpha is {}", on(own.alpha == Some(true))));
     page.note(format_args!("omega is {}", on(server.omega)));
     write_retries(page, own.retry, own.delay_before_retry, own.warmup);
@@ -190,10 +195,10 @@ fn write_virtual_server(
         [("Quorum up notify script", &server.quorum_up), ("Quorum down notify script", &server.quorum_down)]
     {
         let command = script.as_ref().and_then(|script| scripts.command(script));
-        page.fields(key, &command);
+        page.optional_field(key, &command);
     }
     page.note_if(server.ha_suspend, "Using HA suspend");
-    page.field("Using smtp notification", yes(standing.mails));
+    page.field("Using smtp notification", yes(standing.smtp_alert));
     let method = server.forwarding.unwrap_or(Forwarding::Nat);
     // keepalived uses a different key for GUE and GRE tunnels.
     let with_more = matches!(method, Forwarding::Tunnel(Tunnel::Gue { .. } | Tunnel::Gre { .. }));
@@ -224,7 +229,7 @@ fn write_scheduler(page: &mut Page, server: &VirtualServer) {
         page.field("flag-3", third);
     }
     page.field("One packet scheduling", enabled(server.one_packet));
-    page.fields("persistence timeout", &server.persistence.map(|time| time.as_secs()));
+    page.optional_field("persistence timeout", &server.persistence.map(|time| time.as_secs()));
     if let Some(granularity) = server.granularity.filter(|_| server.persistence.is_some()) {
         if server.family == Some(Family::V6) {
             page.field("persistence granularity", granularity);
@@ -249,8 +254,7 @@ fn write_sorry_server(
     page.item(format_args!("alive = {}", u8::from(!has_quorum)));
 }
 
-//=> protocol_name
-fn protocol_word(protocol: Protocol) -> &'static str {
+fn protocol_name(protocol: Protocol) -> &'static str {
     match protocol {
         Protocol::Tcp => "TCP",
         Protocol::Udp => "UDP",

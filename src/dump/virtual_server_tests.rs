@@ -13,8 +13,7 @@ use super::*;
 const RECORDED: &str = include_str!("../../tests/differential/recorded/virtual_servers.data");
 
 /// Prefixes of lines that differ on purpose, or that depend on the programs installed on the host.
-//=> IGNORED_PREFIXES
-const ELSEWHERE: &[&str] = &[
+const IGNORED_PREFIXES: &[&str] = &[
     // keepalived prints the password.
     " Password : ",
     // keepalived lists every regex option that exists.
@@ -35,7 +34,7 @@ const ELSEWHERE: &[&str] = &[
 ];
 
 fn compared(text: &str) -> Vec<&str> {
-    let kept = |line: &&str| !ELSEWHERE.iter().any(|begin| line.starts_with(begin));
+    let kept = |line: &&str| !IGNORED_PREFIXES.iter().any(|begin| line.starts_with(begin));
     text.lines().filter(kept).collect()
 }
 
@@ -56,7 +55,7 @@ fn dumped(name: &str) -> String {
         balancer.handle(Instant::ZERO, event, &mut Vec::new());
     }
     let snapshot = Snapshot { model: model.into(), ..Snapshot::default() };
-    check_data(&snapshot, &balancer.standing())
+    check_data(&snapshot, &balancer.snapshot())
 }
 
 #[test]

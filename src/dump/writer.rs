@@ -10,9 +10,9 @@ use vrrpd_host::resources::{blocking, shortage};
 use vrrpd_model::units::any_bytes::{bytes_of, readable};
 
 use super::file::replace;
-use super::paths::default_folder;
-use super::source::text;
-use super::{DumpFile, Subject};
+use super::paths::default_directory;
+use super::source::render;
+use super::{DumpFile, DumpSource};
 
 /// Writes dumps one at a time. Its thread exists only while dumps are queued.
 #[derive(Clone, Default)]
@@ -28,18 +28,17 @@ struct Shared {
 #[derive(Default)]
 struct Queue {
     /// The queued dumps, at most one for each file. A newer request replaces an older one.
-    waiting: Vec<(DumpFile, Subject)>,
-    //=> is_running
-    runs: bool,
+    waiting: Vec<(DumpFile, DumpSource)>,
+    is_running: bool,
 }
 
 impl DumpWriter {
     /// Queues a dump of `subject` to `file`. Write errors are logged.
-    pub fn write(&self, file: DumpFile, subject: impl Into<Subject>) {
+    pub fn write(&self, file: DumpFile, subject: impl Into<DumpSource>) {
         let mut queue = self.0.queue();
         queue.waiting.retain(|(other, _)| *other != file);
         queue.waiting.push((file, subject.into()));
-        if mem::replace(&mut queue.runs, true) {
+        if mem::replace(&mut queue.is_running, true) {
             return;
         }
         drop(queue);
@@ -56,7 +55,7 @@ impl DumpWriter {
     pub fn finish(&self, timeout: Duration) {
         let queue = self.0.queue();
         // The caller can do nothing about a poisoned lock or a timeout.
-        drop(self.0.idle.wait_timeout_while(queue, timeout, |queue| queue.runs));
+        drop(self.0.idle.wait_timeout_while(queue, timeout, |queue| queue.is_running));
     }
 }
 
@@ -72,10 +71,10 @@ impl Shared {
         }
     }
 
-    fn next(&self) -> Option<(DumpFile, Subject)> {
+    fn next(&self) -> Option<(DumpFile, DumpSource)> {
         let mut queue = self.queue();
         if queue.waiting.is_empty() {
-            queue.runs = false;
+            queue.is_running = false;
             self.idle.notify_all();
             return None;
         }
@@ -83,8 +82,8 @@ impl Shared {
     }
 }
 
-fn write(file: DumpFile, subject: &Subject) {
-    let Some(text) = text(file, subject) else { return };
+fn write(file: DumpFile, subject: &DumpSource) {
+    let Some(text) = render(file, subject) else { return };
     // JSON must be valid UTF-8, even if the configuration is not.
     let bytes = match file {
         DumpFile::Json => Cow::Owned(readable(&text).into_owned().into_bytes()),
@@ -92,7 +91,7 @@ fn write(file: DumpFile, subject: &Subject) {
             bytes_of(&text)
         }
     };
-    for path in file.paths(&default_folder(), &subject.snapshot.model.global) {
+    for path in file.paths(&default_directory(), &subject.snapshot.model.global) {
         if let Err(error) = replace(&path, &bytes) {
             warn!("Can't write dump file {}: {error}; what was there stays", path.display());
         }

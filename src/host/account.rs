@@ -59,8 +59,7 @@ impl Identity {
 
     /// Returns the identity for scripts that have no configured user: [`Self::DEFAULT_USER`] if it exists, or
     /// else that of the current process.
-    //=> default_for_scripts
-    pub fn of_nobody_named() -> Self {
+    pub fn default_for_scripts() -> Self {
         Self::of(Self::DEFAULT_USER, None).unwrap_or_else(|_| Self::own())
     }
 
@@ -95,8 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> resolves_known_names_and_reports_unknown_ones
-    fn names_are_found_and_unknown_ones_are_named() {
+    fn resolves_known_names_and_reports_unknown_ones() {
         let ids = |user, group| Identity::of(user, group).map(|found| (found.uid, found.gid));
         assert_eq!(ids("root", None), Ok((0, 0)));
         assert_eq!(ids("root", Some("daemon")), Ok((0, 1)));

@@ -7,7 +7,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_model::units::{Family, IfName};
 
 use super::links;
-use crate::netlink::{RequestSocket, RouteNetlinkMessage, own_address, request_addresses};
+use crate::netlink::{RequestSocket, RouteNetlinkMessage, local_address, request_addresses};
 
 /// A snapshot of the host's IP addresses. It is read once, because a configuration may refer to thousands of
 /// addresses.
@@ -22,14 +22,13 @@ impl OwnAddresses {
     ///
     /// # Errors
     /// The netlink request fails.
-    //=> read
-    pub(super) fn here() -> io::Result<Self> {
+    pub(super) fn read() -> io::Result<Self> {
         let mut socket = RequestSocket::open()?;
-        let links = links::all(&mut socket)?;
+        let links = links::dump(&mut socket)?;
         let (names, mut found) = (links::names(&links), Self::default());
         for entry in socket.dump(&request_addresses())? {
             let RouteNetlinkMessage::NewAddress(message) = entry else { continue };
-            let (Some(address), Some(name)) = (own_address(&message), names.get(&message.header.index))
+            let (Some(address), Some(name)) = (local_address(&message), names.get(&message.header.index))
             else {
                 continue;
             };
@@ -40,8 +39,7 @@ impl OwnAddresses {
     }
 
     /// Whether `address` is assigned to any interface.
-    //=> contains
-    pub fn has(&self, address: IpAddr) -> bool {
+    pub fn contains(&self, address: IpAddr) -> bool {
         self.all.contains(&address)
     }
 
@@ -57,11 +55,10 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> contains_the_loopback_address_but_no_documentation_address
-    fn the_loopback_address_is_ours_and_a_documentation_address_is_not() {
-        let own = OwnAddresses::here().unwrap();
+    fn contains_the_loopback_address_but_no_documentation_address() {
+        let own = OwnAddresses::read().unwrap();
         let [loopback, other] = [[127, 0, 0, 1], [192, 0, 2, 1]].map(IpAddr::from);
-        assert_eq!((own.has(loopback), own.has(other)), (true, false));
+        assert_eq!((own.contains(loopback), own.contains(other)), (true, false));
         assert!(own.on(&IfName::new("lo").unwrap(), Family::V4).any(|address| address == loopback));
     }
 }

@@ -18,11 +18,9 @@ use crate::resources::shortage;
 /// Timeout for an agent to print its meta-data. It is generous because a booting host is busy.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum number of bytes read from an agent's meta-data.
-//=> MAX_BYTES
-const MOST: u64 = 1 << 20;
+const MAX_BYTES: u64 = 1 << 20;
 /// Pacemaker's command-line tools. An agent that calls one of them may depend on Pacemaker.
-//=> PACEMAKER_TOOLS
-const OF_PACEMAKER: [&str; 7] =
+const PACEMAKER_TOOLS: [&str; 7] =
     ["crm_attribute", "crm_resource", "crm_node", "crm_mon", "crm_master", "attrd_updater", "cibadmin"];
 
 /// Why an agent cannot be used. Each message completes the phrase "an agent that ...".
@@ -43,8 +41,7 @@ pub enum AgentError {
 
 /// The parameters, suggested timeouts and other properties of a resource agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-//=> AgentMetadata
-pub struct Advice {
+pub struct AgentMetadata {
     /// Names of the agent's parameters. `None` if the agent provides no meta-data.
     pub params: Option<Vec<String>>,
     /// Names of the required parameters.
@@ -58,8 +55,7 @@ pub struct Advice {
     /// Suggested interval of the `monitor` action.
     pub interval: Option<Duration>,
     /// A Pacemaker tool that the agent's source text calls.
-    //=> pacemaker_tool
-    pub calls: Option<&'static str>,
+    pub pacemaker_tool: Option<&'static str>,
     /// The agent has a `promote` action and shows no sign of a mode that works without it.
     pub needs_promotion: bool,
     /// The program is an LSB init script.
@@ -67,37 +63,35 @@ pub struct Advice {
 }
 
 /// Runs the agent's `meta-data` action.
-//=> query
-pub(super) fn ask(program: &Path) -> Result<Advice, AgentError> {
+pub(super) fn query(program: &Path) -> Result<AgentMetadata, AgentError> {
     let mut command = Command::new(program);
     command.arg("meta-data").envs([("OCF_ROOT", "/usr/lib/ocf"), ("OCF_RA_VERSION_MAJOR", "1")]);
     command.env("OCF_RA_VERSION_MINOR", "1");
-    let text = said_by(command, "")?.ok_or(AgentError::Timeout("meta-data"))?;
+    let text = run_for_output(command, "")?.ok_or(AgentError::Timeout("meta-data"))?;
     if !text.contains("<resource-agent") {
-        return Ok(Advice { is_init_script: is_init_script(program), ..Advice::default() });
+        return Ok(AgentMetadata { is_init_script: is_init_script(program), ..AgentMetadata::default() });
     }
-    Ok(Advice::new(&text, &source_of(program)))
+    Ok(AgentMetadata::new(&text, &source_of(program)))
 }
 
-impl Advice {
+impl AgentMetadata {
     /// Evaluates an OCF agent's meta-data and source text.
     fn new(meta_data: &str, source: &str) -> Self {
-        let metadata = read(meta_data);
+        let metadata = parse_metadata(meta_data);
         let uses = |name: &str| code_lines(source).any(|line| line.contains(name));
         if action(meta_data, "promote").is_some() {
             // Agents with a standalone mode, such as pgsql and mysql, select it with `ocf_is_ms`. They use Pacemaker's
             // tools for replication.
             return Self { needs_promotion: !uses("ocf_is_ms"), ..metadata };
         }
-        Self { calls: OF_PACEMAKER.into_iter().find(|tool| uses(tool)), ..metadata }
+        Self { pacemaker_tool: PACEMAKER_TOOLS.into_iter().find(|tool| uses(tool)), ..metadata }
     }
 }
 
 /// Runs `command` with `input` on stdin and returns its stdout, or `None` on timeout.
-//=> run_for_output
-pub(super) fn said_by(mut command: Command, input: &str) -> Result<Option<String>, AgentError> {
+pub(super) fn run_for_output(mut command: Command, input: &str) -> Result<Option<String>, AgentError> {
     command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-    let mut child = command.spawn().map_err(not_executed)?;
+    let mut child = command.spawn().map_err(spawn_error)?;
     // The input fits in the pipe buffer. A write error only means that the agent does not read it.
     let _ = child.stdin.take().map(|mut pipe| pipe.write_all(input.as_bytes()));
     let text = output(&mut child);
@@ -105,11 +99,10 @@ pub(super) fn said_by(mut command: Command, input: &str) -> Result<Option<String
     let group = i32::try_from(child.id()).map(Pid::from_raw);
     let _ = group.map(|group| killpg(group, Signal::SIGKILL));
     let _ = child.wait();
-    text.map_err(not_executed)
+    text.map_err(spawn_error)
 }
 
-//=> spawn_error
-fn not_executed(error: io::Error) -> AgentError {
+fn spawn_error(error: io::Error) -> AgentError {
     shortage::record(&error);
     if shortage::is_shortage(&error) { AgentError::OutOfResources } else { AgentError::NotExecutable }
 }
@@ -121,7 +114,7 @@ fn output(child: &mut Child) -> io::Result<Option<String>> {
     thread::Builder::new().spawn(move || {
         let mut text = Vec::new();
         // The receiver is gone after a timeout.
-        let _ = pipe.take(MOST).read_to_end(&mut text).map(|_| sender.send(text));
+        let _ = pipe.take(MAX_BYTES).read_to_end(&mut text).map(|_| sender.send(text));
     })?;
     Ok(receiver.recv_timeout(METADATA_TIMEOUT).ok().map(|text| String::from_utf8_lossy(&text).into_owned()))
 }
@@ -140,21 +133,22 @@ fn action<'t>(text: &'t str, name: &str) -> Option<&'t str> {
     })
 }
 
-//=> parse_metadata
-fn read(text: &str) -> Advice {
-    let time = |name: &str, key| action(text, name).and_then(|action| attribute(action, key)).and_then(time);
+fn parse_metadata(text: &str) -> AgentMetadata {
+    let time = |name: &str, key| {
+        action(text, name).and_then(|action| attribute(action, key)).and_then(parse_duration)
+    };
     let names = |wanted: fn(&&str) -> bool| {
         let named = elements(text, "parameter").filter(wanted).filter_map(|one| attribute(one, "name"));
         named.map(str::to_owned).collect()
     };
-    Advice {
+    AgentMetadata {
         params: Some(names(|_| true)),
         required: names(|one| matches!(attribute(one, "required"), Some("1" | "true"))),
         start: time("start", "timeout"),
         stop: time("stop", "timeout"),
         monitor: time("monitor", "timeout"),
         interval: time("monitor", "interval"),
-        ..Advice::default()
+        ..AgentMetadata::default()
     }
 }
 
@@ -176,8 +170,7 @@ pub(super) fn attribute<'t>(tag: &'t str, name: &str) -> Option<&'t str> {
 }
 
 /// Parses a duration such as `20s`, `20`, `2min` or `500ms`. Returns `None` for zero.
-//=> parse_duration
-fn time(text: &str) -> Option<Duration> {
+fn parse_duration(text: &str) -> Option<Duration> {
     let text = text.trim();
     let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let (number, unit) = text.split_at(end);
@@ -213,19 +206,18 @@ mod tests {
 </resource-agent>"#;
 
     #[test]
-    //=> parses_parameters_and_timeouts
-    fn an_agent_tells_its_parameters_and_times() {
+    fn parses_parameters_and_timeouts() {
         let seconds = |seconds| Some(Duration::from_secs(seconds));
-        let metadata = Advice {
+        let metadata = AgentMetadata {
             params: Some(vec!["state".to_owned(), "device".to_owned()]),
             required: vec!["device".to_owned()],
             start: seconds(20),
             stop: Some(Duration::from_millis(500)),
             monitor: seconds(60),
             interval: seconds(10),
-            ..Advice::default()
+            ..AgentMetadata::default()
         };
-        assert_eq!(read(DUMMY), metadata);
+        assert_eq!(parse_metadata(DUMMY), metadata);
     }
 
     #[test]
@@ -239,7 +231,7 @@ mod tests {
             (&[promoted, unpromoted], [3, 4]),
             (&[promoted], [1, 2]),
         ] {
-            let metadata = read(&actions.concat());
+            let metadata = parse_metadata(&actions.concat());
             assert_eq!([metadata.monitor, metadata.interval], seconds.map(|s| Some(Duration::from_secs(s))));
         }
     }
@@ -247,9 +239,9 @@ mod tests {
     #[test]
     fn a_promotable_agent_needs_promotion_unless_it_has_a_standalone_mode() {
         let promotable = DUMMY.replace("<actions>", r#"<actions><action name="promote"/>"#);
-        let standalone = Advice::new(&promotable, "if ocf_is_ms; then crm_master -v 1; fi");
-        assert_eq!(standalone, read(DUMMY));
-        assert!(Advice::new(&promotable, "# ocf_is_ms\ncrm_master -v 1").needs_promotion);
-        assert_eq!(Advice::new(DUMMY, "crm_master -v 1").calls, Some("crm_master"));
+        let standalone = AgentMetadata::new(&promotable, "if ocf_is_ms; then crm_master -v 1; fi");
+        assert_eq!(standalone, parse_metadata(DUMMY));
+        assert!(AgentMetadata::new(&promotable, "# ocf_is_ms\ncrm_master -v 1").needs_promotion);
+        assert_eq!(AgentMetadata::new(DUMMY, "crm_master -v 1").pacemaker_tool, Some("crm_master"));
     }
 }

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use vrrpd_model::units::IfName;
 
-use crate::{Advice, AgentError, BadProgram, FenceAdvice, IprouteFolders, Link, OwnAddresses, UnitWarning};
+use crate::{
+    AgentError, AgentMetadata, BadProgram, FenceMetadata, IprouteDirs, Link, OwnAddresses, UnitWarning,
+};
 
 /// The host queries that configuration validation needs. They can be answered by the real host or by a stub.
 pub trait Host {
@@ -27,19 +29,16 @@ pub trait Host {
     }
     /// Explains why keepalived would disable a script that runs this program as `user` (by default the
     /// current user), and suggests a fix. Returns `None` if keepalived would run it.
-    //=> keepalived_rejection
-    fn left_out(&self, _name: &str, _user: Option<&str>) -> Option<String> {
+    fn keepalived_rejection(&self, _name: &str, _user: Option<&str>) -> Option<String> {
         None
     }
     /// Queries a resource agent's meta-data, blocking while the agent runs. An error describes why the agent
     /// is unusable.
-    //=> agent_metadata
-    fn advice(&self, _program: &Path) -> Result<Advice, AgentError> {
-        Ok(Advice::default())
+    fn agent_metadata(&self, _program: &Path) -> Result<AgentMetadata, AgentError> {
+        Ok(AgentMetadata::default())
     }
     /// Queries a fence agent's metadata. Returns `None` if there is no real host to run the agent on.
-    //=> fence_metadata
-    fn fence_advice(&self, _program: &Path) -> Result<Option<FenceAdvice>, AgentError> {
+    fn fence_metadata(&self, _program: &Path) -> Result<Option<FenceMetadata>, AgentError> {
         Ok(None)
     }
     /// Lists systemd's units and templates. Returns `None` if they cannot be determined.
@@ -57,8 +56,7 @@ pub trait Host {
     /// Makes later interface queries refer to this network namespace. Returns whether it can be entered.
     fn enter(&self, namespace: &str) -> bool;
     /// Looks up `name` in the iproute2 database `file`.
-    //=> iproute_number
-    fn number_of(&self, dirs: &IprouteFolders, file: &'static str, name: &str) -> Option<u32>;
+    fn iproute_number(&self, dirs: &IprouteDirs, file: &'static str, name: &str) -> Option<u32>;
     /// Whether the host name resolves. Blocks until the resolver answers.
     fn resolves(&self, host: &str) -> bool;
     /// Looks up an IP protocol number by name.
@@ -69,8 +67,7 @@ pub trait Host {
     fn secret(&self, path: &Path) -> Secret;
     /// Checks that the file contains a PEM block of this kind, such as `CERTIFICATE`. Returns a description
     /// of the problem, if any.
-    //=> pem_problem
-    fn no_pem(&self, _path: &Path, _kind: &str) -> Option<String> {
+    fn pem_problem(&self, _path: &Path, _kind: &str) -> Option<String> {
         None
     }
     /// Time since boot. Returns `None` if there is no real host.

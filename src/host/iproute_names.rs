@@ -6,44 +6,41 @@ use rustc_hash::FxHashMap;
 
 /// The directories that contain iproute2's name databases.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> IprouteDirs
-pub struct IprouteFolders {
+pub struct IprouteDirs {
     /// The administrator's directory (`iproute_etc_dir`).
     pub etc: PathBuf,
     /// The distribution's directory (`iproute_usr_dir`).
     pub usr: PathBuf,
 }
 
-impl Default for IprouteFolders {
+impl Default for IprouteDirs {
     fn default() -> Self {
-        //=> DISTRIBUTION_DIRS
-        const OF_DISTRIBUTION: [&str; 3] = ["/usr/share/iproute2", "/usr/lib/iproute2", "/etc/iproute2"];
-        let usr = OF_DISTRIBUTION.into_iter().find(|directory| Path::new(directory).is_dir());
-        Self { etc: "/etc/iproute2".into(), usr: usr.unwrap_or(OF_DISTRIBUTION[0]).into() }
+        const DISTRIBUTION_DIRS: [&str; 3] = ["/usr/share/iproute2", "/usr/lib/iproute2", "/etc/iproute2"];
+        let usr = DISTRIBUTION_DIRS.into_iter().find(|directory| Path::new(directory).is_dir());
+        Self { etc: "/etc/iproute2".into(), usr: usr.unwrap_or(DISTRIBUTION_DIRS[0]).into() }
     }
 }
 
-impl IprouteFolders {
+impl IprouteDirs {
     /// Reads the database `file`, preferring the administrator's copy, and the drop-ins (`file.d/*.conf`) of
     /// both directories. An administrator's drop-in hides the distribution's drop-in of the same name.
     pub(super) fn names(&self, file: &str) -> FxHashMap<String, u32> {
         let main = [self.etc.join(file), self.usr.join(file)].into_iter().find(|path| path.is_file());
-        let mut names = main.map(|path| names_of(&path, numbered)).unwrap_or_default();
+        let mut names = main.map(|path| read_names(&path, parse_entry)).unwrap_or_default();
         let (etc, usr) = (self.etc.join(format!("{file}.d")), self.usr.join(format!("{file}.d")));
         let hidden = |path: &PathBuf| path.file_name().is_some_and(|name| etc.join(name).exists());
-        for path in additions(&usr).into_iter().filter(|path| usr == etc || !hidden(path)) {
-            names.extend(names_of(&path, numbered));
+        for path in drop_ins(&usr).into_iter().filter(|path| usr == etc || !hidden(path)) {
+            names.extend(read_names(&path, parse_entry));
         }
-        for path in additions(&etc) {
-            names.extend(names_of(&path, numbered));
+        for path in drop_ins(&etc) {
+            names.extend(read_names(&path, parse_entry));
         }
         names
     }
 }
 
 /// Lists the `*.conf` files in a drop-in directory.
-//=> drop_ins
-fn additions(directory: &Path) -> Vec<PathBuf> {
+fn drop_ins(directory: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
     let is_drop_in = |path: &PathBuf| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -53,8 +50,7 @@ fn additions(directory: &Path) -> Vec<PathBuf> {
 }
 
 /// Parses a line of the form `NUMBER NAME`.
-//=> parse_entry
-fn numbered(line: &str) -> Vec<(&str, u32)> {
+fn parse_entry(line: &str) -> Vec<(&str, u32)> {
     let mut words = line.split_ascii_whitespace();
     let number = words.next().and_then(|text| match text.strip_prefix("0x") {
         Some(hex) => u32::from_str_radix(hex, 16).ok(),
@@ -64,8 +60,7 @@ fn numbered(line: &str) -> Vec<(&str, u32)> {
 }
 
 /// Reads a name database with one entry per line and `#` comments. Returns an empty map if it cannot be read.
-//=> read_names
-pub(super) fn names_of(path: &Path, names: fn(&str) -> Vec<(&str, u32)>) -> FxHashMap<String, u32> {
+pub(super) fn read_names(path: &Path, names: fn(&str) -> Vec<(&str, u32)>) -> FxHashMap<String, u32> {
     let text = std::fs::read_to_string(path).unwrap_or_default();
     let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default());
     lines.flat_map(names).map(|(name, number)| (name.to_owned(), number)).collect()
@@ -76,10 +71,9 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> etc_takes_precedence_over_usr
-    fn the_administrator_s_list_comes_before_the_distribution_s() {
+    fn etc_takes_precedence_over_usr() {
         let directory = tempfile::tempdir().unwrap();
-        let dirs = IprouteFolders { etc: directory.path().join("etc"), usr: directory.path().join("usr") };
+        let dirs = IprouteDirs { etc: directory.path().join("etc"), usr: directory.path().join("usr") };
         let write = |path: &str, text: &str| {
             let path = directory.path().join(path);
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();

@@ -23,10 +23,10 @@ mod this_host;
 
 pub use self::account::{AccountError, Identity};
 pub use self::addresses::OwnAddresses;
-pub use self::agent::{Advice, AgentError};
-pub use self::fence_agent::FenceAdvice;
+pub use self::agent::{AgentError, AgentMetadata};
+pub use self::fence_agent::FenceMetadata;
 pub use self::host::{Host, Secret};
-pub use self::iproute_names::IprouteFolders;
+pub use self::iproute_names::IprouteDirs;
 pub use self::links::Link;
 pub use self::offline::Offline;
 pub use self::program::{BadProgram, Program, find_program};

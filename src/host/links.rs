@@ -27,23 +27,20 @@ pub struct Link {
 /// All interfaces by name.
 pub(super) type Links = FxHashMap<String, Link>;
 
-//=> DEFAULT_MTU
-const USUAL_MTU: u32 = 1500;
+const DEFAULT_MTU: u32 = 1500;
 
 impl Link {
     /// Returns the assumed properties of an interface that cannot be queried.
-    //=> assumed
-    pub(super) fn unseen(name: &IfName) -> Self {
+    pub(super) fn assumed(name: &IfName) -> Self {
         let loopback = name.as_str() == "lo";
-        Self { loopback, multicast: !loopback, mtu: USUAL_MTU, kind: Kind::Other, base: None }
+        Self { loopback, multicast: !loopback, mtu: DEFAULT_MTU, kind: Kind::Other, base: None }
     }
 }
 
 /// Lists the interfaces of the current network namespace. Returns an empty map if the netlink request fails.
-//=> in_current_namespace
-pub(super) fn here() -> Links {
+pub(super) fn in_current_namespace() -> Links {
     let found = RequestSocket::open()
-        .and_then(|mut socket| all(&mut socket))
+        .and_then(|mut socket| dump(&mut socket))
         .inspect_err(shortage::record)
         .unwrap_or_default();
     let names = names(&found);
@@ -51,18 +48,16 @@ pub(super) fn here() -> Links {
 }
 
 /// Lists the interfaces of the `ip netns` namespace `name`. Returns `None` if it cannot be entered.
-//=> in_namespace
-pub(super) fn inside(name: &str) -> Option<Links> {
+pub(super) fn in_namespace(name: &str) -> Option<Links> {
     let file = File::open(Path::new("/run/netns").join(name)).ok()?;
     // Enter the namespace on a temporary thread, so that the calling thread stays in its own.
     let thread = std::thread::Builder::new()
-        .spawn(move || setns(file, CloneFlags::CLONE_NEWNET).ok().map(|()| here()));
+        .spawn(move || setns(file, CloneFlags::CLONE_NEWNET).ok().map(|()| in_current_namespace()));
     thread.inspect_err(shortage::record).ok()?.join().ok().flatten()
 }
 
 /// Dumps all links.
-//=> dump
-pub(super) fn all(socket: &mut RequestSocket) -> io::Result<Vec<LinkMessage>> {
+pub(super) fn dump(socket: &mut RequestSocket) -> io::Result<Vec<LinkMessage>> {
     let link = |message| match message {
         RouteNetlinkMessage::NewLink(link) => Some(link),
         _ => None,
@@ -85,7 +80,7 @@ fn link(message: &LinkMessage, names: &FxHashMap<u32, &str>) -> Link {
     Link {
         loopback: message.header.flags.contains(LinkFlags::Loopback),
         multicast: message.header.flags.contains(LinkFlags::Multicast),
-        mtu: mtu.unwrap_or(USUAL_MTU),
+        mtu: mtu.unwrap_or(DEFAULT_MTU),
         kind,
         base: below.and_then(|index| IfName::new(names.get(&index)?)),
     }
@@ -96,9 +91,8 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> recognizes_the_loopback_interface
-    fn the_loopback_of_this_host_is_told_from_the_others() {
-        let links = here();
+    fn recognizes_the_loopback_interface() {
+        let links = in_current_namespace();
         assert!(links["lo"].loopback && !links["lo"].multicast, "{links:?}");
         assert_eq!(
             (links["lo"].mtu >= 16_384, links["lo"].kind, &links["lo"].base),
@@ -107,8 +101,7 @@ mod tests {
     }
 
     #[test]
-    //=> a_missing_namespace_yields_none
-    fn a_namespace_that_does_not_exist_has_no_interfaces_to_tell() {
-        assert_eq!(inside("vrrpd-names-no-namespace-so"), None);
+    fn a_missing_namespace_yields_none() {
+        assert_eq!(in_namespace("vrrpd-names-no-namespace-so"), None);
     }
 }

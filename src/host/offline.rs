@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vrrpd_model::units::IfName;
 
-use super::{BadProgram, Host, IprouteFolders, Link, Secret};
+use super::{BadProgram, Host, IprouteDirs, Link, Secret};
 
 /// A [`Host`] on which every lookup succeeds.
 #[derive(Debug)]
@@ -17,7 +17,7 @@ const ANY_NUMBER: u32 = 1;
 
 impl Host for Offline {
     fn link(&self, name: &IfName) -> Option<Link> {
-        Some(Link::unseen(name))
+        Some(Link::assumed(name))
     }
     fn enter(&self, _: &str) -> bool {
         true
@@ -28,7 +28,7 @@ impl Host for Offline {
     fn program(&self, _: &str, _: bool) -> Result<(), BadProgram> {
         Ok(())
     }
-    fn number_of(&self, _: &IprouteFolders, _: &'static str, _: &str) -> Option<u32> {
+    fn iproute_number(&self, _: &IprouteDirs, _: &'static str, _: &str) -> Option<u32> {
         Some(ANY_NUMBER)
     }
     fn resolves(&self, _: &str) -> bool {
@@ -41,9 +41,8 @@ impl Host for Offline {
         true
     }
     fn secret(&self, _: &Path) -> Secret {
-        //=> KEY_LENGTH
-        const USUAL: usize = 32;
-        Secret { bytes: Some(vec![0; USUAL]), exposed: false }
+        const KEY_LENGTH: usize = 32;
+        Secret { bytes: Some(vec![0; KEY_LENGTH]), exposed: false }
     }
     fn uptime(&self) -> Option<Duration> {
         None

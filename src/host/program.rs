@@ -103,7 +103,7 @@ fn walk(path: &Path, identity: &Identity, strict: bool) -> Result<PathBuf, BadPr
     let mut parts = parts_of(path);
     let mut here = PathBuf::from("/");
     let mut links = 0;
-    judge_folder(&here, &lstat(&here)?, identity, strict)?;
+    check_directory(&here, &lstat(&here)?, identity, strict)?;
     while let Some(part) = parts.pop_front() {
         if part == ".." {
             here.pop();
@@ -119,9 +119,9 @@ fn walk(path: &Path, identity: &Identity, strict: bool) -> Result<PathBuf, BadPr
                 here = PathBuf::from("/");
             }
         } else if parts.is_empty() {
-            return judge_file(&next, &found, identity, strict).map(|()| next);
+            return check_file(&next, &found, identity, strict).map(|()| next);
         } else {
-            judge_folder(&next, &found, identity, strict)?;
+            check_directory(&next, &found, identity, strict)?;
             here = next;
         }
     }
@@ -168,8 +168,12 @@ fn inaccessible(at: &Path, error: &io::Error) -> BadProgram {
     }
 }
 
-//=> check_directory
-fn judge_folder(path: &Path, found: &Metadata, identity: &Identity, strict: bool) -> Result<(), BadProgram> {
+fn check_directory(
+    path: &Path,
+    found: &Metadata,
+    identity: &Identity,
+    strict: bool,
+) -> Result<(), BadProgram> {
     const STICKY: u32 = 0o1000;
     if !found.is_dir() {
         return Err(BadProgram::Missing);
@@ -180,8 +184,7 @@ fn judge_folder(path: &Path, found: &Metadata, identity: &Identity, strict: bool
     if may_execute(found, identity) { Ok(()) } else { Err(BadProgram::Closed(path.to_owned())) }
 }
 
-//=> check_file
-fn judge_file(path: &Path, found: &Metadata, identity: &Identity, strict: bool) -> Result<(), BadProgram> {
+fn check_file(path: &Path, found: &Metadata, identity: &Identity, strict: bool) -> Result<(), BadProgram> {
     if !found.is_file() {
         return Err(BadProgram::NotAFile);
     }
@@ -234,22 +237,20 @@ mod tests {
         fs::Permissions::from_mode(bits)
     }
 
-    //=> check
-    fn verdict(path: &Path, identity: &Identity, script_security: bool) -> Result<PathBuf, BadProgram> {
+    fn check(path: &Path, identity: &Identity, script_security: bool) -> Result<PathBuf, BadProgram> {
         find_program(path.to_str().unwrap(), identity, script_security).map(|program| program.written)
     }
 
     #[test]
-    //=> reports_why_a_program_cannot_be_executed
-    fn what_cannot_be_executed_is_named() {
+    fn reports_why_a_program_cannot_be_executed() {
         let (directory, script) = script_directory();
-        assert_eq!(verdict(&script, &ROOT, true), Ok(script.clone()));
+        assert_eq!(check(&script, &ROOT, true), Ok(script.clone()));
         let missing = directory.path().join("missing");
-        assert_eq!(verdict(&missing, &ROOT, false), Err(BadProgram::Missing));
-        assert_eq!(verdict(&script.join("x"), &ROOT, false), Err(BadProgram::Missing));
-        assert_eq!(verdict(directory.path(), &ROOT, false), Err(BadProgram::NotAFile));
+        assert_eq!(check(&missing, &ROOT, false), Err(BadProgram::Missing));
+        assert_eq!(check(&script.join("x"), &ROOT, false), Err(BadProgram::Missing));
+        assert_eq!(check(directory.path(), &ROOT, false), Err(BadProgram::NotAFile));
         fs::set_permissions(&script, mode(0o644)).unwrap();
-        assert_eq!(verdict(&script, &ROOT, false), Err(BadProgram::NotExecutable));
+        assert_eq!(check(&script, &ROOT, false), Err(BadProgram::NotExecutable));
     }
 
     #[test]
@@ -268,13 +269,13 @@ mod tests {
         for (bits, uid, gid, identity, want) in cases {
             chown(&script, Some(uid), Some(gid)).unwrap();
             fs::set_permissions(&script, mode(bits)).unwrap();
-            assert_eq!(verdict(&script, identity, false).is_ok(), want, "{bits:o} {uid}:{gid} {identity:?}");
+            assert_eq!(check(&script, identity, false).is_ok(), want, "{bits:o} {uid}:{gid} {identity:?}");
         }
         chown(&script, Some(0), Some(0)).unwrap();
         fs::set_permissions(&script, mode(0o755)).unwrap();
         fs::set_permissions(directory.path(), mode(0o700)).unwrap();
         let closed = Err(BadProgram::Closed(directory.path().to_owned()));
-        assert_eq!(verdict(&script, &OTHER, false), closed);
+        assert_eq!(check(&script, &OTHER, false), closed);
     }
 
     #[test]
@@ -294,17 +295,16 @@ mod tests {
             chown(path, Some(uid), Some(gid)).unwrap();
             fs::set_permissions(path, mode(bits)).unwrap();
             let want = if secure { Ok(script.clone()) } else { Err(BadProgram::Insecure(path.to_owned())) };
-            assert_eq!(verdict(&script, &ROOT, true), want, "{} {bits:o} {uid}:{gid}", path.display());
-            assert!(verdict(&script, &ROOT, false).is_ok(), "without security");
-            assert!(verdict(&script, &OTHER, true).is_ok(), "not as root");
+            assert_eq!(check(&script, &ROOT, true), want, "{} {bits:o} {uid}:{gid}", path.display());
+            assert!(check(&script, &ROOT, false).is_ok(), "without security");
+            assert!(check(&script, &OTHER, true).is_ok(), "not as root");
             chown(path, Some(0), Some(0)).unwrap();
             fs::set_permissions(path, mode(0o755)).unwrap();
         }
     }
 
     #[test]
-    //=> root_owned_symlinks_are_followed_and_their_targets_checked
-    fn links_of_root_are_followed_and_their_targets_judged() {
+    fn root_owned_symlinks_are_followed_and_their_targets_checked() {
         let (directory, script) = script_directory();
         let within = |name: &str| directory.path().join(name);
         fs::create_dir(within("real")).unwrap();
@@ -312,21 +312,20 @@ mod tests {
         symlink("real", within("dir")).unwrap();
         symlink(within("dir/../dir/check.sh"), within("file")).unwrap();
         symlink("loop", within("loop")).unwrap();
-        assert!(verdict(&within("dir/check.sh"), &ROOT, true).is_ok(), "as /bin on a merged-usr system");
+        assert!(check(&within("dir/check.sh"), &ROOT, true).is_ok(), "as /bin on a merged-usr system");
         let program = find_program(within("file").to_str().unwrap(), &ROOT, true);
         let (written, real) = (within("file"), within("real/check.sh"));
         assert_eq!(program, Ok(Program { written, real }));
-        assert!(matches!(verdict(&within("loop"), &ROOT, false), Err(BadProgram::Inaccessible { .. })));
+        assert!(matches!(check(&within("loop"), &ROOT, false), Err(BadProgram::Inaccessible { .. })));
         fs::set_permissions(within("real"), mode(0o777)).unwrap();
-        assert_eq!(verdict(&within("file"), &ROOT, true), Err(BadProgram::Insecure(within("real"))));
+        assert_eq!(check(&within("file"), &ROOT, true), Err(BadProgram::Insecure(within("real"))));
         fs::set_permissions(within("real"), mode(0o755)).unwrap();
         std::os::unix::fs::lchown(within("dir"), Some(4711), None).unwrap();
-        assert_eq!(verdict(&within("dir/check.sh"), &ROOT, true), Err(BadProgram::Insecure(within("dir"))));
+        assert_eq!(check(&within("dir/check.sh"), &ROOT, true), Err(BadProgram::Insecure(within("dir"))));
     }
 
     #[test]
-    //=> a_bare_name_is_searched_in_path
-    fn a_bare_word_is_searched_in_path() {
+    fn a_bare_name_is_searched_in_path() {
         let (directory, script) = script_directory();
         let empty = tempfile::tempdir().unwrap();
         let search_path = env::join_paths([

@@ -9,18 +9,17 @@ use std::time::Duration;
 use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_model::units::IfName;
 
-use super::iproute_names::names_of;
+use super::iproute_names::read_names;
 use super::links::{self, Links};
 use super::systemd::{UnitFiles, UnitWarning};
 use super::{
-    AccountError, Advice, AgentError, BadProgram, FenceAdvice, Host, Identity, IprouteFolders, Link,
+    AccountError, AgentError, AgentMetadata, BadProgram, FenceMetadata, Host, Identity, IprouteDirs, Link,
     OwnAddresses, Secret, find_program,
 };
 use super::{agent, fence_agent, files};
 
 /// The result of an account lookup.
-//=> AccountLookup
-type Found = Result<Identity, AccountError>;
+type AccountLookup = Result<Identity, AccountError>;
 
 /// The real [`Host`]. It caches its answers and can inspect another network namespace.
 #[derive(Debug, Default)]
@@ -31,25 +30,23 @@ pub struct ThisHost {
     /// See [`Host::had_link`].
     known_links: FxHashSet<IfName>,
     /// Interface queries refer to a namespace other than that of this process.
-    //=> in_other_namespace
-    elsewhere: Cell<bool>,
+    in_other_namespace: Cell<bool>,
     addresses: OnceCell<Option<OwnAddresses>>,
     /// Cached accounts by user and group. A lookup may take seconds, and thousands of scripts may use the
     /// same account.
-    accounts: RefCell<FxHashMap<(String, Option<String>), Found>>,
-    //=> default_identity
-    nobody_named: OnceCell<Identity>,
+    accounts: RefCell<FxHashMap<(String, Option<String>), AccountLookup>>,
+    default_identity: OnceCell<Identity>,
     /// Cached fence agent metadata, because all nodes may use the same agent.
-    fence_agents: RefCell<FxHashMap<PathBuf, Result<FenceAdvice, AgentError>>>,
+    fence_agents: RefCell<FxHashMap<PathBuf, Result<FenceMetadata, AgentError>>>,
     /// Cached iproute2 name databases, by file name.
     names: RefCell<FxHashMap<&'static str, FxHashMap<String, u32>>>,
 }
 
 impl Host for ThisHost {
     fn link(&self, name: &IfName) -> Option<Link> {
-        match self.links.get_or_init(|| Some(links::here())) {
+        match self.links.get_or_init(|| Some(links::in_current_namespace())) {
             Some(links) => links.get(name.as_str()).cloned(),
-            None => Some(Link::unseen(name)),
+            None => Some(Link::assumed(name)),
         }
     }
 
@@ -58,15 +55,15 @@ impl Host for ThisHost {
     }
 
     fn own_addresses(&self) -> Option<&OwnAddresses> {
-        if self.elsewhere.get() {
+        if self.in_other_namespace.get() {
             return None;
         }
-        self.addresses.get_or_init(|| OwnAddresses::here().ok()).as_ref()
+        self.addresses.get_or_init(|| OwnAddresses::read().ok()).as_ref()
     }
 
     fn enter(&self, namespace: &str) -> bool {
-        self.elsewhere.set(true);
-        self.links.get_or_init(|| links::inside(namespace)).is_some()
+        self.in_other_namespace.set(true);
+        self.links.get_or_init(|| links::in_namespace(namespace)).is_some()
     }
 
     fn account(&self, user: &str, group: Option<&str>) -> bool {
@@ -87,7 +84,7 @@ impl Host for ThisHost {
         find_program(name, &self.identity(account)?, secure).map(drop)
     }
 
-    fn left_out(&self, name: &str, user: Option<&str>) -> Option<String> {
+    fn keepalived_rejection(&self, name: &str, user: Option<&str>) -> Option<String> {
         let identity = user.map_or_else(|| Ok(Identity::own()), |user| self.identity(Some((user, None))));
         let identity = identity.ok()?;
         let path = find_program(name, &identity, false).ok()?.written;
@@ -106,13 +103,13 @@ impl Host for ThisHost {
         Some(format!("runs nothing below a symbolic link as root; write `{}`", real.display()))
     }
 
-    fn advice(&self, program: &Path) -> Result<Advice, AgentError> {
-        agent::ask(program)
+    fn agent_metadata(&self, program: &Path) -> Result<AgentMetadata, AgentError> {
+        agent::query(program)
     }
 
-    fn fence_advice(&self, program: &Path) -> Result<Option<FenceAdvice>, AgentError> {
+    fn fence_metadata(&self, program: &Path) -> Result<Option<FenceMetadata>, AgentError> {
         let (mut known, program) = (self.fence_agents.borrow_mut(), program.to_owned());
-        known.entry(program).or_insert_with_key(|program| fence_agent::ask(program)).clone().map(Some)
+        known.entry(program).or_insert_with_key(|program| fence_agent::query(program)).clone().map(Some)
     }
 
     fn units(&self) -> Option<Vec<String>> {
@@ -127,7 +124,7 @@ impl Host for ThisHost {
         files::names_in(directory)
     }
 
-    fn number_of(&self, dirs: &IprouteFolders, file: &'static str, name: &str) -> Option<u32> {
+    fn iproute_number(&self, dirs: &IprouteDirs, file: &'static str, name: &str) -> Option<u32> {
         self.names.borrow_mut().entry(file).or_insert_with(|| dirs.names(file)).get(name).copied()
     }
 
@@ -137,7 +134,7 @@ impl Host for ThisHost {
     }
 
     fn ip_protocol(&self, name: &str) -> Option<u8> {
-        let number = names_of(Path::new("/etc/protocols"), named_protocol).get(name).copied();
+        let number = read_names(Path::new("/etc/protocols"), parse_protocol_entry).get(name).copied();
         number.and_then(|number| u8::try_from(number).ok())
     }
 
@@ -148,7 +145,7 @@ impl Host for ThisHost {
     fn secret(&self, path: &Path) -> Secret {
         let Ok(file) = std::fs::metadata(path) else { return Secret { bytes: None, exposed: false } };
         let read =
-            || (file.is_file() && file.len() <= LONGEST_SECRET).then(|| std::fs::read(path).ok()).flatten();
+            || (file.is_file() && file.len() <= MAX_SECRET_BYTES).then(|| std::fs::read(path).ok()).flatten();
         let bytes = read().map(|mut bytes| {
             let ends = bytes.iter().rev().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
             bytes.truncate(bytes.len() - ends);
@@ -157,12 +154,12 @@ impl Host for ThisHost {
         Secret { bytes, exposed: file.permissions().mode() & 0o077 != 0 }
     }
 
-    fn no_pem(&self, path: &Path, kind: &str) -> Option<String> {
+    fn pem_problem(&self, path: &Path, kind: &str) -> Option<String> {
         let file = match std::fs::metadata(path) {
             Ok(file) => file,
             Err(error) => return Some(format!("cannot be read: {error}")),
         };
-        if !file.is_file() || file.len() > LONGEST_PEM {
+        if !file.is_file() || file.len() > MAX_PEM_BYTES {
             return Some("is no file in PEM".to_owned());
         }
         match std::fs::read(path) {
@@ -191,9 +188,9 @@ impl ThisHost {
     }
 
     /// Resolves this user and group, or else the default script user.
-    fn identity(&self, account: Option<(&str, Option<&str>)>) -> Found {
+    fn identity(&self, account: Option<(&str, Option<&str>)>) -> AccountLookup {
         let Some((user, group)) = account else {
-            return Ok(self.nobody_named.get_or_init(Identity::of_nobody_named).clone());
+            return Ok(self.default_identity.get_or_init(Identity::default_for_scripts).clone());
         };
         let (mut known, names) = (self.accounts.borrow_mut(), (user.to_owned(), group.map(str::to_owned)));
         known.entry(names).or_insert_with(|| Identity::of(user, group)).clone()
@@ -201,12 +198,10 @@ impl ThisHost {
 }
 
 /// Maximum size in bytes of a file that contains a secret.
-//=> MAX_SECRET_BYTES
-const LONGEST_SECRET: u64 = 256;
+const MAX_SECRET_BYTES: u64 = 256;
 
 /// Maximum size in bytes of a PEM file. A full CA bundle is about 250 kB.
-//=> MAX_PEM_BYTES
-const LONGEST_PEM: u64 = 16 * 1024 * 1024;
+const MAX_PEM_BYTES: u64 = 16 * 1024 * 1024;
 
 /// Whether OpenSSL would find a PEM block whose label ends in `kind`.
 fn has_pem_block(text: &str, kind: &str) -> bool {
@@ -221,8 +216,7 @@ fn has_pem_block(text: &str, kind: &str) -> bool {
 }
 
 /// Parses an `/etc/protocols` line of the form `NAME NUMBER ALIAS...`.
-//=> parse_protocol_entry
-fn named_protocol(line: &str) -> Vec<(&str, u32)> {
+fn parse_protocol_entry(line: &str) -> Vec<(&str, u32)> {
     let words: Vec<&str> = line.split_ascii_whitespace().collect();
     let Some(number) = words.get(1).and_then(|number| number.parse().ok()) else { return Vec::new() };
     let names = words.iter().enumerate().filter(|(index, _)| *index != 1);

@@ -36,8 +36,7 @@ const UMASK: u32 = 0o177;
 
 /// Applies the scheduling settings whose keywords begin with `prefix`, such as `vrrp_rt_priority`. A failure
 /// is only logged as a warning.
-//=> apply_scheduling
-pub fn apply(prefix: &str, wanted: &Scheduling) {
+pub fn apply_scheduling(prefix: &str, wanted: &Scheduling) {
     let warn_on_error = |keyword: &str, result| warn_on_error(&format!("{prefix}_{keyword}"), result);
     if let Some(name) = &wanted.name {
         set_name(name);
@@ -53,7 +52,7 @@ pub fn apply(prefix: &str, wanted: &Scheduling) {
         (None, level) => warn_on_error("priority", nice(level.into())),
     }
     if !wanted.cpus.is_empty() {
-        warn_on_error("cpu_affinity", keep_to(&wanted.cpus));
+        warn_on_error("cpu_affinity", set_affinity(&wanted.cpus));
     }
     if wanted.no_swap {
         warn_on_error("no_swap", lock_memory(prefix));
@@ -71,8 +70,7 @@ pub fn prepare_supervisor(options: &ProcessOptions, umask: Option<u16>) {
 }
 
 /// Raises the real-time priority after the worker was scheduled late (`max_auto_priority`).
-//=> raise_priority
-pub fn raise(priority: u8) {
+pub fn raise_priority(priority: u8) {
     match real_time(priority) {
         Ok(()) => info!("Set realtime priority {priority}"),
         Err(error) => warn!("max_auto_priority: {error}"),
@@ -81,8 +79,7 @@ pub fn raise(priority: u8) {
 
 /// Takes ownership of a descriptor that the previous binary left open across `exec`. Must be called before
 /// anything else is opened, since descriptor numbers are reused.
-//=> adopt_descriptor
-pub fn left_open(number: RawFd) -> io::Result<OwnedFd> {
+pub fn adopt_descriptor(number: RawFd) -> io::Result<OwnedFd> {
     // SAFETY: the call takes integers only, and fails if the descriptor is not open.
     if unsafe { libc::fcntl(number, libc::F_SETFD, libc::FD_CLOEXEC) } < 0 {
         return Err(io::Error::last_os_error());
@@ -99,8 +96,7 @@ pub enum Forked {
 }
 
 /// Forks. Must be called while the process has only one thread.
-//=> fork_process
-pub fn split() -> io::Result<Forked> {
+pub fn fork_process() -> io::Result<Forked> {
     // SAFETY: only called while this process has one thread, so the child inherits no lock held by another.
     match unsafe { fork() }? {
         ForkResult::Parent { child } => Ok(Forked::Parent(child)),
@@ -118,8 +114,7 @@ pub fn next_signal() -> i32 {
 }
 
 /// Waits until one of these blocked signals is pending, without consuming it. Needs a tokio runtime.
-//=> signal_pending
-pub async fn one_waits(signals: &SigSet) -> io::Result<()> {
+pub async fn signal_pending(signals: &SigSet) -> io::Result<()> {
     let signals = SignalFd::with_flags(signals, SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK)?;
     // SAFETY: the `SignalFd` owns its descriptor, which stays open for as long as it lives.
     let signals = unsafe { AsyncFd::register_with_interest(signals, Interest::READABLE) }?;
@@ -175,8 +170,7 @@ unsafe fn new_descriptor(result: libc::c_long) -> io::Result<OwnedFd> {
 
 /// Whether no process has this file open for writing; `false` if the file system does not support leases.
 /// `file` must be open read-only. Sets `SIGIO` to be ignored.
-//=> has_no_writer
-pub fn nobody_writes(file: &File) -> bool {
+pub fn has_no_writer(file: &File) -> bool {
     // The kernel grants a read lease only while the file has no writer. It is released at once, since writers
     // would block on it.
     // SAFETY: the calls take integers only.
@@ -188,8 +182,7 @@ pub fn nobody_writes(file: &File) -> bool {
 }
 
 /// Sends a signal by its raw number. It is not an error if the process has exited.
-//=> send_signal
-pub fn pass_on(signal: i32, process: Pid) {
+pub fn send_signal(signal: i32, process: Pid) {
     // SAFETY: the call takes integers only.
     unsafe { libc::kill(process.as_raw(), signal) };
 }
@@ -224,13 +217,11 @@ pub fn peer_groups(socket: impl AsFd) -> io::Result<Vec<u32>> {
 }
 
 /// Detects a pending connection on any of several listening sockets, without accepting it.
-//=> ListenerWatch
-pub struct Doorbell(AsyncFd<OwnedFd>);
+pub struct ListenerWatch(AsyncFd<OwnedFd>);
 
-impl Doorbell {
+impl ListenerWatch {
     /// Watches these listening sockets. Needs a tokio runtime.
-    //=> new
-    pub fn at(sockets: &[BorrowedFd<'_>]) -> io::Result<Self> {
+    pub fn new(sockets: &[BorrowedFd<'_>]) -> io::Result<Self> {
         let all = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
         sockets.iter().try_for_each(|socket| all.add(socket, EpollEvent::new(EpollFlags::EPOLLIN, 0)))?;
         // SAFETY: the `OwnedFd` stays open for as long as it lives.
@@ -239,19 +230,16 @@ impl Doorbell {
     }
 
     /// Waits until a connection is pending. Cancel-safe.
-    //=> pending_connection
-    pub async fn rings(&self) -> io::Result<()> {
+    pub async fn pending_connection(&self) -> io::Result<()> {
         self.0.readable().await.map(drop)
     }
 }
 
 /// Maximum number of descriptors in one message.
-//=> MAX_DESCRIPTORS
-const ENCLOSED: usize = 8;
+const MAX_DESCRIPTORS: usize = 8;
 
 /// Sends copies of these descriptors over a Unix socket, for [`receive_descriptors`]. Never blocks.
-//=> send_descriptors
-pub fn put_descriptors(socket: impl AsFd, descriptors: &[BorrowedFd<'_>]) -> io::Result<()> {
+pub fn send_descriptors(socket: impl AsFd, descriptors: &[BorrowedFd<'_>]) -> io::Result<()> {
     let raw: Vec<RawFd> = descriptors.iter().map(AsRawFd::as_raw_fd).collect();
     let (parts, enclosed) = ([IoSlice::new(&[0])], [ControlMessage::ScmRights(&raw)]);
     sendmsg::<()>(socket.as_fd().as_raw_fd(), &parts, &enclosed, MsgFlags::MSG_DONTWAIT, None)?;
@@ -259,9 +247,8 @@ pub fn put_descriptors(socket: impl AsFd, descriptors: &[BorrowedFd<'_>]) -> io:
 }
 
 /// Receives the descriptors of one [`send_descriptors`] call, which must already have happened. Never blocks.
-//=> receive_descriptors
-pub fn take_descriptors(socket: impl AsFd) -> io::Result<Vec<OwnedFd>> {
-    let (mut byte, mut control) = ([0], nix::cmsg_space!([RawFd; ENCLOSED]));
+pub fn receive_descriptors(socket: impl AsFd) -> io::Result<Vec<OwnedFd>> {
+    let (mut byte, mut control) = ([0], nix::cmsg_space!([RawFd; MAX_DESCRIPTORS]));
     let mut parts = [IoSliceMut::new(&mut byte)];
     let flags = MsgFlags::MSG_CMSG_CLOEXEC | MsgFlags::MSG_DONTWAIT;
     let message = recvmsg::<()>(socket.as_fd().as_raw_fd(), &mut parts, Some(&mut control), flags)?;
@@ -276,8 +263,7 @@ pub fn take_descriptors(socket: impl AsFd) -> io::Result<Vec<OwnedFd>> {
 }
 
 /// Returns free heap memory to the kernel. glibc would otherwise keep what loading a configuration has used.
-//=> trim_heap
-pub fn give_memory_back() {
+pub fn trim_heap() {
     #[cfg(target_env = "gnu")]
     // SAFETY: the call takes an integer only.
     unsafe {
@@ -305,8 +291,7 @@ fn limit_real_time(microseconds: u32) -> io::Result<()> {
     setrlimit(Resource::RLIMIT_RTTIME, hard / 2, hard).map_err(io::Error::from)
 }
 
-//=> set_affinity
-fn keep_to(cpus: &[u32]) -> io::Result<()> {
+fn set_affinity(cpus: &[u32]) -> io::Result<()> {
     let mut set = CpuSet::new();
     for cpu in cpus {
         let cpu = usize::try_from(*cpu).map_err(io::Error::other)?;

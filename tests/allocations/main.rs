@@ -11,7 +11,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
-use vrrpd_test_support::command::{exit_code, say};
+use vrrpd_test_support::command::{exit_code, print_line};
 use vrrpd_test_support::lan::observer::Observer;
 use vrrpd_test_support::lan::{self, Daemon};
 
@@ -87,7 +87,10 @@ fn a_running_daemon_allocates_nothing_for_its_adverts() -> io::Result<()> {
             }
             let counts = &counts(daemon)[skipped..][..=seconds];
             let per_second: Vec<usize> = counts.windows(2).map(|pair| pair[1] - pair[0]).collect();
-            say(&format!("{role}, {} adverts a second: allocations {per_second:?}", kinds.len() * EACH))?;
+            print_line(&format!(
+                "{role}, {} adverts a second: allocations {per_second:?}",
+                kinds.len() * EACH
+            ))?;
             let is_quiet = per_second.windows(quiet).any(|run| run.iter().all(|count| *count == 0));
             assert!(is_quiet, "the {role} allocates for adverts:\n{}", daemon.log());
         }

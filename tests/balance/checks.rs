@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use vrrpd::units::Instant;
 use vrrpd_proto::balancer::{Event, Outcome};
-use vrrpd_proto::bfd::News;
+use vrrpd_proto::bfd::SessionUpdate;
 
-use crate::stage::Stage;
+use crate::stage::Harness;
 
 /// Returns a virtual server with one real server of weight 10 that has `checks`.
 fn server(settings: &str, checks: &str) -> String {
@@ -17,13 +17,11 @@ fn server(settings: &str, checks: &str) -> String {
 }
 
 /// Returns the start times, in milliseconds, of all probes from `from` on.
-//=> probe_times
-fn begun(stage: &Stage, from: u64) -> Vec<u64> {
-    stage.begun.iter().map(|(at, _)| *at).filter(|at| *at >= from).collect()
+fn probe_times(stage: &Harness, from: u64) -> Vec<u64> {
+    stage.started_probes.iter().map(|(at, _)| *at).filter(|at| *at >= from).collect()
 }
 
-//=> is_in_pool
-fn is_in(stage: &Stage) -> bool {
+fn is_in_pool(stage: &Harness) -> bool {
     stage.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80").is_some_and(|weight| weight > 0)
 }
 
@@ -43,27 +41,26 @@ fn each_kind_has_its_retries_and_pauses() {
         ("TCP_CHECK {\n retry 0\n delay_loop 10\n }", &[11, 21, 31]),
     ];
     for (check, times) in cases {
-        let mut stage = Stage::new(&server("", check));
+        let mut stage = Harness::new(&server("", check));
         stage.run(5);
-        let label = stage.begun[0].1.clone();
+        let label = stage.started_probes[0].1.clone();
         stage.fails(&label);
         stage.run(60);
-        let seconds: Vec<u64> = begun(&stage, 10_000).into_iter().map(|at| at / 1_000).collect();
+        let seconds: Vec<u64> = probe_times(&stage, 10_000).into_iter().map(|at| at / 1_000).collect();
         assert_eq!(&seconds[..times.len()], times, "{check}");
-        assert!(!is_in(&stage), "{check}");
+        assert!(!is_in_pool(&stage), "{check}");
     }
 }
 
 #[test]
-//=> a_failed_first_probe_removes_the_server_but_smtp_is_retried
-fn one_failure_of_the_first_check_removes_but_smtp_is_tried_again() {
+fn a_failed_first_probe_removes_the_server_but_smtp_is_retried() {
     for (check, left_at) in [("TCP_CHECK { }", 1), ("DNS_CHECK { }", 1), ("SMTP_CHECK { }", 2)] {
-        let mut stage = Stage::new(&server("", check));
+        let mut stage = Harness::new(&server("", check));
         stage.fails("10.1.0.1:80");
         stage.run_for(Duration::from_millis(left_at * 1_000 - 1));
-        assert!(is_in(&stage), "{check}");
+        assert!(is_in_pool(&stage), "{check}");
         stage.run_for(Duration::from_millis(1));
-        assert!(!is_in(&stage), "{check}");
+        assert!(!is_in_pool(&stage), "{check}");
     }
 }
 
@@ -76,7 +73,7 @@ fn settings_pass_from_the_virtual_server_to_the_real_server_to_the_check() {
         ("connect_timeout 7", "connect_timeout 8\n TCP_CHECK {\n connect_timeout 9\n }", 9),
     ];
     for (virtual_options, real_options, seconds) in cases {
-        let mut stage = Stage::new(&server(virtual_options, real_options));
+        let mut stage = Harness::new(&server(virtual_options, real_options));
         stage.run(0);
         let mut out = Vec::new();
         let then = stage.now + Duration::from_secs(1);
@@ -92,9 +89,9 @@ fn first_runs_are_spread_over_the_warm_up() {
     let reals: String = (1..=100).map(real).collect();
     let text =
         format!("virtual_server 10.0.0.1 80 {{\n delay_loop 1000\n warmup 100\n protocol TCP\n {reals} }}\n");
-    let mut stage = Stage::new(&text);
+    let mut stage = Harness::new(&text);
     stage.run(160);
-    let mut times = begun(&stage, 0);
+    let mut times = probe_times(&stage, 0);
     times.sort_unstable();
     assert_eq!(times.len(), 100);
     assert!(times[0] >= 1_000 && times[99] <= 101_000);
@@ -102,9 +99,9 @@ fn first_runs_are_spread_over_the_warm_up() {
 }
 
 #[test]
-//=> with_alpha_a_server_is_added_and_notified_after_its_checks_pass
-fn with_alpha_a_server_enters_when_its_checks_have_passed_and_scripts_hear_of_it() {
-    let mut stage = Stage::new(&server("alpha", "notify_up /bin/up\n notify_down /bin/down\n TCP_CHECK { }"));
+fn with_alpha_a_server_is_added_and_notified_after_its_checks_pass() {
+    let mut stage =
+        Harness::new(&server("alpha", "notify_up /bin/up\n notify_down /bin/down\n TCP_CHECK { }"));
     stage.run(0);
     stage.expect(&["add 10.0.0.1:tcp:80"]);
     stage.expect_log(&["Activating healthchecker for service [10.1.0.1]:tcp:80 for VS [10.0.0.1]:tcp:80"]);
@@ -122,32 +119,31 @@ fn with_alpha_a_server_enters_when_its_checks_have_passed_and_scripts_hear_of_it
 }
 
 #[test]
-//=> urls_are_checked_in_turn_and_a_failed_one_is_retried_alone
-fn all_pages_must_pass_in_turn_and_one_that_failed_is_asked_alone() {
+fn urls_are_checked_in_turn_and_a_failed_one_is_retried_alone() {
     let check = "HTTP_GET {\n url {\n path /a\n }\n url {\n path /b\n }\n }";
-    let mut stage = Stage::new(&server("", check));
+    let mut stage = Harness::new(&server("", check));
     stage.run(12);
     stage.fails("10.1.0.1:80/b");
     stage.run(50);
-    assert!(!is_in(&stage));
+    assert!(!is_in_pool(&stage));
     stage.passes("10.1.0.1:80/b");
-    let since = stage.begun.len();
-    while !is_in(&stage) {
+    let since = stage.started_probes.len();
+    while !is_in_pool(&stage) {
         stage.run(1);
     }
-    let requested: Vec<&str> = stage.begun.iter().map(|(_, label)| &label[label.len() - 1..]).collect();
+    let requested: Vec<&str> =
+        stage.started_probes.iter().map(|(_, label)| &label[label.len() - 1..]).collect();
     assert_eq!(requested[..since].concat(), "ababbbb");
     assert_eq!(requested[since..].concat(), "bab", "the failed URL, then all URLs");
 }
 
 #[test]
-//=> fast_recovery_checks_all_urls_at_once
-fn fast_recovery_asks_for_all_pages_at_once() {
+fn fast_recovery_checks_all_urls_at_once() {
     let urls = "url {\n path /a\n }\n url {\n path /b\n }\n url {\n path /c\n }\n";
-    let mut stage = Stage::new(&server("alpha", &format!("HTTP_GET {{\n fast_recovery\n {urls} }}")));
+    let mut stage = Harness::new(&server("alpha", &format!("HTTP_GET {{\n fast_recovery\n {urls} }}")));
     stage.run(1);
-    assert!(is_in(&stage));
-    assert_eq!(begun(&stage, 0), [1_000; 3]);
+    assert!(is_in_pool(&stage));
+    assert_eq!(probe_times(&stage, 0), [1_000; 3]);
     let log = stage.log();
     let lines = [
         "HTTP status code success to [10.1.0.1]:tcp:80 url(/a)",
@@ -159,16 +155,15 @@ fn fast_recovery_asks_for_all_pages_at_once() {
     ];
     assert_eq!(log[1..], lines);
     stage.run(30);
-    assert_eq!(begun(&stage, 2_000), [11_000, 21_000, 31_000], "then one at a time");
+    assert_eq!(probe_times(&stage, 2_000), [11_000, 21_000, 31_000], "then one at a time");
 }
 
 #[test]
-//=> dynamic_weights_of_misc_checks_add_up
-fn programs_say_weights_which_add_up() {
+fn dynamic_weights_of_misc_checks_add_up() {
     let program = |path: &str| format!("MISC_CHECK {{\n misc_path {path}\n misc_dynamic\n }}\n");
-    let mut stage = Stage::new(&server("", &(program("/bin/a") + &program("/bin/b"))));
-    let weight = |stage: &Stage| stage.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80");
-    stage.says("/bin/a", 40);
+    let mut stage = Harness::new(&server("", &(program("/bin/a") + &program("/bin/b"))));
+    let weight = |stage: &Harness| stage.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80");
+    stage.reports_weight("/bin/a", 40);
     stage.run(0);
     stage.log();
     stage.run(5);
@@ -178,14 +173,14 @@ fn programs_say_weights_which_add_up() {
         "Misc check for [[10.1.0.1]:tcp:80 VS [10.0.0.1]:tcp:80] by [/bin/a] succeeded.",
         "Misc check for [[10.1.0.1]:tcp:80 VS [10.0.0.1]:tcp:80] by [/bin/b] succeeded.",
     ]);
-    stage.says("/bin/b", 5);
+    stage.reports_weight("/bin/b", 5);
     stage.run(10);
     assert_eq!(weight(&stage), Some(35));
-    stage.says("/bin/a", 0);
+    stage.reports_weight("/bin/a", 0);
     stage.run(10);
     assert_eq!(weight(&stage), Some(0), "the weight is never negative");
     stage.log();
-    stage.world.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".to_owned()));
+    stage.results.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".to_owned()));
     stage.run(10);
     assert_eq!(weight(&stage), None);
     let log = stage.log();
@@ -195,26 +190,24 @@ fn programs_say_weights_which_add_up() {
 }
 
 #[test]
-//=> a_misc_check_keeps_its_interval_however_long_it_runs
-fn a_program_runs_at_even_times_however_long_it_takes() {
-    let mut stage = Stage::new(&server("", "MISC_CHECK {\n misc_path /bin/a\n }"));
-    stage.takes = Duration::from_secs(4);
+fn a_misc_check_keeps_its_interval_however_long_it_runs() {
+    let mut stage = Harness::new(&server("", "MISC_CHECK {\n misc_path /bin/a\n }"));
+    stage.probe_duration = Duration::from_secs(4);
     stage.run(30);
-    assert_eq!(begun(&stage, 0), [1_000, 11_000, 21_000]);
-    stage.takes = Duration::from_secs(14);
+    assert_eq!(probe_times(&stage, 0), [1_000, 11_000, 21_000]);
+    stage.probe_duration = Duration::from_secs(14);
     stage.run(40);
-    assert_eq!(begun(&stage, 30_000), [31_000, 45_000, 59_000], "at once when it is late");
+    assert_eq!(probe_times(&stage, 30_000), [31_000, 45_000, 59_000], "at once when it is late");
 }
 
 #[test]
-//=> a_local_error_does_not_fail_the_real_server
-fn what_a_host_cannot_do_says_nothing_of_a_server() {
-    let mut stage = Stage::new(&server("", "TCP_CHECK { }"));
-    stage.world.insert("10.1.0.1:80".to_owned(), Outcome::Unknown("too many open files".to_owned()));
+fn a_local_error_does_not_fail_the_real_server() {
+    let mut stage = Harness::new(&server("", "TCP_CHECK { }"));
+    stage.results.insert("10.1.0.1:80".to_owned(), Outcome::Unknown("too many open files".to_owned()));
     stage.run(0);
     stage.log();
     stage.run(12);
-    assert!(is_in(&stage));
+    assert!(is_in_pool(&stage));
     // The error is logged once, not on every run.
     stage.expect_log(&["TCP_CHECK for [10.1.0.1]:tcp:80: too many open files. Rescheduling."]);
 }
@@ -236,7 +229,7 @@ fn numbers_in_files_are_multiplied_and_added() {
         let check = format!("FILE_CHECK {{\n track_file f\n weight {weight}\n }}");
         let text = format!("track_file f {{\n file /tmp/f\n}}\n{}", server("", &check));
         for before_the_start in [true, false] {
-            let mut stage = Stage::new(&text);
+            let mut stage = Harness::new(&text);
             if !before_the_start {
                 stage.run(0);
             }
@@ -251,13 +244,13 @@ fn numbers_in_files_are_multiplied_and_added() {
 }
 
 /// Returns a balancer with one real server that is up while the BFD session `b` is up.
-fn with_session(settings: &str) -> Stage {
+fn with_session(settings: &str) -> Harness {
     let bfd = "bfd_instance b {\n neighbor_ip 10.1.0.1\n source_ip 10.1.0.9\n}\n";
-    Stage::new(&format!("{bfd}{}", server("", &format!("BFD_CHECK {{\n name b\n {settings}\n }}"))))
+    Harness::new(&format!("{bfd}{}", server("", &format!("BFD_CHECK {{\n name b\n {settings}\n }}"))))
 }
 
 fn session(up: bool) -> Event {
-    Event::Bfd(News { name: "b".to_owned(), up, sent: Instant::ZERO })
+    Event::Bfd(SessionUpdate { name: "b".to_owned(), up, sent: Instant::ZERO })
 }
 
 const SESSION_IS: &str = "BFD check of [b] RS([10.1.0.1]:tcp:80) is ";
@@ -266,7 +259,7 @@ const SESSION_IS: &str = "BFD check of [b] RS([10.1.0.1]:tcp:80) is ";
 fn a_session_that_is_down_takes_its_server_out() {
     let mut stage = with_session("");
     // Ignore the debug line that is logged for every BFD event.
-    let log_lines = |stage: &mut Stage| {
+    let log_lines = |stage: &mut Harness| {
         let mut lines = stage.log();
         lines.retain(|line| !line.starts_with("Received BFD event"));
         lines
@@ -275,7 +268,7 @@ fn a_session_that_is_down_takes_its_server_out() {
     stage.log();
     for (up, state) in [(false, "DOWN"), (true, "UP"), (false, "DOWN")] {
         stage.handle(session(up));
-        assert_eq!(is_in(&stage), up);
+        assert_eq!(is_in_pool(&stage), up);
         assert_eq!(log_lines(&mut stage)[0], format!("{SESSION_IS}{state}"));
         stage.handle(session(up));
         assert!(log_lines(&mut stage).is_empty(), "a repeated state was logged");
@@ -283,49 +276,46 @@ fn a_session_that_is_down_takes_its_server_out() {
 }
 
 #[test]
-//=> a_bfd_session_that_is_down_at_startup_keeps_its_server_out_and_is_logged
-fn a_server_whose_session_is_down_at_the_start_gets_nothing_and_the_log_says_why() {
+fn a_bfd_session_that_is_down_at_startup_keeps_its_server_out_and_is_logged() {
     for settings in ["", "alpha"] {
         let mut stage = with_session(settings);
         stage.handle(session(false));
         stage.run(0);
-        assert!(!is_in(&stage), "{settings}");
+        assert!(!is_in_pool(&stage), "{settings}");
         let actions = stage.log().iter().filter(|line| **line == format!("{SESSION_IS}DOWN")).count();
         assert_eq!(actions, 1, "{settings}");
         stage.handle(session(true));
-        assert!(is_in(&stage), "{settings}");
+        assert!(is_in_pool(&stage), "{settings}");
     }
 }
 
 #[test]
-//=> ha_suspend_pauses_checks_while_the_vip_is_absent
-fn checks_rest_while_no_address_of_the_virtual_server_is_here() {
+fn ha_suspend_pauses_checks_while_the_vip_is_absent() {
     let own = server("ha_suspend", "TCP_CHECK { }");
     let group =
         own.replace("10.0.0.1 80", "group G") + "virtual_server_group G {\n 10.0.0.1 80\n 10.0.0.5-9 80\n}\n";
     for (text, address) in [(&own, "10.0.0.1"), (&group, "10.0.0.7")] {
-        let mut stage = Stage::new(text);
-        let held = |stage: &mut Stage, address: &str, is_held| {
+        let mut stage = Harness::new(text);
+        let held = |stage: &mut Harness, address: &str, is_held| {
             stage.handle(Event::AddressHeld(address.parse().unwrap(), is_held));
         };
         stage.fails("10.1.0.1:80");
         held(&mut stage, "10.0.0.200", true);
         stage.run(60);
-        assert_eq!((begun(&stage, 0).len(), is_in(&stage)), (0, true), "nothing changes");
+        assert_eq!((probe_times(&stage, 0).len(), is_in_pool(&stage)), (0, true), "nothing changes");
         held(&mut stage, address, true);
         stage.run(11);
-        assert!(!is_in(&stage));
+        assert!(!is_in_pool(&stage));
         held(&mut stage, address, false);
-        let probes = stage.begun.len();
+        let probes = stage.started_probes.len();
         stage.passes("10.1.0.1:80");
         stage.run(60);
-        assert_eq!((stage.begun.len(), is_in(&stage)), (probes, false));
+        assert_eq!((stage.started_probes.len(), is_in_pool(&stage)), (probes, false));
     }
 }
 
 #[test]
-//=> each_check_type_logs_keepalived_s_failure_message
-fn each_kind_fails_in_keepalived_s_words() {
+fn each_check_type_logs_keepalived_s_failure_message() {
     let rs = "[10.1.0.1]:tcp:80";
     let cases = [
         ("UDP_CHECK { }", "no answer in 5 s", format!("UDP_CHECK on service {rs} failed after 1 retries.")),
@@ -357,11 +347,11 @@ fn each_kind_fails_in_keepalived_s_words() {
         ),
     ];
     for (check, why, line) in cases {
-        let mut stage = Stage::new(&server("", check));
+        let mut stage = Harness::new(&server("", check));
         stage.run(5);
         stage.log();
-        let label = stage.begun[0].1.clone();
-        stage.world.insert(label, Outcome::Failed(why.to_owned()));
+        let label = stage.started_probes[0].1.clone();
+        stage.results.insert(label, Outcome::Failed(why.to_owned()));
         stage.run(50);
         let log = stage.log();
         assert_eq!(log.iter().filter(|known| **known == line).count(), 1, "{line}: {log:#?}");
@@ -369,14 +359,13 @@ fn each_kind_fails_in_keepalived_s_words() {
 }
 
 #[test]
-//=> a_mail_reports_the_state_of_the_real_server_not_of_the_check
-fn a_mail_says_how_the_real_server_is_and_not_its_check() {
+fn a_mail_reports_the_state_of_the_real_server_not_of_the_check() {
     let checks = "smtp_alert yes\n TCP_CHECK { }\n MISC_CHECK {\n misc_path /bin/a\n }";
-    let mut stage = Stage::new(&server("alpha", checks));
+    let mut stage = Harness::new(&server("alpha", checks));
     stage.fails("10.1.0.1:80");
     stage.run(5);
-    let mails = |stage: &mut Stage| {
-        let actions = stage.told().into_iter().filter(|line| line.starts_with("mail"));
+    let mails = |stage: &mut Harness| {
+        let actions = stage.actions().into_iter().filter(|line| line.starts_with("mail"));
         actions.map(|line| line.split(" - ").nth(1).unwrap().to_owned()).collect::<Vec<_>>()
     };
     assert_eq!(mails(&mut stage), ["DOWN => MISC CHECK succeeded on service <="]);
@@ -386,19 +375,17 @@ fn a_mail_says_how_the_real_server_is_and_not_its_check() {
 }
 
 #[test]
-//=> without_nat_the_destination_has_the_virtual_port_and_checks_use_the_configured_one
-fn without_nat_packets_keep_their_port_and_checks_look_where_the_file_says() {
+fn without_nat_the_destination_has_the_virtual_port_and_checks_use_the_configured_one() {
     let text = server("", "lvs_method DR\n TCP_CHECK { }")
         .replace("real_server 10.1.0.1 80", "real_server 10.1.0.1 81");
-    let mut stage = Stage::new(&text);
+    let mut stage = Harness::new(&text);
     stage.run(5);
     assert_eq!(stage.kernel.lines(), ["10.0.0.1:tcp:80 > 10.1.0.1:80 10"]);
-    assert_eq!(stage.begun[0].1, "10.1.0.1:81");
+    assert_eq!(stage.started_probes[0].1, "10.1.0.1:81");
 }
 
 #[test]
-//=> mails_about_smtp_checks_use_keepalived_s_wording
-fn mails_about_mail_servers_have_keepalived_s_words() {
+fn mails_about_smtp_checks_use_keepalived_s_wording() {
     for (why, wording) in [
         ("`500 no` after the connection, expected 220", "Bad greeting banner from"),
         ("`500 no` after HELO, expected 250", "Bad HELO response from"),
@@ -408,11 +395,11 @@ fn mails_about_mail_servers_have_keepalived_s_words() {
         ("no answer in 5 s", "Could not connect to"),
         ("connection refused", "Could not connect to"),
     ] {
-        let mut stage = Stage::new(&server("", "smtp_alert yes\n SMTP_CHECK {\n retry 0\n }"));
-        stage.world.insert("10.1.0.1:80".to_owned(), Outcome::Failed(why.to_owned()));
+        let mut stage = Harness::new(&server("", "smtp_alert yes\n SMTP_CHECK {\n retry 0\n }"));
+        stage.results.insert("10.1.0.1:80".to_owned(), Outcome::Failed(why.to_owned()));
         stage.run(20);
         let mail = format!("DOWN => CHECK failed on service : {wording} server [10.1.0.1]:80 <=");
-        let actions = stage.told();
+        let actions = stage.actions();
         assert!(actions.iter().any(|line| line.ends_with(&mail)), "{why}: {actions:#?}");
     }
 }
@@ -421,11 +408,11 @@ fn mails_about_mail_servers_have_keepalived_s_words() {
 fn misc_check_failures_are_logged_with_the_configured_retries() {
     let failures = |retry: u32, passes_first: bool| {
         let check = format!("MISC_CHECK {{\nmisc_path /bin/a\nretry {retry}\nlog_all_failures\n}}");
-        let mut stage = Stage::new(&server("", &check));
+        let mut stage = Harness::new(&server("", &check));
         if passes_first {
             stage.run(5);
         }
-        stage.world.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".to_owned()));
+        stage.results.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".to_owned()));
         stage.run(60);
         let retries = |line: &String| {
             Some(line.split_once("[/bin/a] failed")?.1.strip_suffix(" (exited with status 1).")?.to_owned())

@@ -39,10 +39,8 @@ pub(crate) struct Real {
 pub(crate) enum Kind {
     Tcp,
     Smtp,
-    //=> Http
-    Page,
-    //=> Misc
-    Program,
+    Http,
+    Misc,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -187,8 +185,8 @@ impl Real {
             let address = format!("10.1.{server}.{id}:{port}");
             match random.below(5) {
                 0 => Check { kind: Kind::Smtp, label: address },
-                1 => Check { kind: Kind::Page, label: format!("{address}/p") },
-                2 => Check { kind: Kind::Program, label: format!("/bin/true {server} {id} {place}") },
+                1 => Check { kind: Kind::Http, label: format!("{address}/p") },
+                2 => Check { kind: Kind::Misc, label: format!("/bin/true {server} {id} {place}") },
                 _ => Check { kind: Kind::Tcp, label: address },
             }
         });
@@ -203,8 +201,8 @@ impl Check {
         match self.kind {
             Kind::Tcp => format!("TCP_CHECK {{\nconnect_port {}\n}}\n", port()),
             Kind::Smtp => format!("SMTP_CHECK {{\nconnect_port {}\n}}\n", port()),
-            Kind::Page => format!("HTTP_GET {{\nconnect_port {}\nurl {{\npath /p\n}}\n}}\n", port()),
-            Kind::Program => format!("MISC_CHECK {{\nmisc_path \"{}\"\nmisc_dynamic\n}}\n", self.label),
+            Kind::Http => format!("HTTP_GET {{\nconnect_port {}\nurl {{\npath /p\n}}\n}}\n", port()),
+            Kind::Misc => format!("MISC_CHECK {{\nmisc_path \"{}\"\nmisc_dynamic\n}}\n", self.label),
         }
     }
 }

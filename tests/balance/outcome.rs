@@ -9,7 +9,7 @@ use vrrpd_simulate::lan::Random;
 
 use crate::edits::{Config, HOSTS, health_address};
 use crate::kernel::Kernel;
-use crate::stage::Stage;
+use crate::stage::Harness;
 
 /// The program of simulated scripts; it is never run.
 pub(crate) const SCRIPT: &str = "/bin/notify";
@@ -60,7 +60,7 @@ impl Effects {
 
 /// A balancer whose scripts go through the real queue and take effect after a random time.
 pub(crate) struct Simulated {
-    pub(crate) stage: Stage,
+    pub(crate) stage: Harness,
     pub(crate) effects: Effects,
     /// The virtual servers that are up according to the FIFO.
     pub(crate) fifo_up: BTreeSet<String>,
@@ -69,7 +69,7 @@ pub(crate) struct Simulated {
 }
 
 impl Simulated {
-    pub(crate) fn new(stage: Stage, config: &Config, health: Health, seed: u64) -> Self {
+    pub(crate) fn new(stage: Harness, config: &Config, health: Health, seed: u64) -> Self {
         let (effects, fifo_up) = Default::default();
         let mut simulated = Self { stage, effects, fifo_up, running: Vec::new(), random: Random::new(seed) };
         simulated.effects.configure(config);
@@ -79,7 +79,7 @@ impl Simulated {
 
     /// A fresh start over an empty table, once it has settled.
     pub(crate) fn fresh(config: &Config, health: Health) -> Self {
-        let mut simulated = Self::new(Stage::new(&config.text(SCRIPT)), config, health, 0);
+        let mut simulated = Self::new(Harness::new(&config.text(SCRIPT)), config, health, 0);
         simulated.run_for(SETTLE_TIME);
         simulated
     }
@@ -97,7 +97,7 @@ impl Simulated {
             let exits = self.running.iter().map(|(exit, ..)| *exit);
             self.stage.step(exits.chain(self.stage.scripts.deadline()).fold(end, Instant::min));
         }
-        for line in self.stage.told() {
+        for line in self.stage.actions() {
             // The IPv4 and the IPv6 service of a fwmark have the same name.
             let name = line.strip_prefix("VS ").filter(|name| !name.starts_with("FWM"));
             match name.and_then(|name| name.rsplit_once(' ')) {

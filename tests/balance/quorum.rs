@@ -1,6 +1,6 @@
 //! Quorum, hysteresis and the sorry server.
 
-use crate::stage::Stage;
+use crate::stage::Harness;
 use crate::start::pool;
 
 const SERVICE: &str = "10.0.0.1:tcp:80";
@@ -8,9 +8,9 @@ const SERVICE: &str = "10.0.0.1:tcp:80";
 #[test]
 fn the_sorry_server_comes_when_the_quorum_is_lost_and_leaves_when_it_is_gained() {
     let text = pool("quorum 2\nsmtp_alert no\nsorry_server 10.9.0.1 8080\nquorum_down /bin/qdown", "", "");
-    let mut stage = Stage::new(&text);
+    let mut stage = Harness::new(&text);
     stage.run(5);
-    stage.told();
+    stage.actions();
     stage.log();
     stage.fails("10.1.0.1:80");
     stage.run(10);
@@ -42,11 +42,10 @@ fn the_sorry_server_comes_when_the_quorum_is_lost_and_leaves_when_it_is_gained()
 }
 
 #[test]
-//=> an_inhibited_server_stays_in_the_table_with_weight_0
-fn who_is_inhibited_stays_in_the_table_with_weight_0() {
+fn an_inhibited_server_stays_in_the_table_with_weight_0() {
     let sorry =
         "quorum 2\nsmtp_alert no\ninhibit_on_failure\nsorry_server 10.9.0.1 8080\nsorry_server_inhibit";
-    let mut stage = Stage::new(&pool(sorry, "", ""));
+    let mut stage = Harness::new(&pool(sorry, "", ""));
     stage.run(5);
     let all = |weights: [u32; 3]| {
         ["10.1.0.1:80", "10.1.0.2:80", "10.9.0.1:8080"]
@@ -59,7 +58,7 @@ fn who_is_inhibited_stays_in_the_table_with_weight_0() {
     stage.fails("10.1.0.1:80");
     stage.run(10);
     assert_eq!(stage.kernel.lines(), all([0, 0, 1]));
-    let actions = stage.told();
+    let actions = stage.actions();
     assert!(!actions.iter().any(|line| line.starts_with("remove")), "{actions:?}");
     let log = stage.log();
     for line in [
@@ -76,9 +75,9 @@ fn who_is_inhibited_stays_in_the_table_with_weight_0() {
 #[test]
 fn hysteresis_keeps_the_quorum_on_its_side() {
     // Weights 3 and 2, quorum 3, hysteresis 1: gained with 4, lost below 2.
-    let mut stage = Stage::new(&pool("quorum 3\nhysteresis 1\nsmtp_alert no", "weight 3", "weight 2"));
-    let quorum = |stage: &mut Stage| {
-        let actions = stage.told().into_iter().filter(|line| line.starts_with("VS "));
+    let mut stage = Harness::new(&pool("quorum 3\nhysteresis 1\nsmtp_alert no", "weight 3", "weight 2"));
+    let quorum = |stage: &mut Harness| {
+        let actions = stage.actions().into_iter().filter(|line| line.starts_with("VS "));
         actions.map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect::<Vec<_>>()
     };
     stage.run(5);
@@ -98,17 +97,16 @@ fn hysteresis_keeps_the_quorum_on_its_side() {
 }
 
 #[test]
-//=> a_quorum_above_the_total_weight_can_be_reached
-fn a_quorum_that_asks_for_more_than_there_is_can_be_reached() {
-    let mut stage = Stage::new(&pool("quorum 5\nhysteresis 9\nsmtp_alert no", "weight 2", "weight 1"));
+fn a_quorum_above_the_total_weight_can_be_reached() {
+    let mut stage = Harness::new(&pool("quorum 5\nhysteresis 9\nsmtp_alert no", "weight 2", "weight 1"));
     stage.run(0);
-    assert_eq!(stage.told().last().unwrap(), "VS [10.0.0.1]:tcp:80 UP");
+    assert_eq!(stage.actions().last().unwrap(), "VS [10.0.0.1]:tcp:80 UP");
     assert_eq!(stage.log()[0], "Gained quorum 3+0=3 <= 3 for VS [10.0.0.1]:tcp:80");
 }
 
 #[test]
 fn a_start_without_a_quorum_begins_with_the_sorry_server() {
-    let mut stage = Stage::new(&pool(
+    let mut stage = Harness::new(&pool(
         "quorum 2\nhysteresis 1\nalpha\nsorry_server 10.9.0.1 80\nsorry_server_inhibit",
         "",
         "",
@@ -130,16 +128,18 @@ fn a_start_without_a_quorum_begins_with_the_sorry_server() {
 }
 
 #[test]
-//=> smtp_alert_sends_mails_about_the_quorum
-fn a_virtual_server_mails_when_it_is_told_to() {
-    let mut stage = Stage::new(&pool("smtp_alert", "", ""));
+fn smtp_alert_sends_mails_about_the_quorum() {
+    let mut stage = Harness::new(&pool("smtp_alert", "", ""));
     stage.run(0);
     assert_eq!(
-        stage.told().last().unwrap(),
+        stage.actions().last().unwrap(),
         "mail Virtualserver [10.0.0.1]:tcp:80 - UP => Starting with quorum up 1+0=1 <= 2 <="
     );
     ["10.1.0.1:80", "10.1.0.2:80"].iter().for_each(|server| stage.fails(server));
     stage.run(20);
     let lost = "mail Virtualserver [10.0.0.1]:tcp:80 - DOWN => Lost quorum 1+0=1 <= 0 <=";
-    assert!(stage.told().iter().any(|line| line == lost), "keepalived uses the operators of a gained quorum");
+    assert!(
+        stage.actions().iter().any(|line| line == lost),
+        "keepalived uses the operators of a gained quorum"
+    );
 }

@@ -12,7 +12,7 @@ use crate::kernel::Kernel;
 pub(crate) struct Referee {
     farm: Vec<Server>,
     /// The state of each health check, by label.
-    checks: BTreeMap<String, Known>,
+    checks: BTreeMap<String, CheckState>,
     /// For each virtual and real server id: whether the real server is alive, and whether that has been
     /// notified.
     alive: BTreeMap<(usize, usize), (bool, bool)>,
@@ -22,17 +22,13 @@ pub(crate) struct Referee {
 }
 
 #[derive(Clone, Debug)]
-//=> CheckState
-struct Known {
+struct CheckState {
     is_up: bool,
     failures: u32,
-    //=> is_first_probe
-    on_trial: bool,
+    is_first_probe: bool,
     /// For an HTTP check that is down: whether the next success brings it up.
-    //=> next_success_recovers
-    nearly: bool,
-    //=> dynamic_weight
-    says: Option<u32>,
+    next_success_recovers: bool,
+    dynamic_weight: Option<u32>,
 }
 
 /// A difference between the balancer and the model.
@@ -44,25 +40,33 @@ pub(crate) struct Mismatch {
     actual: Vec<String>,
 }
 
-impl Known {
+impl CheckState {
     fn new(is_up: bool, on_trial: bool) -> Self {
-        Self { is_up, failures: 0, on_trial, nearly: true, says: None }
+        Self {
+            is_up,
+            failures: 0,
+            is_first_probe: on_trial,
+            next_success_recovers: true,
+            dynamic_weight: None,
+        }
     }
 
     /// Records the result of a probe and returns whether it was a failure with no retries left.
-    //=> record
-    fn hear(&mut self, kind: Kind, retry: u32, outcome: &Outcome) -> bool {
+    fn record(&mut self, kind: Kind, retry: u32, outcome: &Outcome) -> bool {
         // An SMTP check is retried even while it is down.
-        let retries = (self.is_up || kind == Kind::Smtp) && !self.on_trial && self.failures < retry;
+        let retries = (self.is_up || kind == Kind::Smtp) && !self.is_first_probe && self.failures < retry;
         match outcome {
             Outcome::Unknown(_) => {}
-            Outcome::Passed { .. } if kind == Kind::Page && !self.is_up && !self.nearly => self.nearly = true,
+            Outcome::Passed { .. } if kind == Kind::Http && !self.is_up && !self.next_success_recovers => {
+                self.next_success_recovers = true
+            }
             Outcome::Passed { weight } => {
-                *self = Self { says: weight.filter(|_| kind == Kind::Program), ..Self::new(true, false) };
+                *self =
+                    Self { dynamic_weight: weight.filter(|_| kind == Kind::Misc), ..Self::new(true, false) };
             }
             Outcome::Failed(_) if retries => self.failures += 1,
             Outcome::Failed(_) => {
-                *self = Self { nearly: false, ..Self::new(false, false) };
+                *self = Self { next_success_recovers: false, ..Self::new(false, false) };
                 return true;
             }
         }
@@ -74,7 +78,7 @@ impl Referee {
     fn weight(&self, server: &Server, place: usize) -> u64 {
         let real = &server.reals[place];
         let own = i64::from(real.weight);
-        let says = real.checks.iter().filter_map(|check| self.checks[&check.label].says);
+        let says = real.checks.iter().filter_map(|check| self.checks[&check.label].dynamic_weight);
         let more: i64 = says.map(|weight| i64::from(weight) - own).sum();
         u64::try_from(own + more).unwrap_or(0)
     }
@@ -84,14 +88,13 @@ impl Referee {
     }
 
     /// Records the result of the probe named `label`.
-    //=> record_probe
-    pub(crate) fn hear(&mut self, label: &str, outcome: &Outcome) {
+    pub(crate) fn record_probe(&mut self, label: &str, outcome: &Outcome) {
         for server in self.farm.clone() {
             for real in &server.reals {
                 let Some(check) = real.checks.iter().find(|check| check.label == label) else { continue };
                 let known = self.checks.get_mut(label).unwrap();
-                let has_failed = known.hear(check.kind, server.retry, outcome);
-                self.count(&server, has_failed.then_some(real.id));
+                let has_failed = known.record(check.kind, server.retry, outcome);
+                self.update_real_servers(&server, has_failed.then_some(real.id));
             }
         }
     }
@@ -100,8 +103,7 @@ impl Referee {
     ///
     /// `failed` is a real server whose check has just failed; it is notified even if it was down from the
     /// start.
-    //=> update_real_servers
-    fn count(&mut self, server: &Server, failed: Option<usize>) {
+    fn update_real_servers(&mut self, server: &Server, failed: Option<usize>) {
         for real in &server.reals {
             let is_alive = self.passes(&real.checks);
             let before = self.alive.get_mut(&(server.id, real.id)).unwrap();
@@ -114,11 +116,10 @@ impl Referee {
                 self.lines.push(format!("RS {name} {} {state}", server.name()));
             }
         }
-        self.count_quorum(server);
+        self.update_quorum(server);
     }
 
-    //=> update_quorum
-    fn count_quorum(&mut self, server: &Server) {
+    fn update_quorum(&mut self, server: &Server) {
         let weights = (0..server.reals.len()).map(|place| self.weight(server, place));
         let weights: Vec<u64> = weights.collect();
         let alive = |place: &usize| self.alive[&(server.id, server.reals[*place].id)].0;
@@ -135,8 +136,7 @@ impl Referee {
     }
 
     /// Loads a configuration, at startup or on a reload.
-    //=> load
-    pub(crate) fn read(&mut self, farm: &Farm, is_start: bool) {
+    pub(crate) fn load(&mut self, farm: &Farm, is_start: bool) {
         let before = std::mem::replace(&mut self.farm, farm.servers.clone());
         let old_checks = std::mem::take(&mut self.checks);
         for server in &farm.servers {
@@ -148,8 +148,8 @@ impl Referee {
                     let kept = old_real.filter(|old| old.checks.contains(check));
                     let known = match (kept, was_alive) {
                         (Some(_), _) => old_checks[&check.label].clone(),
-                        (None, Some(was_alive)) => Known::new(was_alive, false),
-                        (None, None) => Known::new(!server.alpha, is_start && check.kind != Kind::Smtp),
+                        (None, Some(was_alive)) => CheckState::new(was_alive, false),
+                        (None, None) => CheckState::new(!server.alpha, is_start && check.kind != Kind::Smtp),
                     };
                     self.checks.insert(check.label.clone(), known);
                 }
@@ -160,21 +160,21 @@ impl Referee {
             }
             let gone = old.into_iter().flat_map(|old| &old.reals);
             let gone = gone.filter(|real| !server.reals.iter().any(|kept| kept.id == real.id));
-            gone.for_each(|real| self.bury(old.unwrap(), real.id));
+            gone.for_each(|real| self.remove_real_server(old.unwrap(), real.id));
             if old.is_none() {
                 self.quorum.insert(server.id, false);
                 let lines = self.lines.len();
-                self.count_quorum(server);
+                self.update_quorum(server);
                 if self.lines.len() == lines && server.sorry.is_some() {
                     self.lines.push(format!("VS {} DOWN", server.name()));
                 }
             } else {
-                self.count(server, None);
+                self.update_real_servers(server, None);
             }
         }
         for old in &before {
             if !farm.servers.iter().any(|server| server.id == old.id) {
-                old.reals.iter().for_each(|real| self.bury(old, real.id));
+                old.reals.iter().for_each(|real| self.remove_real_server(old, real.id));
                 if self.quorum.remove(&old.id).unwrap() {
                     self.lines.push(format!("VS {} DOWN", old.name()));
                 }
@@ -182,8 +182,7 @@ impl Referee {
         }
     }
 
-    //=> remove_real_server
-    fn bury(&mut self, server: &Server, real: usize) {
+    fn remove_real_server(&mut self, server: &Server, real: usize) {
         if self.alive.remove(&(server.id, real)).unwrap().0 {
             self.lines.push(format!("RS [10.1.{}.{real}]:tcp:80 {} DOWN", server.id, server.name()));
         }
@@ -191,8 +190,7 @@ impl Referee {
 
     /// Models a respawn of the checker process: a real server that is not in the table must pass a check
     /// again.
-    //=> respawn
-    pub(crate) fn forget(&mut self, kernel: &Kernel) {
+    pub(crate) fn respawn(&mut self, kernel: &Kernel) {
         for server in self.farm.clone() {
             let service = &server.services()[0];
             let weight = |address: &str| kernel.weight(service, &format!("{address}:80"));
@@ -202,8 +200,8 @@ impl Referee {
                 let left = left.filter(|weight| !is_sorry && (*weight > 0 || !server.inhibit));
                 let mut says = left.filter(|weight| *weight != real.weight);
                 for check in &real.checks {
-                    let says = says.take_if(|_| check.kind == Kind::Program);
-                    let known = Known { says, ..Known::new(left.is_some(), false) };
+                    let says = says.take_if(|_| check.kind == Kind::Misc);
+                    let known = CheckState { dynamic_weight: says, ..CheckState::new(left.is_some(), false) };
                     self.checks.insert(check.label.clone(), known);
                 }
                 self.alive.insert((server.id, real.id), (self.passes(&real.checks), true));
@@ -220,18 +218,16 @@ impl Referee {
     }
 
     /// Compares the IPVS table and the FIFO lines with the expected ones.
-    //=> verify
-    pub(crate) fn judge(&mut self, kernel: &Kernel, actual: Vec<String>) -> Result<(), Mismatch> {
+    pub(crate) fn verify(&mut self, kernel: &Kernel, actual: Vec<String>) -> Result<(), Mismatch> {
         let (expected, is) = (self.table(), kernel.lines());
         if expected != is {
             return Err(Mismatch { subject: "the table", expected, actual: is });
         }
-        self.judge_lines(actual)
+        self.verify_lines(actual)
     }
 
     /// Compares only the FIFO lines. Their order is ignored, because a reload may change it.
-    //=> verify_lines
-    pub(crate) fn judge_lines(&mut self, actual: Vec<String>) -> Result<(), Mismatch> {
+    pub(crate) fn verify_lines(&mut self, actual: Vec<String>) -> Result<(), Mismatch> {
         let mut lines = std::mem::take(&mut self.lines);
         let is_line = |line: &String| line.starts_with("RS ") || line.starts_with("VS ");
         let mut actual: Vec<String> = actual.into_iter().filter(is_line).collect();

@@ -2,9 +2,9 @@
 
 use std::net::IpAddr;
 
-use vrrpd_proto::balancer::{Event, Piece, Place};
+use vrrpd_proto::balancer::{Event, StatusCursor, StatusItem};
 
-use crate::stage::Stage;
+use crate::stage::Harness;
 
 const REASON: &str = "no scheduler fo";
 
@@ -20,14 +20,14 @@ fn config(services: &[(&str, &str)]) -> String {
 }
 
 /// A balancer on a kernel without the scheduler `fo`, before its first event.
-fn stage(services: &[(&str, &str)]) -> Stage {
-    let mut stage = Stage::new(&config(services));
+fn stage(services: &[(&str, &str)]) -> Harness {
+    let mut stage = Harness::new(&config(services));
     stage.missing_scheduler = Some("fo");
     stage
 }
 
 /// The virtual IPs that cannot be served, separated by spaces, or `all`.
-fn lost(stage: &Stage) -> String {
+fn lost(stage: &Harness) -> String {
     let Some(outage) = stage.balancer.outage() else { return String::new() };
     assert_eq!(outage.reason, REASON);
     let join = |addresses: Vec<IpAddr>| addresses.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(" ");
@@ -35,12 +35,12 @@ fn lost(stage: &Stage) -> String {
 }
 
 /// The IPVS error of each virtual server.
-fn errors(stage: &Stage) -> Vec<Option<String>> {
+fn errors(stage: &Harness) -> Vec<Option<String>> {
     let error = |piece| match piece {
-        Piece::Server(server) => Some(server.ipvs_error),
-        Piece::Real(_) | Piece::Turn(_) => None,
+        StatusItem::Server(server) => Some(server.ipvs_error),
+        StatusItem::Real(_) | StatusItem::Transition(_) => None,
     };
-    stage.balancer.part(Place::default(), 100).pieces.into_iter().filter_map(error).collect()
+    stage.balancer.status_page(StatusCursor::default(), 100).items.into_iter().filter_map(error).collect()
 }
 
 #[test]

@@ -1,38 +1,36 @@
 //! A reload changes only what differs, and the real servers that remain keep their connections.
 
-use crate::stage::Stage;
+use crate::stage::Harness;
 use crate::start::pool;
 
 /// Returns a balancer that has run for five seconds, with its recorded actions and log cleared.
-fn running(text: &str) -> Stage {
-    let mut stage = Stage::new(text);
+fn running(text: &str) -> Harness {
+    let mut stage = Harness::new(text);
     stage.run(5);
-    stage.told();
+    stage.actions();
     stage.log();
     stage
 }
 
 #[test]
-//=> an_unchanged_configuration_changes_nothing
-fn the_same_file_changes_nothing() {
+fn an_unchanged_configuration_changes_nothing() {
     let text = pool("sorry_server 10.9.0.1 80", "", "inhibit_on_failure");
     let mut stage = running(&text);
     stage.fails("10.1.0.2:80");
     stage.run(10);
-    stage.told();
+    stage.actions();
     stage.log();
     stage.reload(&text);
     stage.expect(&[]);
     stage.expect_log(&[]);
-    let probes = stage.begun.len();
+    let probes = stage.started_probes.len();
     stage.run(10);
-    assert_eq!(stage.begun.len(), probes + 2, "checks keep their schedule");
+    assert_eq!(stage.started_probes.len(), probes + 2, "checks keep their schedule");
     stage.expect(&[]);
 }
 
 #[test]
-//=> each_edit_causes_only_its_own_actions
-fn each_change_costs_its_own_order() {
+fn each_edit_causes_only_its_own_actions() {
     let before = pool("smtp_alert no", "", "");
     let cases: [(String, &[&str]); 7] = [
         (pool("smtp_alert no", "weight 5", ""), &["set 10.0.0.1:tcp:80 > 10.1.0.1:80 5"]),
@@ -82,8 +80,7 @@ fn each_change_costs_its_own_order() {
 }
 
 #[test]
-//=> a_new_address_of_a_group_gets_all_live_real_servers
-fn a_new_address_of_a_group_gets_everybody_who_is_alive() {
+fn a_new_address_of_a_group_gets_all_live_real_servers() {
     let group = |more: &str| {
         pool("smtp_alert no", "", "").replace("virtual_server 10.0.0.1 80", "virtual_server group G")
             + &format!("virtual_server_group G {{\n 10.0.0.1 80\n {more}\n}}\n")
@@ -91,7 +88,7 @@ fn a_new_address_of_a_group_gets_everybody_who_is_alive() {
     let mut stage = running(&group(""));
     stage.fails("10.1.0.1:80");
     stage.run(10);
-    stage.told();
+    stage.actions();
     stage.reload(&group("10.0.0.8-9 90\n fwmark 5"));
     stage.expect(&[
         "add 10.0.0.8:tcp:90",
@@ -106,13 +103,12 @@ fn a_new_address_of_a_group_gets_everybody_who_is_alive() {
 }
 
 #[test]
-//=> a_changed_check_must_pass_before_a_dead_server_returns
-fn another_check_of_a_dead_server_must_pass_before_it_comes_back() {
+fn a_changed_check_must_pass_before_a_dead_server_returns() {
     let text = |port| pool("smtp_alert no", &format!("TCP_CHECK {{\n connect_port {port}\n }}"), "");
     let mut stage = running(&text(81));
     stage.fails("10.1.0.1:81");
     stage.run(10);
-    stage.told();
+    stage.actions();
     stage.reload(&text(82));
     stage.expect(&[]);
     stage.run(1);
@@ -120,8 +116,7 @@ fn another_check_of_a_dead_server_must_pass_before_it_comes_back() {
 }
 
 #[test]
-//=> a_changed_check_does_not_interrupt_a_live_server
-fn another_check_of_a_server_that_serves_interrupts_nothing() {
+fn a_changed_check_does_not_interrupt_a_live_server() {
     let text = |port| pool("smtp_alert no\nalpha", &format!("TCP_CHECK {{\n connect_port {port}\n }}"), "");
     let mut stage = running(&text(81));
     stage.reload(&text(82));
@@ -137,13 +132,12 @@ fn the_quorum_is_not_lost_when_new_servers_take_the_place_of_old_ones() {
     let before = pool("smtp_alert no", "", "");
     let mut stage = running(&before);
     stage.reload(&before.replace("10.1.0.1", "10.1.0.3").replace("10.1.0.2", "10.1.0.4"));
-    let actions = stage.told();
+    let actions = stage.actions();
     assert!(!actions.iter().any(|line| line.starts_with("VS ")), "{actions:?}");
 }
 
 #[test]
-//=> a_dynamic_weight_survives_a_reload
-fn the_weight_that_a_program_said_stays() {
+fn a_dynamic_weight_survives_a_reload() {
     let text = |weight: &str| {
         pool(
             "smtp_alert no",
@@ -151,21 +145,20 @@ fn the_weight_that_a_program_said_stays() {
             "",
         )
     };
-    let mut stage = Stage::new(&text("10"));
+    let mut stage = Harness::new(&text("10"));
     stage.run(5);
     stage.reload(&text("10"));
     assert_eq!(stage.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80"), Some(10), "after status 0");
-    stage.says("/bin/a", 40);
+    stage.reports_weight("/bin/a", 40);
     stage.run(10);
-    stage.told();
+    stage.actions();
     stage.reload(&text("20"));
     stage.expect(&[]);
     assert_eq!(stage.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80"), Some(40));
 }
 
 #[test]
-//=> removing_all_virtual_servers_empties_the_table
-fn a_file_without_virtual_servers_leaves_nothing() {
+fn removing_all_virtual_servers_empties_the_table() {
     let mut stage = running(&pool("smtp_alert no", "", ""));
     stage.reload("");
     assert!(stage.kernel.is_empty());
@@ -174,10 +167,9 @@ fn a_file_without_virtual_servers_leaves_nothing() {
 }
 
 #[test]
-//=> new_thresholds_of_an_existing_real_server_take_effect
-fn new_limits_of_a_known_real_server_count() {
+fn new_thresholds_of_an_existing_real_server_take_effect() {
     let text = |limit: &str| pool("", limit, "");
-    let mut stage = Stage::new(&text("uthreshold 10"));
+    let mut stage = Harness::new(&text("uthreshold 10"));
     stage.run(5);
     stage.reload(&text("uthreshold 20\n lthreshold 5"));
     let table = stage.balancer.table();
@@ -208,7 +200,7 @@ fn a_renamed_group_keeps_its_check_results_and_its_side_of_the_hysteresis() {
     let mut stage = running(&text("OLD"));
     stage.fails("10.1.0.1:80");
     stage.run(10);
-    stage.told();
+    stage.actions();
     stage.reload(&text("NEW"));
     stage.expect(&[
         "RS [10.1.0.2]:tcp:80 [OLD]:0 DOWN",
@@ -226,8 +218,8 @@ fn virtual_servers_of_one_group_are_matched_by_protocol() {
     let [tcp, udp] = ["TCP", "UDP"].map(|protocol| {
         group_pool("G", protocol, &format!("quorum_up /bin/up{protocol}\nquorum_down /bin/down{protocol}"))
     });
-    let scripts = |stage: &mut Stage| -> Vec<String> {
-        stage.told().into_iter().filter(|line| line.starts_with("run ")).collect()
+    let scripts = |stage: &mut Harness| -> Vec<String> {
+        stage.actions().into_iter().filter(|line| line.starts_with("run ")).collect()
     };
     let mut stage = running(&(group("G") + &tcp + &udp));
     stage.reload(&(group("G") + &udp + &tcp));
@@ -249,5 +241,5 @@ fn virtual_servers_of_one_fwmark_are_matched_by_family() {
     stage.reload(&(ipv6.clone() + &ipv4));
     stage.expect(&[]);
     stage.reload(&ipv4);
-    assert!(stage.told().contains(&"run /bin/down-inet6".to_owned()));
+    assert!(stage.actions().contains(&"run /bin/down-inet6".to_owned()));
 }

@@ -9,7 +9,7 @@ use vrrpd_simulate::lan::Random;
 
 use crate::edits::{Config, HOSTS};
 use crate::outcome::{Health, SCRIPT, SETTLE_TIME, Simulated};
-use crate::stage::{Stage, model};
+use crate::stage::{Harness, model};
 
 const SEEDS: u64 = 100;
 const ROUNDS: usize = 15;
@@ -46,7 +46,7 @@ impl Run {
     fn round(&mut self) {
         self.history = format!("seed {}, health {:?}\n{}", self.seed, self.health, self.config.text(SCRIPT));
         self.subject.stage.log();
-        self.subject.stage.takes = self.random.up_to(Duration::from_millis(500));
+        self.subject.stage.probe_duration = self.random.up_to(Duration::from_millis(500));
         let old = self.config.clone();
         if self.random.chance(100) {
             self.restart_over_table();
@@ -97,7 +97,7 @@ impl Run {
     /// A reboot after which the table has been restored: the effects of earlier scripts are gone.
     fn restart_over_table(&mut self) {
         self.history += "\nrestart";
-        let stage = Stage::daemon_over(&self.config.text(SCRIPT), &self.subject.stage.kernel.entries());
+        let stage = Harness::daemon_over(&self.config.text(SCRIPT), &self.subject.stage.kernel.entries());
         self.subject = Simulated::new(stage, &self.config, self.health, self.random.draw());
         self.subject.run_for(Duration::from_millis(1));
     }

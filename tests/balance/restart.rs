@@ -1,18 +1,18 @@
 //! A daemon that starts over an existing IPVS table: after `ipvsadm -R` at boot, or after a stop with `-I`.
 
-use crate::stage::Stage;
+use crate::stage::Harness;
 use crate::start::pool;
 
 const UP: &str = "VS [10.0.0.1]:tcp:80 UP";
 const DOWN: &str = "VS [10.0.0.1]:tcp:80 DOWN";
 
 /// A new daemon over the table that an earlier one left while the servers in `dead` were down.
-fn restarted(options: &str, dead: &[&str]) -> Stage {
+fn restarted(options: &str, dead: &[&str]) -> Harness {
     let text = pool(&format!("smtp_alert no\n{options}"), "", "");
-    let mut earlier = Stage::new(&text);
+    let mut earlier = Harness::new(&text);
     dead.iter().for_each(|server| earlier.fails(server));
     earlier.run(5);
-    let mut stage = Stage::daemon_over(&text, &earlier.kernel.entries());
+    let mut stage = Harness::daemon_over(&text, &earlier.kernel.entries());
     stage.run(0);
     stage
 }
@@ -51,7 +51,7 @@ fn with_alpha_a_restored_quorum_is_reported_only_after_a_check_has_passed() {
     stage.fails("10.1.0.1:80");
     stage.fails("10.1.0.2:80");
     stage.run(30);
-    let actions = stage.told();
+    let actions = stage.actions();
     assert!(!actions.iter().any(|line| line.ends_with("UP")), "{actions:?}");
     assert_eq!(actions.last().unwrap(), DOWN);
 }

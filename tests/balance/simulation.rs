@@ -10,59 +10,56 @@ use vrrpd_simulate::lan::Random;
 
 use crate::farm::{Farm, Kind};
 use crate::referee::Referee;
-use crate::stage::Stage;
+use crate::stage::Harness;
 
 const SEEDS: u64 = 60;
 const FAULTS: usize = 60;
 
 #[test]
-//=> a_server_gets_traffic_exactly_when_it_should
-fn whatever_happens_a_server_gets_traffic_if_it_should_and_only_then() {
+fn a_server_gets_traffic_exactly_when_it_should() {
     let seeds = std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(SEEDS);
     let mut probes = 0;
     for seed in 0..seeds {
-        let mut simulation = Life::new(seed);
+        let mut simulation = Simulation::new(seed);
         for _ in 0..FAULTS {
-            simulation.fault();
+            simulation.inject_fault();
             let pause = simulation.random.up_to(Duration::from_secs(30));
             simulation.run_for(pause);
         }
-        simulation.refusals();
+        simulation.reject_changes();
         simulation.stage.handle(Event::Stop);
         assert!(simulation.stage.kernel.is_empty(), "seed {seed}");
-        probes += simulation.stage.begun.len();
+        probes += simulation.stage.started_probes.len();
     }
     println!("{probes} probes over {seeds} seeds");
 }
 
-//=> Simulation
-struct Life {
+struct Simulation {
     seed: u64,
     random: Random,
     farm: Farm,
-    stage: Stage,
+    stage: Harness,
     referee: Referee,
 }
 
-impl Life {
+impl Simulation {
     fn new(seed: u64) -> Self {
         let mut random = Random::new(seed);
         let farm = Farm::any(&mut random);
-        let mut stage = Stage::new(&farm.text());
-        stage.takes = random.up_to(Duration::from_millis(900));
+        let mut stage = Harness::new(&farm.text());
+        stage.probe_duration = random.up_to(Duration::from_millis(900));
         let mut simulation = Self { seed, random, farm, stage, referee: Referee::default() };
         // The first event fills the table and the second sends the notifications.
         simulation.stage.handle(Event::Due);
         simulation.stage.handle(Event::Due);
-        simulation.referee.read(&simulation.farm, true);
-        simulation.judge("the start");
+        simulation.referee.load(&simulation.farm, true);
+        simulation.verify("the start");
         simulation
     }
 
-    //=> verify
-    fn judge(&mut self, after: &str) {
-        let actions = self.stage.told();
-        if let Err(mismatch) = self.referee.judge(&self.stage.kernel, actions.clone()) {
+    fn verify(&mut self, after: &str) {
+        let actions = self.stage.actions();
+        if let Err(mismatch) = self.referee.verify(&self.stage.kernel, actions.clone()) {
             let log = self.stage.log();
             let last = log[log.len().saturating_sub(20)..].join("\n");
             panic!(
@@ -77,35 +74,33 @@ impl Life {
     fn run_for(&mut self, time: Duration) {
         let end = self.stage.now + time;
         while self.stage.step(end) {
-            for (label, outcome) in std::mem::take(&mut self.stage.ended) {
-                self.referee.hear(&label, &outcome);
+            for (label, outcome) in std::mem::take(&mut self.stage.finished_probes) {
+                self.referee.record_probe(&label, &outcome);
             }
-            self.judge("a step");
+            self.verify("a step");
         }
     }
 
-    //=> inject_fault
-    fn fault(&mut self) {
+    fn inject_fault(&mut self) {
         match self.random.below(20) {
             0..3 => {
                 self.farm.mutate(&mut self.random);
                 self.stage.reload(&self.farm.text());
-                self.referee.read(&self.farm, false);
-                self.judge("a reload");
+                self.referee.load(&self.farm, false);
+                self.verify("a reload");
             }
             3 => {
-                self.referee.forget(&self.stage.kernel);
+                self.referee.respawn(&self.stage.kernel);
                 self.stage.replace_worker(&self.farm.text());
-                self.judge("the death of a worker");
+                self.verify("the death of a worker");
             }
-            4..9 => self.stage.world.clear(),
-            _ => self.turn_one(),
+            4..9 => self.stage.results.clear(),
+            _ => self.change_one_result(),
         }
     }
 
     /// Changes the result of one random health check.
-    //=> change_one_result
-    fn turn_one(&mut self) {
+    fn change_one_result(&mut self) {
         let checks = self.farm.servers.iter().flat_map(|server| &server.reals).flat_map(|real| &real.checks);
         let checks: Vec<_> = checks.collect();
         if checks.is_empty() {
@@ -115,39 +110,38 @@ impl Life {
         let weight = 1 + u32::try_from(self.random.below(9)).unwrap();
         let result = match self.random.below(10) {
             0 => Outcome::Unknown("no memory".to_owned()),
-            1..4 if check.kind == Kind::Program => Outcome::Passed { weight: Some(weight) },
+            1..4 if check.kind == Kind::Misc => Outcome::Passed { weight: Some(weight) },
             1..3 => Outcome::Passed { weight: None },
             _ => Outcome::Failed("no route to host".to_owned()),
         };
-        self.stage.world.insert(check.label.clone(), result);
+        self.stage.results.insert(check.label.clone(), result);
     }
 
     /// Makes the kernel reject a third of all changes for a while. The table must be correct afterwards.
-    //=> reject_changes
-    fn refusals(&mut self) {
-        self.stage.refuses = Some((Random::new(self.seed), 3));
+    fn reject_changes(&mut self) {
+        self.stage.rejection_rate = Some((Random::new(self.seed), 3));
         for _ in 0..10 {
-            self.turn_one();
+            self.change_one_result();
             if self.random.chance(300) {
                 self.farm.mutate(&mut self.random);
                 self.stage.reload(&self.farm.text());
-                self.referee.read(&self.farm, false);
+                self.referee.load(&self.farm, false);
             }
             let end = self.stage.now + Duration::from_secs(10);
             while self.stage.step(end) {
-                for (label, outcome) in std::mem::take(&mut self.stage.ended) {
-                    self.referee.hear(&label, &outcome);
+                for (label, outcome) in std::mem::take(&mut self.stage.finished_probes) {
+                    self.referee.record_probe(&label, &outcome);
                 }
             }
         }
-        self.stage.refuses = None;
+        self.stage.rejection_rate = None;
         let end = self.stage.now + Duration::from_secs(130);
         while self.stage.step(end) {
-            for (label, outcome) in std::mem::take(&mut self.stage.ended) {
-                self.referee.hear(&label, &outcome);
+            for (label, outcome) in std::mem::take(&mut self.stage.finished_probes) {
+                self.referee.record_probe(&label, &outcome);
             }
         }
-        self.stage.has_refused = false;
-        self.judge("refusals");
+        self.stage.has_rejected = false;
+        self.verify("refusals");
     }
 }

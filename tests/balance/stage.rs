@@ -10,7 +10,8 @@ use vrrpd::config::model::Model;
 use vrrpd::config::{Level, Request, read};
 use vrrpd::units::Instant;
 use vrrpd_proto::balancer::{
-    Action, Balancer, Change, CheckId, Event, HookQueue, Outcome, Probe, ProbeKind, TableEntry, Turn,
+    Action, Balancer, Change, CheckId, Event, HookQueue, Outcome, Probe, ProbeKind, ServerTransition,
+    TableEntry,
 };
 use vrrpd_simulate::lan::Random;
 
@@ -19,43 +20,33 @@ use crate::kernel::{InvalidChange, Kernel};
 /// The simulated time at which every test starts.
 const START: Instant = Instant::from_nanos(1_000_000_000_000);
 
-//=> Harness
-pub(crate) struct Stage {
+pub(crate) struct Harness {
     pub(crate) balancer: Balancer,
     pub(crate) now: Instant,
     pub(crate) kernel: Kernel,
     /// The result of each probe, by [`label`]. Probes that are not listed pass.
-    //=> results
-    pub(crate) world: HashMap<String, Outcome>,
+    pub(crate) results: HashMap<String, Outcome>,
     /// Duration of every probe.
-    //=> probe_duration
-    pub(crate) takes: Duration,
-    //=> running_probes
-    looks: BTreeMap<(Instant, CheckId), Arc<Probe>>,
+    pub(crate) probe_duration: Duration,
+    running_probes: BTreeMap<(Instant, CheckId), Arc<Probe>>,
     /// Descriptions of the actions that the test has not yet taken out.
-    //=> actions
-    told: Vec<String>,
+    actions: Vec<String>,
     /// The notify scripts; none runs unless the test takes it from here.
     pub(crate) scripts: HookQueue,
     /// The state changes that were published to status clients.
-    //=> state_changes
-    pub(crate) turns: Vec<Turn>,
+    pub(crate) state_changes: Vec<ServerTransition>,
     log: Arc<Mutex<Vec<String>>>,
     /// If set, the kernel rejects one in this many changes at random.
-    //=> rejection_rate
-    pub(crate) refuses: Option<(Random, u64)>,
+    pub(crate) rejection_rate: Option<(Random, u64)>,
     /// The kernel rejects services with this scheduler.
     pub(crate) missing_scheduler: Option<&'static str>,
     /// Set when the kernel rejects a change. While set, the balancer's table is not compared with the
     /// kernel's.
-    //=> has_rejected
-    pub(crate) has_refused: bool,
+    pub(crate) has_rejected: bool,
     /// Label and result of each finished probe that the test has not yet taken out.
-    //=> finished_probes
-    pub(crate) ended: Vec<(String, Outcome)>,
+    pub(crate) finished_probes: Vec<(String, Outcome)>,
     /// Start time in milliseconds and label of every probe.
-    //=> started_probes
-    pub(crate) begun: Vec<(u64, String)>,
+    pub(crate) started_probes: Vec<(u64, String)>,
 }
 
 pub(crate) fn model(text: &str) -> Model {
@@ -86,7 +77,7 @@ pub(crate) fn label(probe: &Probe) -> String {
     }
 }
 
-impl Stage {
+impl Harness {
     /// A daemon that starts over an empty table.
     pub(crate) fn new(text: &str) -> Self {
         Self::daemon_over(text, &[])
@@ -105,38 +96,37 @@ impl Stage {
             balancer: Balancer::new(&model(text), table, START),
             now: START,
             kernel: Kernel::of(table.to_vec()),
-            world: HashMap::new(),
-            takes: Duration::ZERO,
-            looks: BTreeMap::new(),
-            told: Vec::new(),
+            results: HashMap::new(),
+            probe_duration: Duration::ZERO,
+            running_probes: BTreeMap::new(),
+            actions: Vec::new(),
             scripts: HookQueue::default(),
-            turns: Vec::new(),
+            state_changes: Vec::new(),
             log: Arc::default(),
-            refuses: None,
+            rejection_rate: None,
             missing_scheduler: None,
-            has_refused: false,
-            ended: Vec::new(),
-            begun: Vec::new(),
+            has_rejected: false,
+            finished_probes: Vec::new(),
+            started_probes: Vec::new(),
         }
     }
 
     pub(crate) fn fails(&mut self, label: &str) {
-        self.world.insert(label.to_owned(), Outcome::Failed("connection refused".to_owned()));
+        self.results.insert(label.to_owned(), Outcome::Failed("connection refused".to_owned()));
     }
 
-    //=> reports_weight
-    pub(crate) fn says(&mut self, label: &str, weight: u32) {
-        self.world.insert(label.to_owned(), Outcome::Passed { weight: Some(weight) });
+    pub(crate) fn reports_weight(&mut self, label: &str, weight: u32) {
+        self.results.insert(label.to_owned(), Outcome::Passed { weight: Some(weight) });
     }
 
     pub(crate) fn passes(&mut self, label: &str) {
-        self.world.remove(label);
+        self.results.remove(label);
     }
 
     /// Replaces the balancer as a respawn of the checker process would. The table stays.
     pub(crate) fn replace_worker(&mut self, text: &str) {
         self.balancer = Balancer::new(&model(text), &self.kernel.entries(), self.now);
-        self.looks.clear();
+        self.running_probes.clear();
         // The first event fills the table and the second sends the notifications.
         self.handle(Event::Due);
         self.handle(Event::Due);
@@ -153,7 +143,7 @@ impl Stage {
                 events.extend(out.into_iter().filter_map(|action| self.perform(action)));
             }
         });
-        if !self.has_refused {
+        if !self.has_rejected {
             assert_eq!(
                 Kernel::of(self.balancer.table()),
                 self.kernel,
@@ -164,22 +154,22 @@ impl Stage {
 
     /// Applies a change like the checker process, for which removing an absent entry is not an error.
     fn change(&mut self, change: Change) -> Result<String, Box<Event>> {
-        if let Some((random, one_in)) = &mut self.refuses
+        if let Some((random, one_in)) = &mut self.rejection_rate
             && random.draw() % *one_in == 0
         {
-            self.has_refused = true;
+            self.has_rejected = true;
             return Err(Box::new(Event::Refused(change, "No such process(3)".to_owned())));
         }
         if let Change::AddService(_, settings) | Change::SetService(_, settings) = &change
             && self.missing_scheduler == Some(&*settings.scheduler)
         {
-            self.has_refused = true;
+            self.has_rejected = true;
             let reason = format!("no scheduler {}", settings.scheduler);
             return Err(Box::new(Event::Refused(change, reason)));
         }
         let missing = |error: InvalidChange| Box::new(Event::Refused(change.clone(), error.to_string()));
         let result = self.kernel.change(&change);
-        if !self.has_refused {
+        if !self.has_rejected {
             return Ok(result.unwrap());
         }
         match &change {
@@ -200,18 +190,18 @@ impl Stage {
             },
             Action::Check(id, probe) => {
                 assert!(
-                    !self.looks.keys().any(|(_, known)| *known == id),
+                    !self.running_probes.keys().any(|(_, known)| *known == id),
                     "two concurrent probes of one check"
                 );
                 let since = u64::try_from(self.now.since(START).as_millis()).unwrap();
-                self.begun.push((since, label(&probe)));
-                self.looks.insert((self.now + self.takes, id), probe);
+                self.started_probes.push((since, label(&probe)));
+                self.running_probes.insert((self.now + self.probe_duration, id), probe);
                 return None;
             }
             Action::Cancel(id) => {
-                let before = self.looks.len();
-                self.looks.retain(|(_, known), _| *known != id);
-                assert_eq!(self.looks.len() + 1, before, "the cancelled probe was not running");
+                let before = self.running_probes.len();
+                self.running_probes.retain(|(_, known), _| *known != id);
+                assert_eq!(self.running_probes.len() + 1, before, "the cancelled probe was not running");
                 return None;
             }
             Action::Run(hook) => {
@@ -223,20 +213,20 @@ impl Stage {
                 self.scripts.await_down_scripts(self.now);
                 return None;
             }
-            Action::Turned(turn) => {
-                self.turns.push(turn);
+            Action::Transition(turn) => {
+                self.state_changes.push(turn);
                 return None;
             }
-            Action::Tell(line) => line.strip_suffix('\n').unwrap().to_owned(),
+            Action::FifoLine(line) => line.strip_suffix('\n').unwrap().to_owned(),
             Action::Mail { subject, body } => format!("mail {subject} {body}"),
         };
-        self.told.push(told);
+        self.actions.push(told);
         None
     }
 
     /// Processes the next event and returns true, or advances the time to `end` and returns false.
     pub(crate) fn step(&mut self, end: Instant) -> bool {
-        let next_probe = self.looks.first_key_value().map(|(key, _)| *key);
+        let next_probe = self.running_probes.first_key_value().map(|(key, _)| *key);
         let due = self.balancer.deadline();
         let Some(next) = next_probe.map(|(at, _)| at).into_iter().chain(due).min().filter(|at| *at <= end)
         else {
@@ -246,10 +236,10 @@ impl Stage {
         self.now = next.max(self.now);
         match next_probe.filter(|(at, _)| *at <= self.now) {
             Some(key) => {
-                let probe = self.looks.remove(&key).unwrap();
-                let found = self.world.get(&label(&probe)).cloned();
+                let probe = self.running_probes.remove(&key).unwrap();
+                let found = self.results.get(&label(&probe)).cloned();
                 let found = found.unwrap_or(Outcome::Passed { weight: None });
-                self.ended.push((label(&probe), found.clone()));
+                self.finished_probes.push((label(&probe), found.clone()));
                 self.handle(Event::Checked(key.1, found));
             }
             None => self.handle(Event::Due),
@@ -271,9 +261,8 @@ impl Stage {
     }
 
     /// Returns the actions since the previous call, apart from probes.
-    //=> actions
-    pub(crate) fn told(&mut self) -> Vec<String> {
-        std::mem::take(&mut self.told)
+    pub(crate) fn actions(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.actions)
     }
 
     /// Returns the log lines since the previous call.
@@ -283,7 +272,7 @@ impl Stage {
 
     /// Asserts that exactly these actions occurred since they were last taken.
     pub(crate) fn expect(&mut self, told: &[&str]) {
-        let is = self.told();
+        let is = self.actions();
         assert_eq!(is, told, "\n{}\n", is.join("\n"));
     }
 

@@ -1,6 +1,6 @@
 //! Startup, the failure and recovery of one real server, and shutdown.
 
-use crate::stage::Stage;
+use crate::stage::Harness;
 
 /// Returns a virtual server with two real servers, which are checked after 1 s and then every 10 s.
 pub(crate) fn pool(server: &str, first: &str, second: &str) -> String {
@@ -12,9 +12,8 @@ pub(crate) fn pool(server: &str, first: &str, second: &str) -> String {
 }
 
 #[test]
-//=> all_servers_are_added_at_startup_and_the_quorum_is_notified
-fn everybody_is_in_at_the_start_and_the_quorum_is_told() {
-    let mut stage = Stage::new(&pool("quorum_up /bin/qup\nquorum_down /bin/qdown", "weight 2", ""));
+fn all_servers_are_added_at_startup_and_the_quorum_is_notified() {
+    let mut stage = Harness::new(&pool("quorum_up /bin/qup\nquorum_down /bin/qdown", "weight 2", ""));
     stage.run(0);
     stage.expect(&[
         "add 10.0.0.1:tcp:80",
@@ -34,14 +33,14 @@ fn everybody_is_in_at_the_start_and_the_quorum_is_told() {
         "TCP connection to [10.1.0.1]:tcp:80 success.",
         "TCP connection to [10.1.0.2]:tcp:80 success.",
     ]);
-    assert_eq!(stage.begun, [(1_000, "10.1.0.1:80".to_owned()), (1_000, "10.1.0.2:80".to_owned())]);
+    assert_eq!(stage.started_probes, [(1_000, "10.1.0.1:80".to_owned()), (1_000, "10.1.0.2:80".to_owned())]);
 }
 
 #[test]
 fn a_server_that_dies_leaves_after_its_retries_and_comes_back_with_one_success() {
-    let mut stage = Stage::new(&pool("", "notify_up /bin/up\nnotify_down /bin/down", ""));
+    let mut stage = Harness::new(&pool("", "notify_up /bin/up\nnotify_down /bin/down", ""));
     stage.run(5);
-    stage.told();
+    stage.actions();
     stage.log();
     stage.fails("10.1.0.1:80");
     stage.run(6);
@@ -77,12 +76,11 @@ fn a_server_that_dies_leaves_after_its_retries_and_comes_back_with_one_success()
 }
 
 #[test]
-//=> shutdown_removes_everything_and_notifies_with_omega
-fn a_stop_gives_everything_up_and_with_omega_tells_so() {
+fn shutdown_removes_everything_and_notifies_with_omega() {
     let scripts = "quorum_down /bin/qdown";
-    let mut stage = Stage::new(&pool(scripts, "notify_down /bin/down", ""));
+    let mut stage = Harness::new(&pool(scripts, "notify_down /bin/down", ""));
     stage.run(5);
-    stage.told();
+    stage.actions();
     stage.log();
     stage.handle(vrrpd_proto::balancer::Event::Stop);
     let removed = [
@@ -97,9 +95,9 @@ fn a_stop_gives_everything_up_and_with_omega_tells_so() {
     ]);
     assert_eq!((stage.kernel.is_empty(), stage.balancer.deadline()), (true, None));
     let mut stage =
-        Stage::new(&pool(&format!("omega\nsmtp_alert no\n{scripts}"), "notify_down /bin/down", ""));
+        Harness::new(&pool(&format!("omega\nsmtp_alert no\n{scripts}"), "notify_down /bin/down", ""));
     stage.run(5);
-    stage.told();
+    stage.actions();
     stage.handle(vrrpd_proto::balancer::Event::Stop);
     let actions = [
         "run /bin/down",
@@ -112,13 +110,12 @@ fn a_stop_gives_everything_up_and_with_omega_tells_so() {
 }
 
 #[test]
-//=> rs_init_notifies_reports_new_real_servers
-fn real_servers_that_are_new_are_told_when_that_is_asked_for() {
+fn rs_init_notifies_reports_new_real_servers() {
     let hooks = "notify_up /bin/up";
     let text = |server: &str, second: &str| {
         "global_defs {\n rs_init_notifies\n}\n".to_owned() + &pool(server, hooks, second)
     };
-    let mut stage = Stage::new(&text("", "alpha"));
+    let mut stage = Harness::new(&text("", "alpha"));
     stage.run(0);
     stage.expect(&[
         "add 10.0.0.1:tcp:80",
@@ -128,9 +125,9 @@ fn real_servers_that_are_new_are_told_when_that_is_asked_for() {
         "VS [10.0.0.1]:tcp:80 UP",
     ]);
     stage.run(5);
-    stage.told();
+    stage.actions();
     stage.reload(&text("", "").replace("10.1.0.2", "10.1.0.3"));
-    let actions = stage.told();
+    let actions = stage.actions();
     let new: Vec<&String> = actions.iter().filter(|line| line.ends_with("UP")).collect();
     assert_eq!(new, ["RS [10.1.0.3]:tcp:80 [10.0.0.1]:tcp:80 UP"]);
     let successor = text("", "");
@@ -139,30 +136,28 @@ fn real_servers_that_are_new_are_told_when_that_is_asked_for() {
 }
 
 #[test]
-//=> no_checker_emails_sends_mails_only_about_real_servers
-fn mails_are_about_real_servers_alone_when_that_is_asked_for() {
+fn no_checker_emails_sends_mails_only_about_real_servers() {
     for (global, mails) in [("", 4), ("no_checker_emails", 2)] {
         let second = "retry 0\n MISC_CHECK {\n misc_path /bin/a\n }";
         let text = format!("global_defs {{\n {global}\n}}\n{}", pool("", "", second));
-        let mut stage = Stage::new(&text);
+        let mut stage = Harness::new(&text);
         stage.run(5);
-        stage.told();
+        stage.actions();
         for check in ["/bin/a", "10.1.0.2:80"] {
             stage.fails(check);
             stage.run(25);
         }
-        stage.world.clear();
+        stage.results.clear();
         stage.run(25);
-        let actions = stage.told();
+        let actions = stage.actions();
         assert_eq!(actions.iter().filter(|line| line.starts_with("mail")).count(), mails, "{actions:#?}");
     }
 }
 
 #[test]
-//=> checker_log_all_failures_logs_each_failure_of_a_live_server
-fn every_failure_of_a_server_that_is_up_is_logged_when_that_is_asked_for() {
+fn checker_log_all_failures_logs_each_failure_of_a_live_server() {
     let text = format!("global_defs {{\n checker_log_all_failures\n}}\n{}", pool("", "", ""));
-    let mut stage = Stage::new(&text);
+    let mut stage = Harness::new(&text);
     stage.run(5);
     stage.log();
     stage.fails("10.1.0.1:80");

@@ -1,8 +1,10 @@
 //! The status of virtual servers that the balancer reports to clients.
 
-use vrrpd_proto::balancer::{Outcome, Part, Piece, Place, RealStatus, Serving, Turn};
+use vrrpd_proto::balancer::{
+    Outcome, RealStatus, ServerTransition, Serving, StatusCursor, StatusItem, StatusPage,
+};
 
-use crate::stage::Stage;
+use crate::stage::Harness;
 
 /// Returns a virtual server with one real server that has `checks`.
 fn one(checks: &str) -> String {
@@ -13,95 +15,93 @@ fn one(checks: &str) -> String {
 }
 
 /// Reads the whole status in parts of at most `most` entries.
-//=> read_status
-fn told(stage: &Stage, most: usize) -> Vec<Piece> {
-    let (mut pieces, mut from) = (Vec::new(), Some(Place::default()));
+fn read_status(stage: &Harness, most: usize) -> Vec<StatusItem> {
+    let (mut pieces, mut from) = (Vec::new(), Some(StatusCursor::default()));
     while let Some(place) = from {
-        let part = stage.balancer.part(place, most);
-        assert!(part.pieces.len() <= most && part.asked == place);
+        let part = stage.balancer.status_page(place, most);
+        assert!(part.items.len() <= most && part.requested == place);
         assert_eq!(part.is_first, pieces.is_empty());
-        pieces.extend(part.pieces);
+        pieces.extend(part.items);
         from = part.next;
     }
     pieces
 }
 
-fn reals(stage: &Stage) -> Vec<RealStatus> {
+fn reals(stage: &Harness) -> Vec<RealStatus> {
     let real = |piece| match piece {
-        Piece::Real(real) => Some(real),
-        Piece::Server(_) | Piece::Turn(_) => None,
+        StatusItem::Real(real) => Some(real),
+        StatusItem::Server(_) | StatusItem::Transition(_) => None,
     };
-    told(stage, 7).into_iter().filter_map(real).collect()
+    read_status(stage, 7).into_iter().filter_map(real).collect()
 }
 
-fn lines(turns: &[Turn]) -> Vec<String> {
-    let line = |turn: &Turn| {
+fn lines(turns: &[ServerTransition]) -> Vec<String> {
+    let line = |turn: &ServerTransition| {
         let what = turn.real.as_ref().unwrap_or(&turn.server);
-        format!("{what} {} {}: {}", turn.to.word(), turn.cause.word(), turn.detail)
+        format!("{what} {} {}: {}", turn.to.as_str(), turn.cause.as_str(), turn.detail)
     };
     turns.iter().map(line).collect()
 }
 
 #[test]
-//=> a_failed_server_is_reported_with_the_result_of_its_check
-fn a_server_that_fails_is_told_of_with_what_the_check_found() {
-    let mut stage = Stage::new(&one("TCP_CHECK {\nretry 0\n}"));
+fn a_failed_server_is_reported_with_the_result_of_its_check() {
+    let mut stage = Harness::new(&one("TCP_CHECK {\nretry 0\n}"));
     stage.run(0);
     let [real] = &reals(&stage)[..] else { panic!("one real server") };
     assert!(real.serving == Serving::Up && !real.is_checked && real.checks[0].last.is_none());
     stage.run(120);
-    assert_eq!(stage.turns, [], "the initial state is not a change");
+    assert_eq!(stage.state_changes, [], "the initial state is not a change");
     stage.fails("10.1.0.1:80");
     stage.run(120);
     let why = "TCP_CHECK 10.1.0.1:80: connection refused";
     let quorum = "10.0.0.1:80/tcp down quorum: weight 0 is up, quorum 1";
-    assert_eq!(lines(&stage.turns), [format!("10.1.0.1:80 down check: {why}"), quorum.to_owned()]);
+    assert_eq!(lines(&stage.state_changes), [format!("10.1.0.1:80 down check: {why}"), quorum.to_owned()]);
     let [real] = &reals(&stage)[..] else { panic!("one real server") };
-    assert_eq!((real.serving, real.weight, real.since), (Serving::Down, None, stage.turns[0].at));
-    let known = told(&stage, 100).into_iter().filter_map(|piece| match piece {
-        Piece::Turn(turn) => Some(turn),
-        Piece::Server(_) | Piece::Real(_) => None,
+    assert_eq!((real.serving, real.weight, real.since), (Serving::Down, None, stage.state_changes[0].at));
+    let known = read_status(&stage, 100).into_iter().filter_map(|piece| match piece {
+        StatusItem::Transition(turn) => Some(turn),
+        StatusItem::Server(_) | StatusItem::Real(_) => None,
     });
-    assert_eq!(known.collect::<Vec<_>>(), stage.turns, "the history equals the published changes");
+    assert_eq!(known.collect::<Vec<_>>(), stage.state_changes, "the history equals the published changes");
 }
 
 #[test]
-//=> paged_status_is_complete_and_restarts_after_a_reload
-fn who_reads_in_parts_hears_the_same_and_begins_anew_after_a_reload() {
+fn paged_status_is_complete_and_restarts_after_a_reload() {
     let server = |id: u32| {
         let reals: String =
             (1..=id).map(|real| format!("real_server 10.1.{id}.{real} 80 {{\n}}\n")).collect();
         format!("virtual_server 10.0.0.{id} 80 {{\nprotocol TCP\nlb_algo rr\nlb_kind NAT\n{reals}}}\n")
     };
     let text: String = (1..=9).map(server).collect();
-    let mut stage = Stage::new(&text);
+    let mut stage = Harness::new(&text);
     stage.run(1);
-    let all = told(&stage, usize::MAX);
+    let all = read_status(&stage, usize::MAX);
     assert_eq!(all.len(), 9 + 45);
     for most in 1..12 {
-        assert_eq!(told(&stage, most), all);
+        assert_eq!(read_status(&stage, most), all);
     }
-    let Part { next: Some(place), .. } = stage.balancer.part(Place::default(), 20) else { panic!("more") };
+    let StatusPage { next: Some(place), .. } = stage.balancer.status_page(StatusCursor::default(), 20) else {
+        panic!("more")
+    };
     stage.reload(&server(2));
-    let part = stage.balancer.part(place, 20);
-    assert!(part.is_first && part.next.is_none() && part.pieces.len() == 3);
+    let part = stage.balancer.status_page(place, 20);
+    assert!(part.is_first && part.next.is_none() && part.items.len() == 3);
 }
 
 #[test]
-//=> status_hides_command_arguments_and_url_queries
-fn nobody_hears_a_command_line_or_the_query_of_a_page() {
+fn status_hides_command_arguments_and_url_queries() {
     let checks = "MISC_CHECK {\nmisc_path \"/bin/check --password hidden\"\n}\n\
                   HTTP_GET {\nurl {\npath /health?token=hidden\n}\n}";
-    let mut stage = Stage::new(&one(checks));
+    let mut stage = Harness::new(&one(checks));
     let refused = "/bin/check --password hidden is not executable".to_owned();
-    stage.world.insert("/bin/check --password hidden".to_owned(), Outcome::Unknown(refused));
+    stage.results.insert("/bin/check --password hidden".to_owned(), Outcome::Unknown(refused));
     stage.fails("10.1.0.1:80/health?token=hidden");
     stage.run(300);
-    let known = format!("{:?} {:?}", told(&stage, 100), stage.turns);
+    let known = format!("{:?} {:?}", read_status(&stage, 100), stage.state_changes);
     assert!(!known.contains("hidden"), "{known}");
     let checks = &reals(&stage)[0].checks;
     let shown = |check: &vrrpd_proto::balancer::CheckStatus| {
-        let words = check.last.as_ref().unwrap().words.clone();
+        let words = check.last.as_ref().unwrap().reason.clone();
         format!("{} {}: {words}", check.keyword, check.target)
     };
     let shown: Vec<String> = checks.iter().map(shown).collect();
@@ -112,20 +112,19 @@ fn nobody_hears_a_command_line_or_the_query_of_a_page() {
 }
 
 #[test]
-//=> the_history_stays_bounded_when_ten_thousand_real_servers_fail
-fn ten_thousand_real_servers_that_fail_together_take_little_room() {
+fn the_history_stays_bounded_when_ten_thousand_real_servers_fail() {
     let real = |id: u32| {
         format!("real_server 10.1.{}.{} 80 {{\nTCP_CHECK {{\nretry 0\n}}\n}}\n", id / 250, id % 250 + 1)
     };
     let reals: String = (0..10_000).map(real).collect();
-    let mut stage = Stage::new(&format!(
+    let mut stage = Harness::new(&format!(
         "virtual_server 10.0.0.1 80 {{\nprotocol TCP\nlb_algo rr\nlb_kind NAT\ndelay_loop 10\n{reals}}}\n"
     ));
     // Skip the comparison of the whole table after each event, which would take minutes.
-    stage.has_refused = true;
+    stage.has_rejected = true;
     stage.run(0);
     (0..10_000).for_each(|id| stage.fails(&format!("10.1.{}.{}:80", id / 250, id % 250 + 1)));
     stage.run(30);
-    assert!(stage.turns.len() > 10_000);
-    assert_eq!(told(&stage, 128).len(), 1 + 10_000 + 32);
+    assert!(stage.state_changes.len() > 10_000);
+    assert_eq!(read_status(&stage, 128).len(), 1 + 10_000 + 32);
 }

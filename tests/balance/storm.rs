@@ -8,7 +8,7 @@ use std::time::Duration;
 use vrrpd::units::Instant;
 use vrrpd_proto::balancer::{Event, Hook, HookId, HookQueue};
 
-use crate::stage::Stage;
+use crate::stage::Harness;
 
 const SERVERS: usize = 100;
 const REALS: usize = 100;
@@ -20,25 +20,22 @@ const SCRIPT_DURATION: Duration = Duration::from_millis(200);
 struct Scripts {
     running: BTreeMap<(Instant, u64), HookId>,
     started: u64,
-    //=> max_concurrent
-    most: usize,
-    //=> last_script
-    last_word: HashMap<String, String>,
+    max_concurrent: usize,
+    last_script: HashMap<String, String>,
 }
 
 impl Scripts {
     /// Finishes and starts scripts as the checker process does.
-    //=> advance
-    fn turn(&mut self, stage: &mut Stage) {
+    fn advance(&mut self, stage: &mut Harness) {
         while let Some(first) = self.running.first_entry().filter(|first| first.key().0 <= stage.now) {
             stage.scripts.ended(first.remove());
         }
         while let Some((id, Hook { command, .. })) = stage.scripts.next(stage.now) {
             self.started += 1;
             self.running.insert((stage.now + SCRIPT_DURATION, self.started), id);
-            self.last_word.insert(command.argv[1].clone(), command.argv[0].clone());
+            self.last_script.insert(command.argv[1].clone(), command.argv[0].clone());
         }
-        self.most = self.most.max(self.running.len());
+        self.max_concurrent = self.max_concurrent.max(self.running.len());
     }
 }
 
@@ -59,16 +56,16 @@ fn farm() -> String {
 
 #[test]
 fn ten_thousand_that_flap_start_few_scripts_at_a_time_and_few_mails() {
-    let (mut stage, mut scripts, mut mails) = (Stage::new(&farm()), Scripts::default(), 0);
+    let (mut stage, mut scripts, mut mails) = (Harness::new(&farm()), Scripts::default(), 0);
     // Skip the comparison of the whole table after each event, which would take too long.
-    stage.has_refused = true;
-    let mut run = |stage: &mut Stage, scripts: &mut Scripts, seconds: u64| {
+    stage.has_rejected = true;
+    let mut run = |stage: &mut Harness, scripts: &mut Scripts, seconds: u64| {
         let end = stage.now + Duration::from_secs(seconds);
         while stage.now < end {
             let next = (stage.now + SCRIPT_DURATION / 4).min(end);
             while stage.step(next) {}
-            scripts.turn(stage);
-            mails += stage.told().iter().filter(|line| line.starts_with("mail ")).count();
+            scripts.advance(stage);
+            mails += stage.actions().iter().filter(|line| line.starts_with("mail ")).count();
             stage.log();
         }
     };
@@ -82,14 +79,14 @@ fn ten_thousand_that_flap_start_few_scripts_at_a_time_and_few_mails() {
     // Half of the real servers stay down.
     all.iter().step_by(2).for_each(|real| stage.passes(real));
     run(&mut stage, &mut scripts, 120);
-    assert!(scripts.most <= HookQueue::MOST, "{} scripts at a time", scripts.most);
+    assert!(scripts.max_concurrent <= HookQueue::MAX_AWAITED, "{} scripts at a time", scripts.max_concurrent);
     assert!(stage.scripts.is_empty());
     assert!(mails < 70, "{mails} mails");
     for (place, real) in all.iter().enumerate() {
         let script = if place % 2 == 0 { "/bin/up" } else { "/bin/down" };
-        assert_eq!(scripts.last_word[real.trim_end_matches(":80")], script, "{real}");
+        assert_eq!(scripts.last_script[real.trim_end_matches(":80")], script, "{real}");
     }
-    stage.has_refused = false;
+    stage.has_rejected = false;
     stage.handle(Event::Due);
     assert_eq!(stage.kernel.lines().len(), SERVERS * REALS / 2);
 }

@@ -2,53 +2,51 @@
 
 use vrrpd_proto::balancer::{Change, Event};
 
-use crate::stage::Stage;
+use crate::stage::Harness;
 use crate::start::pool;
 
 /// Returns a respawned balancer over the table of `stage`.
-fn successor(stage: &Stage, text: &str) -> Stage {
-    let mut next = Stage::over(text, &stage.kernel.entries());
-    next.world.clone_from(&stage.world);
+fn successor(stage: &Harness, text: &str) -> Harness {
+    let mut next = Harness::over(text, &stage.kernel.entries());
+    next.results.clone_from(&stage.results);
     next.run(0);
     next
 }
 
 #[test]
-//=> a_respawn_changes_nothing_and_a_dead_server_returns_after_a_check
-fn nothing_changes_and_who_was_out_comes_back_after_a_check() {
+fn a_respawn_changes_nothing_and_a_dead_server_returns_after_a_check() {
     for more in ["", "sorry_server 10.9.0.1 80", "inhibit_on_failure"] {
         let text = pool(&format!("smtp_alert no\n{more}"), "", "");
-        let mut stage = Stage::new(&text);
+        let mut stage = Harness::new(&text);
         stage.fails("10.1.0.1:80");
         stage.run(5);
         let mut next = successor(&stage, &text);
         next.expect(&[]);
         next.passes("10.1.0.1:80");
         next.run(1);
-        let actions = next.told();
+        let actions = next.actions();
         assert_eq!(actions.len(), 2, "{actions:?}");
         assert!(actions[0].ends_with("10.0.0.1:tcp:80 > 10.1.0.1:80 1"), "{actions:?}");
     }
 }
 
 #[test]
-//=> an_adopted_server_has_all_its_retries
-fn one_that_was_in_has_all_its_retries() {
+fn an_adopted_server_has_all_its_retries() {
     let text = pool("smtp_alert no", "", "");
-    let mut stage = Stage::new(&text);
+    let mut stage = Harness::new(&text);
     stage.run(5);
     stage.fails("10.1.0.1:80");
     let mut next = successor(&stage, &text);
     next.run(1);
     next.expect(&[]);
     next.run(1);
-    assert_eq!(next.told()[0], "remove 10.0.0.1:tcp:80 > 10.1.0.1:80");
+    assert_eq!(next.actions()[0], "remove 10.0.0.1:tcp:80 > 10.1.0.1:80");
 }
 
 #[test]
 fn the_sorry_server_stays_until_there_is_a_quorum() {
     let text = pool("quorum 2\nsmtp_alert no\nsorry_server 10.9.0.1 80", "", "");
-    let mut stage = Stage::new(&text);
+    let mut stage = Harness::new(&text);
     stage.fails("10.1.0.1:80");
     stage.run(5);
     assert_eq!(stage.kernel.lines(), ["10.0.0.1:tcp:80 > 10.9.0.1:80 1"]);
@@ -58,15 +56,14 @@ fn the_sorry_server_stays_until_there_is_a_quorum() {
     next.expect(&["RS [10.1.0.2]:tcp:80 [10.0.0.1]:tcp:80 UP"]);
     next.passes("10.1.0.1:80");
     next.run(10);
-    assert_eq!(next.told().last().unwrap(), "VS [10.0.0.1]:tcp:80 UP");
+    assert_eq!(next.actions().last().unwrap(), "VS [10.0.0.1]:tcp:80 UP");
     assert_eq!(next.kernel.lines().len(), 2);
 }
 
 #[test]
-//=> the_configuration_overrides_weights_and_members_of_the_table
-fn the_file_is_right_about_weights_and_about_who_is_there() {
+fn the_configuration_overrides_weights_and_members_of_the_table() {
     let stage = {
-        let mut stage = Stage::new(&pool("", "weight 2", ""));
+        let mut stage = Harness::new(&pool("", "weight 2", ""));
         stage.run(5);
         stage
     };
@@ -78,33 +75,30 @@ fn the_file_is_right_about_weights_and_about_who_is_there() {
 }
 
 #[test]
-//=> foreign_services_are_left_alone_and_ours_are_added
-fn services_of_others_are_left_alone_and_ours_are_new() {
-    let mut stage = Stage::new(&pool("", "", "").replace("10.0.0.1", "10.0.0.99"));
+fn foreign_services_are_left_alone_and_ours_are_added() {
+    let mut stage = Harness::new(&pool("", "", "").replace("10.0.0.1", "10.0.0.99"));
     stage.run(5);
     let mut next = successor(&stage, &pool("", "", ""));
-    assert_eq!(next.told().len(), 4, "a service, two servers, a quorum");
+    assert_eq!(next.actions().len(), 4, "a service, two servers, a quorum");
     next.handle(Event::Stop);
     assert!(next.kernel.has("10.0.0.99:tcp:80") && !next.kernel.has("10.0.0.1:tcp:80"));
 }
 
 #[test]
-//=> a_stop_before_the_first_event_empties_the_table
-fn a_stop_before_the_first_moment_leaves_nothing_either() {
+fn a_stop_before_the_first_event_empties_the_table() {
     let text = pool("", "", "");
-    let mut stage = Stage::new(&text);
+    let mut stage = Harness::new(&text);
     stage.run(5);
-    let mut next = Stage::over(&text, &stage.kernel.entries());
+    let mut next = Harness::over(&text, &stage.kernel.entries());
     next.handle(Event::Stop);
     assert!(next.kernel.is_empty());
 }
 
 #[test]
-//=> a_rejected_change_is_retried
-fn what_the_kernel_refuses_is_tried_again() {
-    let mut stage = Stage::new(&pool("smtp_alert no", "", ""));
+fn a_rejected_change_is_retried() {
+    let mut stage = Harness::new(&pool("smtp_alert no", "", ""));
     stage.run(5);
-    stage.told();
+    stage.actions();
     let before = stage.kernel.clone();
     stage.fails("10.1.0.1:80");
     while stage.kernel == before {
@@ -114,7 +108,7 @@ fn what_the_kernel_refuses_is_tried_again() {
     // Restore the destination, as if its removal had failed.
     stage.kernel = before;
     let refused = Event::Refused(Change::RemoveDestination(service, settings.0), "Busy(16)".to_owned());
-    stage.told();
+    stage.actions();
     stage.log();
     let mut out = Vec::new();
     stage.balancer.handle(stage.now, refused, &mut out);

@@ -1,26 +1,25 @@
 //! The IPVS table as a whole: flushing at shutdown, fwmarks for groups, and changes by other programs.
 
 use vrrpd::config::model::virtual_server::Forwarding;
-use vrrpd_proto::balancer::{DestinationId, Event, Piece, Place, TableEntry};
+use vrrpd_proto::balancer::{DestinationId, Event, StatusCursor, StatusItem, TableEntry};
 
 use crate::kernel::Kernel;
-use crate::stage::Stage;
+use crate::stage::Harness;
 use crate::start::pool;
 
 fn after_a_stop(settings: &str) -> Vec<String> {
     let servers = pool("omega\nquorum_down /bin/qdown", "notify_down /bin/down", "");
-    let mut stage = Stage::new(&format!("global_defs {{\n{settings}\n}}\n{servers}"));
+    let mut stage = Harness::new(&format!("global_defs {{\n{settings}\n}}\n{servers}"));
     stage.run(2);
-    stage.told();
+    stage.actions();
     stage.log();
     stage.handle(Event::Stop);
     stage.expect_log(&[]);
-    stage.told()
+    stage.actions()
 }
 
 #[test]
-//=> lvs_flush_on_stop_notifies_only_the_quorum
-fn whoever_flushes_at_a_stop_tells_of_quorums_only() {
+fn lvs_flush_on_stop_notifies_only_the_quorum() {
     let actions = ["run /bin/qdown", "VS [10.0.0.1]:tcp:80 DOWN"];
     let with = |first: &'static str| [&[first][..], &actions].concat();
     assert_eq!(after_a_stop("lvs_flush_on_stop"), with("flush"));
@@ -28,11 +27,10 @@ fn whoever_flushes_at_a_stop_tells_of_quorums_only() {
 }
 
 #[test]
-//=> a_flushed_table_is_restored_but_an_incomplete_one_is_left_alone
-fn a_table_that_somebody_emptied_is_filled_again_and_one_that_lacks_something_is_left() {
-    let mut stage = Stage::new(&pool("", "weight 2", ""));
+fn a_flushed_table_is_restored_but_an_incomplete_one_is_left_alone() {
+    let mut stage = Harness::new(&pool("", "weight 2", ""));
     stage.run(2);
-    stage.told();
+    stage.actions();
     stage.log();
     let mut entries = stage.kernel.entries();
     stage.handle(Event::Table(entries.clone()));
@@ -43,7 +41,7 @@ fn a_table_that_somebody_emptied_is_filled_again_and_one_that_lacks_something_is
     stage.expect_log(&[]);
     stage.kernel = Kernel::default();
     stage.handle(Event::Table(Vec::new()));
-    let mut actions = stage.told();
+    let mut actions = stage.actions();
     actions.sort();
     let server = "add 10.0.0.1:tcp:80 > 10.1.0";
     assert_eq!(actions, ["add 10.0.0.1:tcp:80", &format!("{server}.1:80 2"), &format!("{server}.2:80 1")]);
@@ -60,9 +58,9 @@ fn a_group_with_a_mark_is_one_service_for_each_family() {
     };
     let addresses = group("addresses", "10.0.0.1-10.0.0.9 80\nfd00::1 80");
     let marked = group("marked", "10.0.1.1 80\nfwmark 7");
-    let mut stage = Stage::new(&format!("global_defs {{\nnftables_ipvs\n}}\n{marked}{addresses}"));
+    let mut stage = Harness::new(&format!("global_defs {{\nnftables_ipvs\n}}\n{marked}{addresses}"));
     stage.run(0);
-    let actions = stage.told();
+    let actions = stage.actions();
     let services: Vec<&str> = actions
         .iter()
         .filter(|line| line.starts_with("add") && !line.contains('>'))
@@ -72,18 +70,18 @@ fn a_group_with_a_mark_is_one_service_for_each_family() {
 }
 
 /// A running virtual server with a sorry server, whose second real server is down.
-fn with_one_server_down() -> Stage {
+fn with_one_server_down() -> Harness {
     let mut stage =
-        Stage::new(&pool("sorry_server 10.1.0.9 80\npersistence_granularity 255.255.255.255", "", ""));
+        Harness::new(&pool("sorry_server 10.1.0.9 80\npersistence_granularity 255.255.255.255", "", ""));
     stage.fails("10.1.0.2:80");
     stage.run(5);
-    stage.told();
+    stage.actions();
     stage.log();
     stage
 }
 
 /// Changes the kernel's table as `ipvsadm` would, and returns the result.
-fn tamper(stage: &mut Stage, change: impl FnOnce(&mut Vec<TableEntry>)) -> Vec<TableEntry> {
+fn tamper(stage: &mut Harness, change: impl FnOnce(&mut Vec<TableEntry>)) -> Vec<TableEntry> {
     let mut entries = stage.kernel.entries();
     change(&mut entries);
     stage.kernel = Kernel::of(entries.clone());
@@ -122,7 +120,7 @@ fn a_reload_restores_entries_that_were_removed_or_changed() {
 fn a_reload_leaves_correct_and_unconfigured_entries_alone() {
     let mut stage = with_one_server_down();
     // The balancer does not track unconfigured entries, so its view cannot equal the kernel's.
-    stage.has_refused = true;
+    stage.has_rejected = true;
     let entries = tamper(&mut stage, |entries| {
         // The kernel's reply does not distinguish a full-length granularity from the default.
         entries[0].settings.granularity = None;
@@ -142,8 +140,8 @@ fn status_reports_the_kernel_state_without_changing_it() {
         stage.balancer.observe_table(&entries);
         stage.run(30);
         stage.expect(&[]);
-        match &stage.balancer.part(Place::default(), 2).pieces[..] {
-            [Piece::Server(server), Piece::Real(real)] => (server.clone(), real.clone()),
+        match &stage.balancer.status_page(StatusCursor::default(), 2).items[..] {
+            [StatusItem::Server(server), StatusItem::Real(real)] => (server.clone(), real.clone()),
             pieces => panic!("{pieces:?}"),
         }
     };

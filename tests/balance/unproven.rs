@@ -1,6 +1,6 @@
 //! A `MISC_CHECK` that keepalived would have disabled takes effect only after its first success.
 
-use crate::stage::Stage;
+use crate::stage::Harness;
 
 /// A command line that is too long for keepalived. Other reasons depend on the host, which these tests do not inspect.
 fn command() -> String {
@@ -17,14 +17,14 @@ fn config(options: &str, other_checks: &str) -> String {
 }
 
 /// The real server's weight in the kernel after one more minute.
-fn weight(stage: &mut Stage) -> Option<u32> {
+fn weight(stage: &mut Harness) -> Option<u32> {
     stage.run(60);
     stage.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80")
 }
 
 #[test]
 fn failures_are_ignored_with_one_warning_until_the_first_success() {
-    let mut stage = Stage::new(&config("", ""));
+    let mut stage = Harness::new(&config("", ""));
     stage.fails(&command());
     assert_eq!(weight(&mut stage), Some(3));
     stage.reload(&config("", ""));
@@ -39,7 +39,7 @@ fn failures_are_ignored_with_one_warning_until_the_first_success() {
 
 #[test]
 fn with_alpha_the_server_stays_out_until_the_first_success() {
-    let mut stage = Stage::new(&config("alpha", ""));
+    let mut stage = Harness::new(&config("alpha", ""));
     stage.fails(&command());
     assert_eq!(weight(&mut stage), None);
     stage.passes(&command());
@@ -48,9 +48,9 @@ fn with_alpha_the_server_stays_out_until_the_first_success() {
 
 #[test]
 fn a_dynamic_weight_of_zero_is_not_a_first_success() {
-    let mut stage = Stage::new(&config("misc_dynamic", ""));
+    let mut stage = Harness::new(&config("misc_dynamic", ""));
     for (reported, expected) in [(0, 3), (5, 5), (0, 0)] {
-        stage.says(&command(), reported);
+        stage.reports_weight(&command(), reported);
         assert_eq!(weight(&mut stage), Some(expected));
     }
 }
@@ -58,7 +58,7 @@ fn a_dynamic_weight_of_zero_is_not_a_first_success() {
 #[test]
 fn an_unproven_check_does_not_keep_a_recovered_server_out() {
     let text = config("", "TCP_CHECK {\n}");
-    let mut stage = Stage::new(&text);
+    let mut stage = Harness::new(&text);
     stage.fails(&command());
     stage.fails("10.1.0.1:80");
     assert_eq!(weight(&mut stage), None);
@@ -71,9 +71,9 @@ fn an_unproven_check_does_not_keep_a_recovered_server_out() {
 #[test]
 fn a_proven_check_still_takes_effect_in_the_next_checker_process() {
     let text = config("", "");
-    let mut first = Stage::new(&text);
+    let mut first = Harness::new(&text);
     assert_eq!(weight(&mut first), Some(3));
-    let mut next = Stage::over(&text, &first.kernel.entries());
+    let mut next = Harness::over(&text, &first.kernel.entries());
     next.balancer.proven().extend(first.balancer.proven().take_unreported());
     next.fails(&command());
     assert_eq!(weight(&mut next), None);
@@ -82,7 +82,7 @@ fn a_proven_check_still_takes_effect_in_the_next_checker_process() {
 #[test]
 fn editing_the_arguments_of_a_proven_check_keeps_a_dead_server_out() {
     let (text, edited) = (config("", ""), format!("{} -v", command()));
-    let mut stage = Stage::new(&text);
+    let mut stage = Harness::new(&text);
     assert_eq!(weight(&mut stage), Some(3));
     stage.fails(&command());
     stage.fails(&edited);

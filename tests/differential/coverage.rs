@@ -28,15 +28,14 @@ const GRAMMAR_BLOCKS: &[(&str, &[&str])] = &[
 /// The tokens of the corpus by the path of their block: `first` has those that begin a line, and `any` has
 /// all.
 #[derive(Default)]
-//=> Tokens
-struct Words {
+struct Tokens {
     first: BTreeMap<String, BTreeSet<String>>,
     any: BTreeMap<String, BTreeSet<String>>,
 }
 
 /// Returns the keywords that no file uses, each with its block.
 pub(crate) fn missing(files: &[File]) -> Vec<String> {
-    let mut words = Words::default();
+    let mut words = Tokens::default();
     for file in files {
         words.read(&file.text);
     }
@@ -48,7 +47,7 @@ pub(crate) fn missing(files: &[File]) -> Vec<String> {
     let named = |block: &str, keyword: &str| match block.strip_prefix('@') {
         // A name in parentheses is a positional argument, not a keyword.
         _ if keyword.starts_with('(') => true,
-        Some(_) => words.has_word(block, keyword),
+        Some(_) => words.has_token(block, keyword),
         None => words.first.get(block).is_some_and(|found| found.contains(keyword)),
     };
     rows.filter(|(block, keyword)| !named(block, keyword))
@@ -56,7 +55,7 @@ pub(crate) fn missing(files: &[File]) -> Vec<String> {
         .collect()
 }
 
-impl Words {
+impl Tokens {
     fn read(&mut self, text: &str) {
         let mut open: Vec<String> = Vec::new();
         let mut last = String::new();
@@ -82,8 +81,7 @@ impl Words {
         }
     }
 
-    //=> has_token
-    fn has_word(&self, grammar: &str, word: &str) -> bool {
+    fn has_token(&self, grammar: &str, word: &str) -> bool {
         let homes = GRAMMAR_BLOCKS.iter().find(|(name, _)| *name == grammar).map(|(_, homes)| *homes);
         let at_home =
             |path: &str| homes.is_none_or(|homes| homes.contains(&path.rsplit('/').next().unwrap_or(path)));

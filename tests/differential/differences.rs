@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::{Case, Judged};
+use crate::judge::{Case, Verdicts};
 
 const TABLE: &str = include_str!("differences.tsv");
 
@@ -17,10 +17,10 @@ impl Differences {
     }
 
     /// Describes each difference that is not listed, and each listed case that no longer differs.
-    pub(crate) fn unexplained(&self, cases: &[Case], judged: &[Judged]) -> Vec<String> {
+    pub(crate) fn unexplained(&self, cases: &[Case], judged: &[Verdicts]) -> Vec<String> {
         let mut errors = Vec::new();
         for (case, judged) in cases.iter().zip(judged) {
-            let differs = !judged.agrees() || !judged.named.missed.is_empty();
+            let differs = !judged.agrees() || !judged.unknown_keywords.missed.is_empty();
             match (differs, self.0.contains_key(case.id.as_str())) {
                 (true, false) => errors.push(judged.describe(case)),
                 (false, true) => {

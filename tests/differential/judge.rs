@@ -5,8 +5,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::corpus::File;
-use crate::lab::{Answer, DIRECTORY, Lab};
-use crate::unknown::{self, Named};
+use crate::lab::{DIRECTORY, Lab, Verdict};
+use crate::unknown::{self, UnknownKeywords};
 
 /// A configuration to test: a file of the corpus, or a mutation of one.
 pub(crate) struct Case {
@@ -15,18 +15,15 @@ pub(crate) struct Case {
     pub(crate) directory: String,
     pub(crate) text: String,
     /// Describes the mutation; empty for the unchanged file.
-    //=> mutations
-    pub(crate) slips: String,
+    pub(crate) mutations: String,
 }
 
 /// The results of both programs for one case.
-//=> Verdicts
-pub(crate) struct Judged {
-    pub(crate) theirs: Answer,
-    pub(crate) ours: Answer,
+pub(crate) struct Verdicts {
+    pub(crate) theirs: Verdict,
+    pub(crate) ours: Verdict,
     /// Whether vrrpd reported the keywords that keepalived calls unknown.
-    //=> unknown_keywords
-    pub(crate) named: Named,
+    pub(crate) unknown_keywords: UnknownKeywords,
 }
 
 /// Totals over all cases.
@@ -48,18 +45,17 @@ pub(crate) struct Tally {
 
 impl Case {
     /// Creates the case for an unchanged file.
-    //=> unchanged
-    pub(crate) fn whole(file: &File) -> Self {
+    pub(crate) fn unchanged(file: &File) -> Self {
         Self {
             id: file.id.clone(),
             directory: file.directory.clone(),
             text: file.text.clone(),
-            slips: String::new(),
+            mutations: String::new(),
         }
     }
 }
 
-impl Judged {
+impl Verdicts {
     /// Returns whether both accept the file or both reject it. If keepalived crashed, any verdict of vrrpd
     /// agrees.
     pub(crate) fn agrees(&self) -> bool {
@@ -72,12 +68,13 @@ impl Judged {
     /// Describes the exit status and output of both programs, for a failure message.
     pub(crate) fn describe(&self, case: &Case) -> String {
         let status =
-            |answer: &Answer| answer.status.map_or("no verdict".to_owned(), |status| status.to_string());
-        let missed: Vec<&str> = self.named.missed.iter().map(|unknown| unknown.word.as_str()).collect();
+            |answer: &Verdict| answer.status.map_or("no verdict".to_owned(), |status| status.to_string());
+        let missed: Vec<&str> =
+            self.unknown_keywords.missed.iter().map(|unknown| unknown.word.as_str()).collect();
         format!(
             "{} ({}): keepalived {}, vrrpd {}, not named {missed:?}\n  keepalived: {}\n  vrrpd: {}",
             case.id,
-            case.slips,
+            case.mutations,
             status(&self.theirs),
             status(&self.ours),
             shortened(&self.theirs.text),
@@ -87,7 +84,7 @@ impl Judged {
 }
 
 /// Runs all cases on all CPUs and returns the results in the same order.
-pub(crate) fn all(lab: &Lab, cases: &[Case]) -> Vec<Judged> {
+pub(crate) fn all(lab: &Lab, cases: &[Case]) -> Vec<Verdicts> {
     let next = AtomicUsize::new(0);
     let done = Mutex::new(Vec::with_capacity(cases.len()));
     let workers = std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
@@ -112,18 +109,18 @@ fn take<'a>(next: &AtomicUsize, cases: &'a [Case]) -> Option<(usize, &'a Case)> 
     cases.get(index).map(|case| (index, case))
 }
 
-fn judge(lab: &Lab, case: &Case, index: usize) -> Judged {
+fn judge(lab: &Lab, case: &Case, index: usize) -> Verdicts {
     // Use a name that no corpus file has, in the directory in which the case's includes are resolved.
     let path = format!("{DIRECTORY}/{}/case-{index}.judged", case.directory);
     std::fs::write(&path, &case.text).unwrap();
     let (theirs, ours) = (lab.keepalived(Path::new(&path)), lab.vrrpd(Path::new(&path)));
     std::fs::remove_file(&path).unwrap();
     let named = unknown::compare(&theirs.text, &ours.text, &path, &case.text);
-    Judged { theirs, ours, named }
+    Verdicts { theirs, ours, unknown_keywords: named }
 }
 
 /// Describes the cases in which vrrpd crashed or hung.
-pub(crate) fn without_verdict(cases: &[Case], judged: &[Judged]) -> Vec<String> {
+pub(crate) fn without_verdict(cases: &[Case], judged: &[Verdicts]) -> Vec<String> {
     let pairs = cases.iter().zip(judged);
     pairs
         .filter(|(_, judged)| judged.ours.status.is_none())
@@ -132,7 +129,7 @@ pub(crate) fn without_verdict(cases: &[Case], judged: &[Judged]) -> Vec<String> 
 }
 
 impl Tally {
-    pub(crate) fn of(cases: &[Case], judged: &[Judged]) -> Self {
+    pub(crate) fn of(cases: &[Case], judged: &[Verdicts]) -> Self {
         let mut tally = Self::default();
         for (case, judged) in cases.iter().zip(judged) {
             tally.count(case, judged);
@@ -140,8 +137,8 @@ impl Tally {
         tally
     }
 
-    fn count(&mut self, case: &Case, judged: &Judged) {
-        *(if case.slips.is_empty() { &mut self.files } else { &mut self.mutations }) += 1;
+    fn count(&mut self, case: &Case, judged: &Verdicts) {
+        *(if case.mutations.is_empty() { &mut self.files } else { &mut self.mutations }) += 1;
         if judged.theirs.status.is_none() {
             self.crashed.push(case.id.clone());
             return;
@@ -150,9 +147,9 @@ impl Tally {
         self.agreed += usize::from(judged.agrees());
         self.same_status += usize::from(judged.theirs.status == judged.ours.status);
         self.faulty += usize::from(judged.theirs.status != Some(0));
-        self.named += judged.named.named;
-        self.missed += judged.named.missed.len();
-        self.echoes += judged.named.echoes;
+        self.named += judged.unknown_keywords.named;
+        self.missed += judged.unknown_keywords.missed.len();
+        self.echoes += judged.unknown_keywords.echoes;
     }
 
     /// Returns the percentage of keepalived's verdicts that vrrpd agrees with.

@@ -33,8 +33,7 @@ pub(crate) struct Lab {
 }
 
 /// The result of one configuration test.
-//=> Verdict
-pub(crate) struct Answer {
+pub(crate) struct Verdict {
     /// The exit status, or `None` after a crash or a timeout.
     pub(crate) status: Option<i32>,
     pub(crate) text: String,
@@ -60,8 +59,8 @@ impl Lab {
     }
 
     /// Runs `keepalived -t` on a file.
-    pub(crate) fn keepalived(&self, file: &Path) -> Answer {
-        let mut command = limited(&self.keepalived);
+    pub(crate) fn keepalived(&self, file: &Path) -> Verdict {
+        let mut command = with_timeout(&self.keepalived);
         for (option, name) in [("-p", "pid"), ("-r", "vrrp"), ("-c", "checkers"), ("-b", "bfd")] {
             command.args([option, &format!("{DIRECTORY}/{name}")]);
         }
@@ -69,8 +68,8 @@ impl Lab {
     }
 
     /// Runs `vrrpd -t` on a file.
-    pub(crate) fn vrrpd(&self, file: &Path) -> Answer {
-        let mut command = limited(Path::new(env!("CARGO_BIN_EXE_vrrpd")));
+    pub(crate) fn vrrpd(&self, file: &Path) -> Verdict {
+        let mut command = with_timeout(Path::new(env!("CARGO_BIN_EXE_vrrpd")));
         let mut answer = answer(command.args(["-t", "--message-format", "json", "-f"]).arg(file));
         // `vrrpd -t` also fails for an unsupported feature or a missing namespace, which `keepalived -t`
         // accepts. Use the keepalived-compatible status in those cases.
@@ -104,16 +103,15 @@ pub(crate) fn enter_network() {
     }
 }
 
-//=> with_timeout
-fn limited(program: &Path) -> Command {
+fn with_timeout(program: &Path) -> Command {
     let mut command = Command::new("timeout");
     command.args(["-s", "KILL", TIMEOUT_SECONDS]).arg(program).args(["-i", ID]);
     command.env("DIFFERENTIAL_VRID", "51").current_dir(DIRECTORY);
     command
 }
 
-fn answer(command: &mut Command) -> Answer {
+fn answer(command: &mut Command) -> Verdict {
     let output = command.output().unwrap();
     let status = output.status.code().filter(|status| *status < NO_VERDICT);
-    Answer { status, text: String::from_utf8_lossy(&output.stderr).into_owned() }
+    Verdict { status, text: String::from_utf8_lossy(&output.stderr).into_owned() }
 }

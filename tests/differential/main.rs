@@ -15,11 +15,10 @@ mod lab;
 mod mutation;
 mod unknown;
 
-use vrrpd_test_support::keepalived::Release;
-
 use differences::Differences;
 use judge::{Case, Tally};
 use lab::Lab;
+use vrrpd_test_support::keepalived::Release;
 
 /// Percentage of verdicts that must agree with keepalived 2.4.3.
 const AGREE_WITH_REFERENCE: f64 = 98.0;
@@ -43,7 +42,7 @@ fn whole_files_and_their_mutations_are_judged_as_keepalived_judges_them() {
     let lab = Lab::new();
     let mut files = corpus::own();
     files.extend(corpus::samples());
-    let mut cases: Vec<Case> = files.iter().map(Case::whole).collect();
+    let mut cases: Vec<Case> = files.iter().map(Case::unchanged).collect();
     cases.extend(files.iter().flat_map(mutation::all));
     let judged = judge::all(&lab, &cases);
     let tally = Tally::of(&cases, &judged);
@@ -61,8 +60,7 @@ fn whole_files_and_their_mutations_are_judged_as_keepalived_judges_them() {
 
 /// Needs keepalived 2.4.3, because other releases have a different dump format.
 #[test]
-//=> dumps_match_keepalived_s
-fn what_keepalived_dumps_is_what_we_dump() {
+fn dumps_match_keepalived_s() {
     let lab = Lab::new();
     let files = dump::files(corpus::own());
     assert!(files.len() >= 50, "{} files", files.len());
@@ -79,8 +77,7 @@ fn what_keepalived_dumps_is_what_we_dump() {
 
 /// Uses a recorded dump, so it does not need IPVS.
 #[test]
-//=> virtual_servers_match_keepalived_s_recorded_dump
-fn what_keepalived_dumped_of_virtual_servers_is_what_our_model_says() {
+fn virtual_servers_match_keepalived_s_recorded_dump() {
     let (fields, errors) = dump::lvs::compare_recorded();
     println!("differential: recorded dump of virtual servers, {fields} fields, {} differ", errors.len());
     assert!(fields >= 50 && errors.is_empty(), "{fields} fields\n{}", errors.join("\n"));

@@ -9,8 +9,7 @@ pub(crate) const EACH: u64 = 4;
 
 /// A kind of editing mistake.
 #[derive(Clone, Copy, Debug)]
-//=> Mistake
-enum Slip {
+enum Mistake {
     DeletedLine,
     DeletedBrace,
     AddedBrace,
@@ -23,17 +22,17 @@ enum Slip {
     MissingWord,
 }
 
-const MISTAKES: &[Slip] = &[
-    Slip::DeletedLine,
-    Slip::DeletedBrace,
-    Slip::AddedBrace,
-    Slip::SwappedLines,
-    Slip::SwappedLetters,
-    Slip::OutOfRange,
-    Slip::DoubledLine,
-    Slip::OtherWord,
-    Slip::MissingWords,
-    Slip::MissingWord,
+const MISTAKES: &[Mistake] = &[
+    Mistake::DeletedLine,
+    Mistake::DeletedBrace,
+    Mistake::AddedBrace,
+    Mistake::SwappedLines,
+    Mistake::SwappedLetters,
+    Mistake::OutOfRange,
+    Mistake::DoubledLine,
+    Mistake::OtherWord,
+    Mistake::MissingWords,
+    Mistake::MissingWord,
 ];
 
 /// Replacement numbers that most keywords reject.
@@ -47,42 +46,40 @@ pub(crate) fn all(file: &File) -> impl Iterator<Item = Case> + '_ {
     (0..each).map(move |number| {
         let mut random = Random::of(&file.id, number);
         let mut lines: Vec<String> = file.text.lines().map(str::to_owned).collect();
-        let mut slips = vec![slip(&mut lines, &mut random)];
+        let mut slips = vec![mutate(&mut lines, &mut random)];
         if number % 4 == 3 {
-            slips.push(slip(&mut lines, &mut random));
+            slips.push(mutate(&mut lines, &mut random));
         }
         let text = lines.join("\n") + "\n";
         Case {
             id: format!("{}~{number}", file.id),
             directory: file.directory.clone(),
             text,
-            slips: slips.join(", "),
+            mutations: slips.join(", "),
         }
     })
 }
 
 /// Applies one random mistake and returns its kind and line.
-//=> mutate
-fn slip(lines: &mut Vec<String>, random: &mut Random) -> String {
+fn mutate(lines: &mut Vec<String>, random: &mut Random) -> String {
     let meaningful =
         |line: &&usize| !matches!(lines[**line].trim_start().chars().next(), None | Some('!' | '#'));
     let candidates: Vec<usize> =
         (0..lines.len()).collect::<Vec<_>>().iter().filter(meaningful).copied().collect();
     let Some(&line) = random.pick(&candidates) else { return "nothing".to_owned() };
     let kind = *random.pick(MISTAKES).unwrap();
-    make(kind, line, &candidates, lines, random);
+    apply(kind, line, &candidates, lines, random);
     format!("{kind:?} in line {}", line + 1)
 }
 
-//=> apply
-fn make(kind: Slip, at: usize, candidates: &[usize], lines: &mut Vec<String>, random: &mut Random) {
+fn apply(kind: Mistake, at: usize, candidates: &[usize], lines: &mut Vec<String>, random: &mut Random) {
     let words: Vec<String> = lines[at].split_whitespace().map(str::to_owned).collect();
     match kind {
-        Slip::DeletedLine => drop(lines.remove(at)),
-        Slip::DoubledLine => lines.insert(at, lines[at].clone()),
-        Slip::SwappedLines => lines.swap(at, *random.pick(candidates).unwrap()),
-        Slip::AddedBrace => lines[at].push_str(random.pick(&[" {", " }"]).unwrap()),
-        Slip::DeletedBrace => {
+        Mistake::DeletedLine => drop(lines.remove(at)),
+        Mistake::DoubledLine => lines.insert(at, lines[at].clone()),
+        Mistake::SwappedLines => lines.swap(at, *random.pick(candidates).unwrap()),
+        Mistake::AddedBrace => lines[at].push_str(random.pick(&[" {", " }"]).unwrap()),
+        Mistake::DeletedBrace => {
             let braces: Vec<(usize, usize)> = candidates
                 .iter()
                 .flat_map(|&line| {
@@ -93,24 +90,24 @@ fn make(kind: Slip, at: usize, candidates: &[usize], lines: &mut Vec<String>, ra
                 lines[line].remove(column);
             }
         }
-        Slip::SwappedLetters => lines[at] = with_first_word(&lines[at], |word| swapped(word, random)),
-        Slip::OutOfRange => {
+        Mistake::SwappedLetters => lines[at] = with_first_word(&lines[at], |word| swapped(word, random)),
+        Mistake::OutOfRange => {
             let number = random.pick(NUMBERS).unwrap();
             lines[at] = with_first_number(&lines[at], number);
         }
-        Slip::OtherWord if words.len() > 1 => {
+        Mistake::OtherWord if words.len() > 1 => {
             let mut words = words;
             let which = 1 + random.below(words.len() - 1);
             words[which] = (*random.pick(WORDS).unwrap()).to_owned();
             lines[at] = words.join(" ");
         }
-        Slip::MissingWord if words.len() > 1 => {
+        Mistake::MissingWord if words.len() > 1 => {
             let mut words = words;
             words.remove(1 + random.below(words.len() - 1));
             lines[at] = words.join(" ");
         }
-        Slip::MissingWords => lines[at] = words.into_iter().next().unwrap_or_default(),
-        Slip::OtherWord | Slip::MissingWord => lines[at].clear(),
+        Mistake::MissingWords => lines[at] = words.into_iter().next().unwrap_or_default(),
+        Mistake::OtherWord | Mistake::MissingWord => lines[at].clear(),
     }
 }
 

@@ -11,8 +11,7 @@ pub(crate) struct Unknown {
 
 /// How vrrpd treated the keywords that keepalived calls unknown.
 #[derive(Clone, Debug, Default)]
-//=> UnknownKeywords
-pub(crate) struct Named {
+pub(crate) struct UnknownKeywords {
     /// Number of keywords that vrrpd reports too.
     pub(crate) named: usize,
     /// Number of keywords that follow from an error that vrrpd reports once: the contents and successors of
@@ -24,8 +23,7 @@ pub(crate) struct Named {
 }
 
 /// A problem that vrrpd reported.
-//=> Problem
-struct Ours {
+struct Problem {
     line: usize,
     code: String,
     message: String,
@@ -43,9 +41,9 @@ const KEYWORDS: &str = include_str!("../keywords/keywords.tsv");
 const OTHER_FILE: usize = usize::MAX;
 
 /// Compares keepalived's output with vrrpd's JSON lines for the configuration `text` in `file`.
-pub(crate) fn compare(theirs: &str, ours: &str, file: &str, text: &str) -> Named {
-    let ours: Vec<Ours> = ours.lines().filter_map(ours_of).collect();
-    let mut outcome = Named::default();
+pub(crate) fn compare(theirs: &str, ours: &str, file: &str, text: &str) -> UnknownKeywords {
+    let ours: Vec<Problem> = ours.lines().filter_map(parse_problem).collect();
+    let mut outcome = UnknownKeywords::default();
     for unknown in unknown(theirs, file) {
         if ours.iter().any(|problem| problem.message.contains(&format!("`{}`", unknown.word))) {
             outcome.named += 1;
@@ -71,22 +69,21 @@ fn unknown(text: &str, file: &str) -> BTreeSet<Unknown> {
     found.filter(|unknown| !["{", "}"].contains(&unknown.word.as_str())).collect()
 }
 
-//=> parse_problem
-fn ours_of(line: &str) -> Option<Ours> {
+fn parse_problem(line: &str) -> Option<Problem> {
     let value: serde_json::Value = serde_json::from_str(line).ok()?;
-    Some(Ours {
+    Some(Problem {
         line: usize::try_from(value["line"].as_u64().unwrap_or(0)).ok()?,
         code: value["code"].as_str()?.to_owned(),
         message: value["message"].as_str()?.to_owned(),
     })
 }
 
-fn is_echo(unknown: &Unknown, ours: &[Ours], text: &str) -> bool {
+fn is_echo(unknown: &Unknown, ours: &[Problem], text: &str) -> bool {
     ours.iter().any(|problem| match problem.code.as_str() {
         code if BRACES.contains(&code) => problem.line <= unknown.line,
         "unknown-keyword" | "misplaced-keyword" => {
             let inside = block_at(text, problem.line).contains(&unknown.line);
-            inside || follows_block(unknown, problem, text) && is_no_slip(&unknown.word)
+            inside || follows_block(unknown, problem, text) && is_keyword_or_value(&unknown.word)
         }
         _ => false,
     })
@@ -95,14 +92,13 @@ fn is_echo(unknown: &Unknown, ours: &[Ours], text: &str) -> bool {
 /// Returns whether the keyword follows a block that keepalived did not know.
 ///
 /// The `}` of such a block closes the enclosing one, so keepalived reads what follows at the wrong level.
-fn follows_block(unknown: &Unknown, problem: &Ours, text: &str) -> bool {
+fn follows_block(unknown: &Unknown, problem: &Problem, text: &str) -> bool {
     let opens = text.lines().nth(problem.line.saturating_sub(1)).is_some_and(|line| line.contains('{'));
     unknown.line == OTHER_FILE || (opens && problem.line < unknown.line)
 }
 
 /// Returns whether `word` is a keyword of some block, or a value such as an address.
-//=> is_keyword_or_value
-fn is_no_slip(word: &str) -> bool {
+fn is_keyword_or_value(word: &str) -> bool {
     let keyword = KEYWORDS.lines().any(|row| row.split('\t').nth(1) == Some(word));
     keyword || word.contains(|c: char| c.is_ascii_digit())
 }

@@ -10,7 +10,7 @@ use vrrpd_proto::balancer::{DestinationId, Selector, ServiceId, ServiceSettings,
 
 /// Returns a TCP service with the round-robin scheduler.
 pub(crate) fn service(address: &str) -> (ServiceId, ServiceSettings) {
-    (of(Protocol::Tcp, address), scheduled("rr"))
+    (service_id(Protocol::Tcp, address), scheduled("rr"))
 }
 
 /// Returns a NAT destination.
@@ -21,8 +21,7 @@ pub(crate) fn destination(address: &str) -> (DestinationId, DestinationSettings)
     (DestinationId { address: address.ip(), port: address.port() }, settings)
 }
 
-//=> service_id
-fn of(protocol: Protocol, address: &str) -> ServiceId {
+fn service_id(protocol: Protocol, address: &str) -> ServiceId {
     let address: SocketAddr = address.parse().unwrap();
     let selector = Selector::Address { protocol, address: address.ip(), port: address.port() };
     ServiceId { family: Family::of(address.ip()), selector }
@@ -51,14 +50,13 @@ fn persistent(by: &str, seconds: u64, granularity: Option<u32>) -> ServiceSettin
     ServiceSettings { persistence: Some(Duration::from_secs(seconds)), granularity, ..scheduled(by) }
 }
 
-//=> forwarded
-fn by(address: &str, forwarding: Forwarding) -> (DestinationId, DestinationSettings) {
+fn forwarded(address: &str, forwarding: Forwarding) -> (DestinationId, DestinationSettings) {
     let (id, settings) = destination(address);
     (id, DestinationSettings { forwarding, ..settings })
 }
 
 fn tunnel(address: &str, tunnel: Tunnel) -> (DestinationId, DestinationSettings) {
-    by(address, Forwarding::Tunnel(tunnel))
+    forwarded(address, Forwarding::Tunnel(tunnel))
 }
 
 pub(crate) fn every_kind() -> Vec<(TableEntry, &'static str)> {
@@ -72,11 +70,11 @@ pub(crate) fn every_kind() -> Vec<(TableEntry, &'static str)> {
     vec![
         (
             with(
-                of(Protocol::Tcp, "10.0.0.100:80"),
+                service_id(Protocol::Tcp, "10.0.0.100:80"),
                 scheduled("wrr"),
                 vec![
                     limited("10.1.1.2:8080"),
-                    by("10.1.2.2:80", Forwarding::Direct),
+                    forwarded("10.1.2.2:80", Forwarding::Direct),
                     tunnel("10.1.3.2:80", Tunnel::Ipip),
                     tunnel("10.1.3.3:80", Tunnel::Gue { port: 6080, checksum: full }),
                     tunnel("10.1.3.4:80", Tunnel::Gue { port: 6080, checksum: remote }),
@@ -95,45 +93,45 @@ pub(crate) fn every_kind() -> Vec<(TableEntry, &'static str)> {
         ),
         (
             alone(
-                of(Protocol::Udp, "10.0.0.100:53"),
+                service_id(Protocol::Udp, "10.0.0.100:53"),
                 ServiceSettings { one_packet: true, ..scheduled("rr") },
             ),
             "-A -u 10.0.0.100:53 -s rr -o",
         ),
         (
-            alone(of(Protocol::Sctp, "10.0.0.100:2905"), scheduled("lc")),
+            alone(service_id(Protocol::Sctp, "10.0.0.100:2905"), scheduled("lc")),
             "-A --sctp-service 10.0.0.100:2905 -s lc",
         ),
         (
-            alone(of(Protocol::Tcp, "10.0.0.101:0"), persistent("wlc", 300, Some(0xffff_ff00))),
+            alone(service_id(Protocol::Tcp, "10.0.0.101:0"), persistent("wlc", 300, Some(0xffff_ff00))),
             "-A -t 10.0.0.101:0 -s wlc -p 300 -M 255.255.255.0",
         ),
         (
-            alone(of(Protocol::Tcp, "10.0.0.101:81"), persistent("wlc", 360, None)),
+            alone(service_id(Protocol::Tcp, "10.0.0.101:81"), persistent("wlc", 360, None)),
             "-A -t 10.0.0.101:81 -s wlc -p 360",
         ),
         (
-            alone(of(Protocol::Tcp, "10.0.0.101:82"), flagged("sh", [true, false, false])),
+            alone(service_id(Protocol::Tcp, "10.0.0.101:82"), flagged("sh", [true, false, false])),
             "-A -t 10.0.0.101:82 -s sh -b sh-fallback",
         ),
         (
-            alone(of(Protocol::Tcp, "10.0.0.101:83"), flagged("sh", [false, true, false])),
+            alone(service_id(Protocol::Tcp, "10.0.0.101:83"), flagged("sh", [false, true, false])),
             "-A -t 10.0.0.101:83 -s sh -b sh-port",
         ),
         (
-            alone(of(Protocol::Tcp, "10.0.0.101:84"), flagged("wlc", [false, false, true])),
+            alone(service_id(Protocol::Tcp, "10.0.0.101:84"), flagged("wlc", [false, false, true])),
             "-A -t 10.0.0.101:84 -s wlc -b flag-3",
         ),
         (
             alone(
-                of(Protocol::Udp, "10.0.0.101:5060"),
+                service_id(Protocol::Udp, "10.0.0.101:5060"),
                 ServiceSettings { engine: Some("sip".to_owned()), ..persistent("rr", 60, None) },
             ),
             "-A -u 10.0.0.101:5060 -s rr -p 60 --pe sip",
         ),
         (
             with(
-                of(Protocol::Tcp, "[fd00::100]:80"),
+                service_id(Protocol::Tcp, "[fd00::100]:80"),
                 persistent("rr", 100, Some(64)),
                 vec![destination("[fd00:1::2]:80"), tunnel("10.1.3.2:80", Tunnel::Ipip)],
             ),
@@ -147,7 +145,11 @@ pub(crate) fn every_kind() -> Vec<(TableEntry, &'static str)> {
              -a -f 5 -r 10.1.1.2:80 -m -w 1",
         ),
         (
-            with(marked(Family::V6, 6), scheduled("rr"), vec![by("[fd00:1::2]:0", Forwarding::Direct)]),
+            with(
+                marked(Family::V6, 6),
+                scheduled("rr"),
+                vec![forwarded("[fd00:1::2]:0", Forwarding::Direct)],
+            ),
             "-A -f 6 -6 -s rr
              -a -f 6 -6 -r [fd00:1::2]:0 -g -w 1",
         ),

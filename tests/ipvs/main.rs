@@ -31,10 +31,10 @@ type Case = (&'static str, fn(&mut Ipvs));
 
 fn checks() -> ExitCode {
     let cases: [Case; 7] = [
-        ("every kind of service matches ipvsadm", every_kind_of_service_is_what_ipvsadm_says_of_it),
-        ("additions and removals are idempotent", what_is_there_already_or_gone_already_is_right),
+        ("every kind of service matches ipvsadm", every_kind_of_service_matches_ipvsadm),
+        ("additions and removals are idempotent", additions_and_removals_are_idempotent),
         ("changes are made in their order", changes_are_made_in_their_order),
-        ("a rejection affects one change and has a reason", a_refusal_concerns_one_change_and_has_a_reason),
+        ("a rejection affects one change and has a reason", a_rejection_affects_one_change_and_has_a_reason),
         ("timeouts are kept where none is given", timeouts_are_kept_where_none_is_given),
         ("both ends of the synchronisation start and stop", both_ends_of_the_synchronisation_start_and_stop),
         ("thousands of real servers take one call", thousands_of_real_servers_take_one_call),
@@ -54,8 +54,7 @@ fn checks() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-//=> every_kind_of_service_matches_ipvsadm
-fn every_kind_of_service_is_what_ipvsadm_says_of_it(ipvs: &mut Ipvs) {
+fn every_kind_of_service_matches_ipvsadm(ipvs: &mut Ipvs) {
     let (entries, lines): (Vec<TableEntry>, Vec<&str>) = every_kind().into_iter().unzip();
     succeed(ipvs, &entries.iter().flat_map(additions).collect::<Vec<_>>());
     let saved = ipvsadm("-Sn");
@@ -72,8 +71,7 @@ fn every_kind_of_service_is_what_ipvsadm_says_of_it(ipvs: &mut Ipvs) {
     }
 }
 
-//=> additions_and_removals_are_idempotent
-fn what_is_there_already_or_gone_already_is_right(ipvs: &mut Ipvs) {
+fn additions_and_removals_are_idempotent(ipvs: &mut Ipvs) {
     let (service, settings) = service("10.0.0.100:80");
     let (id, got) = destination("10.1.1.2:80");
     let add = [Change::AddService(service, settings.clone()), Change::AddDestination(service, id, got)];
@@ -111,8 +109,7 @@ fn changes_are_made_in_their_order(ipvs: &mut Ipvs) {
     assert_eq!(ipvs.table().unwrap(), only(vec![(second, got)]));
 }
 
-//=> a_rejection_affects_one_change_and_has_a_reason
-fn a_refusal_concerns_one_change_and_has_a_reason(ipvs: &mut Ipvs) {
+fn a_rejection_affects_one_change_and_has_a_reason(ipvs: &mut Ipvs) {
     let (id, settings) = service("10.0.0.100:80");
     let (other, _) = service("10.0.0.100:81");
     let (real, got) = destination("10.1.1.2:80");
@@ -182,8 +179,8 @@ fn both_ends_of_the_synchronisation_start_and_stop(ipvs: &mut Ipvs) {
     }
     let running = ipvs.sync_daemons().unwrap();
     let of = |role| running.iter().find(|(other, _)| *other == role).map(|(_, daemon)| daemon).unwrap();
-    assert!(of(SyncRole::Master).is_as(&chosen) && !of(SyncRole::Master).is_as(&plain), "{running:?}");
-    assert!(of(SyncRole::Backup).is_as(&plain) && !of(SyncRole::Backup).is_as(&chosen), "{running:?}");
+    assert!(of(SyncRole::Master).matches(&chosen) && !of(SyncRole::Master).matches(&plain), "{running:?}");
+    assert!(of(SyncRole::Backup).matches(&plain) && !of(SyncRole::Backup).matches(&chosen), "{running:?}");
     for role in [SyncRole::Master, SyncRole::Backup, SyncRole::Master] {
         ipvs.stop_sync_daemon(role).unwrap();
     }

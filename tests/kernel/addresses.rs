@@ -5,9 +5,9 @@ use vrrpd::config::model::{AddressFlags, Prefix, VirtualAddress};
 use vrrpd::units::{IfIndex, Instant};
 use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::InterfaceAddress;
-use vrrpd_sys::kernel::{AddressError, Addresses, Fact, Monitor, OwnRemovals, Refusal};
+use vrrpd_sys::kernel::{AddressError, Addresses, LinkChange, LinkMonitor, NetlinkError, OwnRemovals};
 
-use crate::fixtures::{alone, index, ip, wait, with_link, write};
+use crate::fixtures::{block_on, in_namespace, index, ip, with_link, write};
 
 const FOREVER: u32 = u32::MAX;
 
@@ -220,8 +220,7 @@ fn removing_what_is_not_there_succeeds() {
 }
 
 #[test]
-//=> rejections_in_a_large_batch_are_reported_by_index_and_the_rest_is_added
-fn each_refusal_is_told_by_its_place_among_hundreds_and_the_rest_are_added() {
+fn rejections_in_a_large_batch_are_reported_by_index_and_the_rest_is_added() {
     with_link(|| {
         let gone = IfIndex::new(4_000_000).unwrap();
         let mut placed: Vec<_> = (0..350u32)
@@ -241,13 +240,13 @@ fn each_refusal_is_told_by_its_place_among_hundreds_and_the_rest_are_added() {
 }
 
 #[test]
-//=> a_rejection_includes_the_kernel_s_message
-fn a_refusal_carries_the_kernel_s_own_words() {
+fn a_rejection_includes_the_kernel_s_message() {
     with_link(|| {
         ip("addr add 192.0.2.1/24 dev hv0");
         let wrong_scope = with("192.0.2.2/24", |address| address.scope = 253);
         let failed = addresses().add(&[on("hv0", wrong_scope)]);
-        let [(0, AddressError::Add(Refusal::Errno { errno: libc::EINVAL, text: Some(text) }))] = &failed[..]
+        let [(0, AddressError::Add(NetlinkError::Errno { errno: libc::EINVAL, text: Some(text) }))] =
+            &failed[..]
         else {
             panic!("{failed:?}")
         };
@@ -267,16 +266,15 @@ fn what_a_predecessor_left_is_removed_and_nothing_else() {
             on("hv0", address("2001:db8::100/64")),
             on("hv0", address("192.0.2.1/32")),
         ];
-        assert_eq!(addresses().remove_found(&configured).unwrap(), []);
+        assert_eq!(addresses().remove_leftovers(&configured).unwrap(), []);
         let left: Vec<_> = shown("hv0").into_iter().filter(|entry| entry["scope"] == "global").collect();
         assert_eq!(left.iter().map(|entry| &entry["local"]).collect::<Vec<_>>(), ["192.0.2.1"]);
     });
 }
 
 #[test]
-//=> a_dump_reports_the_secondary_and_tentative_flags
-fn a_dump_tells_what_an_address_is_good_for() {
-    alone(|| {
+fn a_dump_reports_the_secondary_and_tentative_flags() {
+    in_namespace(|| {
         ip("link add d0 type veth peer name d1");
         ip("link set d0 up");
         ip("addr add 192.0.2.1/24 dev d0");
@@ -303,23 +301,23 @@ fn a_dump_tells_what_an_address_is_good_for() {
 
 fn errno(error: &AddressError) -> i32 {
     match error {
-        AddressError::Add(Refusal::Errno { errno, .. })
-        | AddressError::Remove(Refusal::Errno { errno, .. }) => *errno,
+        AddressError::Add(NetlinkError::Errno { errno, .. })
+        | AddressError::Remove(NetlinkError::Errno { errno, .. }) => *errno,
         other => panic!("{other:?}"),
     }
 }
 
 /// Lets `addresses` check, against the monitor's current view, that the addresses it removed are gone.
-fn verify(addresses: &mut Addresses, monitor: &mut Monitor, now: Instant) {
+fn verify(addresses: &mut Addresses, monitor: &mut LinkMonitor, now: Instant) {
     addresses.verify(now, monitor.addresses());
 }
 
 #[test]
 fn an_address_that_is_back_after_its_removal_is_removed_again_until_it_stays_away() {
     with_link(|| {
-        wait(async {
+        block_on(async {
             let own = OwnRemovals::default();
-            let (mut monitor, _) = Monitor::start(own.clone()).await.unwrap();
+            let (mut monitor, _) = LinkMonitor::start(own.clone()).await.unwrap();
             let mut addresses = Addresses::new(own).unwrap();
             let ours = [on("hv0", address("10.0.0.100/24")), on("hv0", address("2001:db8::100/64"))];
             assert_eq!(addresses.add(&ours), []);
@@ -345,8 +343,7 @@ fn an_address_that_is_back_after_its_removal_is_removed_again_until_it_stays_awa
 }
 
 #[test]
-//=> lifetimes_are_renewed_a_few_addresses_at_a_time
-fn the_kernel_is_told_of_an_end_a_few_addresses_at_a_time() {
+fn lifetimes_are_renewed_a_few_addresses_at_a_time() {
     with_link(|| {
         let (mut addresses, holder) = (addresses(), Some(InstanceId(1)));
         let ours: Vec<InterfaceAddress> =
@@ -359,17 +356,17 @@ fn the_kernel_is_told_of_an_end_a_few_addresses_at_a_time() {
         };
         let renew_all = |addresses: &mut Addresses, now| {
             let mut refused = Vec::new();
-            while addresses.owes_time() {
-                refused.extend(addresses.give_time(now));
+            while addresses.has_pending_lifetimes() {
+                refused.extend(addresses.renew_lifetimes(now));
             }
             refused
         };
         let at = |seconds| Instant::ZERO + std::time::Duration::from_secs(seconds);
         addresses.expire(holder, Some(at(102)));
-        assert_eq!(addresses.keep(at(1), holder, &ours), []);
+        assert_eq!(addresses.acquire(at(1), holder, &ours), []);
         assert_eq!(lifetimes().len(), 40);
         addresses.expire(holder, Some(at(1_002)));
-        assert_eq!(addresses.give_time(at(1)), []);
+        assert_eq!(addresses.renew_lifetimes(at(1)), []);
         let renewed = |lifetimes: Vec<u64>| lifetimes.iter().filter(|lifetime| **lifetime > 900).count();
         assert!((1..40).contains(&renewed(lifetimes())), "adverts are due in between");
         assert_eq!(renew_all(&mut addresses, at(1)), []);
@@ -379,7 +376,7 @@ fn the_kernel_is_told_of_an_end_a_few_addresses_at_a_time() {
         assert_eq!(lifetimes(), [0_u64; 0]);
 
         addresses.expire(holder, Some(at(102)));
-        assert_eq!(addresses.keep(at(1), holder, &ours[..1]), []);
+        assert_eq!(addresses.acquire(at(1), holder, &ours[..1]), []);
         ip("link delete hv0");
         for errors in [1, 0] {
             addresses.expire(holder, Some(at(102)));
@@ -389,12 +386,11 @@ fn the_kernel_is_told_of_an_end_a_few_addresses_at_a_time() {
 }
 
 #[test]
-//=> the_host_s_address_with_another_prefix_length_stays
-fn the_host_s_own_address_of_the_same_name_stays() {
+fn the_host_s_address_with_another_prefix_length_stays() {
     with_link(|| {
-        wait(async {
+        block_on(async {
             let own = OwnRemovals::default();
-            let (mut monitor, _) = Monitor::start(own.clone()).await.unwrap();
+            let (mut monitor, _) = LinkMonitor::start(own.clone()).await.unwrap();
             let mut addresses = Addresses::new(own).unwrap();
             ip("address add 10.0.0.1/24 dev hv0");
             let ours = [on("hv0", address("10.0.0.1/32"))];
@@ -408,14 +404,13 @@ fn the_host_s_own_address_of_the_same_name_stays() {
 }
 
 #[test]
-//=> removing_a_primary_address_keeps_its_secondaries
-fn the_first_address_of_a_subnet_goes_without_the_others() {
+fn removing_a_primary_address_keeps_its_secondaries() {
     with_link(|| {
         let setting = "/proc/sys/net/ipv4/conf/hv0/promote_secondaries";
         write(setting, "0");
-        wait(async {
+        block_on(async {
             let own = OwnRemovals::default();
-            let (mut monitor, _) = Monitor::start(own.clone()).await.unwrap();
+            let (mut monitor, _) = LinkMonitor::start(own.clone()).await.unwrap();
             let mut addresses = Addresses::new(own).unwrap();
             let first = [on("hv0", address("10.9.0.1/24"))];
             assert_eq!(addresses.add(&first), []);
@@ -427,7 +422,7 @@ fn the_first_address_of_a_subnet_goes_without_the_others() {
                 assert!(shown_address("hv0", stays).is_some(), "{stays}");
             }
             while let Some(fact) = monitor.try_next() {
-                assert!(!matches!(fact, Fact::AddressGone(_)), "{fact:?}");
+                assert!(!matches!(fact, LinkChange::AddressGone(_)), "{fact:?}");
             }
         });
         assert_eq!(std::fs::read_to_string(setting).unwrap().trim(), "0");

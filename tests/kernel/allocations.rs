@@ -18,7 +18,7 @@ use vrrpd_proto::track::{Link, LinkAddress};
 use vrrpd_proto::vrrp::{self, InterfaceAddress, State, Transmission};
 use vrrpd_sys::kernel::{self, Firewall, VrrpSockets};
 
-use crate::fixtures::{Namespace, index, ip, wait, with_link, with_peer};
+use crate::fixtures::{Namespace, block_on, index, ip, with_link, with_peer};
 
 /// Number of adverts after which all buffers have reached their final size.
 const WARM_UP: usize = 10;
@@ -103,8 +103,7 @@ fn model(kind: &Kind, node: u8, priority: u8) -> Model {
 }
 
 /// Returns an engine that has been given its link and address and has been started.
-//=> started_engine
-fn begun(kind: &Kind, node: u8, priority: u8, now: Instant, out: &mut Vec<Action>) -> Engine {
+fn started_engine(kind: &Kind, node: u8, priority: u8, now: Instant, out: &mut Vec<Action>) -> Engine {
     let mut engine = Engine::new(model(kind, node, priority), now);
     let name = if node == 1 { "hv0" } else { "peer0" };
     let link = Link {
@@ -150,10 +149,10 @@ fn a_master_allocates_nothing_to_send_an_advert() {
         // A static neighbour entry, so that unicast adverts need no ARP reply.
         ip("neighbour replace 10.0.0.2 lladdr 02:00:00:00:00:02 dev hv0");
         for kind in kinds() {
-            wait(async {
+            block_on(async {
                 let mut sockets = VrrpSockets::new().unwrap();
                 let mut actions = Vec::new();
-                let mut engine = begun(&kind, 1, 200, kernel::now(), &mut actions);
+                let mut engine = started_engine(&kind, 1, 200, kernel::now(), &mut actions);
                 actions.clear();
                 for _ in 0..WARM_UP {
                     next_turn(&mut engine, &mut sockets, &mut actions);
@@ -174,10 +173,10 @@ fn a_master_allocates_nothing_to_send_an_advert() {
 fn send_from(peer: &Namespace, kind: &Kind, adverts: usize) {
     let kind = kind.clone();
     peer.inside(move || {
-        wait(async {
+        block_on(async {
             let mut sockets = VrrpSockets::new().unwrap();
             let mut actions = Vec::new();
-            let mut engine = begun(&kind, 2, 200, kernel::now(), &mut actions);
+            let mut engine = started_engine(&kind, 2, 200, kernel::now(), &mut actions);
             actions.clear();
             // Some timers send gratuitous ARP instead of an advert.
             for _ in 0..adverts + 5 {
@@ -188,8 +187,7 @@ fn send_from(peer: &Namespace, kind: &Kind, adverts: usize) {
 }
 
 #[test]
-//=> a_backup_allocates_nothing_to_receive_an_advert
-fn a_backup_allocates_nothing_to_hear_an_advert() {
+fn a_backup_allocates_nothing_to_receive_an_advert() {
     with_peer(|peer| {
         ip("address add 10.0.0.1/24 dev hv0");
         peer.inside(|| {
@@ -197,11 +195,11 @@ fn a_backup_allocates_nothing_to_hear_an_advert() {
             ip("neighbour replace 10.0.0.1 lladdr 02:00:00:00:00:01 dev peer0")
         });
         for kind in kinds() {
-            wait(async {
+            block_on(async {
                 let mut sockets = VrrpSockets::new().unwrap();
                 let mut actions = Vec::new();
                 let now = kernel::now();
-                let mut engine = begun(&kind, 1, 100, now, &mut actions);
+                let mut engine = started_engine(&kind, 1, 100, now, &mut actions);
                 for action in actions.drain(..) {
                     if let Action::Listen(listen) = action {
                         sockets.listen(&listen).unwrap();
@@ -232,14 +230,13 @@ fn a_backup_allocates_nothing_to_hear_an_advert() {
 }
 
 #[test]
-//=> an_idle_firewall_allocates_nothing
-fn a_firewall_at_rest_allocates_nothing() {
+fn an_idle_firewall_allocates_nothing() {
     with_link(|| {
         let mut firewall = Firewall::new(FirewallTable::default());
         let address = VirtualAddress::plain(Prefix::host([10, 0, 0, 100].into()));
         let ordered =
             firewall.block(InstanceId(1), [InterfaceAddress { interface: index("hv0"), address }].into());
-        wait(firewall.wait_for(ordered)).unwrap();
+        block_on(firewall.wait_for(ordered)).unwrap();
         let mut context = Context::from_waker(Waker::noop());
         let allocated = measure(|| {
             // The VRRP process does this in every iteration of its event loop.

@@ -12,7 +12,7 @@ use vrrpd::units::{IfIndex, MacAddr};
 use vrrpd_proto::vrrp::Announcement;
 use vrrpd_sys::kernel::{Announcer, Claims, now};
 
-use crate::fixtures::{index, wait, with_peer, write};
+use crate::fixtures::{block_on, index, with_peer, write};
 use crate::wire::{Wire, bytes};
 
 const ARP: &str =
@@ -45,8 +45,7 @@ fn rounds_of_announcements_reach_the_link_byte_by_byte_and_in_order() {
 }
 
 #[test]
-//=> the_router_flag_follows_forwarding_within_five_seconds
-fn a_host_that_forwards_says_so_within_five_seconds() {
+fn the_router_flag_follows_forwarding_within_five_seconds() {
     with_peer(|peer| {
         let wire = peer.inside(Wire::tap);
         let (mut announcer, list, start) = (Announcer::new().unwrap(), [announcement("fe80::100")], now());
@@ -87,12 +86,11 @@ async fn counting<T>(poll_count: &Cell<u32>, future: impl Future<Output = T>) ->
 }
 
 #[test]
-//=> a_claim_to_a_vip_is_received_and_other_traffic_causes_no_wake_up
-fn a_claim_to_an_address_that_is_served_is_heard_and_other_traffic_wakes_nobody() {
+fn a_claim_to_a_vip_is_received_and_other_traffic_causes_no_wake_up() {
     with_peer(|peer| {
         let hv0 = index("hv0");
         let vips: [IpAddr; 2] = ["10.0.0.100".parse().unwrap(), "fe80::100".parse().unwrap()];
-        wait(async {
+        block_on(async {
             let mut claims = Claims::default();
             claims.listen_for(vips.map(|address| (hv0, address)).into()).unwrap();
             let poll_count = Cell::new(0);

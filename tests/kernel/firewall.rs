@@ -10,7 +10,7 @@ use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::InterfaceAddress;
 use vrrpd_sys::kernel::Firewall;
 
-use crate::fixtures::{TIMEOUT, index, ip, wait, with_link};
+use crate::fixtures::{TIMEOUT, block_on, index, ip, with_link};
 
 const ONE: InstanceId = InstanceId(1);
 const TWO: InstanceId = InstanceId(2);
@@ -32,12 +32,12 @@ fn nft(arguments: &str) -> String {
 
 fn block(firewall: &mut Firewall, id: InstanceId, addresses: &[&str]) {
     let ticket = firewall.block(id, placed(addresses));
-    wait(firewall.wait_for(ticket)).unwrap();
+    block_on(firewall.wait_for(ticket)).unwrap();
 }
 
 fn unblock(firewall: &mut Firewall, id: InstanceId, addresses: &[&str]) {
     let ticket = firewall.unblock(id, placed(addresses));
-    wait(firewall.wait_for(ticket)).unwrap();
+    block_on(firewall.wait_for(ticket)).unwrap();
 }
 
 /// Polls a condition on the nftables ruleset until it holds.
@@ -74,14 +74,13 @@ fn an_address_of_two_instances_is_blocked_until_both_have_left_it() {
         assert!(nft("list ruleset").contains("192.0.2.1"));
         unblock(&mut firewall, ONE, &both);
         assert!(!nft("list ruleset").contains("192.0.2.1"));
-        wait(firewall.remove()).unwrap();
+        block_on(firewall.remove()).unwrap();
         assert_eq!(nft("list ruleset"), "");
     });
 }
 
 #[test]
-//=> a_flushed_ruleset_is_restored_immediately
-fn what_others_flush_is_put_back_at_once() {
+fn a_flushed_ruleset_is_restored_immediately() {
     with_link(|| {
         let mut firewall = Firewall::new(FirewallTable::default());
         block(&mut firewall, ONE, &["192.0.2.1", "2001:db8::1"]);
@@ -95,7 +94,7 @@ fn what_others_flush_is_put_back_at_once() {
         block(&mut firewall, ONE, &["192.0.2.3"]);
         assert!(nft("list ruleset").contains("192.0.2.1, 192.0.2.3"));
         nft("flush ruleset");
-        wait(firewall.remove()).unwrap();
+        block_on(firewall.remove()).unwrap();
         assert_eq!(nft("list ruleset"), "");
     });
 }
@@ -116,8 +115,7 @@ fn tables_of_others_may_come_and_go() {
 }
 
 #[test]
-//=> the_first_table_has_the_pending_addresses_and_no_leftovers
-fn the_first_table_has_what_will_follow_and_nothing_that_a_predecessor_left() {
+fn the_first_table_has_the_pending_addresses_and_no_leftovers() {
     with_link(|| {
         let mut predecessor = Firewall::new(FirewallTable::default());
         block(&mut predecessor, ONE, &["192.0.2.1", "2001:db8::1", "fe80::1"]);
@@ -139,8 +137,7 @@ fn the_first_table_has_what_will_follow_and_nothing_that_a_predecessor_left() {
 }
 
 #[test]
-//=> a_sweep_deletes_unused_tables
-fn a_sweep_deletes_what_nobody_wants() {
+fn a_sweep_deletes_unused_tables() {
     with_link(|| {
         let mut predecessor = Firewall::new(FirewallTable::default());
         block(&mut predecessor, ONE, &["192.0.2.1", "2001:db8::1"]);
@@ -156,8 +153,7 @@ fn a_sweep_deletes_what_nobody_wants() {
 }
 
 #[test]
-//=> new_settings_replace_the_table_and_keep_its_addresses
-fn other_settings_take_the_place_of_the_first_with_everything_in_it() {
+fn new_settings_replace_the_table_and_keep_its_addresses() {
     with_link(|| {
         let mut firewall = Firewall::new(FirewallTable::default());
         block(&mut firewall, ONE, &["192.0.2.1", "2001:db8::1"]);
@@ -186,8 +182,7 @@ fn thousands_of_addresses_are_blocked_in_one_transaction() {
 }
 
 #[test]
-//=> a_rejected_change_is_retried_with_the_next_one
-fn what_the_kernel_refuses_is_tried_again_with_the_next_order() {
+fn a_rejected_change_is_retried_with_the_next_one() {
     with_link(|| {
         let longest = FirewallTable { name: "x".repeat(300), ..FirewallTable::default() };
         let mut firewall = Firewall::new(longest);
@@ -200,13 +195,12 @@ fn what_the_kernel_refuses_is_tried_again_with_the_next_order() {
 }
 
 #[test]
-//=> vmac_rules_precede_the_interface_and_are_removed_with_it
-fn what_vmacs_must_not_say_is_known_before_they_exist_and_forgotten_with_them() {
+fn vmac_rules_precede_the_interface_and_are_removed_with_it() {
     with_link(|| {
         let mut firewall = Firewall::new(FirewallTable::default());
         let (four, six) = (vmac(Family::V4), vmac(Family::V6));
         let ticket = firewall.guard_all(std::slice::from_ref(&four));
-        wait(firewall.wait_for(ticket)).unwrap();
+        block_on(firewall.wait_for(ticket)).unwrap();
         let rules = nft("list ruleset");
         let wanted =
             "ip protocol igmp meta oifkind \"macvlan\" dup to ip daddr device oifname map @vmac_map drop";
@@ -224,7 +218,7 @@ fn what_vmacs_must_not_say_is_known_before_they_exist_and_forgotten_with_them() 
             &OwnInterface { name: IfName::new("vrrp6.51").unwrap(), ..six.clone() },
             Some("fe80::7".parse().unwrap()),
         );
-        wait(firewall.wait_for(ticket)).unwrap();
+        block_on(firewall.wait_for(ticket)).unwrap();
         let rules = nft("list ruleset");
         let wanted = [
             "\"vrrp.51\" : \"hv0\"",

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use vrrpd::units::IfIndex;
-use vrrpd_sys::kernel::{Fact, Monitor, OwnRemovals};
+use vrrpd_sys::kernel::{LinkChange, LinkMonitor, OwnRemovals};
 pub(crate) use vrrpd_test_support::command::ip;
 pub(crate) use vrrpd_test_support::namespace::Namespace;
 use vrrpd_test_support::namespace::write_sysctl;
@@ -24,14 +24,13 @@ fn namespace() -> Namespace {
 }
 
 /// Runs a test in a new namespace that has only `lo`.
-//=> in_namespace
-pub(crate) fn alone(test: impl FnOnce() + Send) {
+pub(crate) fn in_namespace(test: impl FnOnce() + Send) {
     namespace().inside(test);
 }
 
 /// Runs a test in a namespace that has both ends of the veth pair `hv0` and `peer0`, with carrier.
 pub(crate) fn with_link(test: impl FnOnce() + Send) {
-    alone(|| {
+    in_namespace(|| {
         ip("link add hv0 type veth peer name peer0");
         ip("link set peer0 up");
         ip("link set hv0 up");
@@ -64,10 +63,9 @@ pub(crate) fn with_peer(test: impl FnOnce(Namespace) + Send) {
 /// Waits for the IPv6 link-local address, which appears some time after the interface comes up.
 fn wait_for_link_local(device: &str) {
     let device = index(device);
-    let is_link_local =
-        |fact: &Fact| matches!(fact, Fact::Address(it) if it.interface == device && it.address.is_ipv6());
-    wait(async {
-        let (mut monitor, facts) = Monitor::start(OwnRemovals::default()).await.unwrap();
+    let is_link_local = |fact: &LinkChange| matches!(fact, LinkChange::Address(it) if it.interface == device && it.address.is_ipv6());
+    block_on(async {
+        let (mut monitor, facts) = LinkMonitor::start(OwnRemovals::default()).await.unwrap();
         let mut found = facts.iter().any(is_link_local);
         while !found {
             found = is_link_local(&monitor.next().await.unwrap());
@@ -76,8 +74,7 @@ fn wait_for_link_local(device: &str) {
 }
 
 /// Runs a future on this thread and panics if it times out.
-//=> block_on
-pub(crate) fn wait<F: Future>(work: F) -> F::Output {
+pub(crate) fn block_on<F: Future>(work: F) -> F::Output {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime
         .block_on(async { tokio::time::timeout(TIMEOUT, work).await.expect("the future completes in time") })

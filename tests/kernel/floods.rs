@@ -8,18 +8,17 @@ use vrrpd::packet::{Addresses, Advert, Authentication, ChecksumForm};
 use vrrpd::units::{AdvertInterval, Centiseconds, Family, Seconds, Vrid};
 use vrrpd_sys::kernel::{self, VrrpSockets};
 
-use crate::fixtures::{Namespace, ip, wait, with_peer};
-use crate::packets::{GROUP4, GROUP6, Heard, group, hear, transmission};
+use crate::fixtures::{Namespace, block_on, ip, with_peer};
+use crate::packets::{GROUP4, GROUP6, ReceivedPacket, group, receive, transmission};
 
 /// Number of packets that fit into the receive buffer.
 const BURST: usize = 200;
 
 #[test]
-//=> a_flood_of_an_unknown_vrid_is_filtered_temporarily_and_known_vrids_pass
-fn a_flood_of_an_unknown_virtual_router_is_kept_away_for_a_moment_and_hides_no_own_packet() {
+fn a_flood_of_an_unknown_vrid_is_filtered_temporarily_and_known_vrids_pass() {
     for (group_address, source, known) in [(GROUP4, "10.0.0.2", 51), (GROUP6, "fe80::2", 61)] {
         with_peer(move |peer| {
-            wait(async {
+            block_on(async {
                 let mut sockets = VrrpSockets::new().unwrap();
                 sockets.listen(&group("hv0", group_address)).unwrap();
                 let wanted = || Some([Vrid::new(known).unwrap()].into());
@@ -27,7 +26,7 @@ fn a_flood_of_an_unknown_virtual_router_is_kept_away_for_a_moment_and_hides_no_o
                 // former arrive.
                 let heard = |sockets: &mut VrrpSockets| {
                     peer.inside(move || {
-                        wait(async {
+                        block_on(async {
                             let mut sockets = VrrpSockets::new().unwrap();
                             let own = transmission(Some("peer0"), source, group_address);
                             let mut other = own.clone();
@@ -36,21 +35,21 @@ fn a_flood_of_an_unknown_virtual_router_is_kept_away_for_a_moment_and_hides_no_o
                             sockets.send(&own).unwrap();
                         });
                     });
-                    let is_own = |heard: &Heard| heard.payload[1] == known;
-                    std::iter::from_fn(|| Some(hear(sockets))).take_while(|heard| !is_own(heard)).count()
+                    let is_own = |heard: &ReceivedPacket| heard.payload[1] == known;
+                    std::iter::from_fn(|| Some(receive(sockets))).take_while(|heard| !is_own(heard)).count()
                 };
-                sockets.want(wanted());
+                sockets.set_local_vrids(wanted());
                 assert_eq!(heard(&mut sockets), BURST);
                 // A busy machine may need many attempts to send enough packets within one second.
                 assert!((0..1_000).any(|_| heard(&mut sockets) == 0), "{group_address}");
                 // A change of the VRIDs removes the filter, because the unknown VRID may now be configured.
-                sockets.want(None);
+                sockets.set_local_vrids(None);
                 assert_eq!(heard(&mut sockets), BURST);
-                sockets.want(wanted());
+                sockets.set_local_vrids(wanted());
                 assert!((0..1_000).any(|_| heard(&mut sockets) == 0), "{group_address}");
                 if let Some(deadline) = sockets.deadline() {
                     assert!(deadline <= kernel::now() + Duration::from_secs(1));
-                    kernel::rest_until(deadline).await;
+                    kernel::sleep_until(deadline).await;
                     assert!(sockets.try_receive().is_none());
                 }
                 assert_eq!(heard(&mut sockets), BURST, "a second later");
@@ -62,10 +61,8 @@ fn a_flood_of_an_unknown_virtual_router_is_kept_away_for_a_moment_and_hides_no_o
 /// A raw socket at the far end of the link that sends arbitrary bytes, and the sockets under test.
 struct Link {
     sender: Socket,
-    //=> endpoints
-    way: [IpAddr; 2],
-    //=> advert
-    usual: Advert,
+    endpoints: [IpAddr; 2],
+    advert: Advert,
     sockets: VrrpSockets,
 }
 
@@ -84,39 +81,37 @@ impl Link {
         let mut sockets = VrrpSockets::new().unwrap();
         sockets.listen(&group("hv0", GROUP4)).unwrap();
         // All 255 VRIDs give the longest possible filter.
-        sockets.want(Some((1..=255).filter_map(Vrid::new).collect()));
-        Self { sender, way: [usual.source, usual.destination], usual: usual.advert, sockets }
+        sockets.set_local_vrids(Some((1..=255).filter_map(Vrid::new).collect()));
+        Self { sender, endpoints: [usual.source, usual.destination], advert: usual.advert, sockets }
     }
 
     fn encode(&self, advert: &Advert, form: ChecksumForm) -> Vec<u8> {
         let mut message = Vec::new();
-        advert.encode(&Authentication::None, form, self.way[0], self.way[1], &mut message);
+        advert.encode(&Authentication::None, form, self.endpoints[0], self.endpoints[1], &mut message);
         message
     }
 
     /// Sends `messages` and returns those that are received.
-    //=> exchange
-    fn heard(&mut self, messages: &[Vec<u8>]) -> Vec<Vec<u8>> {
-        let last = self.encode(&self.usual, ChecksumForm::PseudoHeader);
+    fn exchange(&mut self, messages: &[Vec<u8>]) -> Vec<Vec<u8>> {
+        let last = self.encode(&self.advert, ChecksumForm::PseudoHeader);
         for message in messages.iter().chain([&last]) {
-            self.sender.send_to(message, &SocketAddr::new(self.way[1], 0).into()).unwrap();
+            self.sender.send_to(message, &SocketAddr::new(self.endpoints[1], 0).into()).unwrap();
         }
-        std::iter::repeat_with(|| hear(&mut self.sockets).payload)
+        std::iter::repeat_with(|| receive(&mut self.sockets).payload)
             .take_while(|heard| *heard != last)
             .collect()
     }
 
     fn flood(&mut self) -> usize {
-        let garbled = garbled(&self.encode(&self.usual, ChecksumForm::PseudoHeader));
-        self.heard(&vec![garbled; BURST]).len()
+        let garbled = garbled(&self.encode(&self.advert, ChecksumForm::PseudoHeader));
+        self.exchange(&vec![garbled; BURST]).len()
     }
 
     /// Like `exchange`, but while the filter is active. Retries, because the filter expires after one
     /// second.
-    //=> exchange_in_a_flood
-    fn heard_in_a_flood(&mut self, messages: &[Vec<u8>]) -> Vec<Vec<u8>> {
+    fn exchange_in_a_flood(&mut self, messages: &[Vec<u8>]) -> Vec<Vec<u8>> {
         let mut attempt = || {
-            let (before, heard, after) = (self.flood(), self.heard(messages), self.flood());
+            let (before, heard, after) = (self.flood(), self.exchange(messages), self.flood());
             (before == 0 && after == 0).then_some(heard)
         };
         (0..1_000).find_map(|_| attempt()).expect("the flood is filtered")
@@ -130,14 +125,13 @@ fn garbled(message: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-//=> a_flood_of_wrong_checksums_is_filtered_until_the_filter_is_removed
-fn a_flood_of_wrong_checksums_is_kept_away_and_each_is_heard_again_afterwards() {
+fn a_flood_of_wrong_checksums_is_filtered_until_the_filter_is_removed() {
     with_peer(|peer| {
-        wait(async {
+        block_on(async {
             let mut link = Link::new(&peer);
             assert_eq!(link.flood(), BURST);
             assert!((0..1_000).any(|_| link.flood() == 0));
-            link.sockets.want(None);
+            link.sockets.set_local_vrids(None);
             assert_eq!(link.flood(), BURST);
         });
     });
@@ -150,7 +144,7 @@ fn no_advert_of_any_length_or_form_is_lost_in_a_flood_of_wrong_checksums() {
     let forms =
         [(v2, ChecksumForm::PseudoHeader), (v3, ChecksumForm::PseudoHeader), (v3, ChecksumForm::MessageOnly)];
     with_peer(move |peer| {
-        wait(async {
+        block_on(async {
             let mut link = Link::new(&peer);
             for (count, (interval, form)) in
                 (0..=30).chain([255]).flat_map(|count| forms.map(|form| (count, form)))
@@ -158,12 +152,16 @@ fn no_advert_of_any_length_or_form_is_lost_in_a_flood_of_wrong_checksums() {
                 let addresses =
                     Addresses::new(Family::V4, (0..count).map(|nth| [223, 255, count, 255 - nth].into()))
                         .unwrap();
-                let right = link.encode(&Advert { interval, addresses, ..link.usual.clone() }, form);
+                let right = link.encode(&Advert { interval, addresses, ..link.advert.clone() }, form);
                 // The checksum covers neither padding nor a trailer.
                 let [padded, signed] = [2, 28].map(|more| [right.clone(), vec![0x5a; more]].concat());
                 let all = [right.clone(), padded, signed, garbled(&right)];
                 let through = if right.len() <= 96 { &all[..3] } else { &all };
-                assert_eq!(link.heard_in_a_flood(&all), through, "{count} addresses, {interval:?}, {form:?}");
+                assert_eq!(
+                    link.exchange_in_a_flood(&all),
+                    through,
+                    "{count} addresses, {interval:?}, {form:?}"
+                );
             }
         });
     });

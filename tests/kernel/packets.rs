@@ -11,7 +11,7 @@ use vrrpd_proto::engine::{Listen, ListenTo};
 use vrrpd_proto::vrrp::Transmission;
 use vrrpd_sys::kernel::{Contents, VrrpSockets};
 
-use crate::fixtures::{Namespace, alone, index, ip, wait, with_link, with_peer};
+use crate::fixtures::{Namespace, block_on, in_namespace, index, ip, with_link, with_peer};
 use crate::wire::{Wire, bytes, is_vrrp};
 
 pub(crate) const GROUP4: &str = "224.0.0.18";
@@ -63,13 +63,12 @@ fn unicast(interface: Option<IfIndex>, address: &str) -> Listen {
 
 /// Sends one advert from the namespace `from`.
 fn send(from: &Namespace, transmission: impl FnOnce() -> Transmission + Send + 'static) {
-    from.inside(|| wait(async { VrrpSockets::new().unwrap().send(&transmission()).unwrap() }));
+    from.inside(|| block_on(async { VrrpSockets::new().unwrap().send(&transmission()).unwrap() }));
 }
 
 /// The fields of a received packet that the tests inspect.
 #[derive(Debug, PartialEq)]
-//=> ReceivedPacket
-pub(crate) struct Heard {
+pub(crate) struct ReceivedPacket {
     listen: Listen,
     source: String,
     destination: String,
@@ -78,11 +77,10 @@ pub(crate) struct Heard {
     pub(crate) payload: Vec<u8>,
 }
 
-//=> try_receive
-fn try_hear(sockets: &mut VrrpSockets) -> Option<Heard> {
+fn try_receive(sockets: &mut VrrpSockets) -> Option<ReceivedPacket> {
     let received = sockets.try_receive()?;
     let datagram = received.datagram().unwrap();
-    Some(Heard {
+    Some(ReceivedPacket {
         listen: received.listen,
         source: datagram.source.to_string(),
         destination: datagram.destination.to_string(),
@@ -92,10 +90,9 @@ fn try_hear(sockets: &mut VrrpSockets) -> Option<Heard> {
     })
 }
 
-//=> receive
-pub(crate) fn hear(sockets: &mut VrrpSockets) -> Heard {
+pub(crate) fn receive(sockets: &mut VrrpSockets) -> ReceivedPacket {
     loop {
-        if let Some(incoming) = try_hear(sockets) {
+        if let Some(incoming) = try_receive(sockets) {
             return incoming;
         }
         let ready = poll(&mut [PollFd::new(sockets.as_fd(), PollFlags::POLLIN)], 20_000_u16);
@@ -107,7 +104,7 @@ pub(crate) fn hear(sockets: &mut VrrpSockets) -> Heard {
 async fn spurious_wake_ups(sockets: &mut VrrpSockets) -> u32 {
     let (mut woken, until) = (0, tokio::time::Instant::now() + Duration::from_millis(50));
     while tokio::time::timeout_at(until, sockets.readable()).await.is_ok() {
-        assert_eq!(try_hear(sockets), None);
+        assert_eq!(try_receive(sockets), None);
         woken += 1;
     }
     woken
@@ -117,7 +114,7 @@ async fn spurious_wake_ups(sockets: &mut VrrpSockets) -> u32 {
 fn an_ipv4_advert_on_the_wire_is_keepalived_s_byte_by_byte() {
     with_peer(|peer| {
         let wire = peer.inside(Wire::tap);
-        wait(async {
+        block_on(async {
             let advert = transmission(Some("hv0"), "10.0.0.1", GROUP4);
             VrrpSockets::new().unwrap().send(&advert).unwrap();
         });
@@ -131,7 +128,7 @@ fn an_ipv4_advert_on_the_wire_is_keepalived_s_byte_by_byte() {
 fn an_ipv6_advert_on_the_wire_is_keepalived_s_but_for_the_flow_label() {
     with_peer(|peer| {
         let wire = peer.inside(Wire::tap);
-        wait(async {
+        block_on(async {
             let advert = transmission(Some("hv0"), "fe80::ff:fe00:1", GROUP6);
             VrrpSockets::new().unwrap().send(&advert).unwrap();
         });
@@ -148,16 +145,15 @@ fn an_ipv6_advert_on_the_wire_is_keepalived_s_but_for_the_flow_label() {
 }
 
 #[test]
-//=> a_received_packet_has_its_addresses_and_hop_limit
-fn what_is_received_says_where_from_and_how_far() {
+fn a_received_packet_has_its_addresses_and_hop_limit() {
     with_peer(|peer| {
-        wait(async {
+        block_on(async {
             let mut sockets = VrrpSockets::new().unwrap();
             let (v4, v6) = (group("hv0", GROUP4), group("hv0", GROUP6));
             sockets.listen(&v4).unwrap();
             sockets.listen(&v6).unwrap();
             send(&peer, || transmission(Some("peer0"), "10.0.0.2", GROUP4));
-            let incoming = hear(&mut sockets);
+            let incoming = receive(&mut sockets);
             assert_eq!(
                 (incoming.listen, &*incoming.source, &*incoming.destination),
                 (v4, "10.0.0.2", GROUP4)
@@ -168,7 +164,7 @@ fn what_is_received_says_where_from_and_how_far() {
             );
 
             send(&peer, || transmission(Some("peer0"), "fe80::2", GROUP6));
-            let incoming = hear(&mut sockets);
+            let incoming = receive(&mut sockets);
             assert_eq!((incoming.listen, &*incoming.source, &*incoming.destination), (v6, "fe80::2", GROUP6));
             assert_eq!(
                 (incoming.hop_limit, incoming.claimed_len, incoming.payload.len()),
@@ -182,7 +178,7 @@ fn what_is_received_says_where_from_and_how_far() {
 #[test]
 fn an_ipv4_packet_is_handed_out_with_its_header() {
     with_peer(|peer| {
-        wait(async {
+        block_on(async {
             let mut sockets = VrrpSockets::new().unwrap();
             sockets.listen(&group("hv0", GROUP4)).unwrap();
             send(&peer, || transmission(Some("peer0"), "10.0.0.1", GROUP4));
@@ -196,24 +192,23 @@ fn an_ipv4_packet_is_handed_out_with_its_header() {
 }
 
 #[test]
-//=> packets_of_two_interfaces_are_distinguished
-fn packets_of_two_interfaces_are_told_apart() {
-    alone(|| {
+fn packets_of_two_interfaces_are_distinguished() {
+    in_namespace(|| {
         for (device, other) in [("left0", "left1"), ("right0", "right1")] {
             ip(&format!("link add {device} type veth peer name {other}"));
             ip(&format!("link set {device} up"));
             // The interface gets its carrier at once, so it can send immediately.
             ip(&format!("link set {other} up"));
         }
-        wait(async {
+        block_on(async {
             let mut sockets = VrrpSockets::new().unwrap();
             let (left, right) = (group("left0", GROUP4), group("right0", GROUP4));
             sockets.listen(&left).unwrap();
             sockets.listen(&right).unwrap();
             for (device, want) in [("left1", left), ("right1", right), ("left1", left)] {
                 sockets.send(&transmission(Some(device), "10.0.0.2", GROUP4)).unwrap();
-                assert_eq!(hear(&mut sockets).listen, want, "sent into {device}");
-                assert_eq!(try_hear(&mut sockets), None);
+                assert_eq!(receive(&mut sockets).listen, want, "sent into {device}");
+                assert_eq!(try_receive(&mut sockets), None);
             }
         });
     });
@@ -224,7 +219,7 @@ fn a_unicast_source_need_not_exist_yet() {
     for (address, source, length) in [("192.0.2.1", "192.0.2.2", 24), ("2001:db8::1", "2001:db8::2", 64)] {
         for bound in [true, false] {
             with_peer(move |peer| {
-                wait(async {
+                block_on(async {
                     let mut sockets = VrrpSockets::new().unwrap();
                     let listen = unicast(bound.then(|| index("hv0")), address);
                     sockets.listen(&listen).unwrap();
@@ -233,7 +228,7 @@ fn a_unicast_source_need_not_exist_yet() {
                     let other = format!("addr add {source}/{length} dev peer0 {nodad}");
                     peer.inside(move || ip(&other));
                     send(&peer, move || transmission(None, source, address));
-                    let incoming = hear(&mut sockets);
+                    let incoming = receive(&mut sockets);
                     assert_eq!(incoming.listen, listen);
                     assert_eq!((&*incoming.source, &*incoming.destination), (source, address));
                     // IPv4 unicast is sent with TTL 255, IPv6 unicast with the system's default hop limit.
@@ -243,7 +238,7 @@ fn a_unicast_source_need_not_exist_yet() {
                         hop_limit: Some(17),
                         ..transmission(Some("peer0"), source, address)
                     });
-                    assert_eq!(hear(&mut sockets).hop_limit, Some(17));
+                    assert_eq!(receive(&mut sockets).hop_limit, Some(17));
                 });
             });
         }
@@ -251,15 +246,14 @@ fn a_unicast_source_need_not_exist_yet() {
 }
 
 #[test]
-//=> a_unicast_socket_receives_for_every_local_address_and_no_group
-fn a_unicast_socket_hears_what_goes_to_any_own_address_and_to_no_group() {
+fn a_unicast_socket_receives_for_every_local_address_and_no_group() {
     let cases = [
         (GROUP4, "192.0.2.9", ["192.0.2.1", "192.0.2.2", "198.51.100.1"], 24),
         (GROUP6, "fe80::9", ["2001:db8::1", "2001:db8::2", "fe80::1:1"], 64),
     ];
     for (group_address, from, own, length) in cases {
         with_peer(move |peer| {
-            wait(async {
+            block_on(async {
                 let mut sockets = VrrpSockets::new().unwrap();
                 let listen = unicast(Some(index("hv0")), own[0]);
                 sockets.listen(&listen).unwrap();
@@ -273,9 +267,9 @@ fn a_unicast_socket_hears_what_goes_to_any_own_address_and_to_no_group() {
                     let route = format!("route replace {address} dev peer0");
                     peer.inside(move || ip(&route));
                     send(&peer, move || transmission(Some("peer0"), from, group_address));
-                    assert_eq!(hear(&mut others).destination, group_address);
+                    assert_eq!(receive(&mut others).destination, group_address);
                     send(&peer, move || transmission(Some("peer0"), from, address));
-                    assert_eq!(hear(&mut sockets).destination, address);
+                    assert_eq!(receive(&mut sockets).destination, address);
                 }
             });
         });
@@ -286,7 +280,7 @@ fn a_unicast_socket_hears_what_goes_to_any_own_address_and_to_no_group() {
 fn an_advert_leaves_from_an_address_that_the_host_does_not_have() {
     for (foreign, receiver, length) in [("192.0.2.9", "192.0.2.1", 24), ("2001:db8::9", "2001:db8::1", 64)] {
         with_peer(move |peer| {
-            wait(async {
+            block_on(async {
                 let mut sockets = VrrpSockets::new().unwrap();
                 let listen = unicast(Some(index("hv0")), receiver);
                 sockets.listen(&listen).unwrap();
@@ -295,17 +289,16 @@ fn an_advert_leaves_from_an_address_that_the_host_does_not_have() {
                 let route = format!("route add {receiver} dev peer0");
                 peer.inside(move || ip(&route));
                 send(&peer, move || transmission(Some("peer0"), foreign, receiver));
-                assert_eq!(hear(&mut sockets).source, foreign);
+                assert_eq!(receive(&mut sockets).source, foreign);
             });
         });
     }
 }
 
 #[test]
-//=> our_own_multicast_is_not_received
-fn our_own_multicast_is_not_heard() {
+fn our_own_multicast_is_not_received() {
     with_peer(|peer| {
-        wait(async {
+        block_on(async {
             let mut sockets = VrrpSockets::new().unwrap();
             for (group_address, own, other) in
                 [(GROUP4, "10.0.0.1", "10.0.0.2"), (GROUP6, "fe80::1", "fe80::2")]
@@ -313,7 +306,7 @@ fn our_own_multicast_is_not_heard() {
                 sockets.listen(&group("hv0", group_address)).unwrap();
                 sockets.send(&transmission(Some("hv0"), own, group_address)).unwrap();
                 send(&peer, move || transmission(Some("peer0"), other, group_address));
-                assert_eq!(hear(&mut sockets).source, other);
+                assert_eq!(receive(&mut sockets).source, other);
             }
         });
     });
@@ -322,7 +315,7 @@ fn our_own_multicast_is_not_heard() {
 #[test]
 fn all_that_waits_is_handed_out_without_the_runtime_and_the_next_packet_wakes_it() {
     with_peer(|peer| {
-        wait(async {
+        block_on(async {
             let mut sockets = VrrpSockets::new().unwrap();
             sockets.listen(&group("hv0", GROUP4)).unwrap();
             for round in 0..3 {
@@ -332,15 +325,15 @@ fn all_that_waits_is_handed_out_without_the_runtime_and_the_next_packet_wakes_it
                     wire.next(is_vrrp);
                 }
                 // There is no await between the arrival of the packets and this point.
-                let handed_out = std::iter::from_fn(|| try_hear(&mut sockets)).count();
+                let handed_out = std::iter::from_fn(|| try_receive(&mut sockets)).count();
                 assert_eq!(handed_out, 5, "round {round}");
                 send(&peer, || transmission(Some("peer0"), "10.0.0.3", GROUP4));
                 sockets.readable().await.unwrap();
                 assert_eq!(
-                    try_hear(&mut sockets).map(|incoming| incoming.source).as_deref(),
+                    try_receive(&mut sockets).map(|incoming| incoming.source).as_deref(),
                     Some("10.0.0.3")
                 );
-                assert_eq!(try_hear(&mut sockets), None);
+                assert_eq!(try_receive(&mut sockets), None);
                 let woken = spurious_wake_ups(&mut sockets).await;
                 assert!(woken < 5, "round {round}: woken {woken} times for nothing");
             }
@@ -349,10 +342,9 @@ fn all_that_waits_is_handed_out_without_the_runtime_and_the_next_packet_wakes_it
 }
 
 #[test]
-//=> unlisten_stops_reception_and_listen_resumes_it
-fn after_unlisten_nothing_is_heard_and_listening_again_works() {
+fn unlisten_stops_reception_and_listen_resumes_it() {
     with_peer(|peer| {
-        wait(async {
+        block_on(async {
             let mut sockets = VrrpSockets::new().unwrap();
             let listen = group("hv0", GROUP4);
             sockets.listen(&listen).unwrap();
@@ -362,19 +354,18 @@ fn after_unlisten_nothing_is_heard_and_listening_again_works() {
             let wire = Wire::tap();
             send(&peer, || transmission(Some("peer0"), "10.0.0.2", GROUP4));
             wire.next(is_vrrp);
-            assert_eq!(try_hear(&mut sockets), None);
+            assert_eq!(try_receive(&mut sockets), None);
             sockets.listen(&listen).unwrap();
             send(&peer, || transmission(Some("peer0"), "10.0.0.3", GROUP4));
-            assert_eq!(hear(&mut sockets).source, "10.0.0.3");
+            assert_eq!(receive(&mut sockets).source, "10.0.0.3");
         });
     });
 }
 
 #[test]
-//=> a_deleted_link_causes_no_busy_loop_and_cannot_be_listened_to
-fn a_link_that_vanishes_keeps_nobody_awake_and_cannot_be_listened_to() {
+fn a_deleted_link_causes_no_busy_loop_and_cannot_be_listened_to() {
     with_link(|| {
-        wait(async {
+        block_on(async {
             let mut sockets = VrrpSockets::new().unwrap();
             let listen =
                 [group("hv0", GROUP4), group("hv0", GROUP6), unicast(Some(index("hv0")), "192.0.2.1")];
@@ -393,10 +384,9 @@ fn a_link_that_vanishes_keeps_nobody_awake_and_cannot_be_listened_to() {
 }
 
 #[test]
-//=> a_failed_send_returns_an_error_without_blocking
-fn what_cannot_be_sent_is_an_error_and_not_a_wait() {
+fn a_failed_send_returns_an_error_without_blocking() {
     with_link(|| {
-        wait(async {
+        block_on(async {
             let mut sockets = VrrpSockets::new().unwrap();
             let gone = IfIndex::new(4_000_000);
             for (source, destination) in [("10.0.0.1", GROUP4), ("fe80::1", GROUP6)] {

@@ -8,7 +8,7 @@ use vrrpd::config::model::{ReceiveBuffer, TrackProcess};
 use vrrpd::units::Weight;
 use vrrpd_sys::kernel::ProcessWatch;
 
-use crate::fixtures::wait;
+use crate::fixtures::block_on;
 
 /// Also run inside a PID namespace by the next test.
 #[test]
@@ -37,7 +37,7 @@ fn the_end_of_a_process_is_noticed() {
     assert_eq!(initial.iter().map(|fact| fact.count).collect::<Vec<_>>(), [1]);
     sleeper.kill().unwrap();
     sleeper.wait().unwrap();
-    assert_eq!(wait(watch.next()).count, 0);
+    assert_eq!(block_on(watch.next()).count, 0);
 }
 
 #[test]

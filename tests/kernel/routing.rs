@@ -10,7 +10,7 @@ use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::{InterfaceRoute, Routing};
 use vrrpd_sys::kernel::{RoutingError, RoutingTables};
 
-use crate::fixtures::{index, ip, wait, with_link};
+use crate::fixtures::{block_on, index, ip, with_link};
 
 fn route(to: &str, change: impl FnOnce(&mut Route)) -> Routing {
     let (address, length) = to.split_once('/').unwrap();
@@ -39,10 +39,9 @@ fn batch(lines: impl Iterator<Item = String>) {
 }
 
 #[test]
-//=> foreign_removals_are_reported_and_our_own_are_not
-fn what_others_remove_is_told_and_our_own_removals_are_not() {
+fn foreign_removals_are_reported_and_our_own_are_not() {
     with_link(|| {
-        wait(async {
+        block_on(async {
             let mut tables = RoutingTables::new().unwrap();
             tables.watch(true).unwrap();
             let kept = route("2001:db8:9::/48", |_| {});
@@ -78,10 +77,9 @@ fn what_others_remove_is_told_and_our_own_removals_are_not() {
 }
 
 #[test]
-//=> removals_are_detected_despite_lost_notifications
-fn what_is_removed_while_notices_are_lost_is_found_by_reading_the_tables() {
+fn removals_are_detected_despite_lost_notifications() {
     with_link(|| {
-        wait(async {
+        block_on(async {
             let mut tables = RoutingTables::new().unwrap();
             tables.watch(true).unwrap();
             let ours = [route("10.1.0.0/16", |_| {}), rule(5), route("2001:db8:9::/48", |_| {}), rule(6)];
@@ -106,8 +104,7 @@ fn what_is_removed_while_notices_are_lost_is_found_by_reading_the_tables() {
 }
 
 #[test]
-//=> a_rejected_route_has_the_kernel_s_message_and_is_retried_until_removed
-fn a_refusal_carries_the_kernel_s_words_and_is_tried_again_until_nobody_wants_it() {
+fn a_rejected_route_has_the_kernel_s_message_and_is_retried_until_removed() {
     with_link(|| {
         let mut tables = RoutingTables::new().unwrap();
         let gateway = route("10.1.0.0/16", |route| {
@@ -141,8 +138,7 @@ fn a_refusal_carries_the_kernel_s_words_and_is_tried_again_until_nobody_wants_it
 }
 
 #[test]
-//=> an_existing_route_is_adopted_but_add_fails_next_to_a_different_one
-fn what_is_there_is_adopted_but_add_is_refused_beside_another() {
+fn an_existing_route_is_adopted_but_add_fails_next_to_a_different_one() {
     with_link(|| {
         let mut tables = RoutingTables::new().unwrap();
         let alone = [route("10.1.0.0/16", |route| route.placing = Placing::Add), rule(5)];
@@ -157,8 +153,7 @@ fn what_is_there_is_adopted_but_add_is_refused_beside_another() {
 }
 
 #[test]
-//=> a_route_stays_until_its_replacement_is_added
-fn a_route_stands_until_the_next_one_to_its_destination_takes_its_place() {
+fn a_route_stays_until_its_replacement_is_added() {
     with_link(|| {
         let mut tables = RoutingTables::new().unwrap();
         ip("address add 192.0.2.1/24 dev hv0");
@@ -172,21 +167,21 @@ fn a_route_stands_until_the_next_one_to_its_destination_takes_its_place() {
             let shown = || ip(&format!("{family} route show proto 18"));
             let (old, new) = ([through(to, one)], [through(to, two)]);
             add(&mut tables, &old);
-            assert_eq!(tables.give_way(None, &old, new.iter()), []);
+            assert_eq!(tables.remove_or_replace(None, &old, new.iter()), []);
             assert!(shown().contains(one), "{}", shown());
             add(&mut tables, &new);
             assert!(shown().contains(two) && !shown().contains(one), "{}", shown());
 
             // If the kernel rejects the replacement, the old route is removed too.
             let unreachable = [through(to, if family == "-4" { "198.51.100.1" } else { "2001:db8:77::1" })];
-            assert_eq!(tables.give_way(None, &new, unreachable.iter()), []);
+            assert_eq!(tables.remove_or_replace(None, &new, unreachable.iter()), []);
             assert_eq!(tables.add(Instant::ZERO, None, &unreachable).len(), 1);
             assert_eq!(shown(), "");
             assert_eq!(tables.remove(None, &unreachable), []);
 
             // The old route is also removed if the replacement is withdrawn before it is added.
             add(&mut tables, &old);
-            assert_eq!(tables.give_way(None, &old, new.iter()), []);
+            assert_eq!(tables.remove_or_replace(None, &old, new.iter()), []);
             assert_eq!(tables.remove(None, &new), []);
             assert_eq!(shown(), "");
 
@@ -194,7 +189,7 @@ fn a_route_stands_until_the_next_one_to_its_destination_takes_its_place() {
             // replace either.
             let both = [through(to, one), through(to, two)];
             add(&mut tables, &both);
-            assert_eq!(tables.give_way(None, &both[..1], both[1..].iter()), []);
+            assert_eq!(tables.remove_or_replace(None, &both[..1], both[1..].iter()), []);
             assert!(!shown().contains(one), "{}", shown());
             assert_eq!(tables.remove(None, &both), []);
             assert_eq!(shown(), "");
@@ -204,8 +199,7 @@ fn a_route_stands_until_the_next_one_to_its_destination_takes_its_place() {
 
 /// Whichever holder removes its entry first, the other's entry stays until it is removed too.
 #[test]
-//=> an_entry_of_two_holders_stays_until_both_remove_it
-fn what_two_want_in_whatever_words_stays_until_both_have_given_it_up() {
+fn an_entry_of_two_holders_stays_until_both_remove_it() {
     let via = |to: &str, gateway: &str| {
         let gateway = gateway.parse().unwrap();
         route(to, |route| route.gateway = Some(gateway))

@@ -10,7 +10,7 @@ use vrrpd::config::model::{InitialContent, TrackFile};
 use vrrpd::units::Weight;
 use vrrpd_sys::kernel::{FileWatch, write_initial_contents};
 
-use crate::fixtures::wait;
+use crate::fixtures::block_on;
 
 /// A mount on which every access blocks until this value is dropped.
 struct DeadServer<'f> {
@@ -42,15 +42,14 @@ fn block(path: &Path, initial: Option<InitialContent>) -> TrackFile {
 }
 
 #[test]
-//=> a_dead_file_server_does_not_block_other_files
-fn a_dead_file_server_keeps_nobody_from_other_files() {
+fn a_dead_file_server_does_not_block_other_files() {
     let (remote, local) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     let server = DeadServer::mount(remote.path());
     let path = local.path().join("number");
     let initial = |value| Some(InitialContent { value, overwrite: false });
     let files = [block(&remote.path().join("number"), initial(4)), block(&path, initial(5))];
     let began = Instant::now();
-    wait(async {
+    block_on(async {
         write_initial_contents(&files);
         let (mut watch, reported) = FileWatch::start(&files);
         let reported: Vec<_> = reported.into_iter().map(|fact| (fact.path, fact.value)).collect();

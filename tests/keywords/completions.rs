@@ -7,12 +7,11 @@ use clap::{Arg, Command, ValueHint};
 use clap_complete::{Shell, generate};
 use vrrpd::cli::{ProgramName, definition, parse};
 
-use crate::fresh;
+use crate::assert_up_to_date;
 
 /// Options that accept one of a few values. The program validates them itself, so clap does not know the
 /// values.
-//=> OPTION_VALUES
-const WORDS: &[(&str, &[&str])] = &[
+const OPTION_VALUES: &[(&str, &[&str])] = &[
     ("signum", &["STOP", "RELOAD", "DATA", "STATS", "STATS_CLEAR", "JSON"]),
     ("list_keywords", &["json"]),
     ("message_format", &["human", "short", "json", "log"]),
@@ -21,7 +20,7 @@ const WORDS: &[(&str, &[&str])] = &[
 /// Returns the command line definition with completion hints: fixed values, file names where a file is
 /// expected, and otherwise none.
 fn command() -> Command {
-    let with_words = WORDS.iter().fold(definition(ProgramName::Vrrpd), |command, (id, words)| {
+    let with_words = OPTION_VALUES.iter().fold(definition(ProgramName::Vrrpd), |command, (id, words)| {
         command.mut_arg(id, |arg| arg.value_parser(PossibleValuesParser::new(*words)))
     });
     let without_file_names = |arg: Arg| match arg.get_value_hint() {
@@ -34,9 +33,8 @@ fn command() -> Command {
 }
 
 #[test]
-//=> completed_values_are_accepted
-fn the_words_that_shells_offer_are_taken() {
-    for (id, words) in WORDS {
+fn completed_values_are_accepted() {
+    for (id, words) in OPTION_VALUES {
         for word in *words {
             let option = format!("--{}={word}", id.replace('_', "-"));
             let refused = parse(ProgramName::Vrrpd, [OsString::from(&option), "-t".into()])
@@ -52,6 +50,6 @@ fn the_completions_of_the_shells_are_fresh() {
     for (shell, file) in [(Shell::Bash, "vrrpd.bash"), (Shell::Zsh, "_vrrpd"), (Shell::Fish, "vrrpd.fish")] {
         let mut text = Vec::new();
         generate(shell, &mut command(), "vrrpd", &mut text);
-        fresh(&format!("packaging/completions/{file}"), &String::from_utf8(text).unwrap());
+        assert_up_to_date(&format!("packaging/completions/{file}"), &String::from_utf8(text).unwrap());
     }
 }

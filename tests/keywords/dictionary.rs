@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use vrrpd::config::keywords;
 
-use crate::fresh;
+use crate::assert_up_to_date;
 
 /// Dictionary entries that are not keywords.
 const OTHERS: &[&str] = &[
@@ -60,5 +60,5 @@ fn the_dictionary_of_the_fuzz_targets_has_every_keyword() {
     let words = words.iter().map(String::as_str).chain(OTHERS.iter().copied());
     let lines: Vec<String> = words.map(|word| format!("\"{word}\"\n")).collect();
     let made = format!("# Made by UPDATE=1 cargo test --release --test keywords\n{}", lines.concat());
-    fresh("tests/fuzz/keywords.dict", &made);
+    assert_up_to_date("tests/fuzz/keywords.dict", &made);
 }

@@ -23,8 +23,7 @@ const KEEPALIVED: &str = include_str!("keywords.tsv");
 const WITHOUT_TABLE: &[&str] = &["vrrp_track_file"];
 
 /// vrrpd's own keywords as (block, keyword, description). Configurations prefix them with `@vrrpd`.
-//=> OWN_KEYWORDS
-const OURS_ALONE: &[(&str, &str, &str)] = &[
+const OWN_KEYWORDS: &[(&str, &str, &str)] = &[
     (
         "virtual_server/real_server/SSL_GET",
         "sni_name",
@@ -212,7 +211,7 @@ fn the_tables_have_keepalived_s_keywords_and_no_others() {
         wrong.extend(known.difference(names).map(|name| format!("`{name}` is missing in {block}")));
         let others = names
             .difference(known)
-            .filter(|name| !OURS_ALONE.iter().any(|(home, own, _)| block == home && *name == own));
+            .filter(|name| !OWN_KEYWORDS.iter().any(|(home, own, _)| block == home && *name == own));
         wrong.extend(others.map(|name| format!("keepalived has no `{name}` in {block}")));
     }
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
@@ -227,18 +226,17 @@ fn every_block_has_a_table_or_is_listed_as_one_without() {
 
 #[test]
 fn the_page_of_lints_is_fresh() {
-    fresh("docs/lints.md", &lints::page());
+    assert_up_to_date("docs/lints.md", &lints::page());
 }
 
 #[test]
 fn the_page_of_keywords_is_fresh() {
-    fresh("docs/keywords.md", &page::page(&keywords()));
+    assert_up_to_date("docs/keywords.md", &page::page(&keywords()));
 }
 
 /// Asserts that the generated `file` contains `text`. With `UPDATE=1` in the environment, writes the file
 /// first.
-//=> assert_up_to_date
-fn fresh(file: &str, text: &str) {
+fn assert_up_to_date(file: &str, text: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
     if std::env::var_os("UPDATE").is_some() {
         fs::write(&path, text).unwrap();

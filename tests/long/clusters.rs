@@ -12,10 +12,8 @@ use tempfile::TempDir;
 
 /// CPU time limits for the check and for the simulation. Unlike wall time, CPU time does not depend on other
 /// load.
-//=> MAX_CPU_TIME
-const MOST: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(20)];
-//=> MAX_MEMORY_MB
-const MOST_MEMORY: i64 = 500;
+const MAX_CPU_TIME: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(20)];
+const MAX_MEMORY_MB: i64 = 500;
 
 fn files(directory: &Path, nodes: usize, instances: usize) -> Vec<PathBuf> {
     let file = |node: usize| {
@@ -46,12 +44,11 @@ fn used(usage: &Usage) -> (Duration, i64) {
 
 /// Both measurements are in one test, because `getrusage` sums over all children of the process.
 #[test]
-//=> large_clusters_are_checked_and_simulated_within_limits
-fn a_pipeline_does_not_wait_for_large_clusters() {
+fn large_clusters_are_checked_and_simulated_within_limits() {
     let directory = TempDir::new().unwrap();
     let (check, simulate) = (["--check-config", "--cluster"], ["--simulate", "--for=1h"]);
     for ((arguments, (nodes, instances)), limit) in
-        [(check, (1_000, 10)), (simulate, (5, 100))].into_iter().zip(MOST)
+        [(check, (1_000, 10)), (simulate, (5, 100))].into_iter().zip(MAX_CPU_TIME)
     {
         let files = files(directory.path(), nodes, instances);
         let (before, _) = used(&getrusage(UsageWho::RUSAGE_CHILDREN).unwrap());
@@ -60,7 +57,7 @@ fn a_pipeline_does_not_wait_for_large_clusters() {
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         println!("{arguments:?}: {:?}, {memory} MB", after - before);
         assert!(
-            after - before < limit && memory < MOST_MEMORY,
+            after - before < limit && memory < MAX_MEMORY_MB,
             "{arguments:?}: {:?}, {memory} MB",
             after - before
         );

@@ -6,7 +6,7 @@ use std::time::Duration;
 use vrrpd::config::model::Preemption;
 use vrrpd::units::Instant;
 use vrrpd_proto::vrrp::State;
-use vrrpd_simulate::lan::{Life, Random};
+use vrrpd_simulate::lan::{HostState, Random};
 
 use crate::harness::conf::{Conf, pick, prio, secs, us};
 use crate::harness::lan::Lan;
@@ -51,8 +51,7 @@ fn mixed(rng: &mut Random) -> Conf {
 }
 
 /// Adds one random option to a node's configuration, or none.
-//=> with_random_option
-fn habits(rng: &mut Random, conf: Conf) -> Conf {
+fn with_random_option(rng: &mut Random, conf: Conf) -> Conf {
     match rng.below(10) {
         0 | 1 => conf.nopreempt(),
         2 => {
@@ -71,8 +70,7 @@ fn habits(rng: &mut Random, conf: Conf) -> Conf {
 struct Run {
     lan: Lan,
     /// Time within which the LAN must settle after all faults are repaired.
-    //=> settle_time
-    patience: Duration,
+    settle_time: Duration,
     longest_interval: Duration,
 }
 
@@ -84,7 +82,7 @@ fn ten_thousand_hours_of_faults_break_no_rule() {
         std::thread::scope(|scope| {
             for thread in 0..THREADS {
                 let (simulated, events) = (&simulated, &events);
-                scope.spawn(move || live(kind, thread, simulated, events));
+                scope.spawn(move || run_share(kind, thread, simulated, events));
             }
         });
         let hours = (simulated.load(Ordering::Relaxed) - before) / 3_600;
@@ -96,8 +94,7 @@ fn ten_thousand_hours_of_faults_break_no_rule() {
 }
 
 /// Runs one thread's share of a kind of LAN, one seed after another.
-//=> run_share
-fn live(kind: &Kind, thread: u64, simulated: &AtomicU64, events: &AtomicU64) {
+fn run_share(kind: &Kind, thread: u64, simulated: &AtomicU64, events: &AtomicU64) {
     let share = kind.hours * 3_600 / THREADS + 1;
     let mut lived = 0;
     let mut seed = thread;
@@ -105,10 +102,10 @@ fn live(kind: &Kind, thread: u64, simulated: &AtomicU64, events: &AtomicU64) {
         let mut run = Run::new(kind, seed);
         let start = run.lan.now();
         for _ in 0..8 {
-            run.trouble();
+            run.inject_faults();
             run.repair();
             run.settle();
-            run.calm();
+            run.stay_idle();
         }
         let seconds = run.lan.now().since(start).as_secs();
         lived += seconds;
@@ -125,7 +122,7 @@ impl Run {
         let confs: Vec<Conf> = (0..nodes)
             .map(|_| {
                 let conf = (kind.conf)(&mut rng);
-                habits(&mut rng, conf)
+                with_random_option(&mut rng, conf)
             })
             .collect();
         let longest_interval = confs.iter().map(|conf| conf.interval.duration()).max().unwrap_or_default();
@@ -141,12 +138,11 @@ impl Run {
         lan.set_lateness(pick(&mut rng, &[Duration::ZERO, us(300), us(3_000)]));
         // Covers a start, the longest master down interval, the preempt delay, a second master down interval,
         // and a stalled master's listening period.
-        Self { lan, patience: longest_interval * 12 + longest_delay + secs(10), longest_interval }
+        Self { lan, settle_time: longest_interval * 12 + longest_delay + secs(10), longest_interval }
     }
 
     /// Injects up to six faults, with a random pause after each.
-    //=> inject_faults
-    fn trouble(&mut self) {
+    fn inject_faults(&mut self) {
         for _ in 0..1 + self.lan.rng().below(6) {
             self.one_fault();
             let scale = pick(self.lan.rng(), &[1, 3, 8]);
@@ -161,19 +157,19 @@ impl Run {
         let other = (node + 1 + self.lan.rng().below(nodes - 1)) % nodes;
         let kind = self.lan.rng().below(15);
         let lan = &mut self.lan;
-        let life = lan.host(node).life();
+        let life = lan.host(node).state();
         match (kind, life) {
-            (0, Life::Off | Life::Stopped) => lan.start(node),
+            (0, HostState::Off | HostState::Stopped) => lan.start(node),
             (0 | 1, _) => {
                 lan.crash(node);
             }
-            (2, Life::Running) => {
+            (2, HostState::Running) => {
                 lan.stop(node);
             }
-            (3 | 4, Life::Running) => lan.pause(node),
-            (3 | 4, Life::Paused) => lan.wake(node),
-            (5, Life::Running) => lan.kill_worker(node),
-            (5, Life::WorkerDead) => lan.respawn_worker(node),
+            (3 | 4, HostState::Running) => lan.pause(node),
+            (3 | 4, HostState::Paused) => lan.wake(node),
+            (5, HostState::Running) => lan.kill_worker(node),
+            (5, HostState::WorkerDead) => lan.respawn_worker(node),
             (6, _) => lan.toggle_link(node),
             (7, _) => {
                 lan.cut(node, other);
@@ -185,20 +181,20 @@ impl Run {
                 lan.connectivity_changed();
             }
             (9, _) => lan.network().loss = pick(lan.rng(), &[50, 300, 700]),
-            (10, Life::Running) => {
+            (10, HostState::Running) => {
                 let held = lan.host(node).addresses().next();
-                held.into_iter().for_each(|address| lan.take_away(node, address));
+                held.into_iter().for_each(|address| lan.remove_address(node, address));
             }
-            (11, Life::Running) => {
+            (11, HostState::Running) => {
                 let conf = lan.nodes[node].conf.clone();
                 lan.reload(node, conf);
             }
-            (12, Life::Running) if lan.nodes[node].conf.priority != 255 => {
+            (12, HostState::Running) if lan.nodes[node].conf.priority != 255 => {
                 let priority = random_priority(lan.rng());
                 let conf = lan.nodes[node].conf.clone().priority(priority);
                 lan.reload(node, conf);
             }
-            (13, Life::Running) => {
+            (13, HostState::Running) => {
                 // The worker is replaced before any peer can notice.
                 lan.kill_worker(node);
                 lan.respawn_worker(node);
@@ -219,12 +215,12 @@ impl Run {
         lan.connectivity_changed();
         for node in 0..lan.nodes.len() {
             lan.set_script(node, true);
-            lan.mend_link(node);
-            match lan.host(node).life() {
-                Life::Off | Life::Stopped => lan.start(node),
-                Life::Paused | Life::Suspended => lan.wake(node),
-                Life::WorkerDead => lan.respawn_worker(node),
-                Life::Running => {}
+            lan.restore_link(node);
+            match lan.host(node).state() {
+                HostState::Off | HostState::Stopped => lan.start(node),
+                HostState::Paused | HostState::Suspended => lan.wake(node),
+                HostState::WorkerDead => lan.respawn_worker(node),
+                HostState::Running => {}
             }
         }
         lan.connectivity_changed();
@@ -232,7 +228,7 @@ impl Run {
 
     /// Waits for the LAN to settle, and asserts that the correct node is the only master.
     fn settle(&mut self) {
-        self.lan.run_for(self.patience);
+        self.lan.run_for(self.settle_time);
         let lan = &self.lan;
         let [master] = lan.masters()[..] else { lan.fail("one master is needed") };
         for node in 0..lan.nodes.len() {
@@ -247,8 +243,7 @@ impl Run {
     }
 
     /// Runs without faults, and asserts that the master does not change and keeps advertising.
-    //=> stay_idle
-    fn calm(&mut self) {
+    fn stay_idle(&mut self) {
         let (before, claims): (Instant, usize) = (self.lan.now(), self.lan.claims.len());
         let master = self.lan.masters();
         let time = self.longest_interval * 200 + self.lan.rng().up_to(self.longest_interval * 200);

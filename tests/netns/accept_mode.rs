@@ -16,13 +16,12 @@ use crate::bench::Bench;
 use crate::forged::neighbour_advertisement;
 use crate::known_differences::differs;
 use crate::lab::Lab;
-use crate::node::{Node, Place, Program};
-use crate::pair::{Pair, SLACK, SubjectIs, wait_until_serving};
+use crate::node::{Host, Node, Program};
+use crate::pair::{Pair, SLACK, SubjectIs, wait_for_vip};
 use crate::protocol::{HIGH, Protocol};
 
 /// Timeout after which a connection attempt counts as dropped.
-//=> CONNECT_TIMEOUT
-const PATIENCE: Duration = Duration::from_millis(400);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(400);
 /// A closed port, so a host that accepts the packet refuses the connection.
 const PORT: u16 = 9;
 
@@ -40,7 +39,7 @@ const CASES: &[(&[&str], u8, bool)] = &[
 fn whether_an_ipv4_master_answers_follows_its_accept_mode() {
     let lab = lab();
     for (lines, priority, answers) in CASES {
-        let node = serving(&lab, Protocol::V3, *priority, lines);
+        let node = start_master(&lab, Protocol::V3, *priority, lines);
         assert_answered(&lab, "10.0.0.1", true, &format!("its own address, {lines:?}"));
         assert_answered(&lab, "10.0.0.100", *answers, &format!("{lines:?}, priority {priority}"));
         node.stop(Duration::from_secs(5));
@@ -51,7 +50,7 @@ fn whether_an_ipv4_master_answers_follows_its_accept_mode() {
 fn whether_an_ipv6_master_answers_follows_its_accept_mode() {
     let lab = lab();
     for (lines, priority, answers) in CASES {
-        let node = serving(&lab, Protocol::V3Ipv6, *priority, lines);
+        let node = start_master(&lab, Protocol::V3Ipv6, *priority, lines);
         for own in ["2001:db8::1", "fe80::ff:fe00:1"] {
             assert_answered(&lab, own, true, &format!("its own address, {lines:?}"));
         }
@@ -72,10 +71,11 @@ fn master_and_backup_learn_the_new_mac_of_a_neighbour() {
         node.place().ip("neighbour replace 2001:db8::50 lladdr 02:00:00:00:00:50 dev eth0 nud reachable");
         let reported = neighbour_advertisement("2001:db8::50".parse().unwrap(), [0x02, 0, 0, 0, 0, 0x51]);
         bench.send_frame(&reported);
-        let is_accepted =
-            || node.place().ask("neighbour show to 2001:db8::50 dev eth0").contains("02:00:00:00:00:51");
+        let is_accepted = || {
+            node.place().ip_output("neighbour show to 2001:db8::50 dev eth0").contains("02:00:00:00:00:51")
+        };
         bench.lab.wait(SLACK, "the neighbour entry is updated", is_accepted);
-        assert_eq!(node.has("2001:db8::100/64"), serves);
+        assert_eq!(node.has_address("2001:db8::100/64"), serves);
     }
 }
 
@@ -84,8 +84,10 @@ fn an_excluded_address_is_kept_from_packets_too_whatever_its_family() {
     let lab = lab();
     let lines =
         ["no_accept", "virtual_ipaddress_excluded {", "10.0.0.101/24", "2001:db8::101/64 dev eth0", "}"];
-    let node = serving(&lab, Protocol::V3, HIGH, &lines);
-    lab.wait(SLACK, "all addresses", || node.has("10.0.0.101/24") && node.has("2001:db8::101/64"));
+    let node = start_master(&lab, Protocol::V3, HIGH, &lines);
+    lab.wait(SLACK, "all addresses", || {
+        node.has_address("10.0.0.101/24") && node.has_address("2001:db8::101/64")
+    });
     for address in ["10.0.0.100", "10.0.0.101", "2001:db8::101"] {
         assert!(!is_answered(&lab, address), "{address}");
     }
@@ -95,19 +97,19 @@ fn an_excluded_address_is_kept_from_packets_too_whatever_its_family() {
 fn no_packet_gets_through_from_the_first_moment_to_the_last() {
     let lab = lab();
     let probe = Probe::start(&lab);
-    let node = serving(&lab, Protocol::V3, HIGH, &["no_accept"]);
+    let node = start_master(&lab, Protocol::V3, HIGH, &["no_accept"]);
     let worker = node.worker().expect("the vrrp pid file names a process");
     kill(worker, Signal::SIGKILL).unwrap();
     let replaced = || node.worker().is_some_and(|now| now != worker);
     lab.wait(Duration::from_secs(5), "another worker runs", replaced);
     // keepalived removes the VIP here and holds a new election.
-    lab.holds(Duration::from_secs(2), "nothing answers", || !probe.was_refused());
-    lab.wait(Duration::from_secs(5), "the node holds the VIP", || node.has("10.0.0.100/24"));
+    lab.assert_holds(Duration::from_secs(2), "nothing answers", || !probe.was_refused());
+    lab.wait(Duration::from_secs(5), "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     node.stop(Duration::from_secs(5));
     assert!(!probe.was_refused(), "a packet was taken");
 
     // Control: the same probe detects a master that accepts packets.
-    let _open = serving(&lab, Protocol::V3, HIGH, &[]);
+    let _open = start_master(&lab, Protocol::V3, HIGH, &[]);
     lab.wait(Duration::from_secs(5), "a packet is refused", || probe.was_refused());
 }
 
@@ -115,14 +117,14 @@ fn no_packet_gets_through_from_the_first_moment_to_the_last() {
 fn a_reload_changes_whether_packets_are_taken_and_nothing_else() {
     differs("a_reload_changes_whether_packets_are_taken_and_nothing_else", || {
         let lab = lab();
-        let node = serving(&lab, Protocol::V3, HIGH, &[]);
+        let node = start_master(&lab, Protocol::V3, HIGH, &[]);
         for (lines, answers) in [(&["no_accept"] as &[&str], false), (&[], true), (&["no_accept"], false)] {
-            node.rewrite(&Protocol::V3.configuration(1, HIGH, lines));
+            node.write_configuration(&Protocol::V3.configuration(1, HIGH, lines));
             node.signal(Signal::SIGHUP);
             let done = || is_answered(&lab, "10.0.0.100") == answers;
             lab.wait(Duration::from_secs(5), &format!("answers: {answers}"), done);
         }
-        assert_eq!(node.place().times_removed("10.0.0.100/24"), 0);
+        assert_eq!(node.place().count_removals("10.0.0.100/24"), 0);
         node.assert_logged("Entering MASTER STATE", 1);
     });
 }
@@ -136,7 +138,7 @@ fn the_table_is_named_as_configured_and_goes_with_the_daemon() {
     };
     let globals = "nftables guard\n    nftables_priority 5\n    nftables_counters";
     let node = lab.place(1).start(Program::Subject, &configuration(globals));
-    wait_until_serving(&lab, &node, Protocol::V3);
+    wait_for_vip(&lab, &node, Protocol::V3);
     assert!(!is_answered(&lab, "10.0.0.100"));
     let rules = nft(node.place(), "list table ip guard");
     for words in
@@ -152,9 +154,9 @@ fn the_table_is_named_as_configured_and_goes_with_the_daemon() {
 fn another_table_on_reload_takes_the_place_of_the_first() {
     differs("another_table_on_reload_takes_the_place_of_the_first", || {
         let lab = lab();
-        let node = serving(&lab, Protocol::V3, HIGH, &["no_accept"]);
+        let node = start_master(&lab, Protocol::V3, HIGH, &["no_accept"]);
         let text = Protocol::V3.configuration(1, HIGH, &["no_accept"]);
-        node.rewrite(&text.replacen("global_defs {", "global_defs {\n    nftables guard", 1));
+        node.write_configuration(&text.replacen("global_defs {", "global_defs {\n    nftables guard", 1));
         node.signal(Signal::SIGHUP);
         let moved = || nft(node.place(), "list tables").trim() == "table ip guard";
         lab.wait(Duration::from_secs(5), "the table has moved", moved);
@@ -166,11 +168,11 @@ fn another_table_on_reload_takes_the_place_of_the_first() {
 fn a_firewall_that_a_dead_daemon_left_goes_although_nothing_is_blocked_any_more() {
     differs("a_firewall_that_a_dead_daemon_left_goes_although_nothing_is_blocked_any_more", || {
         let lab = lab();
-        let dead = serving(&lab, Protocol::V3, HIGH, &["no_accept"]);
+        let dead = start_master(&lab, Protocol::V3, HIGH, &["no_accept"]);
         dead.kill();
         assert!(nft(dead.place(), "list ruleset").contains("10.0.0.100"));
         let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &[]));
-        let serves = || node.said("Entering MASTER STATE") == 1 && node.has("10.0.0.100/24");
+        let serves = || node.count_log("Entering MASTER STATE") == 1 && node.has_address("10.0.0.100/24");
         lab.wait(Duration::from_secs(5), "the new daemon holds the VIP", serves);
         assert_eq!(nft(dead.place(), "list ruleset"), "");
         assert_answered(&lab, "10.0.0.100", true, "the next one");
@@ -184,7 +186,7 @@ fn iptables_and_ipsets_use_nftables_and_that_is_logged_once() {
         let text = Protocol::V3.configuration(1, HIGH, &["no_accept"]);
         let lines = "global_defs {\n    vrrp_iptables INPUT OUTPUT\n    vrrp_ipsets guard";
         let node = lab.place(1).start(Program::Subject, &text.replacen("global_defs {", lines, 1));
-        wait_until_serving(&lab, &node, Protocol::V3);
+        wait_for_vip(&lab, &node, Protocol::V3);
         assert!(!is_answered(&lab, "10.0.0.100"));
         for keyword in ["`vrrp_iptables` is served by nftables", "`vrrp_ipsets` is served by nftables"] {
             node.assert_logged(keyword, 1);
@@ -196,7 +198,7 @@ fn iptables_and_ipsets_use_nftables_and_that_is_logged_once() {
 fn a_flushed_ruleset_is_restored_and_logged_once() {
     differs("a_flushed_ruleset_is_restored_and_logged_once", || {
         let lab = lab();
-        let node = serving(&lab, Protocol::V3, HIGH, &["no_accept"]);
+        let node = start_master(&lab, Protocol::V3, HIGH, &["no_accept"]);
         for _ in 0..2 {
             nft(node.place(), "flush ruleset");
             let back = || nft(node.place(), "list ruleset").contains("10.0.0.100");
@@ -224,13 +226,18 @@ fn a_busy_nftables_delays_no_advert() {
                 10.0.0.102/24
             }
         }";
-        node.rewrite(&format!("{}\n{open}", Protocol::V3.configuration(1, HIGH, &lines)));
+        node.write_configuration(&format!("{}\n{open}", Protocol::V3.configuration(1, HIGH, &lines)));
         node.signal(Signal::SIGHUP);
-        pair.lab.wait(SLACK * 2, "the instance with accept mode has its VIP", || node.has("10.0.0.102/24"));
-        let waits = || !node.has("10.0.0.101/24") && pair.backup.said("Entering MASTER STATE") == 0;
-        pair.lab.holds(pair.master_down() * 2, "only the address that is to be blocked waits", waits);
+        pair.lab.wait(SLACK * 2, "the instance with accept mode has its VIP", || {
+            node.has_address("10.0.0.102/24")
+        });
+        let waits =
+            || !node.has_address("10.0.0.101/24") && pair.backup.count_log("Entering MASTER STATE") == 0;
+        pair.lab.assert_holds(pair.master_down() * 2, "only the address that is to be blocked waits", waits);
         drop(busy);
-        pair.lab.wait(SLACK * 2, "the blocked address is added with its rules", || node.has("10.0.0.101/24"));
+        pair.lab.wait(SLACK * 2, "the blocked address is added with its rules", || {
+            node.has_address("10.0.0.101/24")
+        });
         assert!(nft(node.place(), "list ruleset").contains("10.0.0.101"));
     });
 }
@@ -241,10 +248,9 @@ fn lab() -> Lab {
     lab
 }
 
-//=> start_master
-fn serving(lab: &Lab, protocol: Protocol, priority: u8, lines: &[&str]) -> Node {
+fn start_master(lab: &Lab, protocol: Protocol, priority: u8, lines: &[&str]) -> Node {
     let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, priority, lines));
-    wait_until_serving(lab, &node, protocol);
+    wait_for_vip(lab, &node, protocol);
     node
 }
 
@@ -262,7 +268,7 @@ fn assert_answered(lab: &Lab, address: &str, answered: bool, why: &str) {
 /// the address cannot be resolved.
 fn is_answered(lab: &Lab, address: &str) -> bool {
     lab.bridge.inside(|| {
-        let connected = TcpStream::connect_timeout(&socket_address(address), PATIENCE);
+        let connected = TcpStream::connect_timeout(&socket_address(address), CONNECT_TIMEOUT);
         match connected.map_err(|error| error.kind()) {
             Err(ErrorKind::ConnectionRefused) => true,
             Err(ErrorKind::TimedOut) => false,
@@ -281,7 +287,7 @@ fn socket_address(address: &str) -> SocketAddr {
     }
 }
 
-fn nft(place: &Place, arguments: &str) -> String {
+fn nft(place: &Host, arguments: &str) -> String {
     let output = Command::new("ip")
         .args(["netns", "exec", place.namespace_name(), "nft"])
         .args(arguments.split_whitespace())

@@ -11,7 +11,7 @@ use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::namespace::{Namespace, write_sysctl};
 use crate::node::Program;
-use crate::pair::{Pair, SLACK, SubjectIs, wait_until_serving};
+use crate::pair::{Pair, SLACK, SubjectIs, wait_for_vip};
 use crate::protocol::{HIGH, Protocol};
 
 const LIMIT: Duration = Duration::from_secs(10);
@@ -21,11 +21,11 @@ fn a_virtual_address_removed_by_hand_comes_back_within_the_skew_time() {
     for protocol in [Protocol::V2, Protocol::V3, Protocol::V3Ipv6] {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
-        wait_until_serving(&lab, &node, protocol);
+        wait_for_vip(&lab, &node, protocol);
 
         let removed = Instant::now();
         node.place().ip(&format!("address del {} dev eth0", protocol.vip()));
-        let back = || node.has(protocol.vip()) && node.said_since(removed, "Entering MASTER STATE");
+        let back = || node.has_address(protocol.vip()) && node.logged_since(removed, "Entering MASTER STATE");
         lab.wait(protocol.skew(HIGH) + SLACK, "the address is back and the node MASTER again", back);
     }
 }
@@ -35,11 +35,11 @@ fn a_backup_takes_the_address_that_was_removed_from_the_master_for_no_longer_tha
     let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
     pair.master.place().ip("address del 10.0.0.100/24 dev eth0");
     let limit = Protocol::V3.skew(HIGH) + SLACK;
-    pair.lab.wait(limit, "node 1 has the address back", || pair.master.has("10.0.0.100/24"));
-    let alone = || !pair.backup.has("10.0.0.100/24") && pair.master.has("10.0.0.100/24");
+    pair.lab.wait(limit, "node 1 has the address back", || pair.master.has_address("10.0.0.100/24"));
+    let alone = || !pair.backup.has_address("10.0.0.100/24") && pair.master.has_address("10.0.0.100/24");
     pair.lab.wait(SLACK, "node 1 alone holds the VIP", alone);
-    pair.lab.holds(Duration::from_secs(1), "node 1 alone holds the VIP", alone);
-    pair.judged_frames();
+    pair.lab.assert_holds(Duration::from_secs(1), "node 1 alone holds the VIP", alone);
+    pair.validated_frames();
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn an_address_that_a_dead_predecessor_left_is_removed_at_a_start() {
     lab.place(1).ip("address add 10.0.0.100/24 dev eth0");
     let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
     // The node becomes MASTER only after 3.2 s, so the VIP must be absent until then.
-    lab.wait(Duration::from_secs(2), "the address is gone", || !node.has(protocol.vip()));
+    lab.wait(Duration::from_secs(2), "the address is gone", || !node.has_address(protocol.vip()));
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn an_address_that_was_left_on_an_interface_without_others_is_removed_at_a_start
     lab.place(1).ip("address add 10.0.0.100/24 dev eth0");
     let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
     // The instance has no source address and stays in FAULT, while another node may hold the VIP.
-    lab.wait(Duration::from_secs(2), "the address is gone", || !node.has(protocol.vip()));
+    lab.wait(Duration::from_secs(2), "the address is gone", || !node.has_address(protocol.vip()));
 }
 
 #[test]
@@ -73,13 +73,15 @@ fn an_address_goes_without_the_others_of_its_subnet() {
             Protocol::V3.configuration(1, HIGH, &lines)
         };
         let node = place.start(Program::Subject, &configuration("10.9.0.1/24"));
-        wait_until_serving(&lab, &node, Protocol::V3);
-        lab.wait(SLACK, "both of a subnet", || node.has("10.9.0.1/24") && node.has("10.9.0.2/24"));
-        node.rewrite(&configuration(""));
+        wait_for_vip(&lab, &node, Protocol::V3);
+        lab.wait(SLACK, "both of a subnet", || {
+            node.has_address("10.9.0.1/24") && node.has_address("10.9.0.2/24")
+        });
+        node.write_configuration(&configuration(""));
         node.signal(Signal::SIGHUP);
-        lab.wait(Duration::from_secs(5), "the first is gone", || !node.has("10.9.0.1/24"));
-        lab.holds(Duration::from_secs(1), "the second stays", || node.has("10.9.0.2/24"));
-        assert_eq!(place.times_removed("10.9.0.2/24"), 0);
+        lab.wait(Duration::from_secs(5), "the first is gone", || !node.has_address("10.9.0.1/24"));
+        lab.assert_holds(Duration::from_secs(1), "the second stays", || node.has_address("10.9.0.2/24"));
+        assert_eq!(place.count_removals("10.9.0.2/24"), 0);
         node.assert_logged("Entering MASTER STATE", 1);
     });
 }
@@ -92,8 +94,8 @@ fn promote_secondaries_is_set_while_the_daemon_runs() {
     let second = "10.9.0.2/24";
     let lines = ["promote_secondaries", "virtual_ipaddress_excluded {", "10.9.0.1/24", second, "}"];
     let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &lines));
-    wait_until_serving(&lab, &node, Protocol::V3);
-    lab.wait(SLACK, "both of a subnet", || node.has("10.9.0.1/24") && node.has(second));
+    wait_for_vip(&lab, &node, Protocol::V3);
+    lab.wait(SLACK, "both of a subnet", || node.has_address("10.9.0.1/24") && node.has_address(second));
     assert_eq!(place.sysctl(SETTING), "1");
     node.stop(Duration::from_secs(5));
     assert_eq!(place.sysctl(SETTING), "0");
@@ -107,7 +109,7 @@ fn promote_secondaries_is_set_on_an_interface_that_comes_later() {
         let place = lab.place(1);
         let node =
             place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["promote_secondaries"]));
-        wait_until_serving(&lab, &node, Protocol::V3);
+        wait_for_vip(&lab, &node, Protocol::V3);
         place.ip("link del eth0");
         lab.reconnect(1);
         lab.wait(Duration::from_secs(5), "the setting is applied to the new interface", || {
@@ -126,14 +128,16 @@ fn a_process_that_keeps_removing_the_vip_is_logged_once() {
     // All removals come from one process, as they would from a network manager.
     let mut batch = Batch::new(node.place().namespace());
     for removals in 1..=4 {
-        wait_until_serving(&lab, &node, protocol);
-        lab.holds(Duration::from_millis(100), "the node has the address", || node.has(protocol.vip()));
-        batch.say("address del 10.0.0.100/24 dev eth0");
-        let gone = || node.place().times_removed("10.0.0.100/24") >= removals;
+        wait_for_vip(&lab, &node, protocol);
+        lab.assert_holds(Duration::from_millis(100), "the node has the address", || {
+            node.has_address(protocol.vip())
+        });
+        batch.run("address del 10.0.0.100/24 dev eth0");
+        let gone = || node.place().count_removals("10.0.0.100/24") >= removals;
         lab.wait(SLACK, "the address is gone", gone);
     }
-    wait_until_serving(&lab, &node, protocol);
-    if !Program::keepalived_is_judged() {
+    wait_for_vip(&lab, &node, protocol);
+    if !Program::is_keepalived_under_test() {
         let named = format!("again and again: on eth0 the last time ip, process {}", batch.process());
         node.assert_logged(&named, 1);
         node.assert_logged("again and again", 1);
@@ -155,8 +159,7 @@ impl Batch {
         self.0.id()
     }
 
-    //=> run
-    fn say(&mut self, line: &str) {
+    fn run(&mut self, line: &str) {
         writeln!(self.0.stdin.as_mut().unwrap(), "{line}").unwrap();
     }
 
@@ -183,29 +186,31 @@ fn a_rejected_address_is_retried_while_it_is_configured() {
         );
         switch_off("1");
         let node = place.start(Program::Subject, &text);
-        let refused = || node.said("2001:db8::100/64 on interface");
+        let refused = || node.count_log("2001:db8::100/64 on interface");
         lab.wait(LIMIT, "the node holds the VIP and logs the rejected address", || {
-            node.has("10.0.0.100/24") && refused() == 1
+            node.has_address("10.0.0.100/24") && refused() == 1
         });
         // This is long enough for at least one failed retry, which must not be logged.
-        lab.holds(Duration::from_millis(1_500), "the rejection is logged once", || refused() == 1);
+        lab.assert_holds(Duration::from_millis(1_500), "the rejection is logged once", || refused() == 1);
         switch_off("0");
-        lab.wait(LIMIT, "the address comes", || node.has("2001:db8::100/64"));
+        lab.wait(LIMIT, "the address comes", || node.has_address("2001:db8::100/64"));
         lab.wait(LIMIT, "the added address is logged", || {
-            node.said("2001:db8::100/64 on interface 2 is in place now") == 1
+            node.count_log("2001:db8::100/64 on interface 2 is in place now") == 1
         });
         let announced =
             capture.frames().announcements.into_iter().filter(|one| one.address == "2001:db8::100").count();
         assert_eq!(announced, 1, "the address is not announced while the kernel rejects it");
 
         switch_off("1");
-        lab.wait(LIMIT, "the address is rejected again", || refused() == 3 && node.has("10.0.0.100/24"));
-        node.rewrite(&plain);
+        lab.wait(LIMIT, "the address is rejected again", || {
+            refused() == 3 && node.has_address("10.0.0.100/24")
+        });
+        node.write_configuration(&plain);
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the daemon reloads", || node.said("Reload complete") == 1);
+        lab.wait(LIMIT, "the daemon reloads", || node.count_log("Reload complete") == 1);
         switch_off("0");
-        lab.holds(Duration::from_secs(4), "the unwanted address stays absent", || {
-            !node.has("2001:db8::100/64")
+        lab.assert_holds(Duration::from_secs(4), "the unwanted address stays absent", || {
+            !node.has_address("2001:db8::100/64")
         });
     });
 }
@@ -219,17 +224,17 @@ fn an_address_that_was_refused_is_not_taken_by_a_node_that_gave_up_without_it() 
     place.namespace().inside(|| write_sysctl("net/ipv6/conf/eth1/disable_ipv6", "1"));
     let lines = ["virtual_ipaddress_excluded {", "2001:db8:1::100/64 dev eth1 no_track", "}"];
     let node = place.start(Program::Subject, &Protocol::V2.configuration(1, 255, &lines));
-    wait_until_serving(&lab, &node, Protocol::V2);
+    wait_for_vip(&lab, &node, Protocol::V2);
     let number = place.namespace().inside(|| nix::net::if_::if_nametoindex("eth1")).unwrap();
     place.ip("link del eth1");
     place.unplug();
     lab.wait(LIMIT, "the node gives up", || {
-        node.said("Entering FAULT STATE") == 1 && !node.has("10.0.0.100/24")
+        node.count_log("Entering FAULT STATE") == 1 && !node.has_address("10.0.0.100/24")
     });
     place.ip(&format!("link add eth1 index {number} type veth"));
     place.ip("link set eth1 up");
-    lab.holds(Duration::from_secs(4), "the unwanted address stays absent", || {
-        !node.has("2001:db8:1::100/64")
+    lab.assert_holds(Duration::from_secs(4), "the unwanted address stays absent", || {
+        !node.has_address("2001:db8:1::100/64")
     });
 }
 
@@ -249,7 +254,7 @@ mod exclusive {
             let text =
                 protocol.configuration(1, 255, &["state MASTER"]).replace("advert_int 0.3", "advert_int 30");
             let node = lab.place(1).start(Program::Subject, &text);
-            wait_until_serving(&lab, &node, protocol);
+            wait_for_vip(&lab, &node, protocol);
             let worker = node.worker().expect("the vrrp pid file names a process");
             // The supervisor is stopped too, because it would kill the worker as hung.
             node.signal(Signal::SIGSTOP);
@@ -258,17 +263,17 @@ mod exclusive {
             let mut batch = Batch::new(node.place().namespace());
             for n in 0..10_000 {
                 let address = format!("127.2.{}.{}/32 dev lo", n / 250, n % 250 + 1);
-                batch.say(&format!("address add {address}"));
-                batch.say(&format!("address del {address}"));
+                batch.run(&format!("address add {address}"));
+                batch.run(&format!("address del {address}"));
             }
             batch.end();
             node.place().ip("address del 10.0.0.100/24 dev eth0");
-            assert!(!node.has(protocol.vip()));
+            assert!(!node.has_address(protocol.vip()));
             node.signal(Signal::SIGCONT);
             kill(worker, Signal::SIGCONT).unwrap();
-            lab.wait(Duration::from_secs(5), "the address is back", || node.has(protocol.vip()));
+            lab.wait(Duration::from_secs(5), "the address is back", || node.has_address(protocol.vip()));
             let words = "notices were lost, reading all links and addresses again";
-            lab.wait(SLACK, "the overflow is logged", || node.said(words) == 1);
+            lab.wait(SLACK, "the overflow is logged", || node.count_log(words) == 1);
         });
     }
 
@@ -281,9 +286,9 @@ mod exclusive {
         let lines = ["virtual_ipaddress_excluded {", &addresses, "}"];
         let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, 255, &lines));
         let last = format!("2001:db8:9::{COUNT:x}/128");
-        lab.wait(Duration::from_secs(30), "all are there", || node.has(&last));
+        lab.wait(Duration::from_secs(30), "all are there", || node.has_address(&last));
         node.signal(Signal::SIGTERM);
-        lab.wait(Duration::from_secs(3), "the node gives up", || node.said("sent 0 priority") == 1);
+        lab.wait(Duration::from_secs(3), "the node gives up", || node.count_log("sent 0 priority") == 1);
     }
 
     /// A peer may take over immediately, so a stopping daemon must not add addresses that it would have to
@@ -296,9 +301,11 @@ mod exclusive {
         let addresses: String = (1..=COUNT).map(|n| format!("2001:db8:9::{n:x}/128\n")).collect();
         let lines = ["state MASTER", "virtual_ipaddress_excluded {", &addresses, "}"];
         let node = place.start(Program::Subject, &Protocol::V3.configuration(1, 255, &lines));
-        lab.wait(Duration::from_secs(30), "the first effect is visible", || node.has("2001:db8:9::1/128"));
+        lab.wait(Duration::from_secs(30), "the first effect is visible", || {
+            node.has_address("2001:db8:9::1/128")
+        });
         node.stop(Duration::from_secs(30));
-        assert_eq!(place.times_told(&format!("2001:db8:9::{COUNT:x}/128")), 0, "the last one never came");
-        assert!(!node.has("2001:db8:9::1/128"));
+        assert_eq!(place.count_events(&format!("2001:db8:9::{COUNT:x}/128")), 0, "the last one never came");
+        assert!(!node.has_address("2001:db8:9::1/128"));
     }
 }

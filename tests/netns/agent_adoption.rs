@@ -7,7 +7,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use tempfile::TempDir;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::released::released_binary;
@@ -93,7 +93,7 @@ impl Pair {
             lab.place(1).start_copy_of(binary, &files.configuration(1, &["fs", "db"], start_timeout), &[]);
         lab.wait(TIMEOUT, "node 1 starts db", || files.log(1).ends_with("start db"));
         let second = lab.place(2).start(Program::Subject, &files.configuration(2, &["fs", "db"], 60));
-        lab.wait(TIMEOUT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
+        lab.wait(TIMEOUT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
         let pair = Self { first, second, files, lab };
         pair.clear("quiet");
         pair.clear("log");
@@ -119,7 +119,7 @@ impl Pair {
 
     fn finish_start(&self) {
         self.clear("db.hold-start");
-        self.lab.wait(TIMEOUT, "node 1 holds the VIP", || self.first.has(VIP));
+        self.lab.wait(TIMEOUT, "node 1 holds the VIP", || self.first.has_address(VIP));
         assert_eq!((self.files.log(1).as_str(), self.files.log(2).as_str()), ("done", ""));
     }
 
@@ -128,7 +128,7 @@ impl Pair {
     }
 
     fn upgrade(&self) {
-        let (status, output) = ask(&self.first, &["upgrade"]);
+        let (status, output) = run_command(&self.first, &["upgrade"]);
         assert_eq!(status, Some(0), "{output}");
     }
 
@@ -138,7 +138,7 @@ impl Pair {
     }
 
     fn until_adopted(&self, replace_worker: impl FnOnce()) {
-        let adoptions = || self.first.said("that the previous worker began");
+        let adoptions = || self.first.count_log("that the previous worker began");
         let before = adoptions();
         replace_worker();
         self.lab.wait(TIMEOUT, "the action is adopted", || adoptions() > before);
@@ -147,15 +147,15 @@ impl Pair {
     /// Neither node calls an agent for as long as the peer would need to take over.
     fn assert_waiting(&self) {
         let before = self.files.log(1);
-        self.lab.holds(OBSERVATION, "both nodes wait for the action", || {
+        self.lab.assert_holds(OBSERVATION, "both nodes wait for the action", || {
             self.files.log(1) == before && self.files.log(2).is_empty()
         });
     }
 
     fn wait_for_failover(&self) {
-        self.lab.wait(TIMEOUT, "node 2 holds the VIP", || self.second.has(VIP));
+        self.lab.wait(TIMEOUT, "node 2 holds the VIP", || self.second.has_address(VIP));
         let runs = |service: &str| self.files.path(1, &format!("{service}.runs")).exists();
-        assert!(!self.first.has(VIP) && !runs("fs") && !runs("db"), "{}", self.files.log(1));
+        assert!(!self.first.has_address(VIP) && !runs("fs") && !runs("db"), "{}", self.files.log(1));
     }
 }
 
@@ -168,14 +168,14 @@ fn an_adopted_start_keeps_its_timeout_and_the_failure_survives_on_the_backup() {
     assert_eq!(pair.files.log(1), "stop db, done, stop fs, done");
     let priority = || {
         let json: serde_json::Value =
-            serde_json::from_str(&ask(&pair.first, &["status", "--json"]).1).ok()?;
+            serde_json::from_str(&run_command(&pair.first, &["status", "--json"]).1).ok()?;
         json["instances"][0]["priority"].as_u64()
     };
     pair.upgrade();
     assert_eq!(priority(), Some(1));
-    let starts = pair.first.said("Startup complete");
+    let starts = pair.first.count_log("Startup complete");
     kill(pair.first.worker().unwrap(), Signal::SIGKILL).unwrap();
-    pair.lab.wait(TIMEOUT, "another worker runs", || pair.first.said("Startup complete") > starts);
+    pair.lab.wait(TIMEOUT, "another worker runs", || pair.first.count_log("Startup complete") > starts);
     assert_eq!(priority(), Some(1));
 }
 
@@ -204,14 +204,14 @@ fn a_shutdown_continues_after_a_worker_crash() {
 #[test]
 fn services_that_a_reload_removed_are_stopped_after_a_worker_crash() {
     let pair = Pair::running();
-    pair.first.rewrite(&pair.files.configuration(1, &["app"], 60));
+    pair.first.write_configuration(&pair.files.configuration(1, &["app"], 60));
     pair.first.signal(Signal::SIGHUP);
     pair.wait_for_log("stop db");
     pair.crash_worker();
     pair.assert_waiting();
     pair.clear("db.hold-stop");
     pair.wait_for_log("stop db, done, stop fs, done, start app, done");
-    pair.lab.wait(TIMEOUT, "node 1 holds the VIP", || pair.first.has(VIP));
+    pair.lab.wait(TIMEOUT, "node 1 holds the VIP", || pair.first.has_address(VIP));
     assert_eq!(pair.files.log(2), "");
 }
 
@@ -230,7 +230,7 @@ fn restart_after_supervisor_crash(worker_hangs: bool) {
     let worker = pair.first.worker().unwrap();
     pair.first.signal(Signal::SIGKILL);
     pair.wait_for_log("stop db");
-    pair.first.start_again();
+    pair.first.restart();
     pair.assert_waiting();
     pair.first.assert_logged("Startup complete", 1);
     if worker_hangs {
@@ -239,7 +239,7 @@ fn restart_after_supervisor_crash(worker_hangs: bool) {
     pair.clear("db.hold-stop");
     pair.wait_for_log("stop db, done, stop fs, done");
     pair.wait_for_failover();
-    pair.lab.wait(TIMEOUT, "the new daemon runs", || pair.first.said("Startup complete") == 2);
+    pair.lab.wait(TIMEOUT, "the new daemon runs", || pair.first.count_log("Startup complete") == 2);
 }
 
 /// The released binary may have to be compiled first, so `tests/run.sh` runs this with the other `released::` tests.
@@ -262,7 +262,7 @@ mod released {
             pair.first.signal(Signal::SIGSTOP);
             kill(worker, Signal::SIGKILL).unwrap();
             pair.first.signal(Signal::SIGKILL);
-            pair.first.start_again();
+            pair.first.restart();
         });
         pair.assert_waiting();
         pair.finish_start();

@@ -33,10 +33,10 @@ fn announced(configuration: &str, wanted: usize) -> Vec<(Duration, String)> {
     let lab = Lab::new(1);
     let capture = Capture::start(&lab);
     let node = lab.place(1).start(Program::Subject, configuration);
-    lab.wait(Duration::from_secs(5), "the node is MASTER", || node.said("Entering MASTER STATE") == 1);
+    lab.wait(Duration::from_secs(5), "the node is MASTER", || node.count_log("Entering MASTER STATE") == 1);
     // Three more intervals show that no extra announcement follows.
     let span = GAP * u32::try_from(wanted + 3).unwrap();
-    lab.holds(span, "the daemon runs", || node.exit_status().is_none());
+    lab.assert_holds(span, "the daemon runs", || node.exit_status().is_none());
     let sent: Vec<Announcement> = capture.frames().announcements;
     let first = sent.first().expect("announcements").at;
     assert!(sent.iter().all(|sent| sent.well_formed), "{sent:?}");
@@ -67,13 +67,13 @@ fn queued_announcements_are_dropped_on_leaving_master() {
     let lab = Lab::new(1);
     let global = "vrrp_garp_interval 0.2\n    vrrp_garp_master_delay 0";
     let node = lab.place(1).start(Program::Subject, &configuration(global, "", ""));
-    lab.wait(Duration::from_secs(5), "the node is MASTER", || node.has("10.0.0.111/24"));
+    lab.wait(Duration::from_secs(5), "the node is MASTER", || node.has_address("10.0.0.111/24"));
     node.place().unplug();
-    lab.wait(Duration::from_secs(5), "the node is in FAULT", || node.said("Entering FAULT STATE") == 1);
+    lab.wait(Duration::from_secs(5), "the node is in FAULT", || node.count_log("Entering FAULT STATE") == 1);
     let capture = Capture::start(&lab);
     node.place().plug();
-    lab.wait(Duration::from_secs(5), "the node runs again", || node.said("Entering MASTER STATE") == 2);
-    lab.holds(GAP * 15, "the daemon runs", || node.exit_status().is_none());
+    lab.wait(Duration::from_secs(5), "the node runs again", || node.count_log("Entering MASTER STATE") == 2);
+    lab.assert_holds(GAP * 15, "the daemon runs", || node.exit_status().is_none());
     let sent = capture.frames().announcements;
     // Three rounds for each of four addresses, and nothing that was queued before the FAULT.
     let first: Vec<_> = sent.iter().filter(|sent| sent.address == "10.0.0.114").collect();
@@ -93,21 +93,21 @@ fn refreshes_do_not_multiply_with_masterships() {
         for mastership in 1..=3 {
             let wanted = mastership;
             lab.wait(Duration::from_secs(5), "the node is MASTER", || {
-                node.said("Entering MASTER STATE") == wanted
+                node.count_log("Entering MASTER STATE") == wanted
             });
             node.place().unplug();
             lab.wait(Duration::from_secs(5), "the node is in FAULT", || {
-                node.said("Entering FAULT STATE") == wanted
+                node.count_log("Entering FAULT STATE") == wanted
             });
             node.place().plug();
         }
         lab.wait(Duration::from_secs(9), "the node is MASTER again", || {
-            node.said("Entering MASTER STATE") == 4
+            node.count_log("Entering MASTER STATE") == 4
         });
         // Wait until the delayed bursts of all transitions are over.
-        lab.holds(Duration::from_secs(3), "the daemon runs", || node.exit_status().is_none());
+        lab.assert_holds(Duration::from_secs(3), "the daemon runs", || node.exit_status().is_none());
         let capture = Capture::start(&lab);
-        lab.holds(Duration::from_secs(6), "the daemon runs", || node.exit_status().is_none());
+        lab.assert_holds(Duration::from_secs(6), "the daemon runs", || node.exit_status().is_none());
         let sent = capture.frames().announcements;
         let refreshes = sent.iter().filter(|sent| sent.address == "10.0.0.111").count();
         assert!((2..=4).contains(&refreshes), "{refreshes} in 6 s: {sent:?}");
@@ -126,11 +126,11 @@ fn a_deleted_no_track_address_is_not_announced_until_it_returns() {
         let text = Protocol::V3.configuration(1, HIGH, &lines);
         let node = lab.place(1).start(Program::Subject, &text);
         let reload = |text: &str, count| {
-            node.rewrite(text);
+            node.write_configuration(text);
             node.signal(Signal::SIGHUP);
-            lab.wait(LIMIT, "the reload completes", || node.said("Reload complete") == count);
+            lab.wait(LIMIT, "the reload completes", || node.count_log("Reload complete") == count);
         };
-        lab.wait(LIMIT, "the addresses are added", || node.has("10.0.0.112/32"));
+        lab.wait(LIMIT, "the addresses are added", || node.has_address("10.0.0.112/32"));
         node.place().ip("address del 10.0.0.111/32 dev eth0");
         node.place().ip("address del 2001:db8::111/128 dev eth0");
         // A reload reads all pending notifications, so the worker has seen both deletions afterwards.
@@ -140,7 +140,7 @@ fn a_deleted_no_track_address_is_not_announced_until_it_returns() {
         let announced = |trigger: &dyn Fn()| {
             let capture = Capture::start(&lab);
             trigger();
-            lab.holds(Duration::from_secs(3), "the daemon runs", || node.exit_status().is_none());
+            lab.assert_holds(Duration::from_secs(3), "the daemon runs", || node.exit_status().is_none());
             let sent = capture.frames().announcements;
             ["10.0.0.111", "2001:db8::111", "10.0.0.112"]
                 .map(|address| sent.iter().any(|one| one.address == address))

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
-use crate::pair::{Pair, SubjectIs, wait_until_serving};
+use crate::pair::{Pair, SubjectIs, wait_for_vip};
 use crate::protocol::{HIGH, HMAC_SECRET, LOW, Protocol};
 use crate::tap::Tap;
 use crate::wire::Wire;
@@ -47,14 +47,15 @@ fn a_reload_goes_on_counting() {
     let pair = Pair::settled(Protocol::V2Ah, SubjectIs::Master);
     let tap = Tap::new(&pair.lab);
     pair.lab.wait(Duration::from_secs(3), "an advert", || !sealed_by(&tap, 1).is_empty());
-    pair.master.rewrite(&Protocol::V2Ah.configuration(1, HIGH - 1, &[]));
+    pair.master.write_configuration(&Protocol::V2Ah.configuration(1, HIGH - 1, &[]));
     pair.master.signal(Signal::SIGHUP);
     let reported = |frame: &Vec<u8>| frame[60] == HIGH - 1;
     pair.lab.wait(Duration::from_secs(4), "an advert after the reload", || {
         sealed_by(&tap, 1).iter().any(reported)
     });
-    pair.lab
-        .holds(pair.master_down(), "node 2 accepts the adverts", || pair.backup.said("Entering MASTER") == 0);
+    pair.lab.assert_holds(pair.master_down(), "node 2 accepts the adverts", || {
+        pair.backup.count_log("Entering MASTER") == 0
+    });
     let numbers: Vec<u32> = sealed_by(&tap, 1).iter().map(|frame| sequence(frame)).collect();
     assert!(numbers.windows(2).all(|pair| pair[1] == pair[0] + 1), "{numbers:?}");
 }
@@ -66,9 +67,15 @@ fn adverts_of_a_replacement_worker_are_accepted() {
             let pair = Pair::settled(protocol, SubjectIs::Master);
             let worker = pair.master.worker().expect("the vrrp pid file names a process");
             kill(worker, Signal::SIGKILL).unwrap();
-            let serves = || pair.master.has(protocol.vip()) && pair.backup.said("Entering MASTER STATE") == 0;
-            pair.lab.holds(pair.master_down() * 2, "node 2 accepts the adverts of the new worker", serves);
-            assert_eq!(pair.judged_frames().of(2).count(), 0, "{protocol:?}");
+            let serves = || {
+                pair.master.has_address(protocol.vip()) && pair.backup.count_log("Entering MASTER STATE") == 0
+            };
+            pair.lab.assert_holds(
+                pair.master_down() * 2,
+                "node 2 accepts the adverts of the new worker",
+                serves,
+            );
+            assert_eq!(pair.validated_frames().of(2).count(), 0, "{protocol:?}");
         }
     });
 }
@@ -81,17 +88,17 @@ fn a_restarted_node_is_accepted_by_peers_that_know_its_sequence_numbers() {
         let program = subject.programs()[0];
         // A master that restarts within its peer's master down interval starts at sequence number 1, below
         // what the peer has seen.
-        pair.lab.holds(protocol.interval() * 3, "node 2 is BACKUP", || {
-            pair.backup.said("Entering MASTER STATE") == 0
+        pair.lab.assert_holds(protocol.interval() * 3, "node 2 is BACKUP", || {
+            pair.backup.count_log("Entering MASTER STATE") == 0
         });
         pair.master.kill();
         pair.master.place().ip("address del 10.0.0.100/24 dev eth0");
         let again = pair.lab.place(1).start(program, &protocol.configuration(1, HIGH, &[]));
-        let agreed = || again.has(protocol.vip()) && !pair.backup.has(protocol.vip());
+        let agreed = || again.has_address(protocol.vip()) && !pair.backup.has_address(protocol.vip());
         pair.lab.wait(protocol.master_down(LOW) * 3, "node 1 holds the VIP, node 2 does not", agreed);
         // A node that reuses old sequence numbers is rejected until it has received an advert from its peer.
         let _settling = pair.lab.bell.wait(protocol.master_down(LOW), || false);
-        pair.lab.holds(protocol.master_down(LOW), "only node 1 holds the VIP", agreed);
+        pair.lab.assert_holds(protocol.master_down(LOW), "only node 1 holds the VIP", agreed);
     }
 }
 
@@ -100,19 +107,19 @@ fn a_master_that_restarts_immediately_is_accepted_immediately() {
     differs("a_master_that_restarts_immediately_is_accepted_immediately", || {
         let protocol = Protocol::V2Ah;
         let pair = Pair::settled(protocol, SubjectIs::Master);
-        let claims = || pair.backup.said("Entering MASTER STATE") > 0;
-        pair.lab.holds(protocol.interval() * 3, "node 2 is BACKUP", || !claims());
+        let claims = || pair.backup.count_log("Entering MASTER STATE") > 0;
+        pair.lab.assert_holds(protocol.interval() * 3, "node 2 is BACKUP", || !claims());
         pair.master.kill();
         pair.master.place().ip("address del 10.0.0.100/24 dev eth0");
         let again = pair.lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
-        let serves = || again.has(protocol.vip());
+        let serves = || again.has_address(protocol.vip());
         pair.lab.wait(protocol.master_down(HIGH) + Duration::from_secs(2), "node 1 holds the VIP", serves);
         // Node 2 waits longer than node 1 only by the difference in skew time, which a slow start may use up.
         let claimed_before = claims();
-        pair.lab.holds(protocol.master_down(LOW) * 2, "node 2 accepts the adverts", || {
-            claims() == claimed_before && again.has(protocol.vip())
+        pair.lab.assert_holds(protocol.master_down(LOW) * 2, "node 2 accepts the adverts", || {
+            claims() == claimed_before && again.has_address(protocol.vip())
         });
-        assert!(!pair.backup.has(protocol.vip()));
+        assert!(!pair.backup.has_address(protocol.vip()));
     });
 }
 
@@ -129,7 +136,7 @@ fn replay(protocol: Protocol, recorded: impl Fn(&Tap) -> Vec<Vec<u8>>) {
     pair.lab.wait(limit, "node 2 takes over despite the replayed adverts", || {
         frames.iter().for_each(|frame| wire.send(frame));
         sent += 1;
-        pair.backup.has(protocol.vip())
+        pair.backup.has_address(protocol.vip())
     });
     assert!(sent > 0);
 }
@@ -154,7 +161,7 @@ fn replays_are_known_after_a_reload() {
         pair.master.kill();
         pair.wait_for_takeover();
         let frames = signed_by(&tap, 1);
-        pair.backup.rewrite(&protocol.configuration(2, LOW + 1, &[]));
+        pair.backup.write_configuration(&protocol.configuration(2, LOW + 1, &[]));
         pair.backup.signal(Signal::SIGHUP);
         let reloaded = |frame: &Vec<u8>| frame[36] == LOW + 1;
         pair.lab.wait(Duration::from_secs(3), "the reload has taken effect", || {
@@ -162,8 +169,9 @@ fn replays_are_known_after_a_reload() {
         });
         let wire = Wire::new(&pair.lab.bridge, "br0");
         frames.iter().for_each(|frame| wire.send(frame));
-        let serves = || pair.backup.has(protocol.vip()) && pair.backup.said("Entering BACKUP") == 1;
-        pair.lab.holds(protocol.interval() * 2, "node 2 keeps the VIP", serves);
+        let serves =
+            || pair.backup.has_address(protocol.vip()) && pair.backup.count_log("Entering BACKUP") == 1;
+        pair.lab.assert_holds(protocol.interval() * 2, "node 2 keeps the VIP", serves);
     });
 }
 
@@ -195,13 +203,15 @@ fn modes_go_together_as_an_operator_turns_them_on_node_by_node() {
         for programs in [SubjectIs::Master.programs(), SubjectIs::Backup.programs()] {
             let lab = Lab::new(2);
             let first = start(&lab, 1, programs[0], &high);
-            wait_until_serving(&lab, &first, Protocol::V3Hmac);
+            wait_for_vip(&lab, &first, Protocol::V3Hmac);
             let second = start(&lab, 2, programs[1], &low);
-            lab.wait(Duration::from_secs(5), "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
-            let claimed = || second.said("Entering MASTER STATE") > 0;
+            lab.wait(Duration::from_secs(5), "node 2 is BACKUP", || {
+                second.count_log("Entering BACKUP STATE") > 0
+            });
+            let claimed = || second.count_log("Entering MASTER STATE") > 0;
             if is_accepted {
                 let span = Protocol::V3Hmac.master_down(LOW) * 3 / 2;
-                lab.holds(span, "node 2 accepts the adverts of node 1", || !claimed());
+                lab.assert_holds(span, "node 2 accepts the adverts of node 1", || !claimed());
             } else {
                 lab.wait(Duration::from_secs(5), "node 2 rejects the adverts of node 1", claimed);
             }
@@ -220,7 +230,7 @@ fn no_secret_is_logged_by_nodes_that_disagree_on_it() {
         let _first = start(&lab, 1, Program::Peer, &theirs);
         let node = start(&lab, 2, Program::Subject, &ours);
         let limit = protocol.master_down(HIGH) + Duration::from_secs(3);
-        let claims = || node.said("Entering MASTER STATE") > 0;
+        let claims = || node.count_log("Entering MASTER STATE") > 0;
         lab.wait(limit, "the nodes reject each other's adverts", claims);
         assert!(!node.log().contains("geheim"), "{}", node.log());
     }
@@ -242,23 +252,23 @@ fn an_instance_whose_key_is_unusable_never_advertises_without_authentication() {
     };
     let tap = Tap::new(&lab);
     let node = lab.place(1).start_copy(&with_other("10.0.0.101/24"), &[]);
-    lab.wait(LIMIT, "the other instance holds its VIP", || node.has("10.0.0.101/24"));
-    assert!(ask(&node, &["why", "VI_1"]).1.contains("authentication is unusable"));
+    lab.wait(LIMIT, "the other instance holds its VIP", || node.has_address("10.0.0.101/24"));
+    assert!(run_command(&node, &["why", "VI_1"]).1.contains("authentication is unusable"));
 
-    node.rewrite(&with_other("10.0.0.102/24"));
+    node.write_configuration(&with_other("10.0.0.102/24"));
     node.signal(Signal::SIGHUP);
-    lab.wait(LIMIT, "the missing key does not block a reload", || node.has("10.0.0.102/24"));
+    lab.wait(LIMIT, "the missing key does not block a reload", || node.has_address("10.0.0.102/24"));
     assert!(signed_by(&tap, 1).iter().all(|frame| frame[35] == 52), "an advert of VI_1 was sent");
 
     std::fs::write(&key, format!("hex:{} \r\n", "5a".repeat(32))).unwrap();
     node.signal(Signal::SIGHUP);
-    lab.wait(LIMIT, "VI_1 holds its VIP with the key", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "VI_1 holds its VIP with the key", || node.has_address("10.0.0.100/24"));
 
     std::fs::write(&key, "truncated").unwrap();
     for command in ["reload", "upgrade"] {
-        let (status, output) = ask(&node, &[command]);
+        let (status, output) = run_command(&node, &[command]);
         assert_eq!(status, Some(1), "{output}");
         assert!(output.contains("the authentication of vrrp_instance `VI_1` is unusable"), "{output}");
     }
-    assert_eq!(node.place().times_removed("10.0.0.100/24"), 0);
+    assert_eq!(node.place().count_removals("10.0.0.100/24"), 0);
 }

@@ -9,14 +9,13 @@ use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::pair::assert_due;
 use crate::protocol::Protocol;
-use crate::tap::{Seen, Tap};
+use crate::tap::{Frame, Tap};
 use crate::wire::Wire;
 
 /// Node number of the router under test. It is not 1, so that a peer can have a lower address.
 pub(crate) const SUBJECT: usize = 2;
 /// A priority above that of the router under test, in every test where it must yield.
-//=> HIGHEST
-pub(crate) const BETTER: u8 = 250;
+pub(crate) const HIGHEST: u8 = 250;
 /// Time limit for a daemon to start.
 pub(crate) const START: Duration = Duration::from_secs(10);
 
@@ -50,17 +49,17 @@ impl Bench {
 
     /// Starts the router under test and keeps it in BACKUP with higher-priority adverts.
     pub(crate) fn start_backup(&self, priority: u8, lines: &[&str]) -> Node {
-        self.start_backup_of(&self.advert(BETTER), priority, lines)
+        self.start_backup_of(&self.advert(HIGHEST), priority, lines)
     }
 
     pub(crate) fn start_backup_of(&self, high: &Forged, priority: u8, lines: &[&str]) -> Node {
         let node = self.start(priority, lines);
         let began = Instant::now();
-        while node.said("Entering BACKUP STATE") == 0 {
+        while node.count_log("Entering BACKUP STATE") == 0 {
             assert!(began.elapsed() < START, "the node is not BACKUP after {START:?}");
-            self.lead(high, 1);
+            self.advertise(high, 1);
         }
-        self.lead(high, 2);
+        self.advertise(high, 2);
         node
     }
 
@@ -71,20 +70,23 @@ impl Bench {
 
     pub(crate) fn start_master_after(&self, release: &Forged, priority: u8, lines: &[&str]) -> Node {
         let node = self.start(priority, lines);
-        self.lab.wait(START, "the node is BACKUP", || node.said("Entering BACKUP STATE") > 0);
+        self.lab.wait(START, "the node is BACKUP", || node.count_log("Entering BACKUP STATE") > 0);
         self.send(release);
-        self.lab.wait(START, "the node holds the VIP", || node.has(self.protocol.vip()));
+        self.lab.wait(START, "the node holds the VIP", || node.has_address(self.protocol.vip()));
         node
     }
 
     /// Sends `times` adverts, one interval apart, and asserts that the router under test sends none.
-    //=> advertise
-    pub(crate) fn lead(&self, high: &Forged, times: usize) {
+    pub(crate) fn advertise(&self, high: &Forged, times: usize) {
         for _ in 0..times {
             self.send(high);
             let sent = self.last_sent();
             let silent = || self.adverts_after(sent).is_empty();
-            self.lab.holds(self.protocol.interval(), "the router yields to the higher priority", silent);
+            self.lab.assert_holds(
+                self.protocol.interval(),
+                "the router yields to the higher priority",
+                silent,
+            );
         }
     }
 
@@ -104,23 +106,22 @@ impl Bench {
 
     /// Returns the capture time of the last forged advert.
     pub(crate) fn last_sent(&self) -> Duration {
-        let ours = |frame: &Seen| protocol_of(frame) == Some(112) && frame.bytes[11] == 0xfe;
-        self.tap.seen(ours).last().expect("a forged advert was sent").at
+        let ours = |frame: &Frame| protocol_of(frame) == Some(112) && frame.bytes[11] == 0xfe;
+        self.tap.filter(ours).last().expect("a forged advert was sent").at
     }
 
     /// Returns the adverts that real daemons have sent.
-    pub(crate) fn adverts(&self) -> Vec<Seen> {
-        self.tap.seen(|frame| protocol_of(frame) == Some(112) && frame.bytes[11] != 0xfe)
+    pub(crate) fn adverts(&self) -> Vec<Frame> {
+        self.tap.filter(|frame| protocol_of(frame) == Some(112) && frame.bytes[11] != 0xfe)
     }
 
-    pub(crate) fn adverts_after(&self, after: Duration) -> Vec<Seen> {
+    pub(crate) fn adverts_after(&self, after: Duration) -> Vec<Frame> {
         self.adverts().into_iter().filter(|advert| advert.at > after).collect()
     }
 
     /// Waits for the first advert later than `after`, asserts that it came `due` after that, and returns its
     /// time.
-    //=> assert_advertises
-    pub(crate) fn assert_claims(&self, after: Duration, due: Duration, what: &str) -> Duration {
+    pub(crate) fn assert_advertises(&self, after: Duration, due: Duration, what: &str) -> Duration {
         let limit = due + START;
         self.lab.wait(limit, what, || !self.adverts_after(after).is_empty());
         let first = self.adverts_after(after)[0].at;
@@ -130,10 +131,9 @@ impl Bench {
 
     /// Returns the MAC addresses that ARP or neighbour advertisements have associated with the VIP since
     /// `after`.
-    //=> vip_macs_after
-    pub(crate) fn told_after(&self, after: Duration) -> BTreeSet<[u8; 6]> {
+    pub(crate) fn vip_macs_after(&self, after: Duration) -> BTreeSet<[u8; 6]> {
         let vip = octets(self.vip());
-        let tells = |frame: &Seen| {
+        let tells = |frame: &Frame| {
             let bytes = &frame.bytes;
             if self.is_ipv6() {
                 // ICMPv6 type 136 for the VIP, with a target link-layer address option.
@@ -147,12 +147,12 @@ impl Bench {
             }
         };
         let hardware = if self.is_ipv6() { 80..86 } else { 22..28 };
-        let telling = self.tap.seen(|frame| frame.at > after && tells(frame));
+        let telling = self.tap.filter(|frame| frame.at > after && tells(frame));
         telling.iter().map(|frame| frame.bytes[hardware.clone()].try_into().unwrap()).collect()
     }
 
     /// Whether the router under test sent this advert.
-    pub(crate) fn is_of_subject(&self, advert: &Seen) -> bool {
+    pub(crate) fn is_of_subject(&self, advert: &Frame) -> bool {
         let source = if self.is_ipv6() { 22..38 } else { 26..30 };
         advert.bytes[source] == octets(self.subject())
     }
@@ -177,14 +177,13 @@ impl Bench {
 
     /// Sends a packet to the virtual MAC address, from a host on the first link to a host on the second.
     pub(crate) fn send_through(&self) {
-        let [source, destination] = self.strangers();
+        let [source, destination] = self.other_hosts();
         let datagram = forged::packet(source, destination, 64, 17, &[0, 9, 0, 9, 0, 8, 0, 0]);
         self.send_frame(&forged::frame(self.virtual_mac(), &datagram));
     }
 
     /// Returns the addresses of an ordinary host on the first link and of one on the second.
-    //=> other_hosts
-    pub(crate) fn strangers(&self) -> [IpAddr; 2] {
+    pub(crate) fn other_hosts(&self) -> [IpAddr; 2] {
         let hosts =
             if self.is_ipv6() { ["2001:db8::50", "2001:db8:1::50"] } else { ["10.0.0.50", "10.1.0.50"] };
         hosts.map(|host| host.parse().unwrap())
@@ -192,7 +191,7 @@ impl Bench {
 }
 
 /// Returns the IP protocol number of a frame, or `None` if it is not IP.
-fn protocol_of(frame: &Seen) -> Option<u8> {
+fn protocol_of(frame: &Frame) -> Option<u8> {
     match frame.bytes.get(12..14)? {
         [0x08, 0x00] => frame.bytes.get(23).copied(),
         [0x86, 0xdd] => frame.bytes.get(20).copied(),

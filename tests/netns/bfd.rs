@@ -12,15 +12,14 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, User, chown};
 use tempfile::TempDir;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::lab::Lab;
-use crate::node::{Node, Place, Program};
+use crate::node::{Host, Node, Program};
 use crate::notifier::Lines;
 use crate::wire::Wire;
 
 /// Time limit for a session to come up. Until then both ends send about one packet per second.
-//=> UP_TIMEOUT
-const MEET: Duration = Duration::from_secs(15);
+const UP_TIMEOUT: Duration = Duration::from_secs(15);
 /// Allowance for delays on a busy test machine.
 const SLACK: Duration = Duration::from_secs(2);
 
@@ -47,13 +46,12 @@ const SINGLE_HOP: [&str; 2] = ["one", "one6"];
 const MULTIHOP: [&str; 2] = ["many", "many6"];
 
 fn is_up(node: &Node, name: &str) -> bool {
-    let count = |text: &str| node.said(&format!("({name}) Entering {text}"));
+    let count = |text: &str| node.count_log(&format!("({name}) Entering {text}"));
     count("Up") > count("Down")
 }
 
-//=> wait_until_up
-fn meet(lab: &Lab, nodes: &[&Node], names: &[&str]) {
-    lab.wait(MEET, "all sessions are up at both ends", || {
+fn wait_until_up(lab: &Lab, nodes: &[&Node], names: &[&str]) {
+    lab.wait(UP_TIMEOUT, "all sessions are up at both ends", || {
         nodes.iter().all(|node| names.iter().all(|name| is_up(node, name)))
     });
 }
@@ -76,15 +74,15 @@ impl Neighbors {
             single_hop: lab.place(2).start(Program::Peer, &single_hop(1)),
             multihop: lab.place(3).start(Program::Subject, &multihop(3, 1)),
         };
-        meet(lab, &[ours, &neighbors.single_hop], &SINGLE_HOP);
-        meet(lab, &[ours, &neighbors.multihop], &MULTIHOP);
+        wait_until_up(lab, &[ours, &neighbors.single_hop], &SINGLE_HOP);
+        wait_until_up(lab, &[ours, &neighbors.multihop], &MULTIHOP);
         neighbors
     }
 
     fn assert_no_session_went_down(&self, lab: &Lab, ours: &Node) {
-        lab.holds(Duration::from_secs(2), "all sessions stay up", || {
+        lab.assert_holds(Duration::from_secs(2), "all sessions stay up", || {
             SINGLE_HOP.iter().chain(&MULTIHOP).all(|name| is_up(ours, name))
-                && [&self.single_hop, &self.multihop].iter().all(|node| node.said("Entering Down") == 0)
+                && [&self.single_hop, &self.multihop].iter().all(|node| node.count_log("Entering Down") == 0)
         });
     }
 }
@@ -94,12 +92,11 @@ pub(crate) fn restart_killed_peer(peer: &Node) {
     for file in ["parent.pid", "bfd.pid"] {
         fs::remove_file(peer.directory().join(file)).unwrap();
     }
-    peer.start_again();
+    peer.restart();
 }
 
 /// Returns the PID of the active BFD process.
-//=> bfd_process
-fn speaker(node: &Node) -> Option<Pid> {
+fn bfd_process(node: &Node) -> Option<Pid> {
     let text = fs::read_to_string(node.directory().join("bfd.pid")).ok()?;
     text.trim().parse().ok().map(Pid::from_raw)
 }
@@ -109,19 +106,20 @@ fn follow_keepalived(our_sessions: &str, their_sessions: &str, names: &[&str]) {
     let lab = Lab::new(2);
     let ours = lab.place(1).start(Program::Subject, our_sessions);
     let theirs = lab.place(2).start(Program::Peer, their_sessions);
-    meet(&lab, &[&ours, &theirs], names);
-    let is_fast = || ours.said("Detection time is 1000000 us") == names.len();
-    lab.wait(MEET, "the configured intervals take effect", is_fast);
+    wait_until_up(&lab, &[&ours, &theirs], names);
+    let is_fast = || ours.count_log("Detection time is 1000000 us") == names.len();
+    lab.wait(UP_TIMEOUT, "the configured intervals take effect", is_fast);
     theirs.kill();
-    let all_expired = || names.iter().all(|name| ours.said(&format!("({name}) Expired after 1000 ms")) == 1);
+    let all_expired =
+        || names.iter().all(|name| ours.count_log(&format!("({name}) Expired after 1000 ms")) == 1);
     lab.wait(Duration::from_secs(1) + SLACK, "all sessions expire", all_expired);
     restart_killed_peer(&theirs);
-    meet(&lab, &[&ours, &theirs], names);
+    wait_until_up(&lab, &[&ours, &theirs], names);
     // An orderly stop is signalled to the neighbor as Administratively Down.
     let stopped = Instant::now();
     ours.stop(SLACK * 2);
     let text = "Remote diagnostic - Administratively Down";
-    lab.wait(SLACK, "the neighbor receives Administratively Down", || theirs.said_since(stopped, text));
+    lab.wait(SLACK, "the neighbor receives Administratively Down", || theirs.logged_since(stopped, text));
 }
 
 #[test]
@@ -146,7 +144,7 @@ fn either_end_may_wait_for_the_other() {
         let lines = |program| if program == passive { "passive" } else { "" };
         let ours = lab.place(1).start(Program::Subject, &block("a", 2, false, lines(Program::Subject)));
         let theirs = lab.place(2).start(Program::Peer, &block("a", 1, false, lines(Program::Peer)));
-        meet(&lab, &[&ours, &theirs], &["a"]);
+        wait_until_up(&lab, &[&ours, &theirs], &["a"]);
     }
 }
 
@@ -156,23 +154,23 @@ fn no_neighbor_notices_reloads_and_crashes_of_the_bfd_process() {
     let ours = lab.place(1).start(Program::Subject, &Neighbors::sessions());
     let neighbors = Neighbors::start(&lab, &ours);
     let are_started = |count: usize| {
-        let started = || ours.said("Starting BFD child process") == count;
-        lab.wait(MEET, "a standby BFD process starts", started);
+        let started = || ours.count_log("Starting BFD child process") == count;
+        lab.wait(UP_TIMEOUT, "a standby BFD process starts", started);
     };
     for turn in 1..=3 {
         are_started(2 * turn);
-        let dead = speaker(&ours).unwrap();
+        let dead = bfd_process(&ours).unwrap();
         kill(dead, Signal::SIGKILL).unwrap();
-        lab.wait(MEET, "the standby BFD process takes over", || {
-            speaker(&ours).is_some_and(|pid| pid != dead)
+        lab.wait(UP_TIMEOUT, "the standby BFD process takes over", || {
+            bfd_process(&ours).is_some_and(|pid| pid != dead)
         });
         are_started(2 * turn + 1);
         let more = block(&format!("new{turn}"), 9, false, "");
-        ours.rewrite(
+        ours.write_configuration(
             &(Neighbors::sessions().replace("min_tx 200", &format!("min_tx {}", 200 - turn)) + &more),
         );
         ours.signal(Signal::SIGHUP);
-        lab.wait(MEET, "reloaded", || ours.said("Reload complete") == turn);
+        lab.wait(UP_TIMEOUT, "reloaded", || ours.count_log("Reload complete") == turn);
     }
     neighbors.assert_no_session_went_down(&lab, &ours);
 }
@@ -183,11 +181,11 @@ fn no_neighbor_notices_that_another_program_takes_over() {
     let ours = lab.place(1).start_copy(&Neighbors::sessions(), &[]);
     let neighbors = Neighbors::start(&lab, &ours);
     for _ in 0..2 {
-        let before = speaker(&ours);
-        let (status, output) = ask(&ours, &["upgrade"]);
+        let before = bfd_process(&ours);
+        let (status, output) = run_command(&ours, &["upgrade"]);
         assert_eq!(status, Some(0), "{output}");
-        lab.wait(MEET, "a new BFD process takes over", || {
-            speaker(&ours).is_some_and(|pid| Some(pid) != before)
+        lab.wait(UP_TIMEOUT, "a new BFD process takes over", || {
+            bfd_process(&ours).is_some_and(|pid| Some(pid) != before)
         });
     }
     neighbors.assert_no_session_went_down(&lab, &ours);
@@ -217,7 +215,7 @@ fn what_is_sent_is_what_keepalived_sends() {
         let mut tcpdump = Command::new("tcpdump");
         tcpdump.args(["-i", "br0", "-c", "12", "-Z", "root", "-w", "-"]);
         tcpdump.arg("udp dst port 3784 and src host 10.0.0.1").stderr(Stdio::null());
-        meet(&lab, &[&ours, &theirs], &["a"]);
+        wait_until_up(&lab, &[&ours, &theirs], &["a"]);
         let captured = lab.bridge.inside(move || tcpdump.output()).unwrap().stdout;
         let directory = TempDir::new().unwrap();
         let path = directory.path().join("pcap");
@@ -238,7 +236,7 @@ fn what_is_sent_is_what_keepalived_sends() {
 
 /// FRR's zebra and bfdd on one node. Both are killed on drop.
 struct Frr {
-    place: Place,
+    place: Host,
     daemons: Vec<Child>,
     log: Lines,
     directory: TempDir,
@@ -268,15 +266,14 @@ impl Frr {
             child
         };
         let zebra = start("zebra");
-        lab.wait(MEET, "zebra listens", || path("zserv").exists());
+        lab.wait(UP_TIMEOUT, "zebra listens", || path("zserv").exists());
         let daemons = vec![zebra, start("bfdd")];
-        lab.wait(MEET, "bfdd listens", || path("bfdd.vty").exists());
+        lab.wait(UP_TIMEOUT, "bfdd listens", || path("bfdd.vty").exists());
         Self { place, daemons, log, directory }
     }
 
     /// Applies a configuration command to a BFD peer through vtysh.
-    //=> configure_peer
-    fn order(&self, peer: &str, text: &str) {
+    fn configure_peer(&self, peer: &str, text: &str) {
         let mut vtysh = Command::new("vtysh");
         vtysh.arg("--vty_socket").arg(self.directory.path()).args(["-c", "configure terminal", "-c", "bfd"]);
         let output = vtysh.args(["-c", peer, "-c", text]).output().expect("vtysh of the package frr");
@@ -309,15 +306,15 @@ fn frr_is_a_neighbor_over_both_families_that_may_go_out_of_service() {
     let frr = Frr::start(&lab, 2, &format!("bfd\n{peers}exit\n"));
     let ours = lab.place(1).start(Program::Subject, &(single_hop(2) + &multihop(1, 2)));
     let names = [SINGLE_HOP, MULTIHOP].concat();
-    meet(&lab, &[&ours], &names);
-    frr.order(PEER, "shutdown");
+    wait_until_up(&lab, &[&ours], &names);
+    frr.configure_peer(PEER, "shutdown");
     let text = "(one) Entering Down state (Local diagnostic - Neighbor Signaled Session Down";
-    lab.wait(SLACK, "the event is logged", || ours.said(text) == 1);
-    frr.order(PEER, "no shutdown");
-    meet(&lab, &[&ours], &names);
+    lab.wait(SLACK, "the event is logged", || ours.count_log(text) == 1);
+    frr.configure_peer(PEER, "no shutdown");
+    wait_until_up(&lab, &[&ours], &names);
     drop(frr);
-    let expired = |name: &&str| ours.said(&format!("({name}) Expired after")) == 1;
-    lab.wait(MEET, "all sessions expire", || names.iter().all(expired));
+    let expired = |name: &&str| ours.count_log(&format!("({name}) Expired after")) == 1;
+    lab.wait(UP_TIMEOUT, "all sessions expire", || names.iter().all(expired));
 }
 
 /// The flood occupies a CPU.
@@ -329,7 +326,7 @@ mod exclusive {
         let lab = Lab::new(2);
         let ours = lab.place(1).start(Program::Subject, &block("a", 2, false, ""));
         let theirs = lab.place(2).start(Program::Peer, &block("a", 1, false, ""));
-        meet(&lab, &[&ours, &theirs], &["a"]);
+        wait_until_up(&lab, &[&ours, &theirs], &["a"]);
         let wire = Wire::new(&lab.bridge, "br0");
         let down = [0x20, 0x40, 3, 24, 0, 0, 0, 9, 0, 0, 0, 0, 0, 15, 66, 64, 0, 15, 66, 64, 0, 0, 0, 0];
         let with = |place: usize, byte: u8| {
@@ -351,14 +348,14 @@ mod exclusive {
             frames.iter().for_each(|frame| wire.send(frame));
             sent += frames.len();
         }
-        lab.holds(SLACK, "the session stays", || is_up(&ours, "a") && is_up(&theirs, "a"));
-        assert_eq!(ours.said("Entering Down"), 0, "after {sent} packets");
+        lab.assert_holds(SLACK, "the session stays", || is_up(&ours, "a") && is_up(&theirs, "a"));
+        assert_eq!(ours.count_log("Entering Down"), 0, "after {sent} packets");
         for reason in
             ["it is malformed", "it uses BFD authentication", "its TTL", "it is addressed to an unknown"]
         {
             ours.assert_logged(&format!("(a) dropped a BFD packet from 10.0.0.2: {reason}"), 1);
         }
-        assert_eq!(ours.said("10.0.0.7"), 0, "an unknown sender is not logged");
+        assert_eq!(ours.count_log("10.0.0.7"), 0, "an unknown sender is not logged");
         ours.signal(Signal::SIGUSR1);
         let dump = ours.directory().join("keepalived_bfd.data");
         lab.wait(SLACK, "a dump", || dump.exists());

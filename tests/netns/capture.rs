@@ -59,7 +59,7 @@ pub(crate) struct Capture {
     bridge: Arc<Namespace>,
     tcpdump: RefCell<Child>,
     directory: TempDir,
-    bell: crate::notifier::Bell,
+    bell: crate::notifier::Notifier,
 }
 
 /// One captured VRRP advert.

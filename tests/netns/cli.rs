@@ -5,8 +5,7 @@ use std::process::Command;
 use crate::node::Node;
 
 /// Runs a vrrpd subcommand against the daemon of `node`. Returns its exit status and its combined output.
-//=> run_command
-pub(crate) fn ask(node: &Node, text: &[&str]) -> (Option<i32>, String) {
+pub(crate) fn run_command(node: &Node, text: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
     let output = command.arg("-r").arg(node.directory().join("vrrp.pid")).args(text).output().unwrap();
     let said = [output.stdout, output.stderr].concat();

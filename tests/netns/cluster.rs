@@ -19,48 +19,39 @@ use crate::wire::link_address;
 
 pub(crate) const ADDRESS: &str = "10.0.0.100/24";
 /// Interval between ARP probes.
-//=> PROBE_INTERVAL
-const PACE: Duration = Duration::from_millis(5);
+const PROBE_INTERVAL: Duration = Duration::from_millis(5);
 pub(crate) const LIMIT: Duration = Duration::from_secs(30);
 /// Node numbers of the etcd members.
-//=> ETCD_NODES
-pub(crate) const STORE: [usize; 3] = [3, 4, 5];
+pub(crate) const ETCD_NODES: [usize; 3] = [3, 4, 5];
 
 /// The time of each probe, and whether each of the two nodes replied.
-//=> Replies
-type Heard = Arc<Mutex<Vec<(Instant, [bool; 2])>>>;
+type Replies = Arc<Mutex<Vec<(Instant, [bool; 2])>>>;
 
 /// Sends ARP requests for the VIP to each of the two nodes, directly on its bridge port.
-//=> ArpProber
-pub(crate) struct Asker {
+pub(crate) struct ArpProber {
     is_over: Arc<AtomicBool>,
-    //=> replies
-    heard: Heard,
+    replies: Replies,
     thread: Option<JoinHandle<()>>,
 }
 
 /// The total time for which both nodes held the VIP, and the longest time for which neither did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> Disruption
-pub(crate) struct Times {
-    //=> split_brain
-    pub(crate) two: Duration,
-    //=> outage
-    pub(crate) none: Duration,
+pub(crate) struct Disruption {
+    pub(crate) split_brain: Duration,
+    pub(crate) outage: Duration,
 }
 
 /// Allowance for ARP replies that a busy machine delays, which look like an outage.
 pub(crate) const BUSY: Duration = Duration::from_millis(200);
 
-impl Times {
+impl Disruption {
     /// Whether there was neither a split brain nor a measurable outage.
-    //=> is_unnoticeable
-    pub(crate) fn are_nothing(self) -> bool {
-        self.two.is_zero() && self.none < BUSY
+    pub(crate) fn is_unnoticeable(self) -> bool {
+        self.split_brain.is_zero() && self.outage < BUSY
     }
 }
 
-impl Asker {
+impl ArpProber {
     pub(crate) fn new(lab: &Lab) -> Self {
         let cable = |name: &str| {
             lab.bridge.inside(|| {
@@ -73,37 +64,37 @@ impl Asker {
         };
         let cables = [cable("port1"), cable("port2")];
         let is_over = Arc::new(AtomicBool::new(false));
-        let heard = Heard::default();
+        let heard = Replies::default();
         let (ends, notes) = (Arc::clone(&is_over), Arc::clone(&heard));
         let thread = std::thread::spawn(move || {
             while !ends.load(Ordering::Relaxed) {
                 let asked = Instant::now();
-                cables.iter().for_each(ask);
-                std::thread::park_timeout(PACE);
-                notes.lock().unwrap().push((asked, [answers(&cables[0], 1), answers(&cables[1], 2)]));
+                cables.iter().for_each(send_probe);
+                std::thread::park_timeout(PROBE_INTERVAL);
+                notes.lock().unwrap().push((asked, [has_replied(&cables[0], 1), has_replied(&cables[1], 2)]));
             }
         });
-        Self { is_over, heard, thread: Some(thread) }
+        Self { is_over, replies: heard, thread: Some(thread) }
     }
 
     /// Returns the split brain and outage times since `began`.
-    pub(crate) fn since(&self, began: Instant) -> Times {
+    pub(crate) fn since(&self, began: Instant) -> Disruption {
         self.seen_by(began, |_| true)
     }
 
     /// Like [`Self::since`], for a client that reaches only the nodes (numbered from 0) that `reaches`
     /// accepts.
-    pub(crate) fn seen_by(&self, began: Instant, reaches: impl Fn(usize) -> bool) -> Times {
-        let heard = self.heard.lock().unwrap();
+    pub(crate) fn seen_by(&self, began: Instant, reaches: impl Fn(usize) -> bool) -> Disruption {
+        let heard = self.replies.lock().unwrap();
         let (mut last, mut before) = (began, began);
-        let mut times = Times { two: Duration::ZERO, none: Duration::ZERO };
+        let mut times = Disruption { split_brain: Duration::ZERO, outage: Duration::ZERO };
         for (at, found) in heard.iter().filter(|(at, _)| *at >= began) {
             match (0..2).filter(|node| found[*node] && reaches(*node)).count() {
                 0 => {}
                 1 => last = *at,
-                _ => (last, times.two) = (*at, times.two + at.duration_since(before)),
+                _ => (last, times.split_brain) = (*at, times.split_brain + at.duration_since(before)),
             }
-            times.none = times.none.max(at.duration_since(last));
+            times.outage = times.outage.max(at.duration_since(last));
             before = *at;
         }
         times
@@ -111,39 +102,36 @@ impl Asker {
 
     /// Returns which nodes replied to the latest probe.
     pub(crate) fn now(&self) -> [bool; 2] {
-        self.heard.lock().unwrap().last().map_or([false; 2], |(_, found)| *found)
+        self.replies.lock().unwrap().last().map_or([false; 2], |(_, found)| *found)
     }
 }
 
-impl Drop for Asker {
+impl Drop for ArpProber {
     fn drop(&mut self) {
         self.is_over.store(true, Ordering::Relaxed);
         self.thread.take().into_iter().for_each(|thread| drop(thread.join()));
     }
 }
 
-//=> PROBER_MAC
-const ASKER: [u8; 6] = [2, 0, 0, 0, 0, 0xfd];
+const PROBER_MAC: [u8; 6] = [2, 0, 0, 0, 0, 0xfd];
 
-//=> send_probe
-fn ask(cable: &OwnedFd) {
-    let ethernet = [&[0xff; 6][..], &ASKER, &[8, 6]].concat();
+fn send_probe(cable: &OwnedFd) {
+    let ethernet = [&[0xff; 6][..], &PROBER_MAC, &[8, 6]].concat();
     let question =
-        [&[0, 1, 8, 0, 6, 4, 0, 1][..], &ASKER, &[10, 0, 0, 253], &[0; 6], &[10, 0, 0, 100]].concat();
+        [&[0, 1, 8, 0, 6, 4, 0, 1][..], &PROBER_MAC, &[10, 0, 0, 253], &[0; 6], &[10, 0, 0, 100]].concat();
     // The link may be down temporarily.
     let _ = send(cable.as_raw_fd(), &[ethernet, question].concat(), MsgFlags::empty());
 }
 
 /// Whether `node` has replied on this port. The source is checked, because the bridge also floods the other
 /// node's reply here.
-//=> has_replied
-fn answers(cable: &OwnedFd, node: u8) -> bool {
+fn has_replied(cable: &OwnedFd, node: u8) -> bool {
     let (mut frame, mut found) = ([0; 2048], false);
     while let Ok(length) = recv(cable.as_raw_fd(), &mut frame, MsgFlags::empty()) {
         let frame = &frame[..length];
         found |= length >= 42
             && frame[6..12] == [2, 0, 0, 0, 0, node]
-            && frame[..6] == ASKER
+            && frame[..6] == PROBER_MAC
             && frame[12..14] == [8, 6]
             && frame[28..32] == [10, 0, 0, 100];
     }
@@ -151,28 +139,26 @@ fn answers(cable: &OwnedFd, node: u8) -> bool {
 }
 
 /// A three-member etcd cluster, which is killed on drop.
-//=> EtcdCluster
-pub(crate) struct Store {
+pub(crate) struct EtcdCluster {
     members: Vec<Child>,
     _data: TempDir,
 }
 
-impl Store {
+impl EtcdCluster {
     pub(crate) fn start(lab: &Lab) -> Self {
         Self::named(lab, "first")
     }
 
     /// Replaces the cluster with a new, empty one at the same addresses.
-    //=> rebuild
-    pub(crate) fn build_anew(&mut self, lab: &Lab) {
-        self.end();
+    pub(crate) fn rebuild(&mut self, lab: &Lab) {
+        self.kill();
         *self = Self::named(lab, "second");
     }
 
     /// Starts a cluster whose ID is derived from `name`.
     fn named(lab: &Lab, name: &str) -> Self {
         let data = TempDir::with_prefix_in("vrrpd-etcd-", "/dev/shm").unwrap();
-        let peers = STORE.map(|number| format!("e{number}=http://10.0.0.{number}:2380")).join(",");
+        let peers = ETCD_NODES.map(|number| format!("e{number}=http://10.0.0.{number}:2380")).join(",");
         let start = |number: usize| {
             let url = |port| format!("http://10.0.0.{number}:{port}");
             let mut command = Command::new("etcd");
@@ -185,11 +171,10 @@ impl Store {
             let started = lab.place(number).namespace().inside(move || command.spawn());
             started.unwrap_or_else(|error| panic!("etcd (Debian's etcd-server) is needed: {error}"))
         };
-        Self { members: STORE.map(start).into(), _data: data }
+        Self { members: ETCD_NODES.map(start).into(), _data: data }
     }
 
-    //=> kill
-    fn end(&mut self) {
+    fn kill(&mut self) {
         for member in &mut self.members {
             let _ = member.kill().and_then(|()| member.wait());
         }
@@ -210,22 +195,21 @@ impl Store {
             let output: serde_json::Value = serde_json::from_str(&output).unwrap();
             output["leader"].is_string() && output["leader"] == output["header"]["member_id"]
         };
-        STORE.iter().position(leads).expect("etcd has a leader")
+        ETCD_NODES.iter().position(leads).expect("etcd has a leader")
     }
 }
 
-impl Drop for Store {
+impl Drop for EtcdCluster {
     fn drop(&mut self) {
-        self.end();
+        self.kill();
     }
 }
 
 /// Two vrrpd nodes, their etcd cluster and an ARP prober.
 pub(crate) struct Cluster {
-    //=> prober
-    pub(crate) asker: Asker,
+    pub(crate) prober: ArpProber,
     pub(crate) nodes: [Node; 2],
-    pub(crate) store: Store,
+    pub(crate) store: EtcdCluster,
     pub(crate) lab: Lab,
 }
 
@@ -242,38 +226,36 @@ impl Cluster {
     /// Starts a cluster whose nodes get their configuration from a function of node number and priority.
     pub(crate) fn of(configuration: impl Fn(usize, u8) -> String) -> Self {
         let lab = Lab::new(5);
-        let store = Store::start(&lab);
+        let store = EtcdCluster::start(&lab);
         let start = |number: usize, priority: u8| {
             lab.place(number).start(Program::Subject, &configuration(number, priority))
         };
         let first = start(1, 150);
-        lab.wait(LIMIT, "node 1 holds the VIP", || first.has(ADDRESS));
+        lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(ADDRESS));
         let second = start(2, 100);
-        lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
-        let asker = Asker::new(&lab);
-        Self { asker, nodes: [first, second], store, lab }
+        lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
+        let asker = ArpProber::new(&lab);
+        Self { prober: asker, nodes: [first, second], store, lab }
     }
 
-    //=> vip_holders
-    pub(crate) fn serves(&self) -> [bool; 2] {
-        [0, 1].map(|node: usize| self.nodes[node].has(ADDRESS))
+    pub(crate) fn vip_holders(&self) -> [bool; 2] {
+        [0, 1].map(|node: usize| self.nodes[node].has_address(ADDRESS))
     }
 
     /// Waits until only `node` holds the VIP and keeps it for 2 s. Returns the split brain and outage times
     /// since `began`.
-    //=> wait_for_holder
-    pub(crate) fn until(&self, node: usize, began: Instant) -> Times {
+    pub(crate) fn wait_for_holder(&self, node: usize, began: Instant) -> Disruption {
         let wanted = [node == 0, node == 1];
-        self.lab.wait(LIMIT, &format!("node {} holds the VIP", node + 1), || self.serves() == wanted);
-        self.stays(Duration::from_secs(2), node);
-        self.asker.since(began)
+        self.lab.wait(LIMIT, &format!("node {} holds the VIP", node + 1), || self.vip_holders() == wanted);
+        self.assert_holder_stays(Duration::from_secs(2), node);
+        self.prober.since(began)
     }
 
     /// Asserts that only `node` holds the VIP for the given time.
-    //=> assert_holder_stays
-    pub(crate) fn stays(&self, time: Duration, node: usize) {
+    pub(crate) fn assert_holder_stays(&self, time: Duration, node: usize) {
         let wanted = [node == 0, node == 1];
-        self.lab.holds(time, &format!("node {} holds the VIP", node + 1), || self.serves() == wanted);
+        self.lab
+            .assert_holds(time, &format!("node {} holds the VIP", node + 1), || self.vip_holders() == wanted);
     }
 
     /// Sends a signal to every process of the first node.
@@ -286,7 +268,7 @@ impl Cluster {
 
 /// Returns the `lease` block that all nodes use.
 pub(crate) fn lease(on_loss: &str) -> String {
-    let servers = STORE.map(|number| format!("http://10.0.0.{number}:2379")).join(" ");
+    let servers = ETCD_NODES.map(|number| format!("http://10.0.0.{number}:2379")).join(" ");
     format!(" lease {{\n  etcd {servers}\n  on_store_loss {on_loss}\n }}\n")
 }
 

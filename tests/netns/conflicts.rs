@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::frames::losing_advert;
 use crate::known_differences::differs;
 use crate::lab::Lab;
@@ -26,7 +26,7 @@ fn a_lasting_conflict_raises_one_alert_at_its_beginning_and_one_at_its_end() {
             [format!("notify_fifo {}", fifo.display()), format!("@vrrpd notify_alert {}", script.display())];
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
-        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         let mut reader = Reader::open(&fifo);
         let mut lines = |event: &str| {
             let line = format!("ALERT \"VI_1\" MASTER 200 CONFLICT {event} second_master 10.0.0.77");
@@ -39,16 +39,16 @@ fn a_lasting_conflict_raises_one_alert_at_its_beginning_and_one_at_its_end() {
             wire.send(&losing_advert(1));
             lines("BEGIN") == 1
         });
-        let (status, output) = ask(&node, &["status", "--check"]);
+        let (status, output) = run_command(&node, &["status", "--check"]);
         assert_eq!(status, Some(1), "{output}");
         assert!(output.contains("10.0.0.77 stays MASTER too, with priority 1"), "{output}");
         assert!(
-            ask(&node, &["metrics"])
+            run_command(&node, &["metrics"])
                 .1
                 .contains("vrrpd_instance_conflict{name=\"VI_1\",kind=\"second_master\"} 1")
         );
         lab.wait(END, "the conflict has ended", || lines("END") == 1);
-        assert_eq!((lines("BEGIN"), ask(&node, &["status", "--check"]).0), (1, Some(0)));
+        assert_eq!((lines("BEGIN"), run_command(&node, &["status", "--check"]).0), (1, Some(0)));
         let text = ["BEGIN", "END"]
             .map(|event| format!("ALERT VI_1 MASTER 200 CONFLICT {event} second_master 10.0.0.77\n"));
         lab.wait(LIMIT, "the script has received both alerts", || {

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
@@ -19,8 +19,7 @@ fn configuration(priority: u8, more: &str) -> String {
 
 /// Runs a subcommand as an unprivileged user with one supplementary group. Returns its exit status and
 /// output.
-//=> run_command_as
-fn ask_as(node: &Node, user: u32, group: u32, text: &[&str]) -> (Option<i32>, String) {
+fn run_command_as(node: &Node, user: u32, group: u32, text: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new("setpriv");
     command.args([&format!("--reuid={user}"), "--regid=65534", &format!("--groups={group}")]);
     command.arg(env!("CARGO_BIN_EXE_vrrpd")).arg("-r").arg(node.directory().join("vrrp.pid"));
@@ -33,27 +32,27 @@ fn the_reload_command_reports_its_result_and_the_diagnostics() {
     differs("the_reload_command_reports_its_result_and_the_diagnostics", || {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &configuration(100, ""));
-        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
-        node.rewrite(&configuration(120, "vrrp_skip_chek_adv_addr\n"));
-        let (status, output) = ask(&node, &["reload"]);
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
+        node.write_configuration(&configuration(120, "vrrp_skip_chek_adv_addr\n"));
+        let (status, output) = run_command(&node, &["reload"]);
         assert_eq!(status, Some(0), "{output}");
         assert!(
             output.contains("vrrp_skip_check_adv_addr") && output.contains("the configuration runs"),
             "{output}"
         );
         assert!(
-            ask(&node, &["status"]).1.contains("120"),
+            run_command(&node, &["status"]).1.contains("120"),
             "the new configuration is in effect when the command returns"
         );
-        node.rewrite("vrrp_instance web {\n");
-        let (status, output) = ask(&node, &["reload"]);
+        node.write_configuration("vrrp_instance web {\n");
+        let (status, output) = run_command(&node, &["reload"]);
         assert_eq!(status, Some(1), "{output}");
         assert!(
             output.contains("daemon.conf:1:") && output.contains("the old one stays in force"),
             "{output}"
         );
-        assert!(node.has("10.0.0.100/24"));
-        assert_eq!(ask(&node, &["reload", "web"]).0, Some(2));
+        assert!(node.has_address("10.0.0.100/24"));
+        assert_eq!(run_command(&node, &["reload", "web"]).0, Some(2));
     });
 }
 
@@ -62,27 +61,31 @@ fn only_root_and_the_control_group_may_send_commands() {
     differs("only_root_and_the_control_group_may_send_commands", || {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &configuration(100, "@vrrpd control_group daemon\n"));
-        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         // Other users must be able to reach the socket.
         let open = std::os::unix::fs::PermissionsExt::from_mode(0o755);
         std::fs::set_permissions(node.directory(), open).unwrap();
-        let (status, output) = ask_as(&node, 65_534, 65_534, &["announce", "web"]);
+        let (status, output) = run_command_as(&node, 65_534, 65_534, &["announce", "web"]);
         assert_eq!(status, Some(4), "{output}");
         assert!(output.contains("root and members of the group daemon"), "{output}");
-        assert_eq!(ask_as(&node, 65_534, 65_534, &["status"]).0, Some(0), "every user may read the status");
-        let (status, output) = ask_as(&node, 65_534, 1, &["announce", "web"]);
+        assert_eq!(
+            run_command_as(&node, 65_534, 65_534, &["status"]).0,
+            Some(0),
+            "every user may read the status"
+        );
+        let (status, output) = run_command_as(&node, 65_534, 1, &["announce", "web"]);
         assert_eq!(status, Some(0), "{output}");
-        assert_eq!(ask(&node, &["announce", "--all"]).0, Some(1), "less than a second later");
+        assert_eq!(run_command(&node, &["announce", "--all"]).0, Some(1), "less than a second later");
         // The log line is written after the response.
-        lab.wait(LIMIT, "the user is logged", || node.said("asked for by nobody (uid 65534)") == 1);
-        let (status, output) = ask(&node, &["announce", "wbe"]);
+        lab.wait(LIMIT, "the user is logged", || node.count_log("asked for by nobody (uid 65534)") == 1);
+        let (status, output) = run_command(&node, &["announce", "wbe"]);
         assert_eq!(status, Some(2));
         assert!(output.contains("did you mean \"web\""), "{output}");
-        node.rewrite(&configuration(100, ""));
-        assert_eq!(ask(&node, &["reload"]).0, Some(0));
-        let (status, output) = ask_as(&node, 65_534, 1, &["reload"]);
+        node.write_configuration(&configuration(100, ""));
+        assert_eq!(run_command(&node, &["reload"]).0, Some(0));
+        let (status, output) = run_command_as(&node, 65_534, 1, &["reload"]);
         assert_eq!((status, output.as_str()), (Some(4), "only root may steer this daemon\n"));
         node.kill();
-        assert_eq!(ask(&node, &["announce", "web"]).0, Some(3), "the daemon is not running");
+        assert_eq!(run_command(&node, &["announce", "web"]).0, Some(3), "the daemon is not running");
     });
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
@@ -22,8 +22,8 @@ fn a_hung_control_process_is_replaced_and_an_idle_one_is_not() {
         let lab = Lab::new(1);
         let node = start_master(&lab);
         assert_succeeds(&node, &["status"]);
-        let hangs = || node.said("the control process hangs; killing it");
-        lab.holds(Duration::from_secs(7), "the idle control process is left alone", || hangs() == 0);
+        let hangs = || node.count_log("the control process hangs; killing it");
+        lab.assert_holds(Duration::from_secs(7), "the idle control process is left alone", || hangs() == 0);
 
         let [first] = control_processes(&node)[..] else { panic!("not one control process: {}", node.log()) };
         kill(first, Signal::SIGSTOP).unwrap();
@@ -31,7 +31,7 @@ fn a_hung_control_process_is_replaced_and_an_idle_one_is_not() {
         lab.wait(LIMIT, "the hung process is gone", || kill(first, None).is_err());
         assert_succeeds(&node, &["status"]);
         assert_eq!(control_processes(&node).len(), 2);
-        assert_eq!(node.said("Entering"), 2, "BACKUP and MASTER, once each");
+        assert_eq!(node.count_log("Entering"), 2, "BACKUP and MASTER, once each");
     });
 }
 
@@ -42,9 +42,9 @@ fn a_reload_recreates_removed_control_sockets() {
         let node = start_master(&lab);
         let directory = node.directory().join("vrrp.pid.d");
         let reload_and_check = || {
-            let reloads = node.said("Reload complete");
+            let reloads = node.count_log("Reload complete");
             node.signal(Signal::SIGHUP);
-            lab.wait(LIMIT, "the reload is complete", || node.said("Reload complete") > reloads);
+            lab.wait(LIMIT, "the reload is complete", || node.count_log("Reload complete") > reloads);
             assert_succeeds(&node, &["status"]);
             // The daemon accepts one `announce` per second.
             std::thread::sleep(Duration::from_secs(1));
@@ -53,7 +53,7 @@ fn a_reload_recreates_removed_control_sockets() {
         // The first time without a control process, then with one that still holds the old socket.
         for _ in 0..2 {
             fs::remove_dir_all(&directory).unwrap();
-            assert_eq!(ask(&node, &["status"]).0, Some(3));
+            assert_eq!(run_command(&node, &["status"]).0, Some(3));
             reload_and_check();
         }
         for socket in ["read.sock", "steer.sock"] {
@@ -63,18 +63,18 @@ fn a_reload_recreates_removed_control_sockets() {
         let before = control_processes(&node);
         reload_and_check();
         assert_eq!(control_processes(&node), before, "intact sockets keep their process");
-        assert_eq!(node.said("Entering"), 2, "BACKUP and MASTER, once each");
+        assert_eq!(node.count_log("Entering"), 2, "BACKUP and MASTER, once each");
     });
 }
 
 fn start_master(lab: &Lab) -> Node {
     let node = lab.place(1).start(Program::Subject, CONFIGURATION);
-    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     node
 }
 
 fn assert_succeeds(node: &Node, args: &[&str]) {
-    let (status, output) = ask(node, args);
+    let (status, output) = run_command(node, args);
     assert_eq!(status, Some(0), "{args:?}: {output}");
 }
 

@@ -31,12 +31,12 @@ fn pair() -> Pair {
 /// Starts an address owner, which becomes MASTER immediately.
 fn owner(lab: &Lab, options: &[&str]) -> Node {
     let node = lab.place(1).start_with(Program::Subject, &Protocol::V2.configuration(1, 255, &[]), options);
-    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     node
 }
 
 fn releases(pair: &Pair) -> usize {
-    pair.judged_frames().of(1).filter(|advert| advert.priority == 0).count()
+    pair.validated_frames().of(1).filter(|advert| advert.priority == 0).count()
 }
 
 #[test]
@@ -45,8 +45,9 @@ fn a_stop_just_after_the_worker_died_is_an_orderly_one() {
         let pair = pair();
         kill(worker(&pair.master), Signal::SIGKILL).unwrap();
         assert!(pair.master.stop(LIMIT).success());
-        assert!(!pair.master.has(VIP));
-        pair.lab.wait(pair.skew() * 2, "node 2 takes over after the skew time", || pair.backup.has(VIP));
+        assert!(!pair.master.has_address(VIP));
+        pair.lab
+            .wait(pair.skew() * 2, "node 2 takes over after the skew time", || pair.backup.has_address(VIP));
         assert_eq!(releases(&pair), 1);
     });
 }
@@ -57,16 +58,16 @@ fn a_daemon_whose_worker_hangs_can_be_stopped() {
         let lab = Lab::new(1);
         let node = owner(&lab, &[]);
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the daemon reloads", || node.said("Reload complete") == 1);
+        lab.wait(LIMIT, "the daemon reloads", || node.count_log("Reload complete") == 1);
         kill(worker(&node), Signal::SIGSTOP).unwrap();
         // This configuration exceeds the socket buffer, so the supervisor has to queue it.
         let scripts: String =
             (0..4_000).map(|nth| format!("vrrp_script s{nth} {{\n script /bin/true\n}}\n")).collect();
-        node.rewrite(&format!("{scripts}{}", Protocol::V2.configuration(1, 255, &[])));
+        node.write_configuration(&format!("{scripts}{}", Protocol::V2.configuration(1, 255, &[])));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the second reload starts", || node.said("Reloading") == 2);
+        lab.wait(LIMIT, "the second reload starts", || node.count_log("Reloading") == 2);
         assert!(node.stop(LIMIT).success());
-        assert!(!node.has(VIP));
+        assert!(!node.has_address(VIP));
     });
 }
 
@@ -81,7 +82,7 @@ fn a_worker_that_hangs_is_replaced() {
         pair.lab.wait(LIMIT, "another worker runs", replaced);
         assert!(began.elapsed() > Duration::from_secs(3), "a worker may be busy: {:?}", began.elapsed());
         // The new worker starts as BACKUP, and then preempts node 2.
-        let alone = || pair.master.has(VIP) && !pair.backup.has(VIP);
+        let alone = || pair.master.has_address(VIP) && !pair.backup.has_address(VIP);
         pair.lab.wait(LIMIT, "node 1 holds the VIP alone", alone);
     });
 }
@@ -94,14 +95,14 @@ fn a_machine_that_stood_still_has_no_hung_worker() {
     for pid in [supervisor, first] {
         kill(pid, Signal::SIGSTOP).unwrap();
     }
-    lab.holds(Duration::from_secs(8), "both are stopped", || is_alive(first));
+    lab.assert_holds(Duration::from_secs(8), "both are stopped", || is_alive(first));
     kill(supervisor, Signal::SIGCONT).unwrap();
-    lab.holds(Duration::from_secs(1), "the supervisor, which runs first, leaves it alive", || {
+    lab.assert_holds(Duration::from_secs(1), "the supervisor, which runs first, leaves it alive", || {
         is_alive(first)
     });
     kill(first, Signal::SIGCONT).unwrap();
-    lab.holds(Duration::from_secs(6), "the same worker holds the VIP", || {
-        worker(&node) == first && node.has(VIP)
+    lab.assert_holds(Duration::from_secs(6), "the same worker holds the VIP", || {
+        worker(&node) == first && node.has_address(VIP)
     });
 }
 
@@ -111,8 +112,8 @@ fn a_worker_whose_supervisor_was_killed_gives_everything_up_in_order() {
     let worker = worker(&pair.master);
     pair.master.signal(Signal::SIGKILL);
     pair.lab.wait(LIMIT, "the worker ends", || !is_alive(worker));
-    assert!(!pair.master.has(VIP));
-    pair.lab.wait(pair.skew() * 2, "node 2 takes over after the skew time", || pair.backup.has(VIP));
+    assert!(!pair.master.has_address(VIP));
+    pair.lab.wait(pair.skew() * 2, "node 2 takes over after the skew time", || pair.backup.has_address(VIP));
     assert!(releases(&pair) >= 1);
 }
 
@@ -131,17 +132,19 @@ fn before_a_pause_nothing_is_left() {
             lab.wait(LIMIT, "another worker holds the VIP", || {
                 // The pid file is empty while it is being written.
                 last = node.worker();
-                last.is_some() && last != before && node.has(VIP)
+                last.is_some() && last != before && node.has_address(VIP)
             });
             kill(last.unwrap(), Signal::SIGKILL).unwrap();
         }
-        lab.wait(LIMIT, "a pause begins", || node.said("the next one starts in 1 s") == 1);
+        lab.wait(LIMIT, "a pause begins", || node.count_log("the next one starts in 1 s") == 1);
         lab.wait(Duration::from_millis(500), "nothing is left", || {
-            !node.has(VIP) && !node.has("10.0.0.77/24") && node.worker().is_none()
+            !node.has_address(VIP) && !node.has_address("10.0.0.77/24") && node.worker().is_none()
         });
-        lab.wait(LIMIT, "the node holds the VIP again", || node.has(VIP) && node.has("10.0.0.77/24"));
+        lab.wait(LIMIT, "the node holds the VIP again", || {
+            node.has_address(VIP) && node.has_address("10.0.0.77/24")
+        });
         assert!(node.stop(LIMIT).success());
-        assert!(!node.has(VIP));
+        assert!(!node.has_address(VIP));
     });
 }
 
@@ -153,7 +156,7 @@ fn a_daemon_that_shall_not_restart_its_worker_ends_with_a_status_and_leaves_noth
         kill(worker(&node), Signal::SIGKILL).unwrap();
         lab.wait(LIMIT, "the daemon ends", || node.exit_status().is_some());
         assert_eq!(node.exit_status().unwrap().code(), Some(1));
-        assert!(!node.has(VIP));
+        assert!(!node.has_address(VIP));
     });
 }
 
@@ -162,12 +165,12 @@ fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on() {
     differs("a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on", || {
         let pair = pair();
         pair.master.kill();
-        pair.master.start_again();
-        pair.lab.wait(LIMIT, "the node resumes", || pair.master.said("Resuming MASTER STATE") == 1);
-        let serves = || pair.master.has(VIP) && pair.backup.said("Entering MASTER STATE") == 0;
-        pair.lab.holds(pair.master_down(), "node 1 has the address, node 2 is BACKUP", serves);
-        assert_eq!(pair.master.place().times_removed(VIP), 0, "the address was never away");
-        assert_eq!(pair.judged_frames().of(2).count(), 0);
+        pair.master.restart();
+        pair.lab.wait(LIMIT, "the node resumes", || pair.master.count_log("Resuming MASTER STATE") == 1);
+        let serves = || pair.master.has_address(VIP) && pair.backup.count_log("Entering MASTER STATE") == 0;
+        pair.lab.assert_holds(pair.master_down(), "node 1 has the address, node 2 is BACKUP", serves);
+        assert_eq!(pair.master.place().count_removals(VIP), 0, "the address was never away");
+        assert_eq!(pair.validated_frames().of(2).count(), 0);
     });
 }
 
@@ -175,13 +178,13 @@ fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on() {
 fn a_daemon_that_was_down_for_too_long_restarts_as_backup() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &Protocol::V2.configuration(1, HIGH, &[]));
-    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     node.kill();
-    lab.holds(Duration::from_secs(2), "the address is left", || node.has(VIP));
-    node.start_again();
-    lab.wait(LIMIT, "the address is taken away", || !node.has(VIP));
-    lab.wait(LIMIT, "the node holds the VIP again", || node.has(VIP));
-    assert_eq!(node.said("Resuming MASTER STATE"), 0);
+    lab.assert_holds(Duration::from_secs(2), "the address is left", || node.has_address(VIP));
+    node.restart();
+    lab.wait(LIMIT, "the address is taken away", || !node.has_address(VIP));
+    lab.wait(LIMIT, "the node holds the VIP again", || node.has_address(VIP));
+    assert_eq!(node.count_log("Resuming MASTER STATE"), 0);
 }
 
 #[test]
@@ -195,13 +198,15 @@ fn what_left_the_configuration_while_no_daemon_ran_is_removed() {
         let other = other.replace("10.0.0.100", "10.0.0.101");
         let one = Protocol::V2.configuration(1, 255, &[]);
         let node = lab.place(1).start(Program::Subject, &format!("{one}\n{other}"));
-        lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP) && node.has("10.0.0.101/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || {
+            node.has_address(VIP) && node.has_address("10.0.0.101/24")
+        });
         node.kill();
-        node.rewrite(&one);
-        node.start_again();
-        lab.wait(LIMIT, "the other address goes", || !node.has("10.0.0.101/24"));
-        lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
-        assert_eq!(node.place().times_removed(VIP), 0, "the remaining VIP was not removed");
+        node.write_configuration(&one);
+        node.restart();
+        lab.wait(LIMIT, "the other address goes", || !node.has_address("10.0.0.101/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
+        assert_eq!(node.place().count_removals(VIP), 0, "the remaining VIP was not removed");
     });
 }
 
@@ -216,11 +221,11 @@ fn files_of_a_predecessor_that_are_not_ours_are_refused() {
             let text = fs::read(&path).unwrap();
             fs::write(&path, &text[..text.len() / 2]).unwrap();
         }
-        node.start_again();
+        node.restart();
         lab.wait(LIMIT, "the node restarts as BACKUP and regains the VIP", || {
-            node.place().times_removed(VIP) == 1 && node.has(VIP)
+            node.place().count_removals(VIP) == 1 && node.has_address(VIP)
         });
-        assert_eq!(node.said("Resuming MASTER STATE"), 0);
+        assert_eq!(node.count_log("Resuming MASTER STATE"), 0);
         assert!(node.stop(LIMIT).success());
         let left = fs::read_dir(node.directory()).unwrap().map(|entry| entry.unwrap().file_name());
         assert_eq!(left.collect::<Vec<_>>(), ["daemon.conf"]);

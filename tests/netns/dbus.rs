@@ -10,7 +10,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
@@ -37,7 +37,7 @@ struct Bus {
 
 impl Drop for Bus {
     fn drop(&mut self) {
-        self.end();
+        self.kill();
     }
 }
 
@@ -60,8 +60,7 @@ impl Bus {
         format!("unix:path={}", directory.path().join("bus").display())
     }
 
-    //=> start_bus
-    fn begin(&mut self, lab: &Lab) {
+    fn start_bus(&mut self, lab: &Lab) {
         let file = self.directory.path().join("bus.conf");
         let mut daemon = Command::new("dbus-daemon");
         daemon.args(["--nofork", "--nopidfile"]).arg(format!("--config-file={}", file.display()));
@@ -71,11 +70,10 @@ impl Bus {
         let mut monitor = Command::new("dbus-monitor");
         monitor.args(["--address", &Self::address(&self.directory), "type=signal"]);
         self.processes.push(monitor.stdout(said).stderr(Stdio::null()).spawn().unwrap());
-        lab.wait(LIMIT, "the monitor is connected", || !self.said().is_empty());
+        lab.wait(LIMIT, "the monitor is connected", || !self.monitor_output().is_empty());
     }
 
-    //=> kill
-    fn end(&mut self) {
+    fn kill(&mut self) {
         for mut process in self.processes.drain(..) {
             let _ended = process.kill().and_then(|()| process.wait());
         }
@@ -85,18 +83,16 @@ impl Bus {
     /// Starts a daemon that uses this bus as its system bus.
     fn start(&self, lab: &Lab, number: u8, text: &str) -> Node {
         let address = format!("DBUS_SYSTEM_BUS_ADDRESS={}", Self::address(&self.directory));
-        lab.place(number.into()).start_by(&["env", &address], Program::Subject, text)
+        lab.place(number.into()).start_wrapped(&["env", &address], Program::Subject, text)
     }
 
-    //=> monitor_output
-    fn said(&self) -> String {
+    fn monitor_output(&self) -> String {
         fs::read_to_string(self.directory.path().join("said")).unwrap()
     }
 
     /// Returns the instance states and the daemon signals that the monitor has received.
-    //=> signals
-    fn told(&self) -> (Vec<String>, Vec<String>) {
-        let said = self.said();
+    fn signals(&self) -> (Vec<String>, Vec<String>) {
+        let said = self.monitor_output();
         let lines: Vec<&str> = said.lines().collect();
         let is_status = |line: &&[&str]| line[0].ends_with("member=VrrpStatusChange");
         let states = lines.windows(2).filter(is_status).map(|line| line[1].trim().replace("uint32 ", ""));
@@ -138,15 +134,14 @@ impl Bus {
 
     /// The values of all `VrrpStatusChange` signals of the instance with this VRID.
     fn statuses(&self, vrid: u8) -> Vec<String> {
-        let said = self.said();
+        let said = self.monitor_output();
         let lines: Vec<&str> = said.lines().collect();
         let signals = lines.windows(2).filter(|pair| pair[0].contains(&format!("/{vrid}/IPv4;")));
         signals.map(|pair| pair[1].trim().replace("uint32 ", "")).collect()
     }
 }
 
-//=> strings
-fn words(text: &[&str]) -> Vec<String> {
+fn strings(text: &[&str]) -> Vec<String> {
     text.iter().map(|word| (*word).to_owned()).collect()
 }
 
@@ -155,26 +150,26 @@ fn a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does() {
     differs("a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does", || {
         let (lab, mut bus) = (Lab::new(1), Bus::new());
         let node = bus.start(&lab, 1, &configuration("enable_dbus\n"));
-        lab.wait(LIMIT, "the node holds the VIP without a bus", || node.has("10.0.0.100/24"));
-        lab.wait(LIMIT, "the event is logged", || node.said("not on D-Bus, trying again") == 1);
-        bus.begin(&lab);
+        lab.wait(LIMIT, "the node holds the VIP without a bus", || node.has_address("10.0.0.100/24"));
+        lab.wait(LIMIT, "the event is logged", || node.count_log("not on D-Bus, trying again") == 1);
+        bus.start_bus(&lab);
         let is_shown = |state: &str| state.contains("uint32 2") && state.contains("Master");
         lab.wait(LIMIT, "the node finds the bus", || is_shown(&bus.state()));
         let below = bus.call(NOBODY_UID, "/", "org.freedesktop.DBus.Introspectable.Introspect", &[]);
         assert!(below.contains("<node name=\"org\"/>"), "{below}");
-        bus.end();
-        lab.wait(LIMIT, "the bus is missed", || node.said("not on D-Bus, trying again") == 2);
-        bus.begin(&lab);
+        bus.kill();
+        lab.wait(LIMIT, "the bus is missed", || node.count_log("not on D-Bus, trying again") == 2);
+        bus.start_bus(&lab);
         lab.wait(LIMIT, "the daemon reconnects", || is_shown(&bus.state()));
-        node.rewrite(&configuration("enable_dbus\n").replace("priority 100", "priority 200"));
+        node.write_configuration(&configuration("enable_dbus\n").replace("priority 100", "priority 200"));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the reload is signalled", || bus.told().1.ends_with(&words(&["Reloaded"])));
+        lab.wait(LIMIT, "the reload is signalled", || bus.signals().1.ends_with(&strings(&["Reloaded"])));
         assert!(node.stop(LIMIT).success());
         lab.wait(LIMIT, "the stop is signalled", || {
-            let (states, of_daemon) = bus.told();
-            states.ends_with(&words(&["98"])) && of_daemon.ends_with(&words(&["Reloaded", "Stopped"]))
+            let (states, of_daemon) = bus.signals();
+            states.ends_with(&strings(&["98"])) && of_daemon.ends_with(&strings(&["Reloaded", "Stopped"]))
         });
-        assert_eq!(node.said("ended unexpectedly"), 0);
+        assert_eq!(node.count_log("ended unexpectedly"), 0);
     });
 }
 
@@ -182,10 +177,10 @@ fn a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does() {
 fn every_call_that_the_bus_policy_allows_is_executed() {
     differs("every_call_that_the_bus_policy_allows_is_executed", || {
         let (lab, mut bus) = (Lab::new(1), Bus::new());
-        bus.begin(&lab);
+        bus.start_bus(&lab);
         let node = bus.start(&lab, 1, &configuration("enable_dbus\n"));
-        lab.wait(LIMIT, "MASTER is signalled", || bus.told().0.last().is_some_and(|state| state == "2"));
-        assert_eq!(bus.told().1, words(&["Started"]));
+        lab.wait(LIMIT, "MASTER is signalled", || bus.signals().0.last().is_some_and(|state| state == "2"));
+        assert_eq!(bus.signals().1, strings(&["Started"]));
         let reload = "org.keepalived.Vrrp1.Vrrp.ReloadConfig";
         let refusal = bus.call(DENIED_USER, DAEMON, reload, &[]);
         assert!(refusal.contains("org.freedesktop.DBus.Error.AccessDenied"), "{refusal}");
@@ -195,14 +190,14 @@ fn every_call_that_the_bus_policy_allows_is_executed() {
             (DAEMON, "org.keepalived.Vrrp1.Vrrp.PrintStats", "Printing VRRP stats on DBus request"),
             (DAEMON, reload, "Reload complete"),
         ] {
-            assert_eq!(node.said(line), 0, "{line}");
+            assert_eq!(node.count_log(line), 0, "{line}");
             assert_eq!(bus.call(NOBODY_UID, path, member, &[]), "", "{member}");
-            lab.wait(LIMIT, line, || node.said(line) == 1);
+            lab.wait(LIMIT, line, || node.count_log(line) == 1);
             // While the supervisor is stopped it relays nothing, so the caller is gone before its call is read.
             node.signal(Signal::SIGSTOP);
             bus.call_and_disconnect(path, member);
             node.signal(Signal::SIGCONT);
-            lab.wait(LIMIT, line, || node.said(line) == 2);
+            lab.wait(LIMIT, line, || node.count_log(line) == 2);
         }
     });
 }
@@ -211,25 +206,25 @@ fn every_call_that_the_bus_policy_allows_is_executed() {
 fn of_two_daemons_the_second_gets_the_name_when_the_first_ends() {
     differs("of_two_daemons_the_second_gets_the_name_when_the_first_ends", || {
         let (lab, mut bus) = (Lab::new(2), Bus::new());
-        bus.begin(&lab);
+        bus.start_bus(&lab);
         let first = bus.start(&lab, 1, &configuration("enable_dbus\n"));
         lab.wait(LIMIT, "the first daemon has the bus name", || {
-            first.said("Acquired DBus bus org.keepalived.Vrrp1") == 1
+            first.count_log("Acquired DBus bus org.keepalived.Vrrp1") == 1
         });
         let second = bus.start(&lab, 2, &configuration("enable_dbus\n"));
-        lab.wait(LIMIT, "the second waits", || second.said("another program has the name") == 1);
+        lab.wait(LIMIT, "the second waits", || second.count_log("another program has the name") == 1);
         assert!(first.stop(LIMIT).success());
         lab.wait(LIMIT, "the second daemon has the bus name", || {
-            second.said("Acquired DBus bus org.keepalived.Vrrp1") == 1
+            second.count_log("Acquired DBus bus org.keepalived.Vrrp1") == 1
         });
-        second.rewrite(&configuration("enable_dbus\ndbus_service_name org.example.Vrrp\n"));
+        second.write_configuration(&configuration("enable_dbus\ndbus_service_name org.example.Vrrp\n"));
         second.signal(Signal::SIGHUP);
         lab.wait(LIMIT, "the daemon has the new bus name", || {
-            second.said("Acquired DBus bus org.example.Vrrp") == 1
+            second.count_log("Acquired DBus bus org.example.Vrrp") == 1
         });
-        second.rewrite(&configuration(""));
+        second.write_configuration(&configuration(""));
         second.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the node leaves the bus", || second.said("Released DBus") == 2);
+        lab.wait(LIMIT, "the node leaves the bus", || second.count_log("Released DBus") == 2);
     });
 }
 
@@ -250,7 +245,7 @@ fn state_follows_the_instance_when_a_reload_changes_names() {
         };
         let faulty = "track_interface {\nlo weight 0 reverse\n}";
         let (lab, mut bus) = (Lab::new(1), Bus::new());
-        bus.begin(&lab);
+        bus.start_bus(&lab);
         let before = [("a", 51, ""), ("b", 52, faulty), ("c", 53, ""), ("d", 54, "notify_deleted")];
         let node = bus.start(&lab, 1, &configuration(&before));
         let last_status_is =
@@ -262,17 +257,17 @@ fn state_follows_the_instance_when_a_reload_changes_names() {
         });
         let signalled = [51, 52].map(|vrid| bus.statuses(vrid));
 
-        node.rewrite(&configuration(&[("b", 51, ""), ("a", 52, faulty), ("c", 55, "")]));
+        node.write_configuration(&configuration(&[("b", 51, ""), ("a", 52, faulty), ("c", 55, "")]));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the new instance is MASTER", || bus.statuses(55) == words(&["1", "2"]));
-        assert!(last_status_is(53, "3") && last_status_is(54, "97"), "{}", bus.said());
+        lab.wait(LIMIT, "the new instance is MASTER", || bus.statuses(55) == strings(&["1", "2"]));
+        assert!(last_status_is(53, "3") && last_status_is(54, "97"), "{}", bus.monitor_output());
         assert_eq!([51, 52].map(|vrid| bus.statuses(vrid)), signalled);
         let assert_states = || {
             assert_eq!(
                 [51, 52, 55].map(|vrid| bus.name_and_state(vrid)),
                 ["b Master", "a Fault", "c Master"]
             );
-            let [b, a] = ["b", "a"].map(|name| ask(&node, &["why", name]).1);
+            let [b, a] = ["b", "a"].map(|name| run_command(&node, &["why", name]).1);
             assert!(b.contains("BACKUP -> MASTER") && !a.contains("BACKUP -> MASTER"), "{b}\n{a}");
         };
         assert_states();
@@ -283,7 +278,7 @@ fn state_follows_the_instance_when_a_reload_changes_names() {
             log.lines().find_map(|line| line.split_once("Starting Control child process, pid=")).unwrap().1;
         kill(Pid::from_raw(pid.parse().unwrap()), Signal::SIGKILL).unwrap();
         lab.wait(LIMIT, "the node is back on the bus", || {
-            bus.told().1.ends_with(&words(&["Reloaded", "Started"]))
+            bus.signals().1.ends_with(&strings(&["Reloaded", "Started"]))
         });
         assert_states();
     });

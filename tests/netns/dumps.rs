@@ -102,7 +102,7 @@ fn monitors_parse_our_dumps_like_those_of_keepalived() {
     let read = |program| {
         let lab = Lab::new(1);
         let node = lab.place(1).start(program, CONFIGURATION);
-        lab.wait(SECONDS, "both instances are MASTER", || node.said("Entering MASTER STATE") == 2);
+        lab.wait(SECONDS, "both instances are MASTER", || node.count_log("Entering MASTER STATE") == 2);
         let (instances, scripts) = exporter_reads_data(&node.dumps(DATA, "keepalived.data"));
         let stats = exporter_reads_stats(&node.dumps(STATS, "keepalived.stats"));
         assert!(instances.keys().eq(stats.keys()), "the scrape fails: {instances:?} {stats:?}");
@@ -136,7 +136,7 @@ fn monitors_parse_our_dumps_like_those_of_keepalived() {
 fn both_processes_take_the_signals_and_clearing_starts_from_0() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Subject, CONFIGURATION);
-    lab.wait(SECONDS, "both instances are MASTER", || node.said("Entering MASTER STATE") == 2);
+    lab.wait(SECONDS, "both instances are MASTER", || node.count_log("Entering MASTER STATE") == 2);
     let worker = node.worker().unwrap();
     assert_eq!(exporter_reads_data(&node.dumps_by(worker, DATA, "keepalived.data")).0["WEB"].state, "MASTER");
     let masters = |text: &str| exporter_reads_stats(text)["WEB"]["Became master"];
@@ -155,11 +155,11 @@ fn both_processes_take_the_signals_and_clearing_starts_from_0() {
 fn dump_signals_during_the_start_terminate_no_process() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Subject, CONFIGURATION);
-    lab.wait(SECONDS, "the daemon starts", || node.said("Starting") > 0);
+    lab.wait(SECONDS, "the daemon starts", || node.count_log("Starting") > 0);
     for signal in [DATA, STATS, JSON, STATS_CLEAR] {
         send(node.supervisor(), signal);
     }
-    lab.wait(SECONDS, "both instances are MASTER", || node.said("Entering MASTER STATE") == 2);
+    lab.wait(SECONDS, "both instances are MASTER", || node.count_log("Entering MASTER STATE") == 2);
     assert!(node.exit_status().is_none());
 }
 
@@ -170,7 +170,7 @@ fn a_failed_dump_is_logged_and_keeps_the_old_file() {
         CONFIGURATION.replace("script_user root", &format!("script_user root\n    state_dump_file {path}"))
     };
     let node = lab.place(1).start(Subject, &named("old.data"));
-    lab.wait(SECONDS, "both instances are MASTER", || node.said("Entering MASTER STATE") == 2);
+    lab.wait(SECONDS, "both instances are MASTER", || node.count_log("Entering MASTER STATE") == 2);
     // A symbolic link is replaced, and its target is not modified.
     fs::write(node.file("shadow"), "secret").unwrap();
     symlink(node.file("shadow"), node.file("old.data")).unwrap();
@@ -178,12 +178,12 @@ fn a_failed_dump_is_logged_and_keeps_the_old_file() {
     assert_eq!(fs::read_to_string(node.file("shadow")).unwrap(), "secret");
     assert!(fs::symlink_metadata(node.file("old.data")).unwrap().is_file());
 
-    node.rewrite(&named("/nonexistent/new.data"));
+    node.write_configuration(&named("/nonexistent/new.data"));
     node.signal(Signal::SIGHUP);
-    lab.wait(SECONDS, "the reload completes", || node.said("Reload complete") == 1);
+    lab.wait(SECONDS, "the reload completes", || node.count_log("Reload complete") == 1);
     send(node.supervisor(), DATA);
     let complaint = "/nonexistent/new.data: No such file or directory";
-    lab.wait(SECONDS, "the log names the file", || node.said(complaint) == 1);
+    lab.wait(SECONDS, "the log names the file", || node.count_log(complaint) == 1);
     node.assert_logged("Entering MASTER STATE", 2);
     assert!(fs::metadata(node.file("old.data")).unwrap().len() > 0);
 }
@@ -193,11 +193,11 @@ fn the_configuration_is_logged_when_asked_for() {
     let lab = Lab::new(1);
     let configuration = Protocol::V2Pass.configuration(1, HIGH, &[]);
     let node = lab.place(1).start_with(Subject, &configuration, &["-d"]);
-    lab.wait(SECONDS, "the process runs", || node.said("Entering BACKUP STATE") == 1);
+    lab.wait(SECONDS, "the process runs", || node.count_log("Entering BACKUP STATE") == 1);
     for line in ["------< Global definitions >------", " VRRP Instance = VI_1", "   Virtual Router ID = 51"] {
         node.assert_logged(&format!(": {line}"), 1);
     }
-    assert_eq!(node.said("secret1"), 0);
+    assert_eq!(node.count_log("secret1"), 0);
 }
 
 /// Invalid packets that keepalived drops without counting them.
@@ -217,12 +217,12 @@ fn what_is_counted_of_vrrp_version_3_is_what_keepalived_counts() {
 fn counts_alike(protocol: Protocol) {
     let lab = Lab::new(3);
     let master = lab.place(1).start(Peer, &protocol.configuration(1, HIGH, &[]));
-    lab.wait(SECONDS, "a master holds the VIP", || master.has(protocol.vip()));
+    lab.wait(SECONDS, "a master holds the VIP", || master.has_address(protocol.vip()));
     let ours = lab.place(2).start(Subject, &protocol.configuration(2, LOW, &[]));
     let theirs = lab.place(3).start(Peer, &protocol.configuration(2, LOW, &[]));
     let nodes = [(2, &ours), (3, &theirs)];
     for (_, node) in nodes {
-        lab.wait(SECONDS, "the node is BACKUP", || node.said("Entering BACKUP STATE") == 1);
+        lab.wait(SECONDS, "the node is BACKUP", || node.count_log("Entering BACKUP STATE") == 1);
     }
     let wire = Wire::new(&lab.bridge, "br0");
     let mut differ = Vec::new();

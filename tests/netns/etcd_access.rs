@@ -11,7 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::cluster::ADDRESS;
 use crate::etcd_server::{Etcd, URL, installed, newest};
 use crate::lab::Lab;
@@ -45,13 +45,13 @@ fn openssl(files: &TempDir, arguments: &str) {
 }
 
 fn succeeds(node: &Node, command: &[&str]) {
-    let (status, output) = ask(node, command);
+    let (status, output) = run_command(node, command);
     assert_eq!(status, Some(0), "{output}");
 }
 
 fn wait_for_check(lab: &Lab, node: &Node, status: i32, text: &str) {
     lab.wait(TIMEOUT, &format!("`status --check` exits with {status} and prints `{text}`"), || {
-        let (actual, output) = ask(node, &["status", "--check"]);
+        let (actual, output) = run_command(node, &["status", "--check"]);
         actual == Some(status) && output.contains(text)
     });
 }
@@ -65,20 +65,20 @@ fn keeps_lease_through_authentication_changes(binary: &Path, has_jwt: bool) {
     }
     let etcd = Etcd::start(&lab, binary, &["--auth-token", &tokens, "--auth-token-ttl", "2"]);
     let node = lab.place(1).start(Program::Subject, &configuration(150, &write_password(&files, "first")));
-    lab.wait(TIMEOUT, "the node holds the VIP", || node.has(ADDRESS));
+    lab.wait(TIMEOUT, "the node holds the VIP", || node.has_address(ADDRESS));
     let lease = etcd.lease();
-    let keeps_vip = |step: &str| lab.holds(EXPIRY, step, || node.has(ADDRESS));
+    let keeps_vip = |step: &str| lab.assert_holds(EXPIRY, step, || node.has_address(ADDRESS));
 
     etcd.enable_auth("first");
     keeps_vip("after `auth enable`");
     write_password(&files, "second");
     keeps_vip("with a password file that is ahead of etcd");
-    lab.wait(TIMEOUT, "the rejection is logged", || node.said("rejected the login of user vrrpd") > 0);
+    lab.wait(TIMEOUT, "the rejection is logged", || node.count_log("rejected the login of user vrrpd") > 0);
     etcd.post("auth/user/changepw", &json!({"name": "vrrpd", "password": "second"}));
     keeps_vip("after the password has changed");
     succeeds(&node, &["upgrade"]);
     keeps_vip("after an upgrade");
-    assert_eq!((etcd.lease(), node.place().times_removed(ADDRESS)), (lease, 0));
+    assert_eq!((etcd.lease(), node.place().count_removals(ADDRESS)), (lease, 0));
 }
 
 #[test]
@@ -118,20 +118,20 @@ fn a_rejected_login_a_read_only_role_and_a_full_newest_etcd_are_reported_until_t
     alarm("ACTIVATE");
     let second = lab.place(2).start(Program::Subject, &configuration(100, &lease));
     for command in [&["switchover", "web"][..], &["maintenance", "on", "web"]] {
-        let (status, output) = ask(&first, command);
+        let (status, output) = run_command(&first, command);
         assert!(status == Some(1) && output.contains("NOSPACE"), "{output}");
     }
     for node in [&first, &second] {
         wait_for_check(&lab, node, 1, "NOSPACE");
     }
-    assert_eq!(first.place().times_removed(ADDRESS), 0);
+    assert_eq!(first.place().count_removals(ADDRESS), 0);
 
     alarm("DEACTIVATE");
     for node in [&first, &second] {
         wait_for_check(&lab, node, 0, "OK");
     }
     succeeds(&first, &["switchover", "web"]);
-    lab.wait(TIMEOUT, "node 2 holds the VIP", || second.has(ADDRESS));
+    lab.wait(TIMEOUT, "node 2 holds the VIP", || second.has_address(ADDRESS));
 }
 
 #[test]
@@ -167,10 +167,10 @@ fn a_host_name_follows_a_new_address_and_a_resolver_outage_does_not_cost_the_lea
     let mounts = r#"for f in hosts host.conf resolv.conf nsswitch.conf; do mount --bind "$0/$f" /etc/$f || exit; done; exec "$@""#;
     let lease = format!("etcd https://etcd.test:2479\nca_file {}", path("ca"));
     let wrapper = ["unshare", "--mount", "sh", "-c", mounts, &path("")];
-    let node = lab.place(1).start_by(&wrapper, Program::Subject, &configuration(150, &lease));
-    lab.wait(TIMEOUT, "the node holds the VIP", || node.has(ADDRESS));
+    let node = lab.place(1).start_wrapped(&wrapper, Program::Subject, &configuration(150, &lease));
+    lab.wait(TIMEOUT, "the node holds the VIP", || node.has_address(ADDRESS));
     let held = etcd.lease();
-    let keeps_vip = |step: &str| lab.holds(EXPIRY, step, || node.has(ADDRESS));
+    let keeps_vip = |step: &str| lab.assert_holds(EXPIRY, step, || node.has_address(ADDRESS));
 
     write("hosts", "10.0.0.32 etcd.test\n");
     lab.place(3).ip("address del 10.0.0.31/24 dev eth0");
@@ -180,10 +180,12 @@ fn a_host_name_follows_a_new_address_and_a_resolver_outage_does_not_cost_the_lea
     kill(node.worker().unwrap(), Signal::SIGKILL).unwrap();
     keeps_vip("with a new worker and no resolver");
     // Other settings start another client process.
-    node.rewrite(&configuration(150, &lease.replace(&path("ca"), &cert)));
+    node.write_configuration(&configuration(150, &lease.replace(&path("ca"), &cert)));
     succeeds(&node, &["reload"]);
     succeeds(&node, &["upgrade"]);
     keeps_vip("after a reload and an upgrade with no resolver");
-    lab.wait(TIMEOUT, "the outage is logged", || node.said("Cannot resolve the etcd host etcd.test") > 0);
-    assert_eq!((etcd.lease(), node.place().times_removed(ADDRESS)), (held, 0));
+    lab.wait(TIMEOUT, "the outage is logged", || {
+        node.count_log("Cannot resolve the etcd host etcd.test") > 0
+    });
+    assert_eq!((etcd.lease(), node.place().count_removals(ADDRESS)), (held, 0));
 }

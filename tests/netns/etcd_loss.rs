@@ -13,45 +13,57 @@ fn with_keep_a_master_keeps_the_vip_without_etcd_and_no_backup_takes_over() {
     let cluster = Cluster::with("keep");
     let began = Instant::now();
     cluster.store.signal(0..3, Signal::SIGSTOP);
-    cluster.lab.holds(Duration::from_secs(12), "node 1 keeps the VIP", || cluster.serves() == [true, false]);
-    let output = crate::cli::ask(&cluster.nodes[0], &["why", "web"]).1;
+    cluster.lab.assert_holds(Duration::from_secs(12), "node 1 keeps the VIP", || {
+        cluster.vip_holders() == [true, false]
+    });
+    let output = crate::cli::run_command(&cluster.nodes[0], &["why", "web"]).1;
     assert!(
         output.contains("serves without its lease") && output.contains("the store does not answer"),
         "{output}"
     );
     cluster.store.signal(0..3, Signal::SIGCONT);
-    cluster.lab.holds(Duration::from_secs(8), "node 1 keeps the VIP", || cluster.serves() == [true, false]);
-    let times = cluster.asker.since(began);
-    assert!(times.are_nothing(), "{times:?}");
+    cluster.lab.assert_holds(Duration::from_secs(8), "node 1 keeps the VIP", || {
+        cluster.vip_holders() == [true, false]
+    });
+    let times = cluster.prober.since(began);
+    assert!(times.is_unnoticeable(), "{times:?}");
 
     // The worker renews the address lifetimes, so they expire when it is stopped.
     cluster.store.signal(0..3, Signal::SIGSTOP);
-    cluster.lab.holds(Duration::from_secs(8), "node 1 keeps the VIP", || cluster.serves() == [true, false]);
+    cluster.lab.assert_holds(Duration::from_secs(8), "node 1 keeps the VIP", || {
+        cluster.vip_holders() == [true, false]
+    });
     cluster.signal_all(Signal::SIGSTOP);
     let gone = cluster
         .lab
-        .wait(LIMIT, "the kernel removes the VIP", || !cluster.nodes[0].has(crate::cluster::ADDRESS));
+        .wait(LIMIT, "the kernel removes the VIP", || !cluster.nodes[0].has_address(crate::cluster::ADDRESS));
     // The lifetime is 8 s, and the kernel takes up to a second longer.
     assert!(gone < Duration::from_millis(9_500), "{gone:?}");
-    cluster.lab.holds(Duration::from_secs(8), "no node is active", || cluster.serves() == [false, false]);
+    cluster.lab.assert_holds(Duration::from_secs(8), "no node is active", || {
+        cluster.vip_holders() == [false, false]
+    });
     cluster.store.signal(0..3, Signal::SIGCONT);
-    cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.serves() == [false, true]);
+    cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.vip_holders() == [false, true]);
 }
 
 #[test]
 fn with_vrrp_a_backup_takes_over_without_etcd_and_stays_when_etcd_returns() {
     let cluster = Cluster::with("vrrp");
     cluster.store.signal(0..3, Signal::SIGSTOP);
-    cluster.lab.holds(Duration::from_secs(8), "node 1 keeps the VIP", || cluster.serves() == [true, false]);
+    cluster.lab.assert_holds(Duration::from_secs(8), "node 1 keeps the VIP", || {
+        cluster.vip_holders() == [true, false]
+    });
     cluster.nodes[0].kill();
     cluster.nodes[0].place().ip("address flush dev eth0");
-    let took = cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.serves() == [false, true]);
+    let took = cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.vip_holders() == [false, true]);
     eprintln!("node 2 serves after {took:?}");
     assert!(took < Duration::from_secs(9), "{took:?}");
     let began = Instant::now();
     cluster.store.signal(0..3, Signal::SIGCONT);
-    cluster.lab.holds(Duration::from_secs(15), "node 2 keeps the VIP", || cluster.serves() == [false, true]);
-    let times = cluster.asker.since(began);
-    assert!(times.are_nothing(), "{times:?}");
+    cluster.lab.assert_holds(Duration::from_secs(15), "node 2 keeps the VIP", || {
+        cluster.vip_holders() == [false, true]
+    });
+    let times = cluster.prober.since(began);
+    assert!(times.is_unnoticeable(), "{times:?}");
     cluster.nodes[1].wait_for_log("the lease is ours");
 }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::lab::Lab;
-use crate::node::Place;
+use crate::node::Host;
 
 pub(crate) const URL: &str = "http://10.0.0.3:2379";
 /// `/vrrpd/web/holder` in base64.
@@ -32,7 +32,7 @@ pub(crate) fn newest() -> PathBuf {
 /// A running etcd, which is killed when dropped.
 pub(crate) struct Etcd {
     process: Child,
-    place: Place,
+    place: Host,
     has_auth: Cell<bool>,
     _data: TempDir,
 }

@@ -79,9 +79,10 @@ impl Secured {
         Self { node, store, files, lab }
     }
 
-    //=> assert_keeps_vip
-    fn serves_on(&self, time: u64) {
-        self.lab.holds(Duration::from_secs(time), "the node keeps the VIP", || self.node.has(ADDRESS));
+    fn assert_keeps_vip(&self, time: u64) {
+        self.lab.assert_holds(Duration::from_secs(time), "the node keeps the VIP", || {
+            self.node.has_address(ADDRESS)
+        });
     }
 }
 
@@ -138,7 +139,7 @@ fn configuration(files: &Path, ca: &str) -> String {
 fn a_lease_works_with_client_certificates_and_users() {
     let secured = Secured::new();
     let Secured { lab, node, files, .. } = &secured;
-    lab.wait(LIMIT, "the node holds the VIP", || node.has(ADDRESS));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(ADDRESS));
 
     // Changing the password invalidates all of the user's tokens.
     let root = say(lab, files.path(), "auth/authenticate", r#"{"name":"root","password":"all"}"#, "");
@@ -146,14 +147,18 @@ fn a_lease_works_with_client_certificates_and_users() {
     let same = r#"{"name":"vrrpd","password":"secret"}"#;
     let output = say(lab, files.path(), "auth/user/changepw", same, &token);
     assert!(output.contains("cluster_id"), "{output}");
-    secured.serves_on(6);
-    assert_eq!(node.said("the store does not answer"), 0, "the client logs in again within the same request");
+    secured.assert_keeps_vip(6);
+    assert_eq!(
+        node.count_log("the store does not answer"),
+        0,
+        "the client logs in again within the same request"
+    );
 
-    let started = || node.said("Starting store child process");
+    let started = || node.count_log("Starting store child process");
     let before = started();
     certify(files.path(), "node", "DNS:node");
     lab.wait(LIMIT, "another process reads the new certificate", || started() > before);
-    secured.serves_on(6);
+    secured.assert_keeps_vip(6);
     assert!(!node.log().contains("secret"));
 }
 
@@ -161,14 +166,14 @@ fn a_lease_works_with_client_certificates_and_users() {
 fn an_untrusted_etcd_certificate_is_rejected_and_reported() {
     let secured = Secured::new();
     let Secured { lab, node, files, .. } = &secured;
-    lab.wait(LIMIT, "the node holds the VIP", || node.has(ADDRESS));
-    secured.serves_on(2);
-    node.rewrite(&configuration(files.path(), "other"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(ADDRESS));
+    secured.assert_keeps_vip(2);
+    node.write_configuration(&configuration(files.path(), "other"));
     node.signal(nix::sys::signal::Signal::SIGHUP);
-    let told = || node.said("TLS: its certificate does not count: ") > 0;
+    let told = || node.count_log("TLS: its certificate does not count: ") > 0;
     lab.wait(LIMIT, "the cause is logged", told);
-    lab.wait(LIMIT, "the node releases the VIP", || !node.has(ADDRESS));
-    let why = || crate::cli::ask(node, &["why", "web"]).1;
+    lab.wait(LIMIT, "the node releases the VIP", || !node.has_address(ADDRESS));
+    let why = || crate::cli::run_command(node, &["why", "web"]).1;
     lab.wait(LIMIT, "`why` shows the cause", || {
         why().contains("10.0.0.2:2379: TLS: its certificate does not count: ")
     });

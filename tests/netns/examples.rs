@@ -64,13 +64,13 @@ fn the_pair_with_a_password_and_a_process_check_follows_the_process() {
 
     let lab = Lab::new(2);
     let first = lab.place(1).start(Program::Subject, &texts[0]);
-    lab.wait(LIMIT, "node 1 holds the VIP", || first.has(FIRST));
+    lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(FIRST));
     let second = lab.place(2).start(Program::Peer, &texts[1]);
-    lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
+    lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
     end(&mut service);
-    lab.wait(LIMIT, "node 2 holds the VIP alone", || second.has(FIRST) && !first.has(FIRST));
+    lab.wait(LIMIT, "node 2 holds the VIP alone", || second.has_address(FIRST) && !first.has_address(FIRST));
     let mut service = pretend(directory.path(), &named(1));
-    lab.wait(LIMIT, "node 1 holds the VIP alone", || first.has(FIRST) && !second.has(FIRST));
+    lab.wait(LIMIT, "node 1 holds the VIP alone", || first.has_address(FIRST) && !second.has_address(FIRST));
     end(&mut service);
     end(&mut other_service);
 }
@@ -79,34 +79,41 @@ fn the_pair_with_a_password_and_a_process_check_follows_the_process() {
 fn two_crossing_instances_hold_one_vip_each_and_a_survivor_holds_both() {
     let (lab, nodes) = (Lab::new(2), pair_of("two-instances-crossing.conf"));
     let [first, second] = nodes(&lab);
-    let each_its_own = || first.has(FIRST) && !first.has(SECOND) && second.has(SECOND) && !second.has(FIRST);
+    let each_its_own = || {
+        first.has_address(FIRST)
+            && !first.has_address(SECOND)
+            && second.has_address(SECOND)
+            && !second.has_address(FIRST)
+    };
     lab.wait(LIMIT, "each node holds its own VIP", each_its_own);
     second.kill();
-    lab.wait(LIMIT, "node 1 holds both VIPs", || first.has(FIRST) && first.has(SECOND));
+    lab.wait(LIMIT, "node 1 holds both VIPs", || first.has_address(FIRST) && first.has_address(SECOND));
 }
 
 #[test]
 fn the_unicast_pair_fails_over_and_does_not_move_back() {
     let lab = Lab::new(2);
     let [first, second] = pair_of("unicast-cloud.conf")(&lab);
-    lab.wait(LIMIT, "node 1 alone holds the VIP", || first.has(FIRST) && !second.has(FIRST));
+    lab.wait(LIMIT, "node 1 alone holds the VIP", || first.has_address(FIRST) && !second.has_address(FIRST));
     first.place().unplug();
-    lab.wait(LIMIT, "node 2 alone holds the VIP", || second.has(FIRST) && !first.has(FIRST));
+    lab.wait(LIMIT, "node 2 alone holds the VIP", || second.has_address(FIRST) && !first.has_address(FIRST));
     first.place().plug();
-    lab.holds(Duration::from_secs(4), "node 2 keeps the VIP", || second.has(FIRST) && !first.has(FIRST));
+    lab.assert_holds(Duration::from_secs(4), "node 2 keeps the VIP", || {
+        second.has_address(FIRST) && !first.has_address(FIRST)
+    });
 }
 
 #[test]
 fn the_ipv6_pair_moves_the_gateway_and_the_server_s_address() {
     let text = fs::read_to_string(example("ipv6.conf")).unwrap();
     let lab = Lab::new(2);
-    let both = |node: &Node| node.has("fe80::1/64") && node.has("2001:db8::100/64");
+    let both = |node: &Node| node.has_address("fe80::1/64") && node.has_address("2001:db8::100/64");
     let first = lab.place(1).start_with(Program::Subject, &text, &["-i", IDS[0]]);
     lab.wait(LIMIT, "node 1 holds the VIP", || both(&first));
     let second = lab.place(2).start_with(Program::Peer, &text, &["-i", IDS[1]]);
-    lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
+    lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
     first.signal(Signal::SIGTERM);
-    lab.wait(LIMIT, "node 2 holds the VIP alone", || both(&second) && !first.has("2001:db8::100/64"));
+    lab.wait(LIMIT, "node 2 holds the VIP alone", || both(&second) && !first.has_address("2001:db8::100/64"));
 }
 
 #[test]
@@ -135,7 +142,7 @@ fn pair_of(file: &str) -> impl Fn(&Lab) -> [Node; 2] {
     move |lab| {
         let start = |node, program, id| lab.place(node).start_with(program, &text, &["-i", id]);
         let first = start(1, Program::Subject, IDS[0]);
-        lab.wait(LIMIT, "node 1 holds the VIP", || first.has(FIRST));
+        lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(FIRST));
         [first, start(2, Program::Peer, IDS[1])]
     }
 }

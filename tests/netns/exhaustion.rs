@@ -10,7 +10,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use tempfile::TempDir;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::script::executable;
@@ -35,8 +35,8 @@ impl TaskLimit {
 
     fn start(&self, lab: &Lab, configuration: &str) -> Node {
         let enter = format!("echo $$ > {}/cgroup.procs && exec \"$@\"", self.0.display());
-        let node = lab.place(1).start_by(&["sh", "-c", &enter, "sh"], Program::Subject, configuration);
-        lab.wait(LIMIT, "the node is MASTER", || node.has(VIP));
+        let node = lab.place(1).start_wrapped(&["sh", "-c", &enter, "sh"], Program::Subject, configuration);
+        lab.wait(LIMIT, "the node is MASTER", || node.has_address(VIP));
         node
     }
 
@@ -98,23 +98,23 @@ fn without_pids_checks_keep_their_result_commands_work_and_notify_scripts_run_la
     fs::remove_file(&states).unwrap();
 
     limit.exhaust();
-    let reports = || node.said("Cannot start track script check");
-    lab.wait(LIMIT, "the cause is logged", || reports() > 0 && node.said("out of PIDs") > 0);
-    lab.holds(SHORTAGE, "the node is MASTER", || node.has(VIP));
+    let reports = || node.count_log("Cannot start track script check");
+    lab.wait(LIMIT, "the cause is logged", || reports() > 0 && node.count_log("out of PIDs") > 0);
+    lab.assert_holds(SHORTAGE, "the node is MASTER", || node.has_address(VIP));
     assert_eq!(reports(), 1, "the log line is rate-limited");
-    node.rewrite(&configuration.replace("priority 100", "priority 123"));
-    assert_eq!(ask(&node, &["reload"]).0, Some(0));
-    let (status, output) = ask(&node, &["status"]);
+    node.write_configuration(&configuration.replace("priority 100", "priority 123"));
+    assert_eq!(run_command(&node, &["reload"]).0, Some(0));
+    let (status, output) = run_command(&node, &["status"]);
     assert!(status == Some(0) && output.contains("123"), "{output}");
-    assert_eq!(ask(&node, &["maintenance", "on", "web", "--force"]).0, Some(0));
-    assert_eq!(ask(&node, &["maintenance", "off", "web"]).0, Some(0));
-    lab.wait(LIMIT, "the node is MASTER again", || node.has(VIP));
+    assert_eq!(run_command(&node, &["maintenance", "on", "web", "--force"]).0, Some(0));
+    assert_eq!(run_command(&node, &["maintenance", "off", "web"]).0, Some(0));
+    lab.wait(LIMIT, "the node is MASTER again", || node.has_address(VIP));
 
     let before = text(&runs).len();
     limit.lift();
     lab.wait(LIMIT, "the check runs again", || text(&runs).len() > before);
     lab.wait(LIMIT, "both state changes are reported", || text(&states).lines().count() == 2);
-    assert_eq!(node.said("Entering FAULT STATE") + node.said("panicked"), 0);
+    assert_eq!(node.count_log("Entering FAULT STATE") + node.count_log("panicked"), 0);
 }
 
 #[test]
@@ -135,8 +135,8 @@ fn without_pids_a_service_has_not_failed() {
     let node = limit.start(&lab, &configuration(&blocks, ""));
 
     limit.exhaust();
-    lab.wait(LIMIT, "the cause is logged", || node.said("out of PIDs") > 0);
-    lab.holds(SHORTAGE, "the node is MASTER", || node.has(VIP));
+    lab.wait(LIMIT, "the cause is logged", || node.count_log("out of PIDs") > 0);
+    lab.assert_holds(SHORTAGE, "the node is MASTER", || node.has_address(VIP));
     fs::remove_file(&calls).unwrap();
     limit.lift();
     lab.wait(LIMIT, "the service is monitored again", || text(&calls).lines().count() >= 2);
@@ -151,10 +151,10 @@ fn a_vrrp_process_that_cannot_be_replaced_is_retried_and_is_no_crash_loop() {
 
     limit.exhaust();
     kill(node.worker().unwrap(), Signal::SIGKILL).unwrap();
-    lab.wait(LIMIT, "the VIP is removed", || !node.has(VIP) && node.said("out of PIDs") > 0);
-    lab.holds(SHORTAGE, "no crash loop is reported", || node.said("again and again") == 0);
+    lab.wait(LIMIT, "the VIP is removed", || !node.has_address(VIP) && node.count_log("out of PIDs") > 0);
+    lab.assert_holds(SHORTAGE, "no crash loop is reported", || node.count_log("again and again") == 0);
     limit.lift();
-    lab.wait(LIMIT, "the node is MASTER again", || node.has(VIP));
+    lab.wait(LIMIT, "the node is MASTER again", || node.has_address(VIP));
 }
 
 #[test]
@@ -167,16 +167,16 @@ fn without_descriptors_trackers_keep_their_result_and_catch_up() {
     let lines = "track_script {\n check\n }\n track_file {\n number\n }";
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &configuration(&blocks, lines));
-    lab.wait(LIMIT, "the node is MASTER", || node.has(VIP));
-    let changes = || node.said("Changing effective priority");
+    lab.wait(LIMIT, "the node is MASTER", || node.has_address(VIP));
+    let changes = || node.count_log("Changing effective priority");
     let before = changes();
 
     set_limit(&node, "nofile=3");
     fs::write(&number, "2").unwrap();
-    lab.wait(LIMIT, "both trackers log the cause", || node.said("out of file descriptors") >= 2);
-    lab.holds(SHORTAGE, "nothing changes", || node.has(VIP) && changes() == before);
+    lab.wait(LIMIT, "both trackers log the cause", || node.count_log("out of file descriptors") >= 2);
+    lab.assert_holds(SHORTAGE, "nothing changes", || node.has_address(VIP) && changes() == before);
     set_limit(&node, "nofile=1024");
-    lab.wait(LIMIT, "the new number takes effect", || node.said("from 120 to 140") > 0);
+    lab.wait(LIMIT, "the new number takes effect", || node.count_log("from 120 to 140") > 0);
 }
 
 #[test]
@@ -184,14 +184,14 @@ fn the_process_limit_of_the_script_user_does_not_fail_a_check() {
     let lab = Lab::new(1);
     let blocks = check("/bin/true", "user daemon");
     let node = lab.place(1).start(Program::Subject, &configuration(&blocks, "track_script {\n check\n }"));
-    lab.wait(LIMIT, "the node is MASTER", || node.has(VIP));
+    lab.wait(LIMIT, "the node is MASTER", || node.has_address(VIP));
 
     // The kernel compares the limit with the user's other processes, so there must be one.
     let mut other =
         Command::new("setpriv").args(["--reuid=daemon", "cat"]).stdin(Stdio::piped()).spawn().unwrap();
     set_limit(&node, "nproc=0");
-    lab.wait(LIMIT, "the cause is logged", || node.said("out of PIDs") > 0);
-    lab.holds(SHORTAGE, "the node is MASTER", || node.has(VIP));
+    lab.wait(LIMIT, "the cause is logged", || node.count_log("out of PIDs") > 0);
+    lab.assert_holds(SHORTAGE, "the node is MASTER", || node.has_address(VIP));
     drop(other.stdin.take());
     other.wait().unwrap();
 }

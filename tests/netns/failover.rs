@@ -64,9 +64,9 @@ fn kill(protocol: Protocol, subject: SubjectIs) {
     let pair = Pair::settled(protocol, subject);
     pair.master.kill();
     pair.wait_for_takeover();
-    pair.lab.holds(BURST, "node 2 holds the VIP", || pair.backup.has(protocol.vip()));
+    pair.lab.assert_holds(BURST, "node 2 holds the VIP", || pair.backup.has_address(protocol.vip()));
 
-    let frames = pair.judged_frames();
+    let frames = pair.validated_frames();
     let received = frames.last_of(1).at;
     let first = frames.of(2).next().expect("node 2 advertises").at;
     assert!(first > received, "node 2 sent before node 1 had died: {frames:#?}");
@@ -78,10 +78,10 @@ fn stop(protocol: Protocol, subject: SubjectIs) {
     let pair = Pair::settled(protocol, subject);
     let status = pair.master.stop(Duration::from_secs(8));
     assert!(status.success(), "{status}");
-    assert!(!pair.master.has(protocol.vip()), "the address stayed on the node that stopped");
+    assert!(!pair.master.has_address(protocol.vip()), "the address stayed on the node that stopped");
     pair.wait_for_takeover();
 
-    let frames = pair.judged_frames();
+    let frames = pair.validated_frames();
     let release = frames.last_of(1);
     assert_eq!(release.priority, 0, "{release:?}");
     let first_release = frames.of(1).find(|advert| advert.priority == 0).expect("found above").at;
@@ -92,15 +92,16 @@ fn lose_the_link(protocol: Protocol, subject: SubjectIs) {
     let pair = Pair::settled(protocol, subject);
     pair.master.place().unplug();
     pair.wait_for_takeover();
-    let gave_up = || pair.master.said("Entering FAULT STATE") > 0 && !pair.master.has(protocol.vip());
+    let gave_up =
+        || pair.master.count_log("Entering FAULT STATE") > 0 && !pair.master.has_address(protocol.vip());
     pair.lab.wait(Duration::from_secs(2), "node 1 is in FAULT and has no address", gave_up);
 
     pair.master.place().plug();
     let back = protocol.master_down(HIGH) + SLACK;
-    pair.lab.wait(back, "node 1 holds the VIP again", || pair.master.has(protocol.vip()));
-    pair.lab.wait(SLACK, "node 2 gives way", || !pair.backup.has(protocol.vip()));
+    pair.lab.wait(back, "node 1 holds the VIP again", || pair.master.has_address(protocol.vip()));
+    pair.lab.wait(SLACK, "node 2 gives way", || !pair.backup.has_address(protocol.vip()));
 
-    let frames = pair.judged_frames();
+    let frames = pair.validated_frames();
     let took = frames.of(2).next().expect("node 2 advertised").at;
     let received = frames.of(1).rfind(|advert| advert.at < took).expect("node 1 advertised").at;
     assert_due(took - received, pair.master_down(), "the first advert of node 2");
@@ -109,10 +110,10 @@ fn lose_the_link(protocol: Protocol, subject: SubjectIs) {
 
 fn live(protocol: Protocol, subject: SubjectIs) {
     let pair = Pair::settled(protocol, subject);
-    let one_serves = || pair.master.has(protocol.vip()) && !pair.backup.has(protocol.vip());
-    pair.lab.holds(protocol.interval() * 5, "node 1 holds the VIP and node 2 does not", one_serves);
+    let one_serves = || pair.master.has_address(protocol.vip()) && !pair.backup.has_address(protocol.vip());
+    pair.lab.assert_holds(protocol.interval() * 5, "node 1 holds the VIP and node 2 does not", one_serves);
 
-    let frames = pair.judged_frames();
+    let frames = pair.validated_frames();
     assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
     assert!(frames.longest_gap(1) < protocol.interval() * 2, "an advert is missing: {frames:#?}");
 }

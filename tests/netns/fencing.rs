@@ -11,7 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::script::executable;
@@ -76,10 +76,10 @@ impl Cluster {
         };
         let first = start(1);
         lab.wait(LIMIT, "node 1 holds the VIP", || {
-            first.said("Entering MASTER STATE") > 0 && first.has(ADDRESS)
+            first.count_log("Entering MASTER STATE") > 0 && first.has_address(ADDRESS)
         });
         let second = start(2);
-        lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
+        lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
         Self { nodes: [first, second], store, directory, lab }
     }
 
@@ -105,19 +105,17 @@ impl Cluster {
         assert!(self.service(1).is_some());
     }
 
-    //=> wait_for_failover
-    fn until_second_serves(&self) {
+    fn wait_for_failover(&self) {
         self.lab.wait(LIMIT, "node 2 holds the VIP", || {
             // Node 2 is read first, so that a takeover between the two reads does not look like an overlap.
             let has_moved = self.service(2).is_some();
             assert!(!has_moved || self.service(1).is_none(), "the service runs on both nodes");
-            has_moved && self.nodes[1].has(ADDRESS)
+            has_moved && self.nodes[1].has_address(ADDRESS)
         });
     }
 
     /// Returns the actions other than `status` that this node's fence agent has received.
-    //=> fence_actions
-    fn switched(&self, number: usize) -> String {
+    fn fence_actions(&self, number: usize) -> String {
         let asked = fs::read_to_string(self.path(number, "power.log")).unwrap();
         asked.lines().filter(|line| *line != "status").collect::<Vec<_>>().join(" ")
     }
@@ -154,33 +152,33 @@ fn configuration(lab: &Lab, directory: &TempDir, number: usize, [service, switch
 fn a_node_whose_daemon_dies_is_fenced_before_its_service_starts_elsewhere() {
     let cluster = Cluster::new();
     cluster.kill_daemon();
-    cluster.until_second_serves();
-    assert_eq!((cluster.switched(1).as_str(), cluster.switched(2).as_str()), ("off", ""));
+    cluster.wait_for_failover();
+    assert_eq!((cluster.fence_actions(1).as_str(), cluster.fence_actions(2).as_str()), ("off", ""));
     assert_eq!(fs::read_to_string(cluster.path(1, "power")).unwrap(), "off");
     cluster.nodes[1].assert_logged("node1 is fenced", 1);
     // Powering node 1 on again must not make it fence node 2.
     fs::write(cluster.path(1, "power"), "on").unwrap();
-    cluster.nodes[0].start_again();
-    cluster.lab.holds(Duration::from_secs(10), "node 2 keeps the VIP", || {
-        cluster.nodes[1].has(ADDRESS) && cluster.service(1).is_none() && cluster.service(2).is_some()
+    cluster.nodes[0].restart();
+    cluster.lab.assert_holds(Duration::from_secs(10), "node 2 keeps the VIP", || {
+        cluster.nodes[1].has_address(ADDRESS) && cluster.service(1).is_none() && cluster.service(2).is_some()
     });
-    assert_eq!((cluster.switched(1).as_str(), cluster.switched(2).as_str()), ("off", ""));
+    assert_eq!((cluster.fence_actions(1).as_str(), cluster.fence_actions(2).as_str()), ("off", ""));
 }
 
 #[test]
 fn a_node_that_leaves_is_fenced_only_if_its_service_does_not_stop() {
     let cluster = Cluster::new();
-    let (status, output) = ask(&cluster.nodes[0], &["switchover", "web"]);
+    let (status, output) = run_command(&cluster.nodes[0], &["switchover", "web"]);
     assert_eq!(status, Some(0), "{output}");
-    cluster.until_second_serves();
-    assert_eq!((cluster.switched(1).as_str(), cluster.switched(2).as_str()), ("", ""));
+    cluster.wait_for_failover();
+    assert_eq!((cluster.fence_actions(1).as_str(), cluster.fence_actions(2).as_str()), ("", ""));
     fs::write(cluster.path(2, "unstoppable"), "").unwrap();
     cluster.nodes[1].signal(Signal::SIGTERM);
     cluster.lab.wait(LIMIT, "node 1 holds the VIP", || {
         assert!(cluster.service(1).is_none() || cluster.service(2).is_none(), "the service runs on both");
-        cluster.service(1).is_some() && cluster.nodes[0].has(ADDRESS)
+        cluster.service(1).is_some() && cluster.nodes[0].has_address(ADDRESS)
     });
-    assert_eq!((cluster.switched(1).as_str(), cluster.switched(2).as_str()), ("", "off"));
+    assert_eq!((cluster.fence_actions(1).as_str(), cluster.fence_actions(2).as_str()), ("", "off"));
 }
 
 #[test]
@@ -191,10 +189,10 @@ fn a_node_that_leaves_while_etcd_is_stalled_is_not_fenced() {
     cluster.nodes[0].signal(Signal::SIGTERM);
     cluster.lab.wait(LIMIT, "the service stops on node 1", || cluster.service(1).is_none());
     // A leader election in etcd takes about this long.
-    cluster.lab.holds(Duration::from_secs(2), "no node is active", || cluster.service(2).is_none());
+    cluster.lab.assert_holds(Duration::from_secs(2), "no node is active", || cluster.service(2).is_none());
     kill(store, Signal::SIGCONT).unwrap();
-    cluster.until_second_serves();
-    assert_eq!((cluster.switched(1).as_str(), cluster.switched(2).as_str()), ("", ""));
+    cluster.wait_for_failover();
+    assert_eq!((cluster.fence_actions(1).as_str(), cluster.fence_actions(2).as_str()), ("", ""));
 }
 
 #[test]
@@ -203,24 +201,24 @@ fn failed_fencing_blocks_the_failover_until_an_operator_confirms_it() {
     let second = &cluster.nodes[1];
     fs::write(cluster.path(1, "broken"), "").unwrap();
     cluster.kill_daemon();
-    cluster.lab.wait(LIMIT, "the node gives up", || second.said("node1 cannot be fenced") > 0);
+    cluster.lab.wait(LIMIT, "the node gives up", || second.count_log("node1 cannot be fenced") > 0);
     second.wait_for_log("the switch does not answer");
-    let (_, output) = ask(second, &["status"]);
+    let (_, output) = run_command(second, &["status"]);
     assert!(
         output.contains("waits for node1: it may still run its services, and cannot be fenced"),
         "{output}"
     );
-    assert_eq!(ask(second, &["status", "--check"]).0, Some(2));
-    cluster.lab.holds(Duration::from_secs(15), "no node is active", || {
-        cluster.service(2).is_none() && !second.has(ADDRESS)
+    assert_eq!(run_command(second, &["status", "--check"]).0, Some(2));
+    cluster.lab.assert_holds(Duration::from_secs(15), "no node is active", || {
+        cluster.service(2).is_none() && !second.has_address(ADDRESS)
     });
     cluster.nodes[0].kill();
     // The option form `--fenced` is equivalent to the subcommand.
-    let (status, output) = ask(second, &["--fenced", "node1"]);
+    let (status, output) = run_command(second, &["--fenced", "node1"]);
     assert_eq!(status, Some(0), "{output}");
     assert!(output.contains("node1 counts as switched off"), "{output}");
-    cluster.until_second_serves();
-    assert_eq!(ask(second, &["fenced", "node2"]).0, Some(1), "a node cannot confirm its own fencing");
+    cluster.wait_for_failover();
+    assert_eq!(run_command(second, &["fenced", "node2"]).0, Some(1), "a node cannot confirm its own fencing");
 }
 
 #[test]
@@ -235,11 +233,11 @@ fn an_option_that_the_agent_does_not_know_ends_a_start_and_leaves_a_reload_witho
         wrong.lines().filter(|line| !line.contains("netns")).map(|line| line.to_owned() + "\n").collect();
     let says = "fence `node1` has the parameter `status_flie`, which its agent does not know, so no daemon starts; did you \
                 mean `status_file`?";
-    node.rewrite(&wrong);
+    node.write_configuration(&wrong);
     node.signal(Signal::SIGHUP);
-    cluster.lab.wait(LIMIT, "the error is logged", || node.said(says) > 0);
-    cluster.lab.holds(Duration::from_secs(2), "the node keeps the VIP", || {
-        node.has(ADDRESS) && cluster.service(1).is_some()
+    cluster.lab.wait(LIMIT, "the error is logged", || node.count_log(says) > 0);
+    cluster.lab.assert_holds(Duration::from_secs(2), "the node keeps the VIP", || {
+        node.has_address(ADDRESS) && cluster.service(1).is_some()
     });
     for options in [&["-i", "node1"][..], &["-i", "node1", "-t"]] {
         let (status, output) = cluster.lab.place(3).run_beside(Program::Subject, &wrong, options);
@@ -253,14 +251,14 @@ fn another_worker_knows_what_the_one_before_could_not_stop() {
     let node = &cluster.nodes[0];
     fs::write(cluster.path(1, "unstoppable"), "").unwrap();
     let text = fs::read_to_string(node.directory().join("daemon.conf")).unwrap();
-    node.rewrite(&text.replace("vrrp_service fs", "vrrp_service db").replace("  fs\n", "  db\n"));
+    node.write_configuration(&text.replace("vrrp_service fs", "vrrp_service db").replace("  fs\n", "  db\n"));
     node.signal(Signal::SIGHUP);
-    cluster.lab.wait(LIMIT, "the new service starts", || node.said("service db runs") > 0);
+    cluster.lab.wait(LIMIT, "the new service starts", || node.count_log("service db runs") > 0);
     node.assert_logged("service fs does not stop", 1);
     fs::remove_file(cluster.path(1, "unstoppable")).unwrap();
     let worker = node.worker().unwrap();
     kill(worker, Signal::SIGKILL).unwrap();
     cluster.lab.wait(LIMIT, "another worker runs", || node.worker().is_some_and(|now| now != worker));
     node.signal(Signal::SIGTERM);
-    cluster.lab.wait(LIMIT, "node 1 is fenced", || cluster.switched(1) == "off");
+    cluster.lab.wait(LIMIT, "node 1 is fenced", || cluster.fence_actions(1) == "off");
 }

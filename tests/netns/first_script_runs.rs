@@ -25,19 +25,16 @@ fn configuration(command: &str, lines: &str) -> String {
     instance.replacen("vrrp_instance", &format!("{check}vrrp_instance"), 1)
 }
 
-//=> wait_for_vip
-fn serves(lab: &Lab, node: &Node, why: &str) {
-    lab.wait(LIMIT, why, || node.has(VIP));
+fn wait_for_vip(lab: &Lab, node: &Node, why: &str) {
+    lab.wait(LIMIT, why, || node.has_address(VIP));
 }
 
-//=> wait_for_release
-fn gives_up(lab: &Lab, node: &Node, why: &str) {
-    lab.wait(LIMIT, why, || !node.has(VIP));
+fn wait_for_release(lab: &Lab, node: &Node, why: &str) {
+    lab.wait(LIMIT, why, || !node.has_address(VIP));
 }
 
 /// Creates a temporary directory that every script user can read.
-//=> public_directory
-fn open_folder() -> TempDir {
+fn public_directory() -> TempDir {
     let directory = TempDir::new().unwrap();
     fs::set_permissions(directory.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
     directory
@@ -46,57 +43,59 @@ fn open_folder() -> TempDir {
 #[test]
 fn a_check_that_keepalived_ignores_takes_effect_after_its_first_success() {
     differs("a_check_that_keepalived_ignores_takes_effect_after_its_first_success", || {
-        let directory = open_folder();
+        let directory = public_directory();
         let file = directory.path().join("works");
         let text = configuration(&format!("test -e {}", file.display()), "user daemon");
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &text);
-        lab.wait(LIMIT, "the script fails", || node.said("does not count until it succeeds") == 1);
-        serves(&lab, &node, "it serves all the same");
+        lab.wait(LIMIT, "the script fails", || node.count_log("does not count until it succeeds") == 1);
+        wait_for_vip(&lab, &node, "it serves all the same");
         node.wait_for_log("`check` counts from its first success on");
 
         fs::write(&file, "").unwrap();
-        lab.wait(LIMIT, "the script succeeds", || node.said("VRRP_Script(check) succeeded") == 1);
+        lab.wait(LIMIT, "the script succeeds", || node.count_log("VRRP_Script(check) succeeded") == 1);
         fs::remove_file(&file).unwrap();
-        gives_up(&lab, &node, "now it counts");
+        wait_for_release(&lab, &node, "now it counts");
 
-        node.rewrite(&text.replace("user daemon", "user daemon\n    fall 2"));
+        node.write_configuration(&text.replace("user daemon", "user daemon\n    fall 2"));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the reload", || node.said("Reload complete") == 1);
+        lab.wait(LIMIT, "the reload", || node.count_log("Reload complete") == 1);
         let worker = node.worker().unwrap();
         kill(worker, Signal::SIGKILL).unwrap();
         lab.wait(LIMIT, "another worker", || node.worker().is_some_and(|now| now != worker));
-        let failed = node.said("VRRP_Script(check) failed");
+        let failed = node.count_log("VRRP_Script(check) failed");
         lab.wait(LIMIT, "the script also fails in the new worker", || {
-            node.said("VRRP_Script(check) failed") > failed
+            node.count_log("VRRP_Script(check) failed") > failed
         });
-        lab.holds(Protocol::V3.interval() * 5, "a script that has succeeded once stays in effect", || {
-            !node.has(VIP)
-        });
+        lab.assert_holds(
+            Protocol::V3.interval() * 5,
+            "a script that has succeeded once stays in effect",
+            || !node.has_address(VIP),
+        );
     });
 }
 
 #[test]
 fn a_check_that_its_user_may_not_run_causes_no_fault() {
-    let directory = open_folder();
+    let directory = public_directory();
     let script = executable(directory.path(), "check", "exit 0");
     fs::set_permissions(&script, std::os::unix::fs::PermissionsExt::from_mode(0o700)).unwrap();
     let lab = Lab::new(1);
     let text = configuration(&script.display().to_string(), "user daemon");
     let node = lab.place(1).start(Program::Subject, &text);
-    serves(&lab, &node, "as with keepalived, which leaves it out");
+    wait_for_vip(&lab, &node, "as with keepalived, which leaves it out");
 }
 
 #[test]
 fn a_check_that_fails_from_the_start_is_logged_with_its_stderr() {
     differs("a_check_that_fails_from_the_start_is_logged_with_its_stderr", || {
-        let directory = open_folder();
+        let directory = public_directory();
         let script = executable(directory.path(), "check", "echo no such process >&2\necho more >&2\nexit 3");
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &configuration(&script.display().to_string(), ""));
-        lab.wait(LIMIT, "why", || node.said("exited with status 3; stderr: no such process") == 1);
-        lab.wait(LIMIT, "FAULT", || node.said("Entering FAULT STATE") == 1);
-        lab.holds(Duration::from_millis(1500), "once", || node.said("no such process") == 1);
+        lab.wait(LIMIT, "why", || node.count_log("exited with status 3; stderr: no such process") == 1);
+        lab.wait(LIMIT, "FAULT", || node.count_log("Entering FAULT STATE") == 1);
+        lab.assert_holds(Duration::from_millis(1500), "once", || node.count_log("no such process") == 1);
         assert!(Path::new(&script).exists());
     });
 }

@@ -45,14 +45,14 @@ fn an_advert_with_interval_0_makes_no_master_and_ends_none() {
         let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
         let wire = Wire::new(&pair.lab.bridge, "br0");
         wire.send(&advert_with_interval_0(1));
-        let serves = || pair.master.said("Entering") == 2 && pair.master.has(Protocol::V3.vip());
-        pair.lab.holds(pair.master_down() * 2, "node 1 stays MASTER", serves);
+        let serves = || pair.master.count_log("Entering") == 2 && pair.master.has_address(Protocol::V3.vip());
+        pair.lab.assert_holds(pair.master_down() * 2, "node 1 stays MASTER", serves);
     });
 }
 
 /// Returns the number of frames that the master's interface has sent.
 fn frames_sent(pair: &Pair) -> u64 {
-    let statistics = pair.master.place().ask("-s -o link show eth0");
+    let statistics = pair.master.place().ip_output("-s -o link show eth0");
     let (_, sent) = statistics.split_once("TX:").expect("what was sent stands behind TX:");
     let mut numbers = sent.split_whitespace().filter_map(|word| word.parse().ok());
     numbers.nth(1).expect("bytes, packets")
@@ -89,11 +89,12 @@ fn at_full_speed(wire: &Wire, frames: &[Vec<u8>], body: impl FnOnce()) -> f64 {
 
 fn flood_the_master(protocol: Protocol) {
     let pair = Pair::settled(protocol, SubjectIs::Master);
-    let before = pair.master.said("Entering");
+    let before = pair.master.count_log("Entering");
     under_flood(&pair, 1, || {
-        let unmoved =
-            || pair.master.said("Entering") == before && pair.backup.said("Entering MASTER STATE") == 0;
-        pair.lab.holds(pair.master_down() * 2, "no node changes state", unmoved);
+        let unmoved = || {
+            pair.master.count_log("Entering") == before && pair.backup.count_log("Entering MASTER STATE") == 0
+        };
+        pair.lab.assert_holds(pair.master_down() * 2, "no node changes state", unmoved);
     });
     let frames = pair.capture.frames();
     let sent_by_node_1: Vec<_> = frames.of(1).map(|advert| advert.at).collect();
@@ -108,8 +109,8 @@ fn flood_the_master(protocol: Protocol) {
 fn flood_the_backup(protocol: Protocol) {
     let pair = Pair::settled(protocol, SubjectIs::Backup);
     under_flood(&pair, 2, || {
-        let unmoved = || pair.backup.said("Entering MASTER STATE") == 0;
-        pair.lab.holds(pair.master_down() * 2, "node 2 stays BACKUP", unmoved);
+        let unmoved = || pair.backup.count_log("Entering MASTER STATE") == 0;
+        pair.lab.assert_holds(pair.master_down() * 2, "node 2 stays BACKUP", unmoved);
         pair.master.kill();
         pair.wait_for_takeover();
     });
@@ -163,16 +164,18 @@ mod exclusive {
             let (memory, sent, began) = (resident_kib(worker), frames_sent(&pair), Instant::now());
             let frames = losing_adverts(1);
             let rate = at_full_speed(&wire, &frames, || {
-                let unmoved =
-                    || pair.master.said("Entering") == 2 && pair.backup.said("Entering MASTER STATE") == 0;
-                pair.lab.holds(pair.master_down() * 2, "no node changes state", unmoved);
+                let unmoved = || {
+                    pair.master.count_log("Entering") == 2
+                        && pair.backup.count_log("Entering MASTER STATE") == 0
+                };
+                pair.lab.assert_holds(pair.master_down() * 2, "no node changes state", unmoved);
                 let (sent, seconds) = (frames_sent(&pair) - sent, began.elapsed().as_secs_f64());
                 // At most one response per 10 ms, plus a few announcements.
                 assert!(sent as f64 <= seconds * 110.0 + 100.0, "{sent} frames in {seconds} s");
                 wire.send(&winning_advert(1));
                 wire.send(&winning_advert(1));
                 wire.send(&winning_advert(1));
-                let beaten = || !pair.master.has(Protocol::V3.vip());
+                let beaten = || !pair.master.has_address(Protocol::V3.vip());
                 pair.lab.wait(Protocol::V3.interval(), "a beaten master gives the address up", beaten);
             });
             let grown = resident_kib(worker).saturating_sub(memory);
@@ -187,7 +190,7 @@ mod exclusive {
         let lab = Lab::new(1).with_second_link();
         let text = Protocol::V3.configuration(1, HIGH, &["track_interface {\n eth1\n }"]);
         let node = lab.place(1).start(Program::Subject, &text);
-        lab.wait(LIMIT, "the node holds the VIP", || node.has(Protocol::V3.vip()));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address(Protocol::V3.vip()));
         let frames = losing_adverts(1);
         let done = AtomicBool::new(false);
         let finally = SetOnDrop(&done);
@@ -207,12 +210,13 @@ mod exclusive {
             let mut worst = Duration::ZERO;
             for round in 1..=5 {
                 node.place().unplug_second();
-                let took = lab
-                    .wait(LIMIT, "the lost link causes FAULT", || node.said("Entering FAULT STATE") == round);
+                let took = lab.wait(LIMIT, "the lost link causes FAULT", || {
+                    node.count_log("Entering FAULT STATE") == round
+                });
                 worst = worst.max(took);
                 node.place().plug_second();
                 lab.wait(LIMIT, "the restored link ends the FAULT", || {
-                    node.said("Entering MASTER STATE") == round + 1
+                    node.count_log("Entering MASTER STATE") == round + 1
                 });
             }
             let reported = Instant::now();

@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use crate::capture::{Announcement, Capture};
-use crate::frames::{STRANGER, arp_claim, foreign_advert, losing_advert, na_claim};
+use crate::frames::{FOREIGN_MAC_TEXT, arp_claim, foreign_advert, losing_advert, na_claim};
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
-use crate::pair::wait_until_serving;
+use crate::pair::wait_for_vip;
 use crate::protocol::{HIGH, Protocol};
 use crate::wire::Wire;
 
@@ -22,14 +22,14 @@ fn served(protocol: Protocol, lines: &[&str]) -> (Node, Wire, Lab) {
     let lab = Lab::new(2);
     let lines = [&[ONE_BURST], lines].concat();
     let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &lines));
-    wait_until_serving(&lab, &node, protocol);
+    wait_for_vip(&lab, &node, protocol);
     let foreign = Wire::new(lab.place(2).namespace(), "eth0");
     (node, foreign, lab)
 }
 
 /// Returns the bridge's neighbour table entry for `address`.
 fn neighbour(lab: &Lab, address: &str) -> String {
-    lab.bridge.ask(&format!("neigh show {address} dev br0"))
+    lab.bridge.ip_output(&format!("neigh show {address} dev br0"))
 }
 
 fn comes_back(protocol: Protocol, lines: &[&str], mac: &str, claim: &[u8]) {
@@ -49,7 +49,7 @@ fn comes_back(protocol: Protocol, lines: &[&str], mac: &str, claim: &[u8]) {
         let of_it = frames.announcements.iter().filter(|sent| sent.mac == mac && sent.address == address);
         of_it.map(|sent| sent.at).next_back()
     };
-    assert!(last(mac) > last(STRANGER), "{frames:#?}");
+    assert!(last(mac) > last(FOREIGN_MAC_TEXT), "{frames:#?}");
 }
 
 #[test]
@@ -81,19 +81,22 @@ fn repeated_foreign_announcements_get_few_responses_and_one_log_line() {
         let (node, foreign, lab) = served(Protocol::V3, &[]);
         let capture = Capture::start(&lab);
         let (address, began) = (Protocol::V3.bare_vip(), std::time::Instant::now());
-        lab.holds(Duration::from_secs(5), "the node keeps the VIP", || {
+        lab.assert_holds(Duration::from_secs(5), "the node keeps the VIP", || {
             foreign.send(&arp_claim(false));
-            node.has(Protocol::V3.vip()) && node.said("Entering") == 2
+            node.has_address(Protocol::V3.vip()) && node.count_log("Entering") == 2
         });
         let seconds = began.elapsed().as_secs_f64();
         let sent = capture.frames().announcements;
-        let first =
-            sent.iter().find(|sent| sent.mac == STRANGER).expect("the foreign host announced the VIP").at;
+        let first = sent
+            .iter()
+            .find(|sent| sent.mac == FOREIGN_MAC_TEXT)
+            .expect("the foreign host announced the VIP")
+            .at;
         let is_answer = |sent: &&Announcement| sent.node == 1 && sent.address == address && sent.at > first;
         let answers = sent.iter().filter(is_answer).count();
         // With exponential backoff, the responses are due at 0, 0.1, 0.3, 0.7, 1.5 and 3.1 s.
         assert!((3..=6).contains(&answers) || seconds > 6.0, "{answers} in {seconds} s: {sent:#?}");
-        node.assert_logged(&format!("{STRANGER} on eth0 claims {address}"), 1);
+        node.assert_logged(&format!("{FOREIGN_MAC_TEXT} on eth0 claims {address}"), 1);
     });
 }
 
@@ -105,11 +108,11 @@ fn a_master_that_ignores_our_adverts_is_logged() {
         let text = "10.0.0.77 stays MASTER with priority 1 although ours is 200";
         lab.wait(LIMIT, "the other router is logged", || {
             wire.send(&losing_advert(1));
-            node.said(text) == 1
+            node.count_log(text) == 1
         });
-        lab.holds(Duration::from_secs(1), "the other router is logged once", || {
+        lab.assert_holds(Duration::from_secs(1), "the other router is logged once", || {
             wire.send(&losing_advert(1));
-            node.said(text) == 1
+            node.count_log(text) == 1
         });
     });
 }
@@ -129,8 +132,8 @@ fn a_virtual_router_with_our_vrid_or_our_vips_is_logged() {
             "10.0.0.77 serves 10.0.0.100, which is ours, as virtual router 52, which is not",
             "not present in advert from 10.0.0.77: 10.0.0.100; it has priority 1 and lists 10.0.0.200",
         ] {
-            lab.wait(LIMIT, text, || node.said(text) == 1);
+            lab.wait(LIMIT, text, || node.count_log(text) == 1);
         }
-        assert_eq!(node.said("virtual router 53"), 0);
+        assert_eq!(node.count_log("virtual router 53"), 0);
     });
 }

@@ -90,16 +90,14 @@ fn advert_for(vrid: u8, address: [u8; 4], source: [u8; 4], node: u8, priority: u
 }
 
 /// MAC address of a foreign host that announces our VIP.
-//=> FOREIGN_MAC_TEXT
-pub(crate) const STRANGER: &str = "02:00:00:00:00:77";
-//=> FOREIGN_MAC
-const STRANGER_MAC: [u8; 6] = [2, 0, 0, 0, 0, 0x77];
+pub(crate) const FOREIGN_MAC_TEXT: &str = "02:00:00:00:00:77";
+const FOREIGN_MAC: [u8; 6] = [2, 0, 0, 0, 0, 0x77];
 
 /// Returns the foreign host's gratuitous ARP for the IPv4 VIP, as a request or as a reply.
 pub(crate) fn arp_claim(is_reply: bool) -> Vec<u8> {
     let mut frame =
-        [&[0xff; 6][..], &STRANGER_MAC, &[8, 6, 0, 1, 8, 0, 6, 4, 0, 1 + u8::from(is_reply)]].concat();
-    frame.extend([&STRANGER_MAC[..], &VIP, &[0xff; 6], &VIP].concat());
+        [&[0xff; 6][..], &FOREIGN_MAC, &[8, 6, 0, 1, 8, 0, 6, 4, 0, 1 + u8::from(is_reply)]].concat();
+    frame.extend([&FOREIGN_MAC[..], &VIP, &[0xff; 6], &VIP].concat());
     frame
 }
 
@@ -107,11 +105,11 @@ pub(crate) fn arp_claim(is_reply: bool) -> Vec<u8> {
 pub(crate) fn na_claim() -> Vec<u8> {
     let address = "2001:db8::100".parse::<std::net::Ipv6Addr>().unwrap().octets();
     let all_nodes = "ff02::1".parse::<std::net::Ipv6Addr>().unwrap().octets();
-    let mut message = [&[136, 0, 0, 0, 0x20, 0, 0, 0][..], &address, &[2, 1], &STRANGER_MAC].concat();
+    let mut message = [&[136, 0, 0, 0, 0x20, 0, 0, 0][..], &address, &[2, 1], &FOREIGN_MAC].concat();
     let pseudo_header = [&address[..], &all_nodes, &[0, 0, 0, 32, 0, 0, 0, 58]].concat();
     let sum = checksum(&[&pseudo_header[..], &message].concat()).to_be_bytes();
     message[2..4].copy_from_slice(&sum);
-    let ethernet = [&[0x33, 0x33, 0, 0, 0, 1][..], &STRANGER_MAC, &[0x86, 0xdd]].concat();
+    let ethernet = [&[0x33, 0x33, 0, 0, 0, 1][..], &FOREIGN_MAC, &[0x86, 0xdd]].concat();
     let header = [&[0x60, 0, 0, 0, 0, 32, 58, 255][..], &address, &all_nodes].concat();
     [ethernet, header, message].concat()
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-use crate::cluster::{ADDRESS, Asker, Store, Times, configuration};
+use crate::cluster::{ADDRESS, ArpProber, Disruption, EtcdCluster, configuration};
 use crate::lab::Lab;
 use crate::node::Program;
 
@@ -50,8 +50,7 @@ impl Machine {
     }
 
     /// Sends a command to the QEMU monitor: `stop`, `cont` or `quit`.
-    //=> send_command
-    fn tell(&self, order: &str) -> io::Result<()> {
+    fn send_command(&self, order: &str) -> io::Result<()> {
         if self.monitor.get().is_none() {
             // Keep the connection open, because QEMU may drop a command from a connection that closes
             // immediately.
@@ -63,7 +62,7 @@ impl Machine {
 
 impl Drop for Machine {
     fn drop(&mut self) {
-        if self.tell("quit").is_err() {
+        if self.send_command("quit").is_err() {
             let _ended_already = self.guest.kill();
         }
         let _status = self.guest.wait();
@@ -75,23 +74,25 @@ impl Drop for Machine {
 }
 
 /// Freezes the master for twice its lease TTL. Returns the split brain and outage times after it resumes.
-pub(crate) fn a_frozen_machine() -> Times {
+pub(crate) fn a_frozen_machine() -> Disruption {
     let lab = Lab::new(5);
-    let _store = Store::start(&lab);
+    let _store = EtcdCluster::start(&lab);
     let machine = Machine::start(&lab, &configuration(150, "release"));
-    let asker = Asker::new(&lab);
+    let asker = ArpProber::new(&lab);
     lab.wait(LIMIT, "node 1 holds the VIP", || asker.now() == [true, false]);
     let second = lab.place(2).start(Program::Subject, &configuration(100, "release"));
-    lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
-    machine.tell("stop").unwrap();
+    lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
+    machine.send_command("stop").unwrap();
     let stopped = Instant::now();
-    lab.wait(LIMIT, "node 2 holds the VIP", || second.has(ADDRESS));
-    lab.holds(Duration::from_secs(12).saturating_sub(stopped.elapsed()), "node 2 keeps the VIP", || {
-        second.has(ADDRESS)
-    });
+    lab.wait(LIMIT, "node 2 holds the VIP", || second.has_address(ADDRESS));
+    lab.assert_holds(
+        Duration::from_secs(12).saturating_sub(stopped.elapsed()),
+        "node 2 keeps the VIP",
+        || second.has_address(ADDRESS),
+    );
     let woken = Instant::now();
-    machine.tell("cont").unwrap();
-    lab.holds(Duration::from_secs(8), "node 2 keeps the VIP", || second.has(ADDRESS));
+    machine.send_command("cont").unwrap();
+    lab.assert_holds(Duration::from_secs(8), "node 2 keeps the VIP", || second.has_address(ADDRESS));
     assert_eq!(asker.now(), [false, true]);
     asker.since(woken)
 }

@@ -9,8 +9,8 @@ use nix::unistd::{Pid, User, chown};
 use tempfile::TempDir;
 
 use crate::bench::{Bench, START};
-use crate::cli::ask;
-use crate::node::Place;
+use crate::cli::run_command;
+use crate::node::Host;
 use crate::notifier::Lines;
 use crate::pair::SLACK;
 use crate::protocol::{HIGH, LOW, Protocol};
@@ -28,18 +28,18 @@ macro_rules! with_protocols {
 
             #[test]
             fn a_higher_priority_frr_is_followed_and_succeeded() {
-                super::frr_is_better($protocol);
+                super::frr_has_higher_priority($protocol);
             }
 
             #[test]
             fn a_lower_priority_frr_follows_and_succeeds() {
-                super::frr_is_worse($protocol);
+                super::frr_has_lower_priority($protocol);
             }
 
             #[test]
             fn frr_takes_over_when_an_operator_wants_it_and_gives_it_back() {
                 let name = "frr_takes_over_when_an_operator_wants_it_and_gives_it_back";
-                crate::known_differences::differs(name, || super::frr_is_asked($protocol));
+                crate::known_differences::differs(name, || super::switch_over_to_frr($protocol));
             }
         }
     )*};
@@ -53,7 +53,7 @@ with_protocols! {
 
 /// FRR's zebra and VRRP daemon on node 1. Both are killed on drop.
 struct Frr {
-    place: Place,
+    place: Host,
     daemons: [Child; 2],
     log: Lines,
     _directory: TempDir,
@@ -85,8 +85,7 @@ impl Frr {
         Self { place, daemons, log, _directory: directory }
     }
 
-    //=> count_log
-    fn said(&self, text: &str) -> usize {
+    fn count_log(&self, text: &str) -> usize {
         self.log.count(|line| line.contains(text))
     }
 
@@ -139,72 +138,77 @@ fn wait_for_frr(bench: &Bench, limit: Duration) {
     bench.lab.wait(limit, "FRR advertises", advertises);
 }
 
-//=> frr_has_higher_priority
-fn frr_is_better(protocol: Protocol) {
+fn frr_has_higher_priority(protocol: Protocol) {
     let bench = bench(protocol);
     let vip = protocol.vip();
     let frr = Frr::start(&bench, HIGH);
     wait_for_frr(&bench, START);
     let node = bench.start(LOW, &[]);
-    bench.lab.wait(START, "node 2 is BACKUP", || node.said("Entering BACKUP STATE") > 0);
-    bench.lab.holds(protocol.master_down(LOW) * 3 / 2, "FRR's adverts are accepted", || !node.has(vip));
+    bench.lab.wait(START, "node 2 is BACKUP", || node.count_log("Entering BACKUP STATE") > 0);
+    bench.lab.assert_holds(protocol.master_down(LOW) * 3 / 2, "FRR's adverts are accepted", || {
+        !node.has_address(vip)
+    });
 
     frr.kill();
     let last = bench.adverts().last().expect("FRR advertised").at;
-    bench.assert_claims(last, protocol.master_down(LOW), "the first advert after those of a killed FRR");
-    bench.lab.wait(SLACK, "node 2 holds the VIP", || node.has(vip));
+    bench.assert_advertises(last, protocol.master_down(LOW), "the first advert after those of a killed FRR");
+    bench.lab.wait(SLACK, "node 2 holds the VIP", || node.has_address(vip));
 
     let frr = Frr::start(&bench, HIGH);
-    bench.lab.wait(START, "node 2 gives way to FRR", || !node.has(vip));
+    bench.lab.wait(START, "node 2 gives way to FRR", || !node.has_address(vip));
     frr.stop();
     let priority = if bench.is_ipv6() { 56 } else { 36 };
     let release =
         || bench.adverts().into_iter().find(|advert| advert.bytes[priority] == 0).map(|advert| advert.at);
     bench.lab.wait(START, "FRR sends a release", || release().is_some());
-    bench.assert_claims(release().unwrap(), protocol.skew(LOW), "the first advert after the release of FRR");
+    bench.assert_advertises(
+        release().unwrap(),
+        protocol.skew(LOW),
+        "the first advert after the release of FRR",
+    );
 }
 
-//=> frr_has_lower_priority
-fn frr_is_worse(protocol: Protocol) {
+fn frr_has_lower_priority(protocol: Protocol) {
     let bench = bench(protocol);
     let frr = Frr::start(&bench, LOW);
     wait_for_frr(&bench, START);
     let node = bench.start(HIGH, &[]);
     // FRR reacts to the first advert, which is sent before the VIP is added.
-    bench.lab.wait(START, "FRR gives way", || frr.said("Master -> Backup") == 1 && node.has(protocol.vip()));
-    let alone = || frr.said("Backup -> Master") == 1 && node.has(protocol.vip());
-    bench.lab.holds(protocol.master_down(LOW) * 3 / 2, "FRR accepts the adverts of node 2", alone);
+    bench.lab.wait(START, "FRR gives way", || {
+        frr.count_log("Master -> Backup") == 1 && node.has_address(protocol.vip())
+    });
+    let alone = || frr.count_log("Backup -> Master") == 1 && node.has_address(protocol.vip());
+    bench.lab.assert_holds(protocol.master_down(LOW) * 3 / 2, "FRR accepts the adverts of node 2", alone);
 
     node.kill();
     let last = bench.adverts().last().expect("node 2 advertised").at;
     let due = protocol.master_down(LOW) - ROUNDED;
-    bench.assert_claims(last, due, "the first advert of FRR after those of a killed node 2");
+    bench.assert_advertises(last, due, "the first advert of FRR after those of a killed node 2");
 
     let node = bench.start(HIGH, &[]);
-    bench
-        .lab
-        .wait(START, "FRR gives way again", || frr.said("Master -> Backup") == 2 && node.has(protocol.vip()));
+    bench.lab.wait(START, "FRR gives way again", || {
+        frr.count_log("Master -> Backup") == 2 && node.has_address(protocol.vip())
+    });
     node.stop(START);
     let last = bench.adverts().into_iter().rfind(|advert| bench.is_of_subject(advert)).unwrap();
     let due = protocol.skew(LOW) - ROUNDED;
-    bench.assert_claims(last.at, due, "the first advert of FRR after the release of node 2");
+    bench.assert_advertises(last.at, due, "the first advert of FRR after the release of node 2");
 }
 
-//=> switch_over_to_frr
-fn frr_is_asked(protocol: Protocol) {
+fn switch_over_to_frr(protocol: Protocol) {
     let bench = bench(protocol);
     let frr = Frr::start(&bench, LOW);
     wait_for_frr(&bench, START);
     let node = bench.start(HIGH, &[]);
-    let gave_way = |times| frr.said("Master -> Backup") == times && node.has(protocol.vip());
+    let gave_way = |times| frr.count_log("Master -> Backup") == times && node.has_address(protocol.vip());
     bench.lab.wait(START, "FRR gives way", || gave_way(1));
-    let (status, said) = ask(&node, &["switchover", "VI_1"]);
-    assert_eq!((status, node.has(protocol.vip())), (Some(0), false), "{said}");
-    bench.lab.wait(START, "FRR logs its second takeover", || frr.said("Backup -> Master") == 2);
-    bench
-        .lab
-        .holds(protocol.master_down(HIGH) * 3 / 2, "the VIP stays on the peer", || !node.has(protocol.vip()));
-    let (status, said) = ask(&node, &["switchover", "--back", "VI_1"]);
+    let (status, said) = run_command(&node, &["switchover", "VI_1"]);
+    assert_eq!((status, node.has_address(protocol.vip())), (Some(0), false), "{said}");
+    bench.lab.wait(START, "FRR logs its second takeover", || frr.count_log("Backup -> Master") == 2);
+    bench.lab.assert_holds(protocol.master_down(HIGH) * 3 / 2, "the VIP stays on the peer", || {
+        !node.has_address(protocol.vip())
+    });
+    let (status, said) = run_command(&node, &["switchover", "--back", "VI_1"]);
     assert_eq!(status, Some(0), "{said}");
     bench.lab.wait(START, "FRR gives way again", || gave_way(2));
 }

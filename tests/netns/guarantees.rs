@@ -13,13 +13,13 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 
-use crate::cli::ask;
-use crate::cluster::{BUSY, Cluster, Times, configuration};
-use crate::conformance::words;
+use crate::cli::run_command;
+use crate::cluster::{BUSY, Cluster, Disruption, configuration};
+use crate::conformance::panic_message;
 use crate::frozen_vm::a_frozen_machine;
 
 /// The name of a row in docs/takeover.md, and the function that injects the failure and measures its effect.
-type Fault = (&'static str, fn() -> Times);
+type Fault = (&'static str, fn() -> Disruption);
 
 const FAULTS: &[Fault] = &[
     ("The master loses its power", power),
@@ -28,8 +28,8 @@ const FAULTS: &[Fault] = &[
     ("All processes of the master are killed", || everything(|cluster| cluster.nodes[0].kill())),
     ("All processes of the master hang", || everything(|cluster| cluster.signal_all(Signal::SIGSTOP))),
     ("The worker is killed", worker),
-    ("The nodes do not hear each other and reach the store", || deaf(&[0, 1])),
-    ("The backup does not hear the master", || deaf(&[1])),
+    ("The nodes do not hear each other and reach the store", || drop_adverts(&[0, 1])),
+    ("The backup does not hear the master", || drop_adverts(&[1])),
     ("The etcd loses its leader", || member(true)),
     ("The etcd loses another member", || member(false)),
     ("The etcd loses its leader, and the master its power with it", power_and_leader),
@@ -37,8 +37,8 @@ const FAULTS: &[Fault] = &[
     ("The store is away for 10 s, with `keep`", || store_is_away("keep")),
     ("The store is away for 10 s, with `vrrp`", || store_is_away("vrrp")),
     ("The master stops", || by_choice(|cluster| cluster.nodes[0].signal(Signal::SIGTERM))),
-    ("`vrrpd switchover`", || by_choice(|cluster| order(cluster, &["switchover", "web"]))),
-    ("`vrrpd maintenance`", || by_choice(|cluster| order(cluster, &["maintenance", "on", "web"]))),
+    ("`vrrpd switchover`", || by_choice(|cluster| command(cluster, &["switchover", "web"]))),
+    ("`vrrpd maintenance`", || by_choice(|cluster| command(cluster, &["maintenance", "on", "web"]))),
     ("A better node comes back, without `nopreempt`", comes_back),
     ("The master is a virtual machine that stands still for 12 s", a_frozen_machine),
 ];
@@ -61,7 +61,7 @@ fn no_failure_costs_more_than_the_documented_guarantee() {
                 loop {
                     let next = waiting.lock().unwrap().next();
                     let Some((nth, ((name, fault), (_, promised)))) = next else { break };
-                    let came = catch_unwind(AssertUnwindSafe(fault)).map_err(words);
+                    let came = catch_unwind(AssertUnwindSafe(fault)).map_err(panic_message);
                     done.lock().unwrap().push((nth, *name, *promised, came));
                 }
             });
@@ -73,11 +73,12 @@ fn no_failure_costs_more_than_the_documented_guarantee() {
     let (mut table, mut broken) = (format!("\n{:<62}{:>18}{:>18}\n", "s; promised", "on two", "on none"), 0);
     for (_, name, promised, came) in done {
         // A guarantee of no split brain gets no allowance for a busy machine.
-        let two = promised.two + if promised.two.is_zero() { Duration::ZERO } else { BUSY };
-        let is_kept = came.as_ref().is_ok_and(|came| came.two <= two && came.none <= promised.none + BUSY);
+        let two = promised.split_brain + if promised.split_brain.is_zero() { Duration::ZERO } else { BUSY };
+        let is_kept =
+            came.as_ref().is_ok_and(|came| came.split_brain <= two && came.outage <= promised.outage + BUSY);
         broken += usize::from(!is_kept);
         let output = match came {
-            Ok(came) => [(came.two, promised.two), (came.none, promised.none)]
+            Ok(came) => [(came.split_brain, promised.split_brain), (came.outage, promised.outage)]
                 .map(|(came, most)| format!("{:>10.2}; {:>6}", came.as_secs_f64(), most.as_secs_f64()))
                 .concat(),
             Err(words) => format!("  {words}"),
@@ -90,7 +91,7 @@ fn no_failure_costs_more_than_the_documented_guarantee() {
 }
 
 /// Parses the table in docs/takeover.md: each failure with its maximum split brain and outage times.
-fn promises() -> Vec<(&'static str, Times)> {
+fn promises() -> Vec<(&'static str, Disruption)> {
     let page = include_str!("../../docs/takeover.md");
     let (_, table) =
         page.split_once("| What happens | On two nodes | On none |").expect("the page has the table");
@@ -100,16 +101,16 @@ fn promises() -> Vec<(&'static str, Times)> {
     let row = |line: &'static str| {
         let mut cells = line.split('|').skip(1);
         let mut next = || cells.next().expect("a cell").trim();
-        (next(), Times { two: time(next()), none: time(next()) })
+        (next(), Disruption { split_brain: time(next()), outage: time(next()) })
     };
     rows.map(row).collect()
 }
 
-fn power() -> Times {
+fn power() -> Disruption {
     let cluster = Cluster::new();
     let began = Instant::now();
     cut_the_power(&cluster);
-    cluster.until(1, began)
+    cluster.wait_for_holder(1, began)
 }
 
 /// Imitates a power failure on node 1: no processes and no addresses.
@@ -118,49 +119,48 @@ fn cut_the_power(cluster: &Cluster) {
     cluster.nodes[0].place().ip("address flush dev eth0");
 }
 
-fn cut_off() -> Times {
+fn cut_off() -> Disruption {
     let (cluster, began) = without_cable();
-    cluster.asker.since(began)
+    cluster.prober.since(began)
 }
 
-fn cut_off_from_clients() -> Times {
+fn cut_off_from_clients() -> Disruption {
     let (cluster, began) = without_cable();
-    cluster.asker.seen_by(began, |node| node == 1)
+    cluster.prober.seen_by(began, |node| node == 1)
 }
 
 fn without_cable() -> (Cluster, Instant) {
     let cluster = Cluster::new();
     let began = Instant::now();
     cluster.lab.bridge.ip("link set port1 nomaster");
-    cluster.until(1, began);
+    cluster.wait_for_holder(1, began);
     cluster.lab.bridge.ip("link set port1 master br0");
-    cluster.stays(Duration::from_secs(5), 1);
+    cluster.assert_holder_stays(Duration::from_secs(5), 1);
     (cluster, began)
 }
 
 /// Kills or stops all processes of the master. The kernel removes the VIP when its lifetime expires.
-fn everything(ends: fn(&Cluster)) -> Times {
+fn everything(ends: fn(&Cluster)) -> Disruption {
     let cluster = Cluster::new();
     let began = Instant::now();
     ends(&cluster);
-    cluster.until(1, began);
+    cluster.wait_for_holder(1, began);
     cluster.signal_all(Signal::SIGCONT);
-    cluster.stays(Duration::from_secs(3), 1);
-    cluster.asker.since(began)
+    cluster.assert_holder_stays(Duration::from_secs(3), 1);
+    cluster.prober.since(began)
 }
 
-fn worker() -> Times {
+fn worker() -> Disruption {
     let cluster = Cluster::new();
     let (began, worker) = (Instant::now(), cluster.nodes[0].worker().unwrap());
     kill(worker, Signal::SIGKILL).unwrap();
     let another = || cluster.nodes[0].worker().is_some_and(|now| now != worker);
     cluster.lab.wait(LIMIT, "another worker runs", another);
-    cluster.stays(Duration::from_secs(8), 0);
-    cluster.asker.since(began)
+    cluster.assert_holder_stays(Duration::from_secs(8), 0);
+    cluster.prober.since(began)
 }
 
-//=> drop_adverts
-fn deaf(nodes: &[usize]) -> Times {
+fn drop_adverts(nodes: &[usize]) -> Disruption {
     let cluster = Cluster::new();
     let began = Instant::now();
     for node in nodes {
@@ -169,75 +169,79 @@ fn deaf(nodes: &[usize]) -> Times {
         place.output("nft add chain ip deaf input { type filter hook input priority 0 ; }");
         place.output("nft add rule ip deaf input ip protocol 112 drop");
     }
-    let reported = || cluster.nodes[1].said("10.0.0.1 has the lease, and its adverts are not heard here") > 0;
+    let reported =
+        || cluster.nodes[1].count_log("10.0.0.1 has the lease, and its adverts are not heard here") > 0;
     cluster.lab.wait(LIMIT, "node 2 logs why it does not take over", reported);
-    let output = ask(&cluster.nodes[1], &["why", "web"]).1;
+    let output = run_command(&cluster.nodes[1], &["why", "web"]).1;
     assert!(output.contains("waits for its lease") && output.contains("10.0.0.1 has it"), "{output}");
-    cluster.stays(Duration::from_secs(8), 0);
-    cluster.asker.since(began)
+    cluster.assert_holder_stays(Duration::from_secs(8), 0);
+    cluster.prober.since(began)
 }
 
-fn member(leads: bool) -> Times {
+fn member(leads: bool) -> Disruption {
     let cluster = Cluster::new();
     let leader = cluster.store.leader(&cluster.lab);
     let began = Instant::now();
     cluster.store.signal([if leads { leader } else { (leader + 1) % 3 }], Signal::SIGKILL);
-    cluster.stays(Duration::from_secs(10), 0);
-    cluster.asker.since(began)
+    cluster.assert_holder_stays(Duration::from_secs(10), 0);
+    cluster.prober.since(began)
 }
 
 /// A new etcd leader resets every lease to its full TTL.
-fn power_and_leader() -> Times {
+fn power_and_leader() -> Disruption {
     let cluster = Cluster::new();
     let leader = cluster.store.leader(&cluster.lab);
     let began = Instant::now();
     cluster.store.signal([leader], Signal::SIGKILL);
     cut_the_power(&cluster);
-    cluster.until(1, began)
+    cluster.wait_for_holder(1, began)
 }
 
-fn store_comes_back() -> Times {
+fn store_comes_back() -> Disruption {
     let cluster = Cluster::new();
     let began = Instant::now();
     cluster.store.signal(0..3, Signal::SIGSTOP);
-    let gone = cluster.lab.wait(LIMIT, "no node is active", || cluster.serves() == [false; 2]);
+    let gone = cluster.lab.wait(LIMIT, "no node is active", || cluster.vip_holders() == [false; 2]);
     assert!(gone < Duration::from_millis(4_500), "{gone:?}");
-    cluster.lab.holds(Duration::from_secs(10) - gone, "no node is active", || cluster.serves() == [false; 2]);
+    cluster.lab.assert_holds(Duration::from_secs(10) - gone, "no node is active", || {
+        cluster.vip_holders() == [false; 2]
+    });
     let back = Instant::now();
     cluster.store.signal(0..3, Signal::SIGCONT);
-    cluster.lab.wait(LIMIT, "one node is active", || cluster.serves() != [false; 2]);
-    cluster.lab.holds(Duration::from_secs(3), "one node is active", || cluster.serves() != [false; 2]);
-    Times { two: cluster.asker.since(began).two, ..cluster.asker.since(back) }
+    cluster.lab.wait(LIMIT, "one node is active", || cluster.vip_holders() != [false; 2]);
+    cluster
+        .lab
+        .assert_holds(Duration::from_secs(3), "one node is active", || cluster.vip_holders() != [false; 2]);
+    Disruption { split_brain: cluster.prober.since(began).split_brain, ..cluster.prober.since(back) }
 }
 
-fn store_is_away(on_loss: &str) -> Times {
+fn store_is_away(on_loss: &str) -> Disruption {
     let cluster = Cluster::with(on_loss);
     let began = Instant::now();
     cluster.store.signal(0..3, Signal::SIGSTOP);
-    cluster.stays(Duration::from_secs(10), 0);
+    cluster.assert_holder_stays(Duration::from_secs(10), 0);
     cluster.store.signal(0..3, Signal::SIGCONT);
-    cluster.stays(Duration::from_secs(8), 0);
-    cluster.asker.since(began)
+    cluster.assert_holder_stays(Duration::from_secs(8), 0);
+    cluster.prober.since(began)
 }
 
-fn by_choice(leaves: fn(&Cluster)) -> Times {
+fn by_choice(leaves: fn(&Cluster)) -> Disruption {
     let cluster = Cluster::new();
     let began = Instant::now();
     leaves(&cluster);
-    cluster.until(1, began)
+    cluster.wait_for_holder(1, began)
 }
 
-fn comes_back() -> Times {
+fn comes_back() -> Disruption {
     let cluster = Cluster::of(|_, priority| configuration(priority, "release").replace(" nopreempt\n", ""));
     cluster.nodes[0].signal(Signal::SIGTERM);
-    cluster.until(1, Instant::now());
+    cluster.wait_for_holder(1, Instant::now());
     let began = Instant::now();
-    cluster.nodes[0].start_again();
-    cluster.until(0, began)
+    cluster.nodes[0].restart();
+    cluster.wait_for_holder(0, began)
 }
 
-//=> command
-fn order(cluster: &Cluster, words: &[&str]) {
-    let (status, output) = ask(&cluster.nodes[0], words);
+fn command(cluster: &Cluster, words: &[&str]) {
+    let (status, output) = run_command(&cluster.nodes[0], words);
     assert_eq!(status, Some(0), "{output}");
 }

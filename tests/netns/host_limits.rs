@@ -10,8 +10,8 @@ use tempfile::TempDir;
 
 use crate::known_differences::differs;
 use crate::lab::Lab;
-use crate::node::{Place, Program};
-use crate::pair::wait_until_serving;
+use crate::node::{Host, Program};
+use crate::pair::wait_for_vip;
 use crate::protocol::{HIGH, Protocol};
 use crate::script::write_executable;
 use crate::seccomp::{OLD_IPV6, lacking};
@@ -23,7 +23,7 @@ const INSTANCES: usize = 60;
 
 /// Creates the links and returns a configuration in which instance N owns 10.9.2.N, sends from 10.9.0.N and
 /// contains `line`.
-fn many(place: &Place, line: &str) -> String {
+fn many(place: &Host, line: &str) -> String {
     let mut text = String::from("global_defs {\n    script_user root\n}\n");
     for number in 1..=INSTANCES {
         place.ip(&format!("link add link eth0 name own{number} type macvlan mode bridge"));
@@ -48,7 +48,7 @@ fn more_sockets_than_the_soft_limit_of_open_files_are_no_matter_and_scripts_keep
     let text = format!("#!/bin/sh\necho $(ulimit -Sn) $(ulimit -Hn) {huge} >> {}\n", received.display());
     write_executable(&script, &text);
     let text = many(&lab.place(1), &format!("notify_master {}", script.display()));
-    let node = lab.place(1).start_by(&["prlimit", "--nofile=48:4096"], Program::Subject, &text);
+    let node = lab.place(1).start_wrapped(&["prlimit", "--nofile=48:4096"], Program::Subject, &text);
     let served = || {
         let addresses = node.place().namespace().addresses();
         (1..=INSTANCES).all(|number| addresses.contains(&format!("10.9.2.{number}/32")))
@@ -67,9 +67,9 @@ fn beyond_the_hard_limit_of_open_files_the_log_names_it() {
     differs("beyond_the_hard_limit_of_open_files_the_log_names_it", || {
         let lab = Lab::new(1);
         let text = many(&lab.place(1), "");
-        let node = lab.place(1).start_by(&["prlimit", "--nofile=48:48"], Program::Subject, &text);
-        lab.wait(LIMIT, "the cause is logged", || node.said("LimitNOFILE=") > 0);
-        lab.wait(LIMIT, "the other instances are MASTER", || node.has("10.9.2.1/32"));
+        let node = lab.place(1).start_wrapped(&["prlimit", "--nofile=48:48"], Program::Subject, &text);
+        lab.wait(LIMIT, "the cause is logged", || node.count_log("LimitNOFILE=") > 0);
+        lab.wait(LIMIT, "the other instances are MASTER", || node.has_address("10.9.2.1/32"));
     });
 }
 
@@ -79,8 +79,8 @@ fn a_kernel_without_the_newer_ipv6_socket_options_is_supported() {
         let lab = Lab::new(1);
         for lines in [&[][..], &["use_vmac"]] {
             let text = Protocol::V3Ipv6.configuration(1, HIGH, lines);
-            let node = lab.place(1).start_by(&lacking(OLD_IPV6), Program::Subject, &text);
-            wait_until_serving(&lab, &node, Protocol::V3Ipv6);
+            let node = lab.place(1).start_wrapped(&lacking(OLD_IPV6), Program::Subject, &text);
+            wait_for_vip(&lab, &node, Protocol::V3Ipv6);
             assert!(node.stop(LIMIT).success());
         }
     });
@@ -97,8 +97,10 @@ fn an_alias_that_is_no_text_hides_neither_the_interface_nor_its_end() {
     };
     alias(b"B\xfcro");
     let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
-    wait_until_serving(&lab, &node, Protocol::V3);
+    wait_for_vip(&lab, &node, Protocol::V3);
     alias(b"Stra\xdfe");
     place.unplug();
-    lab.wait(LIMIT, "FAULT", || node.said("Entering FAULT STATE") == 1 && !node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "FAULT", || {
+        node.count_log("Entering FAULT STATE") == 1 && !node.has_address("10.0.0.100/24")
+    });
 }

@@ -313,7 +313,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
 /// [`KEEPALIVED_FAILS`] states.
 pub(crate) fn differs(name: &str, test: impl FnOnce()) {
     let (_, why) = KEEPALIVED_FAILS.iter().find(|(known, _)| *known == name).expect("listed in the table");
-    if !Program::keepalived_is_judged() {
+    if !Program::is_keepalived_under_test() {
         return test();
     }
     let failed = catch_unwind(AssertUnwindSafe(test)).is_err();

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::namespace::Namespace;
-use crate::node::Place;
-use crate::notifier::Bell;
+use crate::node::Host;
+use crate::notifier::Notifier;
 
 /// Time limit for new links to come up.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -18,16 +18,16 @@ const SETUP_TIMEOUT: Duration = Duration::from_secs(30);
 /// address of its MAC. The bridge is 10.0.0.254 with MAC 02:00:00:00:00:fe. Tests capture and inject packets
 /// there.
 pub(crate) struct Lab {
-    pub(crate) bell: Bell,
+    pub(crate) bell: Notifier,
     pub(crate) bridge: Arc<Namespace>,
-    places: Vec<Place>,
+    places: Vec<Host>,
 }
 
 impl Lab {
     pub(crate) fn new(nodes: usize) -> Self {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let count = COUNT.fetch_add(1, Ordering::Relaxed);
-        let bell = Bell::default();
+        let bell = Notifier::default();
         let bridge = Arc::new(Namespace::new(&format!("{count}-br"), &bell));
         bridge.ip("link add br0 type bridge forward_delay 0 stp_state 0 mcast_snooping 0");
         bridge.ip("link set br0 address 02:00:00:00:00:fe");
@@ -37,7 +37,7 @@ impl Lab {
         for number in 1..=nodes {
             let namespace = Arc::new(Namespace::new(&format!("{count}-{number}"), &lab.bell));
             lab.connect(number, &namespace);
-            lab.places.push(Place::new(number, namespace, Arc::clone(&lab.bridge), lab.bell.clone()));
+            lab.places.push(Host::new(number, namespace, Arc::clone(&lab.bridge), lab.bell.clone()));
         }
         lab.wait_until_connected("br0", "eth0");
         lab
@@ -71,13 +71,15 @@ impl Lab {
     /// first packets.
     fn wait_until_connected(&self, bridge: &str, interface: &str) {
         self.wait(SETUP_TIMEOUT, "the bridge forwards", || {
-            let ports = self.bridge.ask(&format!("-d -o link show master {bridge}"));
+            let ports = self.bridge.ip_output(&format!("-d -o link show master {bridge}"));
             ports.lines().all(|port| port.contains("state forwarding"))
-                && self.bridge.ask(&format!("-o link show {bridge}")).contains("state UP")
+                && self.bridge.ip_output(&format!("-o link show {bridge}")).contains("state UP")
         });
         for place in &self.places {
             self.wait(SETUP_TIMEOUT, "the node has its link-local address", || {
-                !place.ask(&format!("-o -6 address show dev {interface} scope link -tentative")).is_empty()
+                !place
+                    .ip_output(&format!("-o -6 address show dev {interface} scope link -tentative"))
+                    .is_empty()
             });
         }
     }
@@ -94,8 +96,7 @@ impl Lab {
 
     /// Resolves `address` from the bridge by ARP or neighbour discovery. Returns the MAC address, or `None`
     /// if no host replies.
-    //=> resolve_mac
-    pub(crate) fn whose_is(&self, address: &str) -> Option<String> {
+    pub(crate) fn resolve_mac(&self, address: &str) -> Option<String> {
         self.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
         self.bridge.ip(&format!("neighbour flush to {address} dev br0"));
         let from = if address.contains(':') { "[::]:0" } else { "0.0.0.0:0" };
@@ -103,7 +104,7 @@ impl Lab {
         socket.send_to(b"?", (address, 9)).unwrap();
         // The kernel sends three solicitations, one second apart.
         for _ in 0..50 {
-            let entry = self.bridge.ask(&format!("neighbour show to {address} dev br0"));
+            let entry = self.bridge.ip_output(&format!("neighbour show to {address} dev br0"));
             let mut text = entry.split_whitespace().skip_while(|word| *word != "lladdr");
             if let Some(answer) = text.nth(1) {
                 return Some(answer.to_owned());
@@ -117,7 +118,7 @@ impl Lab {
     }
 
     /// Returns the host of node `number`, counted from 1.
-    pub(crate) fn place(&self, number: usize) -> Place {
+    pub(crate) fn place(&self, number: usize) -> Host {
         self.places[number - 1].clone()
     }
 
@@ -127,8 +128,7 @@ impl Lab {
     }
 
     /// Polls `condition` for `span`, and panics with `what` as soon as it is false.
-    //=> assert_holds
-    pub(crate) fn holds(&self, span: Duration, what: &str, mut condition: impl FnMut() -> bool) {
+    pub(crate) fn assert_holds(&self, span: Duration, what: &str, mut condition: impl FnMut() -> bool) {
         let began = Instant::now();
         if self.bell.wait(span, || !condition()).is_some() {
             panic!("no longer true after {:?}: {what}", began.elapsed());

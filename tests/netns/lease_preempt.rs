@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal;
 use tempfile::TempDir;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::cluster::{Cluster, LIMIT, configuration, lease};
 use crate::script::executable;
 use crate::services::{Agents, TAKEN};
@@ -19,22 +19,24 @@ fn a_returning_higher_priority_node_regains_the_vip() {
     });
     let [first, second] = &cluster.nodes;
     first.signal(Signal::SIGTERM);
-    cluster.until(1, Instant::now());
+    cluster.wait_for_holder(1, Instant::now());
     let began = Instant::now();
-    first.start_again();
-    let none = cluster.until(0, began).none;
+    first.restart();
+    let none = cluster.wait_for_holder(0, began).outage;
     assert!(none < Duration::from_secs(1), "{none:?}");
     let asks = "10.0.0.1 asks for the lease with the higher priority 150: leaving in order";
     second.assert_logged(asks, 1);
     // Node 2 does not yield twice within a minute, and `why` on node 1 names the node that it waits for.
     first.signal(Signal::SIGTERM);
-    cluster.until(1, Instant::now());
-    first.start_again();
+    cluster.wait_for_holder(1, Instant::now());
+    first.restart();
     cluster.lab.wait(LIMIT, "node 1 requests the lease again", || {
-        first.said("10.0.0.2 has the lease, and is asked to leave") == 2
+        first.count_log("10.0.0.2 has the lease, and is asked to leave") == 2
     });
-    cluster.lab.holds(Duration::from_secs(3), "node 2 keeps the VIP", || cluster.serves() == [false, true]);
-    let output = ask(first, &["why", "web"]).1;
+    cluster.lab.assert_holds(Duration::from_secs(3), "node 2 keeps the VIP", || {
+        cluster.vip_holders() == [false, true]
+    });
+    let output = run_command(first, &["why", "web"]).1;
     for text in
         ["waits for its lease", "10.0.0.2 has it, and is asked to leave", "10.0.0.2 serves with priority 100"]
     {
@@ -60,26 +62,26 @@ fn services_stop_before_they_start_on_the_preempting_node() {
             condition()
         })
     };
-    wait("node 1 serves", &|| agents.serves(first, 1));
+    wait("node 1 serves", &|| agents.is_active(first, 1));
     let token = |number| {
         wait("it has a token", &|| agents.token(number, "app").is_some());
         agents.token(number, "fs").unwrap()
     };
     let mut tokens = vec![token(1)];
     first.signal(Signal::SIGTERM);
-    wait("node 2 serves", &|| agents.serves(second, 2));
+    wait("node 2 serves", &|| agents.is_active(second, 2));
     tokens.push(token(2));
     wait("its hook has run", &|| {
         fs::read_to_string(&received).is_ok_and(|text| text.contains(&format!("{}\n", tokens[1])))
     });
-    agents.asked(2);
+    agents.calls(2);
     let began = Instant::now();
-    first.start_again();
-    wait("node 1 serves again", &|| agents.serves(first, 1));
-    assert_eq!(agents.asked(2), "stop app with, stop fs without");
-    assert!(agents.asked(1).ends_with(TAKEN));
+    first.restart();
+    wait("node 1 serves again", &|| agents.is_active(first, 1));
+    assert_eq!(agents.calls(2), "stop app with, stop fs without");
+    assert!(agents.calls(1).ends_with(TAKEN));
     tokens.push(token(1));
     assert!(tokens.is_sorted_by(|earlier, later| earlier < later), "{tokens:?}");
-    let none = cluster.until(0, began).none;
+    let none = cluster.wait_for_holder(0, began).outage;
     assert!(none < Duration::from_secs(2), "{none:?}");
 }

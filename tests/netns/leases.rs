@@ -8,7 +8,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::cluster::{ADDRESS, Cluster, STORE, configuration};
+use crate::cluster::{ADDRESS, Cluster, ETCD_NODES, configuration};
 use crate::script::executable;
 
 const LIMIT: Duration = Duration::from_secs(30);
@@ -23,23 +23,23 @@ fn a_hung_etcd_client_is_replaced_before_the_vip_expires() {
     };
     let (began, hanging) = (Instant::now(), client());
     kill(hanging, Signal::SIGSTOP).unwrap();
-    cluster.stays(Duration::from_secs(8), 0);
+    cluster.assert_holder_stays(Duration::from_secs(8), 0);
     assert_ne!(client(), hanging);
-    let times = cluster.asker.since(began);
-    assert!(times.are_nothing(), "{times:?}");
+    let times = cluster.prober.since(began);
+    assert!(times.is_unnoticeable(), "{times:?}");
 }
 
 #[test]
 fn a_switchover_succeeds_while_the_first_etcd_endpoint_is_down() {
     let cluster = Cluster::new();
-    cluster.lab.place(STORE[0]).unplug();
+    cluster.lab.place(ETCD_NODES[0]).unplug();
     // Allow time for the master to switch endpoints and for the remaining members to elect a leader.
-    cluster.stays(Duration::from_secs(4), 0);
+    cluster.assert_holder_stays(Duration::from_secs(4), 0);
     let began = Instant::now();
-    let (status, output) = crate::cli::ask(&cluster.nodes[0], &["switchover", "web"]);
+    let (status, output) = crate::cli::run_command(&cluster.nodes[0], &["switchover", "web"]);
     assert_eq!(status, Some(0), "{output}");
-    let times = cluster.until(1, began);
-    assert!(times.two.is_zero() && times.none < Duration::from_millis(1_500), "{times:?}");
+    let times = cluster.wait_for_holder(1, began);
+    assert!(times.split_brain.is_zero() && times.outage < Duration::from_millis(1_500), "{times:?}");
 }
 
 #[test]
@@ -50,33 +50,33 @@ fn a_backup_with_wrong_etcd_endpoints_reports_it_before_a_failover() {
         |number, priority| if number == 1 { configuration(priority, "release") } else { wrong.clone() },
     );
     let node = &cluster.nodes[1];
-    let reported = || node.said("this node could not get its lease");
+    let reported = || node.count_log("this node could not get its lease");
     cluster.lab.wait(LIMIT, "the problem is logged", || reported() > 0);
-    let ask = |text: &[&str]| crate::cli::ask(node, text);
+    let ask = |text: &[&str]| crate::cli::run_command(node, text);
     assert!(ask(&["why", "web"]).1.contains("It could not get its lease: since "));
     let (status, output) = ask(&["status", "--check"]);
     assert!(
         status == Some(1) && output.contains("the store of its lease does not answer: 10.0.0."),
         "{output}"
     );
-    node.rewrite(&right);
+    node.write_configuration(&right);
     node.signal(Signal::SIGHUP);
-    cluster.lab.wait(LIMIT, "etcd answers", || node.said("the store answers again") > 0);
+    cluster.lab.wait(LIMIT, "etcd answers", || node.count_log("the store answers again") > 0);
     cluster.lab.wait(LIMIT, "all is well", || ask(&["status", "--check"]).0 == Some(0));
     assert_eq!(reported(), 1);
-    cluster.stays(Duration::from_secs(1), 0);
+    cluster.assert_holder_stays(Duration::from_secs(1), 0);
 }
 
 #[test]
 fn a_backup_takes_over_after_etcd_has_been_rebuilt() {
     let mut cluster = Cluster::new();
     let node = &cluster.nodes[1];
-    let tried = || node.said("Starting store child process") > 0;
+    let tried = || node.count_log("Starting store child process") > 0;
     cluster.lab.wait(LIMIT, "node 2 has probed etcd", tried);
     let processes = || node.place().namespace().processes().len();
     cluster.lab.wait(LIMIT, "the etcd client process has exited", || processes() == 2);
-    cluster.store.build_anew(&cluster.lab);
-    cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.serves() == [false, true]);
+    cluster.store.rebuild(&cluster.lab);
+    cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.vip_holders() == [false, true]);
 }
 
 #[test]
@@ -86,10 +86,10 @@ fn a_reload_that_brings_the_lease_to_a_master_keeps_its_worker() {
     let (with, worker) = (configuration(150, "release"), node.worker());
     let (without, _) = with.split_once("vrrp_takeover").unwrap();
     for (nth, text) in [without, &with].into_iter().enumerate() {
-        node.rewrite(text);
+        node.write_configuration(text);
         node.signal(Signal::SIGHUP);
-        cluster.lab.wait(LIMIT, "the reload completes", || node.said("Reload complete") == nth + 1);
-        cluster.lab.wait(LIMIT, "one node is active", || cluster.serves() != [false, false]);
+        cluster.lab.wait(LIMIT, "the reload completes", || node.count_log("Reload complete") == nth + 1);
+        cluster.lab.wait(LIMIT, "one node is active", || cluster.vip_holders() != [false, false]);
     }
     assert_eq!(node.worker(), worker);
 }
@@ -122,26 +122,26 @@ fn a_service_runs_on_one_node_whichever_cable_is_cut() {
     let runs = || [1, 2].map(|number| shared.path().join(format!("runs/{number}")).exists());
     let one_serves = || {
         let runs = runs();
-        runs[0] != runs[1] && runs == cluster.serves()
+        runs[0] != runs[1] && runs == cluster.vip_holders()
     };
     let began = Instant::now();
-    for hosts in [&[1][..], &[1, 2], &STORE] {
+    for hosts in [&[1][..], &[1, 2], &ETCD_NODES] {
         let cables = |to: &str| {
             hosts.iter().for_each(|host| cluster.lab.bridge.ip(&format!("link set port{host} {to}")))
         };
         cables("nomaster");
         // Long enough for lease expiry and an election.
-        cluster.lab.holds(Duration::from_secs(12), "no service runs on both", || runs() != [true; 2]);
+        cluster.lab.assert_holds(Duration::from_secs(12), "no service runs on both", || runs() != [true; 2]);
         cables("master br0");
         cluster.lab.wait(LIMIT, "one node is active", one_serves);
-        cluster.lab.holds(Duration::from_secs(3), "one node is active", one_serves);
+        cluster.lab.assert_holds(Duration::from_secs(3), "one node is active", one_serves);
     }
     assert_eq!(
         std::fs::read_to_string(shared.path().join("twice")).unwrap_or_default(),
         "",
         "the service ran on both nodes"
     );
-    assert!(cluster.asker.since(began).two.is_zero());
+    assert!(cluster.prober.since(began).split_brain.is_zero());
 }
 
 /// A real-time process occupies a CPU and the RTNL lock.
@@ -154,10 +154,10 @@ mod exclusive {
         let cluster = Cluster::new();
         let began = Instant::now();
         cluster.nodes[0].kill();
-        cluster.nodes[0].start_again();
-        cluster.stays(Duration::from_secs(8), 0);
-        let times = cluster.asker.since(began);
-        assert!(times.are_nothing(), "{times:?}");
+        cluster.nodes[0].restart();
+        cluster.assert_holder_stays(Duration::from_secs(8), 0);
+        let times = cluster.prober.since(began);
+        assert!(times.is_unnoticeable(), "{times:?}");
     }
 
     #[test]
@@ -173,14 +173,14 @@ mod exclusive {
             add.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
         };
         let mut adder = cluster.nodes[0].place().namespace().inside(start).unwrap();
-        cluster.stays(Duration::from_millis(100), 0);
+        cluster.assert_holder_stays(Duration::from_millis(100), 0);
         let began = Instant::now();
         cluster.nodes[0].signal(Signal::SIGTERM);
-        let reported = || cluster.nodes[0].said("an address is still here") > 0;
+        let reported = || cluster.nodes[0].count_log("an address is still here") > 0;
         cluster.lab.wait(LIMIT, "the event is logged", reported);
         adder.kill().unwrap();
         adder.wait().unwrap();
-        cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.serves()[1]);
+        cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.vip_holders()[1]);
         assert!(began.elapsed() > Duration::from_secs(4), "{:?}", began.elapsed());
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
@@ -22,13 +22,12 @@ fn configuration(name: &str, priority: u8) -> String {
 
 fn alone(lab: &Lab) -> Node {
     let node = lab.place(1).start(Program::Subject, &configuration("web", 200));
-    lab.wait(LIMIT, "node 1 holds the VIP", || node.has(VIP));
+    lab.wait(LIMIT, "node 1 holds the VIP", || node.has_address(VIP));
     node
 }
 
-//=> run_ok
-fn told(node: &Node, text: &[&str]) -> String {
-    let (status, output) = ask(node, text);
+fn run_ok(node: &Node, text: &[&str]) -> String {
+    let (status, output) = run_command(node, text);
     assert_eq!(status, Some(0), "{text:?}: {output}");
     output
 }
@@ -39,14 +38,14 @@ fn maintenance_survives_crashes_until_it_is_turned_off() {
         let lab = Lab::new(2);
         let first = alone(&lab);
         let second = lab.place(2).start(Program::Subject, &configuration("web", 100));
-        lab.wait(LIMIT, "node 2 runs", || second.said("Startup complete") > 0);
-        told(&second, &["wait", "web", "served"]);
-        let output = told(&first, &["maintenance", "on", "web", "--reason", "new kernel"]);
+        lab.wait(LIMIT, "node 2 runs", || second.count_log("Startup complete") > 0);
+        run_ok(&second, &["wait", "web", "served"]);
+        let output = run_ok(&first, &["maintenance", "on", "web", "--reason", "new kernel"]);
         assert!(output.contains("10.0.0.2 serves web"), "{output}");
-        assert!(second.has(VIP) && !first.has(VIP));
+        assert!(second.has_address(VIP) && !first.has_address(VIP));
         let stays_out = |what: &str| {
-            lab.holds(Duration::from_millis(800), what, || !first.has(VIP));
-            let output = told(&first, &["status"]);
+            lab.assert_holds(Duration::from_millis(800), what, || !first.has_address(VIP));
+            let output = run_ok(&first, &["status"]);
             assert!(
                 output.contains("BACKUP") && output.contains(", by root: new kernel"),
                 "{what}: {output}"
@@ -55,22 +54,22 @@ fn maintenance_survives_crashes_until_it_is_turned_off() {
         second.kill();
         stays_out("nobody else serves");
         kill(first.worker().unwrap(), Signal::SIGKILL).unwrap();
-        lab.wait(LIMIT, "another worker runs", || first.said("Startup complete") == 2);
+        lab.wait(LIMIT, "another worker runs", || first.count_log("Startup complete") == 2);
         stays_out("another worker runs");
-        first.rewrite(&configuration("www", 255));
-        told(&first, &["reload"]);
+        first.write_configuration(&configuration("www", 255));
+        run_ok(&first, &["reload"]);
         stays_out("it has another name and owns the address");
         first.kill();
-        first.start_again();
-        lab.wait(LIMIT, "another daemon runs", || first.said("Startup complete") == 3);
+        first.restart();
+        lab.wait(LIMIT, "another daemon runs", || first.count_log("Startup complete") == 3);
         stays_out("another daemon runs");
-        assert_eq!(ask(&first, &["status", "--check"]).0, Some(1), "monitoring gets a warning");
-        assert!(told(&first, &["why", "www"]).contains("vrrpd maintenance off www"));
+        assert_eq!(run_command(&first, &["status", "--check"]).0, Some(1), "monitoring gets a warning");
+        assert!(run_ok(&first, &["why", "www"]).contains("vrrpd maintenance off www"));
         let file = first.directory().join("vrrp.pid.d/maintenance");
         let text = fs::read_to_string(&file).unwrap();
         assert!(text.contains("new kernel"), "{text}");
-        told(&first, &["maintenance", "off", "www"]);
-        lab.wait(LIMIT, "node 1 holds the VIP again", || first.has(VIP));
+        run_ok(&first, &["maintenance", "off", "www"]);
+        lab.wait(LIMIT, "node 1 holds the VIP again", || first.has_address(VIP));
         assert!(!file.exists());
     });
 }
@@ -80,21 +79,21 @@ fn maintenance_that_cannot_be_or_cannot_be_written_changes_nothing() {
     differs("maintenance_that_cannot_be_or_cannot_be_written_changes_nothing", || {
         let lab = Lab::new(1);
         let node = alone(&lab);
-        let (status, output) = ask(&node, &["maintenance", "on", "web"]);
+        let (status, output) = run_command(&node, &["maintenance", "on", "web"]);
         assert_eq!(status, Some(1));
         assert!(output.contains("no node took over") && output.contains("still MASTER"), "{output}");
-        assert!(node.has(VIP));
+        assert!(node.has_address(VIP));
         // A directory in place of the temporary file makes the write fail, as a full disk would.
         let file = node.directory().join("vrrp.pid.d/maintenance.new");
         fs::create_dir_all(file.join("full")).unwrap();
-        let (status, output) = ask(&node, &["maintenance", "on", "web", "--force"]);
+        let (status, output) = run_command(&node, &["maintenance", "on", "web", "--force"]);
         assert_eq!(status, Some(1));
         assert!(output.contains("nothing was changed"), "{output}");
-        assert!(node.has(VIP));
+        assert!(node.has_address(VIP));
         fs::remove_dir_all(&file).unwrap();
-        told(&node, &["maintenance", "on", "web", "--force", "--for", "2s"]);
-        assert!(!node.has(VIP));
-        lab.wait(LIMIT, "the maintenance expires", || node.has(VIP));
+        run_ok(&node, &["maintenance", "on", "web", "--force", "--for", "2s"]);
+        assert!(!node.has_address(VIP));
+        lab.wait(LIMIT, "the maintenance expires", || node.has_address(VIP));
     });
 }
 
@@ -103,12 +102,12 @@ fn a_damaged_maintenance_file_is_ignored() {
     differs("a_damaged_maintenance_file_is_ignored", || {
         let lab = Lab::new(1);
         let node = alone(&lab);
-        told(&node, &["maintenance", "on", "web", "--force"]);
-        assert!(!node.has(VIP));
+        run_ok(&node, &["maintenance", "on", "web", "--force"]);
+        assert!(!node.has_address(VIP));
         node.kill();
         fs::write(node.directory().join("vrrp.pid.d/maintenance"), "{\"form\":1,").unwrap();
-        node.start_again();
-        lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
+        node.restart();
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
         node.assert_logged("no instance is in maintenance", 1);
     });
 }

@@ -35,22 +35,26 @@ fn full() -> String {
 
 fn reload(lab: &Lab, node: &Node, number: usize) {
     node.signal(Signal::SIGHUP);
-    lab.wait(LIMIT, "a reload", || node.said("Reload complete") == number);
+    lab.wait(LIMIT, "a reload", || node.count_log("Reload complete") == number);
 }
 
 #[test]
 fn a_reload_of_an_unchanged_file_changes_nothing_in_the_kernel() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &full());
-    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
-    let rule = || node.place().ask("rule").contains("10.9.0.0/16");
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
+    let rule = || node.place().ip_output("rule").contains("10.9.0.0/16");
     lab.wait(LIMIT, "the rule, which is added last", rule);
     // Let the remaining netlink notifications of the startup arrive.
-    lab.holds(Duration::from_millis(500), "the node holds the VIP", || node.has("10.0.0.100/24"));
-    let (reported, settings) = (node.place().times_told(""), node.place().settings());
+    lab.assert_holds(Duration::from_millis(500), "the node holds the VIP", || {
+        node.has_address("10.0.0.100/24")
+    });
+    let (reported, settings) = (node.place().count_events(""), node.place().settings());
     (1..=3).for_each(|number| reload(&lab, &node, number));
-    lab.holds(Duration::from_millis(500), "the node holds the VIP", || node.has("10.0.0.100/24"));
-    assert_eq!(node.place().times_told(""), reported);
+    lab.assert_holds(Duration::from_millis(500), "the node holds the VIP", || {
+        node.has_address("10.0.0.100/24")
+    });
+    assert_eq!(node.place().count_events(""), reported);
     assert_eq!(node.place().settings(), settings);
 }
 
@@ -58,7 +62,7 @@ fn a_reload_of_an_unchanged_file_changes_nothing_in_the_kernel() {
 fn reloads_leave_neither_descriptors_nor_memory_behind() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &full());
-    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     let both = [node.supervisor(), node.worker().unwrap()];
     let all = std::env::var("RELOADS").map_or(RELOADS, |text| text.parse().unwrap());
     (1..=FIRST).for_each(|number| reload(&lab, &node, number));
@@ -88,7 +92,7 @@ fn a_reload_is_fast_even_with_a_long_advert_interval() {
     for seldom in [v2, v3] {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &seldom);
-        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         let began = Instant::now();
         // The first reload waits briefly, because the file was modified just now.
         reload(&lab, &node, 1);
@@ -124,11 +128,12 @@ fn a_storm_of_reloads(protocol: Protocol, interval: Duration) {
     let before = traces();
     let began = Instant::now();
     let mut sent = 0;
-    let serves_alone = || master.has(protocol.vip()) && !backup.said_since(began, "Entering MASTER");
-    lab.holds(Duration::from_secs(5), "node 1 holds the VIP", || {
+    let serves_alone =
+        || master.has_address(protocol.vip()) && !backup.logged_since(began, "Entering MASTER");
+    lab.assert_holds(Duration::from_secs(5), "node 1 holds the VIP", || {
         while sent < began.elapsed().as_millis() / 10 {
             if sent > 250 {
-                master.rewrite(&text(1, HIGH, 102 + sent % 50));
+                master.write_configuration(&text(1, HIGH, 102 + sent % 50));
             }
             master.signal(Signal::SIGHUP);
             sent += 1;
@@ -136,20 +141,20 @@ fn a_storm_of_reloads(protocol: Protocol, interval: Duration) {
         serves_alone()
     });
     assert!(sent >= 400, "{sent}");
-    master.rewrite(&text(1, HIGH, 200));
+    master.write_configuration(&text(1, HIGH, 200));
     master.signal(Signal::SIGHUP);
-    lab.wait(LIMIT, "the last configuration takes effect", || master.has("10.0.0.200/24"));
-    let reloads = master.said("Reloading");
-    lab.holds(Duration::from_secs(2), "the reloads have ended", || {
-        serves_alone() && master.said("Reloading") <= reloads + 1
+    lab.wait(LIMIT, "the last configuration takes effect", || master.has_address("10.0.0.200/24"));
+    let reloads = master.count_log("Reloading");
+    lab.assert_holds(Duration::from_secs(2), "the reloads have ended", || {
+        serves_alone() && master.count_log("Reloading") <= reloads + 1
     });
     assert_eq!(traces(), before);
-    assert_eq!(master.place().times_removed(protocol.vip()), 0);
-    let gap = pair.judged_frames().longest_gap(1);
+    assert_eq!(master.place().count_removals(protocol.vip()), 0);
+    let gap = pair.validated_frames().longest_gap(1);
     eprintln!("{sent} signals, {reloads} reloads, longest silence {gap:?} at {interval:?}");
     assert!(gap < interval * 2, "{gap:?}");
     assert!(master.stop(LIMIT).success());
-    assert!(!master.has(protocol.vip()));
+    assert!(!master.has_address(protocol.vip()));
 }
 
 #[test]
@@ -158,14 +163,14 @@ fn a_reload_during_the_start_ends_nothing() {
     for _ in 0..5 {
         let node = lab.place(1).start(Program::Subject, &Protocol::V2.configuration(1, 255, &[]));
         // An earlier signal could arrive before the daemon has installed its handlers.
-        lab.wait(LIMIT, "the first log line", || node.said("Starting") > 0);
+        lab.wait(LIMIT, "the first log line", || node.count_log("Starting") > 0);
         let mut hangups = 0;
         lab.wait(LIMIT, "the node holds the VIP", || {
             if hangups < 100 {
                 node.signal(Signal::SIGHUP);
                 hangups += 1;
             }
-            node.has("10.0.0.100/24")
+            node.has_address("10.0.0.100/24")
         });
         assert!(node.exit_status().is_none());
         assert!(node.stop(LIMIT).success());

@@ -31,10 +31,12 @@ mod exclusive {
         let node = lab
             .place(1)
             .start(Program::Subject, &text.replacen("vrrp_instance", &(checks + "vrrp_instance"), 1));
-        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         // Long enough for every script to run again.
-        lab.holds(Duration::from_secs(4), "the node keeps the VIP", || node.has("10.0.0.100/24"));
-        assert_eq!(node.said("timed out"), 0);
+        lab.assert_holds(Duration::from_secs(4), "the node keeps the VIP", || {
+            node.has_address("10.0.0.100/24")
+        });
+        assert_eq!(node.count_log("timed out"), 0);
         let gap = capture.frames().longest_gap(1);
         assert!(gap < Protocol::V3.interval() * 3 / 2, "silent for {gap:?}");
     }

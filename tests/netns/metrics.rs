@@ -28,8 +28,7 @@ fn configuration(number: u8, more: &str) -> String {
 }
 
 /// Sends a raw HTTP request and returns the head and the body of the response.
-//=> request
-fn say(from: &Namespace, to: &str, request: &str) -> (String, String) {
+fn send_request(from: &Namespace, to: &str, request: &str) -> (String, String) {
     let answer = from.inside(|| {
         let mut stream = TcpStream::connect(to).unwrap();
         stream.set_read_timeout(Some(LIMIT)).unwrap();
@@ -43,7 +42,7 @@ fn say(from: &Namespace, to: &str, request: &str) -> (String, String) {
 }
 
 fn get(from: &Namespace, to: &str, path: &str) -> (String, String) {
-    say(from, to, &format!("GET {path} HTTP/1.1\r\nHost: {to}\r\n\r\n"))
+    send_request(from, to, &format!("GET {path} HTTP/1.1\r\nHost: {to}\r\n\r\n"))
 }
 
 /// A running Prometheus server, which is killed on drop.
@@ -110,7 +109,7 @@ fn prometheus_reads_two_nodes_and_answers_the_dashboard() {
         let lab = Lab::new(2);
         let nodes = [1, 2]
             .map(|number: u8| lab.place(number.into()).start(Program::Subject, &configuration(number, "")));
-        lab.wait(LIMIT, "node 1 holds the VIP", || nodes[0].has("10.0.0.100/24"));
+        lab.wait(LIMIT, "node 1 holds the VIP", || nodes[0].has_address("10.0.0.100/24"));
         let _prometheus = prometheus(&lab);
         let served =
             "sum by (address) (vrrpd_address_served) == 1 and sum by (address) (vrrpd_address_ready) == 2";
@@ -139,7 +138,7 @@ fn the_network_may_read_metrics_and_nothing_else() {
         let lab = Lab::new(1);
         let text = configuration(1, "@vrrpd metrics 10.0.0.77:9165 [::1]:9165\n@vrrpd metrics_names vrrpd\n");
         let node = lab.place(1).start(Program::Subject, &text);
-        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         let (here, own) = (&*lab.bridge, lab.place(1));
         let (head, body) = get(here, "10.0.0.1:9165", "/metrics");
         assert!(head.starts_with("HTTP/1.1 200 ") && head.contains("text/plain; version=0.0.4"), "{head}");
@@ -148,7 +147,7 @@ fn the_network_may_read_metrics_and_nothing_else() {
         assert!(get(own.namespace(), "[::1]:9165", "/metrics?names=mehdy").1.contains("\nkeepalived_up 1\n"));
         let length =
             |head: &str| head.lines().find(|line| line.starts_with("Content-Length")).map(str::to_owned);
-        let (head, body) = say(here, "10.0.0.1:9165", "HEAD /metrics HTTP/1.1\r\n\r\n");
+        let (head, body) = send_request(here, "10.0.0.1:9165", "HEAD /metrics HTTP/1.1\r\n\r\n");
         assert!(body.is_empty() && length(&head).is_some_and(|line| line != "Content-Length: 0"), "{head}");
         for path in ["/v1/status", "/v1/why/web", "/v1/events", "/v1/wait/web/fault", "/other"] {
             assert!(get(here, "10.0.0.1:9165", path).0.starts_with("HTTP/1.1 404 "), "{path}");
@@ -158,7 +157,7 @@ fn the_network_may_read_metrics_and_nothing_else() {
             ("GET /metrics?names=other HTTP/1.1\r\n\r\n", "400"),
             ("nonsense\r\n\r\n", "400"),
         ] {
-            let (head, _) = say(here, "10.0.0.1:9165", request);
+            let (head, _) = send_request(here, "10.0.0.1:9165", request);
             assert!(head.starts_with(&format!("HTTP/1.1 {status} ")), "{request}: {head}");
         }
         own.ip("address add 10.0.0.77/24 dev eth0");
@@ -171,10 +170,11 @@ fn the_network_may_read_metrics_and_nothing_else() {
             Command::new("promtool").args(["check", "metrics"]).stdin(Stdio::piped()).spawn().unwrap();
         check.stdin.take().unwrap().write_all(found.as_bytes()).unwrap();
         assert!(check.wait().unwrap().success(), "{found}");
-        node.rewrite(&configuration(1, "").replace("9165", "9166"));
+        node.write_configuration(&configuration(1, "").replace("9165", "9166"));
         node.signal(Signal::SIGHUP);
         lab.wait(LIMIT, "the new port answers", || {
-            node.said("Reload complete") == 1 && get(here, "10.0.0.1:9166", "/metrics").0.contains(" 200 ")
+            node.count_log("Reload complete") == 1
+                && get(here, "10.0.0.1:9166", "/metrics").0.contains(" 200 ")
         });
         assert!(here.inside(|| TcpStream::connect("10.0.0.1:9165")).is_err(), "the old port is closed");
     });
@@ -187,7 +187,7 @@ fn a_browser_takes_no_name_for_markup() {
         let text = configuration(1, "router_id <b>node</b>\n");
         let text = text.replace("vrrp_instance web", "vrrp_instance <script>alert(1)</script>");
         let node = lab.place(1).start(Program::Subject, &text.replace("well", "</ul><img/src=x>"));
-        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         let (head, page) = get(&lab.bridge, "10.0.0.1:9165", "/");
         assert!(head.starts_with("HTTP/1.1 200 ") && head.contains("text/html; charset=utf-8"), "{head}");
         assert!(head.contains("Content-Security-Policy: default-src 'none'; "), "{head}");

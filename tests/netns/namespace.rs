@@ -3,9 +3,9 @@
 use std::ops::Deref;
 
 use vrrpd_test_support::namespace;
-pub(crate) use vrrpd_test_support::namespace::{settings, write_sysctl};
+pub(crate) use vrrpd_test_support::namespace::{interface_sysctls, write_sysctl};
 
-use crate::notifier::{Bell, Lines};
+use crate::notifier::{Lines, Notifier};
 
 /// A [`namespace::Namespace`] together with the output of its `ip monitor`.
 pub(crate) struct Namespace {
@@ -15,7 +15,7 @@ pub(crate) struct Namespace {
 }
 
 impl Namespace {
-    pub(crate) fn new(suffix: &str, bell: &Bell) -> Self {
+    pub(crate) fn new(suffix: &str, bell: &Notifier) -> Self {
         let mut inner = namespace::Namespace::named(suffix);
         let address_log = Lines::default();
         address_log.follow(inner.start_monitor(), bell);

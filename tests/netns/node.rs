@@ -16,7 +16,7 @@ use nix::unistd::Pid;
 use tempfile::TempDir;
 
 use crate::namespace::Namespace;
-use crate::notifier::{Bell, Lines};
+use crate::notifier::{Lines, Notifier};
 
 /// Time limit for an event that is certain to happen, such as the exit of a killed process or the arrival of a log line.
 const EVENT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -30,8 +30,7 @@ pub(crate) enum Program {
 
 impl Program {
     /// Whether `SUBJECT` selects keepalived as the program under test.
-    //=> is_keepalived_under_test
-    pub(crate) fn keepalived_is_judged() -> bool {
+    pub(crate) fn is_keepalived_under_test() -> bool {
         match std::env::var("SUBJECT").as_deref() {
             Err(_) | Ok("vrrpd") => false,
             Ok("keepalived") => true,
@@ -41,7 +40,7 @@ impl Program {
 
     fn path(self) -> OsString {
         let is_vrrpd = match self {
-            Self::Subject => !Self::keepalived_is_judged(),
+            Self::Subject => !Self::is_keepalived_under_test(),
             Self::Peer => std::env::var("PEER").is_ok_and(|peer| peer == "vrrpd"),
         };
         if is_vrrpd {
@@ -56,22 +55,25 @@ impl Program {
 
 /// A node's network namespace and interface, whether or not a daemon runs there.
 #[derive(Clone)]
-//=> Host
-pub(crate) struct Place {
+pub(crate) struct Host {
     number: usize,
     namespace: Arc<Namespace>,
     bridge: Arc<Namespace>,
-    bell: Bell,
+    bell: Notifier,
 }
 
-impl Place {
-    pub(crate) fn new(number: usize, namespace: Arc<Namespace>, bridge: Arc<Namespace>, bell: Bell) -> Self {
+impl Host {
+    pub(crate) fn new(
+        number: usize,
+        namespace: Arc<Namespace>,
+        bridge: Arc<Namespace>,
+        bell: Notifier,
+    ) -> Self {
         Self { number, namespace, bridge, bell }
     }
 
     /// Whether an interface of this host has `address`, given as `10.0.0.100/24`.
-    //=> has_address
-    pub(crate) fn has(&self, address: &str) -> bool {
+    pub(crate) fn has_address(&self, address: &str) -> bool {
         self.namespace.addresses().iter().any(|have| have == address)
     }
 
@@ -86,7 +88,7 @@ impl Place {
 
     /// Returns the sysctl settings of all interfaces, as lines like `net/ipv4/conf/eth0/arp_ignore = 0`.
     pub(crate) fn settings(&self) -> BTreeSet<String> {
-        self.namespace.inside(crate::namespace::settings)
+        self.namespace.inside(crate::namespace::interface_sysctls)
     }
 
     pub(crate) fn ip(&self, arguments: &str) {
@@ -94,9 +96,8 @@ impl Place {
     }
 
     /// Runs `ip` on this host and returns its output.
-    //=> ip_output
-    pub(crate) fn ask(&self, arguments: &str) -> String {
-        self.namespace.ask(arguments)
+    pub(crate) fn ip_output(&self, arguments: &str) -> String {
+        self.namespace.ip_output(arguments)
     }
 
     /// Reads a sysctl setting of this host, such as `net/ipv4/conf/eth0/forwarding`.
@@ -111,8 +112,7 @@ impl Place {
     }
 
     /// Returns the number of `ip monitor` lines of this host that contain the given text.
-    //=> count_events
-    pub(crate) fn times_told(&self, text: &str) -> usize {
+    pub(crate) fn count_events(&self, text: &str) -> usize {
         self.namespace.address_log.count(|line| line.contains(text))
     }
 
@@ -152,8 +152,7 @@ impl Place {
     }
 
     /// Returns how many removals of `address` the kernel has reported.
-    //=> count_removals
-    pub(crate) fn times_removed(&self, address: &str) -> usize {
+    pub(crate) fn count_removals(&self, address: &str) -> usize {
         self.namespace
             .address_log
             .count(|line| line.starts_with("Deleted") && line.contains(&format!(" {address} ")))
@@ -181,7 +180,7 @@ impl Place {
         let mut command = Command::new(copy);
         command.args(like.get_args()).args(options);
         command.env("TMPDIR", directory.path()).env_remove("NOTIFY_SOCKET");
-        self.follow(&self.namespace, Program::Subject, directory, command)
+        self.spawn_node(&self.namespace, Program::Subject, directory, command)
     }
 
     /// Like [`Self::start`], with extra command-line options.
@@ -189,12 +188,11 @@ impl Place {
         let directory = run_directory(configuration);
         let mut command = self.command(program, directory.path());
         command.args(options);
-        self.follow(&self.namespace, program, directory, command)
+        self.spawn_node(&self.namespace, program, directory, command)
     }
 
     /// Like [`Self::start`], through a wrapper command such as `unshare`, `setpriv` or `env`.
-    //=> start_wrapped
-    pub(crate) fn start_by(&self, by: &[&str], program: Program, configuration: &str) -> Node {
+    pub(crate) fn start_wrapped(&self, by: &[&str], program: Program, configuration: &str) -> Node {
         let directory = run_directory(configuration);
         // The wrapper may switch to another user.
         fs::set_permissions(directory.path(), fs::Permissions::from_mode(0o777)).unwrap();
@@ -202,7 +200,7 @@ impl Place {
         let mut command = Command::new(by[0]);
         command.args(&by[1..]).arg(daemon.get_program()).args(daemon.get_args());
         command.env("TMPDIR", directory.path());
-        self.follow(&self.namespace, program, directory, command)
+        self.spawn_node(&self.namespace, program, directory, command)
     }
 
     /// Starts a daemon in the bridge's namespace, so that it has to enter this host's namespace itself.
@@ -210,11 +208,16 @@ impl Place {
         let directory = run_directory(configuration);
         let mut command = self.command(program, directory.path());
         command.args(options);
-        self.follow(&self.bridge, program, directory, command)
+        self.spawn_node(&self.bridge, program, directory, command)
     }
 
-    //=> spawn_node
-    fn follow(&self, from: &Namespace, program: Program, directory: TempDir, mut command: Command) -> Node {
+    fn spawn_node(
+        &self,
+        from: &Namespace,
+        program: Program,
+        directory: TempDir,
+        mut command: Command,
+    ) -> Node {
         let log = Lines::default();
         let started = Instant::now();
         let (child, _) = self.spawn(from, &log, &mut command);
@@ -260,7 +263,7 @@ impl Place {
         options: &[&str],
     ) -> (Option<i32>, String) {
         let directory = run_directory(configuration);
-        self.until_it_ends(self.command(program, directory.path()).args(options), || {})
+        self.run_to_exit(self.command(program, directory.path()).args(options), || {})
     }
 
     /// Like [`Self::run`], without `--dont-fork`. Returns the exit status and output of the foreground
@@ -274,11 +277,10 @@ impl Place {
 
     /// Starts a daemon without `--dont-fork`. The node's first process is the foreground process that waits
     /// for the startup.
-    //=> start_forking
-    pub(crate) fn start_by_caller(&self, program: Program, configuration: &str) -> Node {
+    pub(crate) fn start_forking(&self, program: Program, configuration: &str) -> Node {
         let directory = run_directory(configuration);
         let command = in_background(&self.command(program, directory.path()));
-        self.follow(&self.namespace, program, directory, command)
+        self.spawn_node(&self.namespace, program, directory, command)
     }
 
     /// Starts a daemon in the background and leaves it running. Returns the exit status and output of the
@@ -291,7 +293,7 @@ impl Place {
     ) -> (Option<i32>, String) {
         let directory = run_directory(configuration);
         let command = self.command(program, directory.path());
-        self.until_it_ends(in_background(&command).args(options), || {})
+        self.run_to_exit(in_background(&command).args(options), || {})
     }
 
     fn run_with(
@@ -302,11 +304,10 @@ impl Place {
     ) -> (Option<i32>, String) {
         let directory = run_directory(configuration);
         let mut command = self.command(program, directory.path());
-        self.until_it_ends(change(&mut command), || self.namespace.kill_all())
+        self.run_to_exit(change(&mut command), || self.namespace.kill_all())
     }
 
-    //=> run_to_exit
-    fn until_it_ends(&self, command: &mut Command, tidy_up: impl FnOnce()) -> (Option<i32>, String) {
+    fn run_to_exit(&self, command: &mut Command, tidy_up: impl FnOnce()) -> (Option<i32>, String) {
         let log = Lines::default();
         let (mut child, follower) = self.spawn(&self.namespace, &log, command);
         let ended = self.bell.wait(Duration::from_secs(10), || child.try_wait().unwrap().is_some());
@@ -343,7 +344,7 @@ fn run_directory(configuration: &str) -> TempDir {
 
 /// A running daemon. On drop all its processes are killed, and its log is printed if the test has failed.
 pub(crate) struct Node {
-    place: Place,
+    place: Host,
     directory: TempDir,
     child: RefCell<Child>,
     log: Lines,
@@ -352,18 +353,16 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    pub(crate) fn place(&self) -> &Place {
+    pub(crate) fn place(&self) -> &Host {
         &self.place
     }
 
-    //=> has_address
-    pub(crate) fn has(&self, address: &str) -> bool {
-        self.place.has(address)
+    pub(crate) fn has_address(&self, address: &str) -> bool {
+        self.place.has_address(address)
     }
 
     /// Returns the number of log lines so far that contain the given text.
-    //=> count_log
-    pub(crate) fn said(&self, text: &str) -> usize {
+    pub(crate) fn count_log(&self, text: &str) -> usize {
         self.log.count(|line| line.contains(text))
     }
 
@@ -372,21 +371,20 @@ impl Node {
     /// Waits for missing lines, because a line can arrive later than the effect that it reports.
     #[track_caller]
     pub(crate) fn assert_logged(&self, text: &str, count: usize) {
-        self.place.wait(EVENT_TIMEOUT, || self.said(text) >= count);
-        assert_eq!(self.said(text), count, "log lines with `{text}`");
+        self.place.wait(EVENT_TIMEOUT, || self.count_log(text) >= count);
+        assert_eq!(self.count_log(text), count, "log lines with `{text}`");
     }
 
     /// Waits until a log line contains `text`.
     #[track_caller]
     pub(crate) fn wait_for_log(&self, text: &str) {
         assert!(
-            self.place.wait(EVENT_TIMEOUT, || self.said(text) > 0).is_some(),
+            self.place.wait(EVENT_TIMEOUT, || self.count_log(text) > 0).is_some(),
             "no log line with `{text}`"
         );
     }
 
-    //=> logged_since
-    pub(crate) fn said_since(&self, since: Instant, words: &str) -> bool {
+    pub(crate) fn logged_since(&self, since: Instant, words: &str) -> bool {
         self.log.since(since).iter().any(|line| line.contains(words))
     }
 
@@ -430,8 +428,7 @@ impl Node {
     }
 
     /// Restarts the daemon with the files and kernel state that the previous one left.
-    //=> restart
-    pub(crate) fn start_again(&self) {
+    pub(crate) fn restart(&self) {
         // The previous supervisor locks its pid file until it has exited. It is reaped only after the start.
         self.place.wait(EVENT_TIMEOUT, || has_exited(self.supervisor()));
         let mut command = self.place.command(self.program, self.directory.path());
@@ -457,20 +454,17 @@ impl Node {
         self.child.borrow_mut().try_wait().unwrap()
     }
 
-    /// Saves the binary of a node from [`Place::start_copy`] under the name `kept`.
-    //=> save_binary
-    pub(crate) fn keep_program(&self) {
+    /// Saves the binary of a node from [`Host::start_copy`] under the name `kept`.
+    pub(crate) fn save_binary(&self) {
         fs::hard_link(self.directory().join("vrrpd"), self.directory().join("kept")).unwrap();
     }
 
-    /// Restores the binary that [`Self::keep_program`] saved.
-    //=> restore_binary
-    pub(crate) fn put_program_back(&self) {
+    /// Restores the binary that [`Self::save_binary`] saved.
+    pub(crate) fn restore_binary(&self) {
         fs::rename(self.directory().join("kept"), self.directory().join("vrrpd")).unwrap();
     }
 
-    //=> write_configuration
-    pub(crate) fn rewrite(&self, configuration: &str) {
+    pub(crate) fn write_configuration(&self, configuration: &str) {
         fs::write(self.directory.path().join("daemon.conf"), configuration).unwrap();
     }
 }

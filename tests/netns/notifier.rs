@@ -7,18 +7,15 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// Polling interval for conditions that cause no wake-up, such as a file that a script writes.
-//=> POLL_INTERVAL
-const UNRUNG: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Wakes waiting tests. It counts notifications, so one that arrives between a check and the sleep is not
 /// lost.
 #[derive(Clone, Default)]
-//=> Notifier
-pub(crate) struct Bell(Arc<(Mutex<u64>, Condvar)>);
+pub(crate) struct Notifier(Arc<(Mutex<u64>, Condvar)>);
 
-impl Bell {
-    //=> notify
-    fn ring(&self) {
+impl Notifier {
+    fn notify(&self) {
         *self.0.0.lock().unwrap() += 1;
         self.0.1.notify_all();
     }
@@ -37,7 +34,7 @@ impl Bell {
                 return None;
             }
             let unchanged = self.0.0.lock().unwrap();
-            drop(self.0.1.wait_timeout_while(unchanged, UNRUNG, |now| *now == rings).unwrap());
+            drop(self.0.1.wait_timeout_while(unchanged, POLL_INTERVAL, |now| *now == rings).unwrap());
         }
     }
 }
@@ -48,13 +45,17 @@ pub(crate) struct Lines(Arc<Mutex<Vec<(Instant, String)>>>);
 
 impl Lines {
     /// Reads `source` to its end on a new thread, and wakes waiting tests at every line.
-    pub(crate) fn follow(&self, source: impl Read + Send + 'static, bell: &Bell) -> thread::JoinHandle<()> {
+    pub(crate) fn follow(
+        &self,
+        source: impl Read + Send + 'static,
+        bell: &Notifier,
+    ) -> thread::JoinHandle<()> {
         let (lines, bell) = (self.clone(), bell.clone());
         thread::spawn(move || {
             for line in BufReader::new(source).split(b'\n').map_while(Result::ok) {
                 let text = String::from_utf8_lossy(&line).into_owned();
                 lines.0.lock().unwrap().push((Instant::now(), text));
-                bell.ring();
+                bell.notify();
             }
         })
     }

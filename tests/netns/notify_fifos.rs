@@ -73,7 +73,7 @@ fn fifos_need_no_reader_and_get_a_line_for_each_change() {
     ];
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
-    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     for (path, owner) in paths.iter().zip([0, 1]) {
         let found = fs::metadata(path).unwrap();
         assert!(found.file_type().is_fifo());
@@ -105,7 +105,7 @@ fn a_fifo_that_was_there_stays_and_a_file_is_no_fifo() {
     let global = [format!("notify_fifo {}", fifo.display()), format!("vrrp_notify_fifo {}", file.display())];
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
-    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     let mut reader = Reader::open(&fifo);
     lab.wait(LIMIT, "both lines", || reader.lines() == lines(&["BACKUP", "MASTER"]));
     node.assert_logged("is not a fifo we own - not using", 1);
@@ -138,8 +138,7 @@ fn reading_node(lab: &Lab, directory: &Path, lines: &[&str]) -> (Node, PathBuf, 
     (node, log, format!("started word {}", fifo.display()))
 }
 
-//=> read_lines
-fn said(log: &Path) -> Vec<String> {
+fn read_lines(log: &Path) -> Vec<String> {
     fs::read_to_string(log).unwrap_or_default().lines().map(str::to_owned).collect()
 }
 
@@ -149,13 +148,13 @@ fn the_script_reads_the_fifo_and_is_started_again_by_a_reload() {
     let lab = Lab::new(1);
     let (node, log, started) = reading_node(&lab, directory.path(), &[]);
     let before = [vec![started.clone()], lines(&["BACKUP", "MASTER"])].concat();
-    lab.wait(LIMIT, "the script reads", || said(&log) == before);
+    lab.wait(LIMIT, "the script reads", || read_lines(&log) == before);
     node.signal(Signal::SIGHUP);
     lab.wait(LIMIT, "the script starts again", || {
-        said(&log).iter().filter(|line| **line == started).count() == 2
+        read_lines(&log).iter().filter(|line| **line == started).count() == 2
     });
     node.place().unplug();
-    lab.wait(LIMIT, "the second script reads the FIFO", || said(&log).last() == Some(&line("FAULT")));
+    lab.wait(LIMIT, "the second script reads the FIFO", || read_lines(&log).last() == Some(&line("FAULT")));
 }
 
 #[test]
@@ -165,9 +164,9 @@ fn a_reload_writes_the_current_states_if_configured() {
         let lab = Lab::new(1);
         let (node, log, started) = reading_node(&lab, directory.path(), &[]);
         let start = [vec![started.clone()], lines(&["BACKUP", "MASTER"])].concat();
-        lab.wait(LIMIT, "the script reads", || said(&log) == start);
+        lab.wait(LIMIT, "the script reads", || read_lines(&log) == start);
         node.signal(Signal::SIGHUP);
-        let master = |log: &Path| said(log).iter().filter(|said| **said == line("MASTER")).count();
+        let master = |log: &Path| read_lines(log).iter().filter(|said| **said == line("MASTER")).count();
         lab.wait(LIMIT, "MASTER again", || master(&log) == 2);
     });
 }
@@ -178,9 +177,13 @@ fn the_fifo_script_receives_the_stop() {
         let directory = public_directory();
         let lab = Lab::new(1);
         let (node, log, _) = reading_node(&lab, directory.path(), &[]);
-        lab.wait(LIMIT, "the script reads", || said(&log).last() == Some(&line("MASTER")));
+        lab.wait(LIMIT, "the script reads", || read_lines(&log).last() == Some(&line("MASTER")));
         node.stop(LIMIT);
-        assert_eq!(said(&log).last(), Some(&line("STOP")), "the daemon waits until the script has read STOP");
+        assert_eq!(
+            read_lines(&log).last(),
+            Some(&line("STOP")),
+            "the daemon waits until the script has read STOP"
+        );
     });
 }
 
@@ -196,9 +199,9 @@ fn a_script_that_ends_at_the_stop_is_no_fault() {
         format!("vrrp_notify_fifo_script {}", script.display()),
     ];
     let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
-    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     node.stop(LIMIT);
-    assert_eq!(node.said("ended by itself"), 0, "{}", node.log());
+    assert_eq!(node.count_log("ended by itself"), 0, "{}", node.log());
 }
 
 #[test]
@@ -207,13 +210,13 @@ fn a_worker_that_dies_takes_neither_fifo_nor_script_along() {
         let directory = public_directory();
         let lab = Lab::new(1);
         let (node, log, started) = reading_node(&lab, directory.path(), &[]);
-        lab.wait(LIMIT, "the script reads", || said(&log).last() == Some(&line("MASTER")));
+        lab.wait(LIMIT, "the script reads", || read_lines(&log).last() == Some(&line("MASTER")));
         let worker = node.worker().unwrap();
         nix::sys::signal::kill(worker, Signal::SIGKILL).unwrap();
         lab.wait(LIMIT, "another worker", || node.worker().is_some_and(|now| now != worker));
         node.place().unplug();
-        lab.wait(LIMIT, "the same script reads on", || said(&log).last() == Some(&line("FAULT")));
-        assert_eq!(said(&log).iter().filter(|line| **line == started).count(), 1);
+        lab.wait(LIMIT, "the same script reads on", || read_lines(&log).last() == Some(&line("FAULT")));
+        assert_eq!(read_lines(&log).iter().filter(|line| **line == started).count(), 1);
         node.stop(LIMIT);
         assert!(!directory.path().join("fifo").exists());
     });
@@ -227,7 +230,7 @@ fn a_reader_that_stalls_stops_no_advert_and_gets_its_lines_later() {
         let global = [format!("vrrp_notify_fifo {}", fifo.display())];
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
-        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         let mut reader = Reader::open(&fifo);
         // Fill the FIFO from a second writer.
         let mut filler = File::options().write(true).custom_flags(libc::O_NONBLOCK).open(&fifo).unwrap();
@@ -235,9 +238,9 @@ fn a_reader_that_stalls_stops_no_advert_and_gets_its_lines_later() {
         while filler.write(&junk).is_ok() {}
         while filler.write(b"\n").is_ok() {}
         node.place().unplug();
-        lab.wait(LIMIT, "FAULT", || node.said("Entering FAULT STATE") == 1);
+        lab.wait(LIMIT, "FAULT", || node.count_log("Entering FAULT STATE") == 1);
         node.place().plug();
-        lab.wait(LIMIT, "the node holds the VIP again", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP again", || node.has_address("10.0.0.100/24"));
         let last = |reader: &mut Reader| {
             let lines = reader.lines();
             lines.into_iter().filter(|line| line.starts_with("INSTANCE")).collect::<Vec<_>>()
@@ -261,7 +264,7 @@ fn priority_changes_are_written_if_configured() {
     );
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &text);
-    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     let mut reader = Reader::open(&fifo);
     let raised = |state: &str| format!("INSTANCE \"VI_1\" {state} {}", HIGH + 10);
     let first = [line("BACKUP"), raised("BACKUP_PRIORITY"), raised("MASTER")];
@@ -270,5 +273,5 @@ fn priority_changes_are_written_if_configured() {
     lab.wait(LIMIT, "the priority change is reported", || {
         reader.lines().last() == Some(&line("MASTER_PRIORITY"))
     });
-    lab.holds(QUIET, "once", || reader.lines().len() == 4);
+    lab.assert_holds(QUIET, "once", || reader.lines().len() == 4);
 }

@@ -51,7 +51,7 @@ fn a_stop_waits_for_its_notify_script() {
         let line = format!("notify_stop {}", hook.display());
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &[&line]));
-        lab.wait(Duration::from_secs(5), "the process runs", || node.said("Entering BACKUP STATE") == 1);
+        lab.wait(Duration::from_secs(5), "the process runs", || node.count_log("Entering BACKUP STATE") == 1);
         node.stop(Duration::from_secs(8));
         assert!(done.exists(), "the daemon exited before its notify script");
     });

@@ -18,17 +18,17 @@ fn dont_release_vrrp_leaves_the_vip_in_place() {
     let lines = ["use_vmac vm51", "virtual_routes {\n        10.9.0.0/16 dev eth0\n    }"];
     let text = Protocol::V2.configuration(1, 255, &lines);
     let node = place.start_with(Program::Subject, &text, &["-V"]);
-    let route = || place.ask("route").contains("10.9.0.0/16");
-    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24") && route());
+    let route = || place.ip_output("route").contains("10.9.0.0/16");
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24") && route());
     assert!(node.stop(LIMIT).success());
-    assert!(place.has("10.0.0.100/24") && route() && place.ask("link").contains("vm51"));
+    assert!(place.has_address("10.0.0.100/24") && route() && place.ip_output("link").contains("vm51"));
     // The next daemon recognizes the VMAC, the VIP and the route as its own.
     let next = place.start(Program::Subject, &text);
     lab.wait(LIMIT, "the node holds the VIP again", || {
-        next.said("Entering MASTER STATE") == 1 && next.has("10.0.0.100/24")
+        next.count_log("Entering MASTER STATE") == 1 && next.has_address("10.0.0.100/24")
     });
     assert!(next.stop(LIMIT).success());
-    assert!(!place.has("10.0.0.100/24") && !route() && !place.ask("link").contains("vm51"));
+    assert!(!place.has_address("10.0.0.100/24") && !route() && !place.ip_output("link").contains("vm51"));
 }
 
 #[test]
@@ -36,17 +36,21 @@ fn a_checker_only_daemon_holds_no_vip() {
     let lab = Lab::new(1);
     let text = Protocol::V2.configuration(1, 255, &[]);
     let node = lab.place(1).start_with(Program::Subject, &text, &["-C"]);
-    lab.holds(Duration::from_secs(3), "the node runs and holds nothing", || {
-        node.exit_status().is_none() && !node.has("10.0.0.100/24")
+    lab.assert_holds(Duration::from_secs(3), "the node runs and holds nothing", || {
+        node.exit_status().is_none() && !node.has_address("10.0.0.100/24")
     });
-    assert!(Program::keepalived_is_judged() || node.said("there is nothing to do") == 1, "{}", node.log());
+    assert!(
+        Program::is_keepalived_under_test() || node.count_log("there is nothing to do") == 1,
+        "{}",
+        node.log()
+    );
     assert!(node.stop(LIMIT).success());
 }
 
 /// keepalived supports log files only in special builds.
 #[test]
 fn both_processes_log_to_files() {
-    if Program::keepalived_is_judged() {
+    if Program::is_keepalived_under_test() {
         return;
     }
     let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());

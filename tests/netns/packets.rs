@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 
-use crate::bench::{BETTER, Bench};
+use crate::bench::{Bench, HIGHEST};
 use crate::lab::Lab;
 use crate::node::{Node, Program};
-use crate::pair::{Pair, SubjectIs, wait_until_serving};
+use crate::pair::{Pair, SubjectIs, wait_for_vip};
 use crate::protocol::{HIGH, LOW, Protocol};
 use crate::tap::Tap;
 
@@ -76,15 +76,14 @@ fn source_group_and_ttl_are_those_configured() {
 
 /// Starts two nodes with these configurations. Returns whether node 2 accepts the adverts of node 1 and stays
 /// BACKUP.
-//=> accepts_adverts
-fn believes(subject: SubjectIs, protocol: Protocol, texts: [String; 2]) -> bool {
+fn accepts_adverts(subject: SubjectIs, protocol: Protocol, texts: [String; 2]) -> bool {
     let lab = Lab::new(2);
     let [one, two] = subject.programs();
     let first = lab.place(1).start(one, &texts[0]);
-    wait_until_serving(&lab, &first, protocol);
+    wait_for_vip(&lab, &first, protocol);
     let second = lab.place(2).start(two, &texts[1]);
-    lab.wait(Duration::from_secs(5), "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
-    let claims = || second.said("Entering MASTER STATE") > 0;
+    lab.wait(Duration::from_secs(5), "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
+    let claims = || second.count_log("Entering MASTER STATE") > 0;
     lab.bell.wait(protocol.master_down(LOW) * 3 / 2, claims).is_none()
 }
 
@@ -137,7 +136,7 @@ fn nodes_with_and_without_an_option_accept_each_other_as_keepalived_does() {
     ];
     for (what, protocol, texts, is_accepted) in cases {
         for subject in [SubjectIs::Master, SubjectIs::Backup] {
-            assert_eq!(believes(subject, protocol, texts.clone()), is_accepted, "{what}, {subject:?}");
+            assert_eq!(accepts_adverts(subject, protocol, texts.clone()), is_accepted, "{what}, {subject:?}");
         }
     }
 }
@@ -146,11 +145,11 @@ fn nodes_with_and_without_an_option_accept_each_other_as_keepalived_does() {
 fn a_master_with_other_addresses_is_accepted() {
     for protocol in [Protocol::V2, Protocol::V3, Protocol::V3Ipv6] {
         let bench = Bench::new(protocol);
-        let mut master = bench.advert(BETTER);
+        let mut master = bench.advert(HIGHEST);
         master.addresses.reverse();
         master.addresses[0] = if bench.is_ipv6() { "2001:db8::101" } else { "10.0.0.101" }.parse().unwrap();
         let _node = bench.start_backup_of(&master, LOW, &[]);
-        bench.lead(&master, 5);
+        bench.advertise(&master, 5);
     }
 }
 
@@ -164,12 +163,12 @@ fn vrrpv2_over_ipv6_goes_together_with_keepalived() {
         let [one, two] = subject.programs();
         let first = lab.place(1).start(one, &texts[0]);
         let vip = Protocol::V3Ipv6.vip();
-        lab.wait(Duration::from_secs(8), "node 1 holds the VIP", || first.has(vip));
+        lab.wait(Duration::from_secs(8), "node 1 holds the VIP", || first.has_address(vip));
         let second = lab.place(2).start(two, &texts[1]);
-        let alone = || second.said("Entering MASTER STATE") == 0;
-        lab.holds(Duration::from_secs(6), "node 2 accepts the adverts of node 1", alone);
+        let alone = || second.count_log("Entering MASTER STATE") == 0;
+        lab.assert_holds(Duration::from_secs(6), "node 2 accepts the adverts of node 1", alone);
         first.kill();
-        lab.wait(Duration::from_secs(6), "node 2 holds the VIP", || second.has(vip));
+        lab.wait(Duration::from_secs(6), "node 2 holds the VIP", || second.has_address(vip));
     }
 }
 
@@ -180,9 +179,10 @@ fn an_instance_without_peers_that_must_have_some_is_in_fault() {
     let text = text.replace("        10.0.0.2\n", "");
     let node = lab.place(1).start(Program::Subject, &text);
     // keepalived starts in FAULT without logging the transition.
-    let serves_nothing = || !node.has("10.0.0.100/24") && node.said("Entering MASTER STATE") == 0;
+    let serves_nothing =
+        || !node.has_address("10.0.0.100/24") && node.count_log("Entering MASTER STATE") == 0;
     let limit = Protocol::V2Unicast.master_down(HIGH) + Duration::from_secs(3);
-    lab.holds(limit, "the node holds no VIP", serves_nothing);
+    lab.assert_holds(limit, "the node holds no VIP", serves_nothing);
     assert!(node.exit_status().is_none(), "the process runs");
 }
 
@@ -192,7 +192,7 @@ fn put_to_sleep(pair: &Pair, node: &Node) {
     kill(worker, Signal::SIGSTOP).unwrap();
     pair.wait_for_takeover();
     let longer = Duration::from_millis(300);
-    pair.lab.holds(longer, "node 2 holds the VIP", || pair.backup.has(pair.protocol.vip()));
+    pair.lab.assert_holds(longer, "node 2 holds the VIP", || pair.backup.has_address(pair.protocol.vip()));
     kill(worker, Signal::SIGCONT).unwrap();
 }
 
@@ -200,15 +200,17 @@ fn put_to_sleep(pair: &Pair, node: &Node) {
 fn a_master_that_was_stalled_gives_up_silently_with_timer_expired_backup() {
     let lines = ["nopreempt", "timer_expired_backup 100"];
     let pair = Pair::settled_with(Protocol::V3, SubjectIs::Master, &lines, &[]);
-    let entered = pair.master.said("Entering BACKUP STATE");
+    let entered = pair.master.count_log("Entering BACKUP STATE");
     put_to_sleep(&pair, &pair.master);
-    let gave_up =
-        || pair.master.said("Entering BACKUP STATE") > entered && !pair.master.has(pair.protocol.vip());
+    let gave_up = || {
+        pair.master.count_log("Entering BACKUP STATE") > entered
+            && !pair.master.has_address(pair.protocol.vip())
+    };
     pair.lab.wait(Duration::from_secs(2), "node 1 is BACKUP and has no address", gave_up);
-    pair.lab.holds(pair.master_down() * 2, "node 2 keeps the VIP", || {
-        pair.backup.has(pair.protocol.vip()) && !pair.master.has(pair.protocol.vip())
+    pair.lab.assert_holds(pair.master_down() * 2, "node 2 keeps the VIP", || {
+        pair.backup.has_address(pair.protocol.vip()) && !pair.master.has_address(pair.protocol.vip())
     });
-    let frames = pair.judged_frames();
+    let frames = pair.validated_frames();
     let taken = frames.of(2).next().expect("node 2 advertised").at;
     assert_eq!(frames.of(1).filter(|advert| advert.at > taken).count(), 0, "{frames:#?}");
 }

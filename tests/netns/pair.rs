@@ -59,12 +59,14 @@ impl Pair {
         let capture = Capture::start(&lab);
         let [one, two] = subject.programs();
         let master = lab.place(1).start(one, &first);
-        wait_until_serving(&lab, &master, protocol);
+        wait_for_vip(&lab, &master, protocol);
         let backup = lab.place(2).start(two, &second);
         let received = protocol.interval() * 2;
-        lab.wait(Duration::from_secs(5), "node 2 is BACKUP", || backup.said("Entering BACKUP STATE") > 0);
-        let silent = || backup.said("Entering MASTER STATE") == 0 && !backup.has(protocol.vip());
-        lab.holds(received, "node 2 leaves the address to the higher-priority node", silent);
+        lab.wait(Duration::from_secs(5), "node 2 is BACKUP", || {
+            backup.count_log("Entering BACKUP STATE") > 0
+        });
+        let silent = || backup.count_log("Entering MASTER STATE") == 0 && !backup.has_address(protocol.vip());
+        lab.assert_holds(received, "node 2 leaves the address to the higher-priority node", silent);
         Self { master, backup, capture, protocol, lab }
     }
 
@@ -79,12 +81,11 @@ impl Pair {
 
     pub(crate) fn wait_for_takeover(&self) -> Duration {
         let vip = self.protocol.vip();
-        self.lab.wait(self.master_down() + SLACK, "node 2 has the address", || self.backup.has(vip))
+        self.lab.wait(self.master_down() + SLACK, "node 2 has the address", || self.backup.has_address(vip))
     }
 
     /// Stops the capture and returns its frames. Panics if an advert is invalid.
-    //=> validated_frames
-    pub(crate) fn judged_frames(&self) -> Frames {
+    pub(crate) fn validated_frames(&self) -> Frames {
         let frames = self.capture.frames();
         frames.assert_valid(self.protocol);
         frames
@@ -92,11 +93,10 @@ impl Pair {
 }
 
 /// Waits until a newly started `node` holds the VIP, which is due after one master down interval.
-//=> wait_for_vip
-pub(crate) fn wait_until_serving(lab: &Lab, node: &Node, protocol: Protocol) {
+pub(crate) fn wait_for_vip(lab: &Lab, node: &Node, protocol: Protocol) {
     // Startup time is not under test here.
     let limit = protocol.master_down(1) + Duration::from_secs(3);
-    lab.wait(limit, "the first node has the address", || node.has(protocol.vip()));
+    lab.wait(limit, "the first node has the address", || node.has_address(protocol.vip()));
 }
 
 /// Asserts that `took` is between `due - EARLY` and `due + SLACK`.

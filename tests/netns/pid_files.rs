@@ -8,7 +8,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use tempfile::TempDir;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::protocol::{HIGH, Protocol};
@@ -22,12 +22,12 @@ fn instance(lines: &[&str]) -> String {
 }
 
 fn wait_for_startup(lab: &Lab, node: &Node) {
-    lab.wait(LIMIT, "startup", || node.said("Startup complete") > 0);
+    lab.wait(LIMIT, "startup", || node.count_log("Startup complete") > 0);
 }
 
 fn reload(node: &Node, configuration: &str) {
-    node.rewrite(configuration);
-    let (status, output) = ask(node, &["reload"]);
+    node.write_configuration(configuration);
+    let (status, output) = run_command(node, &["reload"]);
     assert_eq!(status, Some(0), "{output}");
 }
 
@@ -35,13 +35,13 @@ fn reload(node: &Node, configuration: &str) {
 fn the_checker_pid_file_exists_from_the_first_virtual_server_block_until_the_stop() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &instance(&[]));
-    lab.wait(LIMIT, "the VIP", || node.has(VIP));
+    lab.wait(LIMIT, "the VIP", || node.has_address(VIP));
     assert_eq!(node.checker(), None);
     reload(&node, &(instance(&[]) + EMPTY_POOL));
     lab.wait(LIMIT, "the pid file", || node.checker().is_some());
     let first = node.checker().unwrap();
     reload(&node, &instance(&[]));
-    let (status, output) = ask(&node, &["status", "--check"]);
+    let (status, output) = run_command(&node, &["status", "--check"]);
     assert_eq!(status, Some(0), "an idle checker process is not a problem: {output}");
     kill(first, Signal::SIGKILL).expect("the checker process still runs");
     lab.wait(LIMIT, "a new checker process", || node.checker().is_some_and(|next| next != first));
@@ -67,7 +67,7 @@ fn a_vrrp_daemon_and_a_checker_daemon_share_a_configuration_and_default_paths() 
     let place = lab.place(1);
     let text = instance(&["no_accept"]) + EMPTY_POOL;
     let vrrp = place.start_with(Program::Subject, &text, &["-P"]);
-    lab.wait(LIMIT, "the VIP", || vrrp.has(VIP));
+    lab.wait(LIMIT, "the VIP", || vrrp.has_address(VIP));
     let (worker, firewall) = (vrrp.worker(), place.output("nft list tables"));
     assert!(firewall.contains("keepalived"), "{firewall}");
     let [r, c] = ["vrrp.pid", "checkers.pid"].map(|name| vrrp.directory().join(name).display().to_string());
@@ -76,27 +76,27 @@ fn a_vrrp_daemon_and_a_checker_daemon_share_a_configuration_and_default_paths() 
     wait_for_startup(&lab, &checker);
     let checker_pid = vrrp.checker();
     assert!(checker_pid.is_some());
-    assert!(ask(&vrrp, &["status"]).1.contains("VI_1"));
-    let (status, output) = ask(&vrrp, &["-C", "status"]);
+    assert!(run_command(&vrrp, &["status"]).1.contains("VI_1"));
+    let (status, output) = run_command(&vrrp, &["-C", "status"]);
     assert!(status == Some(0) && !output.contains("VI_1"), "{output}");
     let (_, log) = place.run_beside(Program::Subject, &text, &["-C", "-c", &c]);
     assert!(log.contains("daemon is already running"), "{log}");
 
     assert!(checker.stop(LIMIT).success());
-    assert_eq!(ask(&vrrp, &["-C", "status"]).0, Some(3), "-C does not reach the VRRP daemon");
-    assert_eq!(checker.said("firewall of a predecessor"), 0);
+    assert_eq!(run_command(&vrrp, &["-C", "status"]).0, Some(3), "-C does not reach the VRRP daemon");
+    assert_eq!(checker.count_log("firewall of a predecessor"), 0);
     assert_eq!((vrrp.worker(), place.output("nft list tables")), (worker, firewall));
-    assert!(ask(&vrrp, &["status"]).1.contains("VI_1"));
+    assert!(run_command(&vrrp, &["status"]).1.contains("VI_1"));
     assert!(["vrrp.pid.state", "vrrp.pid.inventory"].iter().all(|name| vrrp.directory().join(name).exists()));
 
     let checker = place.start_with(Program::Subject, &text, &options);
     wait_for_startup(&lab, &checker);
     let checker_pid = vrrp.checker();
     assert!(vrrp.stop(LIMIT).success());
-    assert_eq!(ask(&vrrp, &["status"]).0, Some(0), "the only daemon is found without -C");
-    assert_eq!(ask(&vrrp, &["-P", "status"]).0, Some(3), "-P does not reach the checker daemon");
+    assert_eq!(run_command(&vrrp, &["status"]).0, Some(0), "the only daemon is found without -C");
+    assert_eq!(run_command(&vrrp, &["-P", "status"]).0, Some(3), "-P does not reach the checker daemon");
     let next = place.start_with(Program::Subject, &text, &["-P", "-r", &r, "-c", &c]);
-    lab.wait(LIMIT, "the VIP again", || next.has(VIP));
+    lab.wait(LIMIT, "the VIP again", || next.has_address(VIP));
     assert_eq!(vrrp.checker(), checker_pid);
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::capture::Capture;
 use crate::lab::Lab;
 use crate::node::Node;
-use crate::pair::{EARLY, SLACK, SubjectIs, wait_until_serving};
+use crate::pair::{EARLY, SLACK, SubjectIs, wait_for_vip};
 use crate::protocol::{HIGH, LOW, Protocol};
 
 /// Allowance for a daemon's startup, before its timers run.
@@ -23,7 +23,7 @@ macro_rules! in_both_roles {
 
             #[test]
             fn with_nopreempt_a_higher_priority_waits_until_the_master_is_gone() {
-                super::wait_for_its_turn($protocol, $role);
+                super::no_preemption($protocol, $role);
             }
         }
     )*};
@@ -39,14 +39,14 @@ in_both_roles! {
 }
 
 fn preempt(protocol: Protocol, subject: SubjectIs) {
-    let (lab, low, high, capture) = worse_first(protocol, subject, &[]);
+    let (lab, low, high, capture) = low_priority_first(protocol, subject, &[]);
     let due = protocol.master_down(HIGH);
-    lab.wait(due + START, "the higher-priority node has the address", || high.has(protocol.vip()));
+    lab.wait(due + START, "the higher-priority node has the address", || high.has_address(protocol.vip()));
     let took = high.uptime();
     assert!(took + EARLY >= due, "{took:?} after its start, before its down time of {due:?}");
-    lab.wait(SLACK, "the lower-priority node gives way", || !low.has(protocol.vip()));
-    let settled = || high.has(protocol.vip()) && !low.has(protocol.vip());
-    lab.holds(protocol.interval() * 2, "the higher-priority node alone holds the VIP", settled);
+    lab.wait(SLACK, "the lower-priority node gives way", || !low.has_address(protocol.vip()));
+    let settled = || high.has_address(protocol.vip()) && !low.has_address(protocol.vip());
+    lab.assert_holds(protocol.interval() * 2, "the higher-priority node alone holds the VIP", settled);
 
     let frames = capture.frames();
     frames.assert_valid(protocol);
@@ -59,26 +59,24 @@ fn preempt(protocol: Protocol, subject: SubjectIs) {
     );
 }
 
-//=> no_preemption
-fn wait_for_its_turn(protocol: Protocol, subject: SubjectIs) {
-    let (lab, low, high, _capture) = worse_first(protocol, subject, &["nopreempt"]);
-    lab.wait(START, "the higher-priority node is BACKUP", || high.said("Entering BACKUP STATE") > 0);
-    let waits = || low.has(protocol.vip()) && !high.has(protocol.vip());
-    lab.holds(protocol.master_down(HIGH) * 3 / 2, "the lower-priority node keeps the VIP", waits);
+fn no_preemption(protocol: Protocol, subject: SubjectIs) {
+    let (lab, low, high, _capture) = low_priority_first(protocol, subject, &["nopreempt"]);
+    lab.wait(START, "the higher-priority node is BACKUP", || high.count_log("Entering BACKUP STATE") > 0);
+    let waits = || low.has_address(protocol.vip()) && !high.has_address(protocol.vip());
+    lab.assert_holds(protocol.master_down(HIGH) * 3 / 2, "the lower-priority node keeps the VIP", waits);
 
     low.kill();
     let due = protocol.master_down(HIGH) + SLACK;
-    lab.wait(due, "the higher-priority node has the address", || high.has(protocol.vip()));
+    lab.wait(due, "the higher-priority node has the address", || high.has_address(protocol.vip()));
 }
 
 /// Starts the lower-priority node 2, waits until it is MASTER, and then starts the higher-priority node 1.
-//=> low_priority_first
-fn worse_first(protocol: Protocol, subject: SubjectIs, lines: &[&str]) -> (Lab, Node, Node, Capture) {
+fn low_priority_first(protocol: Protocol, subject: SubjectIs, lines: &[&str]) -> (Lab, Node, Node, Capture) {
     let lab = Lab::new(2);
     let capture = Capture::start(&lab);
     let [one, two] = subject.programs();
     let low = lab.place(2).start(two, &protocol.configuration(2, LOW, &[]));
-    wait_until_serving(&lab, &low, protocol);
+    wait_for_vip(&lab, &low, protocol);
     let high = lab.place(1).start(one, &protocol.configuration(1, HIGH, lines));
     (lab, low, high, capture)
 }

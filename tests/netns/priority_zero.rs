@@ -3,7 +3,7 @@
 
 use crate::known_differences::differs;
 use crate::namespace::write_sysctl;
-use crate::node::Place;
+use crate::node::Host;
 use crate::pair::{Pair, SubjectIs, assert_due};
 use crate::protocol::Protocol;
 
@@ -30,16 +30,16 @@ fn a_master_whose_vmac_is_set_down_sends_a_release_by_the_link_below() {
 }
 
 /// Removes the node's own address. The VIP is promoted and stays, as it would if it were in another subnet.
-fn lose_the_address(place: &Place) {
+fn lose_the_address(place: &Host) {
     place.namespace().inside(|| write_sysctl("net/ipv4/conf/all/promote_secondaries", "1"));
     place.ip("address del 10.0.0.1/24 dev eth0");
 }
 
-fn hands_over(protocol: Protocol, lines: &[&str], fault: impl FnOnce(&Place)) {
+fn hands_over(protocol: Protocol, lines: &[&str], fault: impl FnOnce(&Host)) {
     let pair = Pair::settled_with(protocol, SubjectIs::Master, lines, &[]);
     fault(pair.master.place());
     pair.wait_for_takeover();
-    let frames = pair.judged_frames();
+    let frames = pair.validated_frames();
     let first = frames.of(1).find(|advert| advert.priority == 0);
     let release = first.unwrap_or_else(|| panic!("no release: {frames:#?}"));
     assert_due(frames.first_after(2, release.at).at - release.at, pair.skew(), "the first advert of node 2");

@@ -46,7 +46,7 @@ fn scheduling_in(text: &str) -> [String; 3] {
 }
 
 fn served(lab: &Lab, node: &Node) -> Pid {
-    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     node.worker().unwrap()
 }
 
@@ -166,7 +166,7 @@ fn a_worker_that_was_late_rises() {
     let rises = |_| {
         kill(worker, Signal::SIGSTOP).unwrap();
         lab.wait(LIMIT, "the worker is stopped", stopped);
-        lab.holds(Duration::from_millis(1_200), "the worker is stopped", stopped);
+        lab.assert_holds(Duration::from_millis(1_200), "the worker is stopped", stopped);
         kill(worker, Signal::SIGCONT).unwrap();
         node.place().wait(Duration::from_millis(1_500), raised).is_some()
     };
@@ -184,7 +184,7 @@ fn the_daemon_enters_the_namespace_that_the_file_names() {
     assert_eq!(namespace_of(worker), place.inode());
     assert_eq!(namespace_of(node.supervisor()), place.inode());
     assert!(node.stop(LIMIT).success());
-    assert!(!node.has("10.0.0.100/24"));
+    assert!(!node.has_address("10.0.0.100/24"));
 }
 
 #[test]
@@ -212,9 +212,9 @@ fn a_reload_does_not_move_the_daemon() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &configuration("instance one", ""));
     let worker = served(&lab, &node);
-    node.rewrite(&configuration("instance two", "vrrp_startup_delay 1"));
+    node.write_configuration(&configuration("instance two", "vrrp_startup_delay 1"));
     node.signal(Signal::SIGHUP);
-    lab.holds(Duration::from_secs(2), "the node holds the VIP", || node.has("10.0.0.100/24"));
+    lab.assert_holds(Duration::from_secs(2), "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     assert_eq!(node.worker(), Some(worker));
 }
 

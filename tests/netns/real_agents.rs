@@ -9,7 +9,7 @@ use std::time::Duration;
 use nix::unistd::{User, chown};
 use tempfile::TempDir;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::script::executable;
@@ -39,7 +39,7 @@ fn configuration(priority: u8, services: &str, names: &str) -> String {
 pub(crate) fn start_isolated(lab: &Lab, number: usize, variables: &[&str], configuration: &str) -> Node {
     let script = r#"mount -t tmpfs -o mode=755 run /run && exec env "$@""#;
     let launcher = [&["unshare", "--mount", "sh", "-c", script, "sh"], variables].concat();
-    lab.place(number).start_by(&launcher, Program::Subject, configuration)
+    lab.place(number).start_wrapped(&launcher, Program::Subject, configuration)
 }
 
 #[test]
@@ -64,7 +64,7 @@ esac"#,
     let socket = format!("NOTIFY_SOCKET={}/notify", directory.path().display());
     let variables = ["PATH=/usr/bin", &socket];
     let node = start_isolated(&lab, 1, &variables, &configuration(150, &services, "own dummy"));
-    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     assert_eq!(
         fs::read_to_string(report).unwrap(),
         "0022 / 1755 unset 10 /usr/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin:/bin\n"
@@ -106,24 +106,25 @@ esac",
     let start = |number, priority| {
         start_isolated(&lab, number, &[], &configuration(priority, &services, "fs device route"))
     };
-    let active =
-        |node: &Node| [is_mounted(node, &mount_point), node.place().ask("route").contains("192.0.2.0/24")];
+    let active = |node: &Node| {
+        [is_mounted(node, &mount_point), node.place().ip_output("route").contains("192.0.2.0/24")]
+    };
 
     let first = start(1, 150);
-    lab.wait(LIMIT, "node 1 holds the VIP", || first.has(VIP));
+    lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(VIP));
     assert_eq!(active(&first), [true; 2]);
     let second = start(2, 100);
-    lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
+    lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
 
     first.place().ip("route del 192.0.2.0/24");
-    lab.wait(LIMIT, "the route is restored", || active(&first) == [true; 2] && first.has(VIP));
+    lab.wait(LIMIT, "the route is restored", || active(&first) == [true; 2] && first.has_address(VIP));
     assert_eq!(active(&second), [false; 2]);
 
-    let (status, output) = ask(&first, &["switchover", "web"]);
+    let (status, output) = run_command(&first, &["switchover", "web"]);
     assert_eq!(status, Some(0), "{output}");
-    lab.wait(LIMIT, "node 2 holds the VIP", || second.has(VIP));
+    lab.wait(LIMIT, "node 2 holds the VIP", || second.has_address(VIP));
     assert_eq!([active(&first), active(&second)], [[false; 2], [true; 2]]);
-    assert_eq!(second.said("route: stop"), 0, "a service that never ran is not stopped");
+    assert_eq!(second.count_log("route: stop"), 0, "a service that never ran is not stopped");
 }
 
 #[test]
@@ -146,7 +147,7 @@ fn postgresql_runs_as_a_plain_service() {
     let services = service("db", "ocf:heartbeat:pgsql", &params.each_ref().map(String::as_str));
 
     let node = start_isolated(&lab, 1, &[], &configuration(150, &services, "db"));
-    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     assert_eq!(node.place().output("psql -h 127.0.0.1 -U postgres -Atc select(6*7)"), "42\n");
     assert!(node.stop(LIMIT).success());
     assert!(!data.join("postmaster.pid").exists());
@@ -171,9 +172,9 @@ esac"#,
 
     let node = start_isolated(&lab, 1, &[], &configuration);
     let checks = || fs::read(script.with_extension("checks")).map_or(0, |lines| lines.len());
-    lab.wait(LIMIT, "the service is probed and monitored", || node.has(VIP) && checks() >= 3);
-    assert_eq!(node.said("service app: stop"), 0);
+    lab.wait(LIMIT, "the service is probed and monitored", || node.has_address(VIP) && checks() >= 3);
+    assert_eq!(node.count_log("service app: stop"), 0);
     let running = script.with_extension("running");
     fs::remove_file(&running).unwrap();
-    lab.wait(LIMIT, "the service is restarted", || running.exists() && node.has(VIP));
+    lab.wait(LIMIT, "the service is restarted", || running.exists() && node.has_address(VIP));
 }

@@ -37,13 +37,12 @@ fn pair(lab: &Lab, heading: &str) -> [Node; 2] {
 }
 
 /// An auxiliary program such as Corosync or etcd. It is killed when its namespace is dropped.
-//=> Auxiliary
-struct Beside {
+struct Auxiliary {
     child: Child,
     log: Lines,
 }
 
-impl Beside {
+impl Auxiliary {
     fn start(lab: &Lab, namespace: &Namespace, command: &mut Command) -> Self {
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
         let program = command.get_program().to_owned();
@@ -55,7 +54,7 @@ impl Beside {
     }
 }
 
-impl Drop for Beside {
+impl Drop for Auxiliary {
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("it said:\n{}", self.log.text());
@@ -84,7 +83,7 @@ fn a_node_without_quorum_gives_the_address_up_before_the_other_takes_it() {
         // Each Corosync gets a private `/run`, because they would share a pid file otherwise.
         let run = format!("mount -t tmpfs run /run && exec corosync -f -c {}", file.display());
         let place = lab.place(number);
-        voters.push(Beside::start(
+        voters.push(Auxiliary::start(
             &lab,
             place.namespace(),
             Command::new("unshare").args(["-m", "sh", "-c", &run]),
@@ -92,36 +91,40 @@ fn a_node_without_quorum_gives_the_address_up_before_the_other_takes_it() {
     }
     let [first, second] = pair(&lab, "A node that is cut off");
     // Node 2 may reach quorum first, and is then preempted.
-    lab.wait(LIMIT, "node 1 has quorum and holds the VIP", || first.has(ADDRESS) && !second.has(ADDRESS));
+    lab.wait(LIMIT, "node 1 has quorum and holds the VIP", || {
+        first.has_address(ADDRESS) && !second.has_address(ADDRESS)
+    });
 
     // Disconnect node 1 without a loss of carrier.
     lab.bridge.ip("link set port1 nomaster");
     lab.wait(LIMIT, "node 2 holds the VIP", || {
         // Node 2 is read first, so that a takeover between the two reads does not look like a split brain.
-        let has_moved = second.has(ADDRESS);
-        assert!(!(has_moved && first.has(ADDRESS)), "both nodes hold the VIP");
+        let has_moved = second.has_address(ADDRESS);
+        assert!(!(has_moved && first.has_address(ADDRESS)), "both nodes hold the VIP");
         has_moved
     });
     lab.bridge.ip("link set port1 master br0");
-    lab.wait(LIMIT, "node 1 holds the VIP again", || first.has(ADDRESS) && !second.has(ADDRESS));
+    lab.wait(LIMIT, "node 1 holds the VIP again", || {
+        first.has_address(ADDRESS) && !second.has_address(ADDRESS)
+    });
 }
 
 #[test]
 fn the_address_stays_as_long_as_one_of_two_paths_holds() {
     let lab = Lab::new(2).with_second_link();
     let [first, second] = pair(&lab, "A second path");
-    lab.wait(LIMIT, "node 1 holds the VIP", || first.has(ADDRESS) && !second.has(ADDRESS));
+    lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(ADDRESS) && !second.has_address(ADDRESS));
     // Each path stays cut for more than three intervals, so node 2 detects the loss.
-    let alone = || first.has(ADDRESS) && !second.has(ADDRESS);
+    let alone = || first.has_address(ADDRESS) && !second.has_address(ADDRESS);
     for (what, cut, mended) in [
         ("the first path is cut", "link set port1 nomaster", "link set port1 master br0"),
         ("the second path is cut", "link set back1 nomaster", "link set back1 master br1"),
         ("the spare cable is pulled", "link set back1 down", "link set back1 up"),
     ] {
         lab.bridge.ip(cut);
-        lab.holds(Duration::from_secs(5), what, alone);
+        lab.assert_holds(Duration::from_secs(5), what, alone);
         lab.bridge.ip(mended);
-        lab.holds(Duration::from_secs(2), "the path is restored", alone);
+        lab.assert_holds(Duration::from_secs(2), "the path is restored", alone);
     }
 }
 
@@ -133,10 +136,10 @@ fn a_file_takes_a_node_out_and_brings_it_back() {
     let first = lab.place(1).start(Program::Subject, &file);
     let others = file.replace("priority 150", "priority 100").replace("/standby\n", "/other\n");
     let second = lab.place(2).start(Program::Subject, &others);
-    lab.wait(LIMIT, "node 1 holds the VIP", || first.has(ADDRESS));
+    lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(ADDRESS));
     for (number, serves) in [("1\n", [false, true]), ("0\n", [true, false])] {
         fs::write(&standby, number).unwrap();
-        lab.wait(LIMIT, number, || [first.has(ADDRESS), second.has(ADDRESS)] == serves);
+        lab.wait(LIMIT, number, || [first.has_address(ADDRESS), second.has_address(ADDRESS)] == serves);
     }
 }
 
@@ -150,25 +153,27 @@ fn the_address_follows_the_leader_of_postgresql() {
     etcd.arg("--data-dir").arg(directory.path().join("etcd"));
     etcd.args(["--listen-client-urls", store, "--advertise-client-urls", store]);
     etcd.args(["--listen-peer-urls", "http://10.0.0.254:2380"]);
-    let _store = Beside::start(&lab, &lab.bridge, &mut etcd);
+    let _store = Auxiliary::start(&lab, &lab.bridge, &mut etcd);
     let [first, second] = pair(&lab, "The address of the database");
     let mut leaders = [1, 2].map(|number| patroni(&lab, &directory, number));
 
     let limit = Duration::from_secs(120);
-    lab.wait(limit, "the leader has the address", || first.has(ADDRESS) || second.has(ADDRESS));
-    let (leader, follower) = if first.has(ADDRESS) { (0, &second) } else { (1, &first) };
+    lab.wait(limit, "the leader has the address", || {
+        first.has_address(ADDRESS) || second.has_address(ADDRESS)
+    });
+    let (leader, follower) = if first.has_address(ADDRESS) { (0, &second) } else { (1, &first) };
     let place = follower.place();
     let streams = || place.output("curl -s http://127.0.0.1:8008/replica").contains("\"running\"");
     lab.wait(limit, "the replica is streaming", streams);
     let child = &mut leaders[leader].child;
     kill(Pid::from_raw(child.id().cast_signed()), Signal::SIGTERM).unwrap();
-    lab.wait(limit, "the address is where the new leader is", || follower.has(ADDRESS));
+    lab.wait(limit, "the address is where the new leader is", || follower.has_address(ADDRESS));
     let _status = child.wait();
-    assert!(first.has(ADDRESS) != second.has(ADDRESS));
+    assert!(first.has_address(ADDRESS) != second.has_address(ADDRESS));
 }
 
 /// Starts Patroni with its own PostgreSQL on a node.
-fn patroni(lab: &Lab, directory: &TempDir, number: usize) -> Beside {
+fn patroni(lab: &Lab, directory: &TempDir, number: usize) -> Auxiliary {
     let user = User::from_name("postgres").unwrap().expect("the package postgresql is needed");
     let home = directory.path().join(format!("node{number}"));
     fs::create_dir(&home).unwrap();
@@ -200,5 +205,5 @@ postgresql:
     fs::write(&file, text).unwrap();
     let mut command = Command::new("patroni");
     command.arg(file).uid(user.uid.as_raw()).gid(user.gid.as_raw()).env("HOME", home.to_string());
-    Beside::start(lab, lab.place(number).namespace(), command.current_dir("/"))
+    Auxiliary::start(lab, lab.place(number).namespace(), command.current_dir("/"))
 }

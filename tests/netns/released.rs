@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::cluster::{self, ADDRESS};
 use crate::etcd_server::{self, Etcd};
 use crate::lab::Lab;
@@ -51,12 +51,12 @@ fn an_upgrade_from_the_released_version_and_a_rollback_preserve_all_state() {
     let lease = site.etcd.lease();
     for (step, binary) in [("upgrade", current), ("rollback", &released), ("second upgrade", current)] {
         site.switch_to(binary);
-        site.lab.holds(OBSERVATION, &format!("{step}: the VIPs are unchanged"), || {
+        site.lab.assert_holds(OBSERVATION, &format!("{step}: the VIPs are unchanged"), || {
             assert_eq!(site.table(), TABLE, "{step}");
-            site.node.has(LEASED_VIP) && !site.node.has(MAINTENANCE_VIP)
+            site.node.has_address(LEASED_VIP) && !site.node.has_address(MAINTENANCE_VIP)
         });
-        assert_eq!(site.node.place().times_removed(LEASED_VIP), 0, "{step}");
-        assert_eq!(site.router.said("Entering Down"), 0, "{step}: the BFD session stays up");
+        assert_eq!(site.node.place().count_removals(LEASED_VIP), 0, "{step}");
+        assert_eq!(site.router.count_log("Entering Down"), 0, "{step}: the BFD session stays up");
         assert_eq!(site.etcd.lease(), lease, "{step}: the lease is kept, not acquired again");
         assert_eq!(site.notifications(), notifications, "{step}: no notify script runs");
         let status = site.command(&["status"]);
@@ -67,10 +67,11 @@ fn an_upgrade_from_the_released_version_and_a_rollback_preserve_all_state() {
     site.command(&["maintenance", "off", "spare"]);
     site.command(&["server", "10.0.0.100:80", "10.0.0.2:82", "ready"]);
     site.lab.wait(TIMEOUT, "the maintenance and the drain end", || {
-        site.node.has(MAINTENANCE_VIP) && site.table().iter().any(|line| line.ends_with(":82 -m -w 1"))
+        site.node.has_address(MAINTENANCE_VIP)
+            && site.table().iter().any(|line| line.ends_with(":82 -m -w 1"))
     });
     assert!(site.node.stop(TIMEOUT).success());
-    assert!(!site.node.has(LEASED_VIP));
+    assert!(!site.node.has_address(LEASED_VIP));
     assert_eq!(site.table(), [""; 0]);
     assert_eq!(site.etcd.lease(), None);
 }
@@ -86,7 +87,7 @@ fn the_released_version_and_this_build_share_a_lease_in_both_roles() {
         lab.place(index + 1).start_copy_of(&binaries[index], &text, &[])
     };
     let released = start(0, 150);
-    lab.wait(TIMEOUT, "the released version holds the VIP", || released.has(ADDRESS));
+    lab.wait(TIMEOUT, "the released version holds the VIP", || released.has_address(ADDRESS));
     let current = start(1, 100);
 
     for (master, backup) in [(&released, &current), (&current, &released)] {
@@ -96,18 +97,22 @@ fn the_released_version_and_this_build_share_a_lease_in_both_roles() {
         backup.place().output("nft add chain ip deaf input { type filter hook input priority 0 ; }");
         backup.place().output("nft add rule ip deaf input ip protocol vrrp drop");
         lab.wait(TIMEOUT, "the backup waits for the lease", || {
-            ask(backup, &["why", "web"]).1.contains("has it")
+            run_command(backup, &["why", "web"]).1.contains("has it")
         });
-        lab.holds(Duration::from_secs(2), "one master", || master.has(ADDRESS) && !backup.has(ADDRESS));
+        lab.assert_holds(Duration::from_secs(2), "one master", || {
+            master.has_address(ADDRESS) && !backup.has_address(ADDRESS)
+        });
         assert_eq!(etcd.lease(), lease);
         backup.place().output("nft delete table ip deaf");
         lab.wait(TIMEOUT, "the backup receives adverts", || {
-            !ask(backup, &["why", "web"]).1.contains("has it")
+            !run_command(backup, &["why", "web"]).1.contains("has it")
         });
 
-        let (status, output) = ask(master, &["switchover", "web"]);
+        let (status, output) = run_command(master, &["switchover", "web"]);
         assert_eq!(status, Some(0), "{output}");
-        lab.wait(TIMEOUT, "the VIP has moved", || backup.has(ADDRESS) && !master.has(ADDRESS));
+        lab.wait(TIMEOUT, "the VIP has moved", || {
+            backup.has_address(ADDRESS) && !master.has_address(ADDRESS)
+        });
         assert!(etcd.lease().is_some_and(|new| Some(new) != lease));
     }
 }
@@ -163,7 +168,7 @@ impl Site {
         let site = Self { node, router, etcd, files, lab };
 
         site.lab.wait(TIMEOUT, "both instances are MASTER", || {
-            site.node.has(LEASED_VIP) && site.node.has(MAINTENANCE_VIP)
+            site.node.has_address(LEASED_VIP) && site.node.has_address(MAINTENANCE_VIP)
         });
         site.command(&["maintenance", "on", "spare", "--force", "--reason", "kernel update"]);
         site.command(&["server", "10.0.0.100:80", "10.0.0.2:82", "drain", "--reason", "disk swap"]);

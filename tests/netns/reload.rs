@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::Node;
@@ -20,7 +20,7 @@ fn a_master_that_reloads_an_unchanged_file_misses_no_advert() {
     for _ in 0..3 {
         reload_quietly(&pair, &pair.master);
     }
-    let frames = pair.judged_frames();
+    let frames = pair.validated_frames();
     assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
     assert!(frames.longest_gap(1) < Protocol::V3.interval() * 3 / 2, "an advert is missing: {frames:#?}");
     assert!(frames.of(1).all(|advert| advert.priority == HIGH), "{frames:#?}");
@@ -32,7 +32,7 @@ fn a_backup_that_reloads_an_unchanged_file_stays_backup() {
     for _ in 0..3 {
         reload_quietly(&pair, &pair.backup);
     }
-    assert_eq!(pair.judged_frames().of(2).count(), 0);
+    assert_eq!(pair.validated_frames().of(2).count(), 0);
 }
 
 #[test]
@@ -41,15 +41,16 @@ fn a_file_with_a_missing_brace_changes_nothing_and_the_next_good_one_applies() {
         let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
         let good = Protocol::V3.configuration(1, HIGH, &[]);
         let broken = good.trim_end().strip_suffix('}').unwrap().replace("10.0.0.100/24", "10.0.0.101/24");
-        pair.master.rewrite(&broken);
+        pair.master.write_configuration(&broken);
         reload_quietly(&pair, &pair.master);
-        assert!(!pair.master.has("10.0.0.101/24"), "a part of the broken file was applied");
+        assert!(!pair.master.has_address("10.0.0.101/24"), "a part of the broken file was applied");
 
-        pair.master.rewrite(&good.replace("10.0.0.100/24", "10.0.0.100/24\n        10.0.0.102/24"));
+        pair.master
+            .write_configuration(&good.replace("10.0.0.100/24", "10.0.0.100/24\n        10.0.0.102/24"));
         pair.master.signal(Signal::SIGHUP);
-        let both = || pair.master.has("10.0.0.100/24") && pair.master.has("10.0.0.102/24");
+        let both = || pair.master.has_address("10.0.0.100/24") && pair.master.has_address("10.0.0.102/24");
         pair.lab.wait(SPAN, "the address that the good file adds", both);
-        let frames = pair.judged_frames();
+        let frames = pair.validated_frames();
         assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
         assert!(frames.longest_gap(1) < Protocol::V3.interval() * 3 / 2, "an advert is missing: {frames:#?}");
     });
@@ -59,9 +60,9 @@ fn a_file_with_a_missing_brace_changes_nothing_and_the_next_good_one_applies() {
 fn an_emptied_file_changes_nothing() {
     differs("an_emptied_file_changes_nothing", || {
         let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
-        pair.master.rewrite("");
+        pair.master.write_configuration("");
         reload_quietly(&pair, &pair.master);
-        let frames = pair.judged_frames();
+        let frames = pair.validated_frames();
         assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
         assert!(frames.longest_gap(1) < Protocol::V3.interval() * 3 / 2, "an advert is missing: {frames:#?}");
     });
@@ -72,9 +73,9 @@ fn a_file_that_names_no_virtual_router_id_changes_nothing() {
     differs("a_file_that_names_no_virtual_router_id_changes_nothing", || {
         let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
         let good = Protocol::V3.configuration(1, HIGH, &[]);
-        pair.master.rewrite(&good.replace("virtual_router_id 51", "virtual_router_id"));
+        pair.master.write_configuration(&good.replace("virtual_router_id 51", "virtual_router_id"));
         reload_quietly(&pair, &pair.master);
-        assert_eq!(pair.judged_frames().of(2).count(), 0);
+        assert_eq!(pair.validated_frames().of(2).count(), 0);
     });
 }
 
@@ -99,22 +100,22 @@ fn a_deleted_interface_blocks_neither_reload_nor_upgrade_and_is_used_when_it_ret
         create("port0");
         let node = place.start_copy(&configuration("10.0.0.101/32"), &[]);
         lab.wait(LIMIT, "both instances are MASTER", || {
-            node.has("10.0.0.101/32") && node.has("192.0.2.100/32")
+            node.has_address("10.0.0.101/32") && node.has_address("192.0.2.100/32")
         });
         let reload = |excluded: &str| {
-            node.rewrite(&configuration(excluded));
-            ask(&node, &["reload"])
+            node.write_configuration(&configuration(excluded));
+            run_command(&node, &["reload"])
         };
         // No running configuration has named port1 by the time it is deleted.
         create("port1");
         place.ip("link del port1");
         place.ip("link del port0");
-        lab.wait(LIMIT, "both deletions are seen", || node.said("Interface port0 deleted") == 1);
+        lab.wait(LIMIT, "both deletions are seen", || node.count_log("Interface port0 deleted") == 1);
 
         let (status, output) = reload("10.0.0.102/32\n198.51.100.1/32 dev port1 no_track");
         assert_eq!(status, Some(0), "{output}");
-        assert!(node.has("10.0.0.102/32"));
-        let (status, output) = ask(&node, &["upgrade"]);
+        assert!(node.has_address("10.0.0.102/32"));
+        let (status, output) = run_command(&node, &["upgrade"]);
         assert_eq!(status, Some(0), "{output}");
         let (status, output) = reload("10.0.0.103/32 dev typo0 no_track");
         assert!(status == Some(1) && output.contains("`typo0` does not exist"), "{output}");
@@ -125,9 +126,9 @@ fn a_deleted_interface_blocks_neither_reload_nor_upgrade_and_is_used_when_it_ret
         create("port1");
         let addresses = ["10.0.0.103/32", "192.0.2.1/24", "192.0.2.100/32", "198.51.100.1/32"];
         lab.wait(LIMIT, "the interfaces are used again", || {
-            addresses.iter().all(|address| node.has(address))
+            addresses.iter().all(|address| node.has_address(address))
         });
-        assert_eq!(place.times_removed("10.0.0.100/24"), 0);
+        assert_eq!(place.count_removals("10.0.0.100/24"), 0);
     });
 }
 
@@ -136,11 +137,11 @@ fn reload_quietly(pair: &Pair, node: &Node) {
     let asked = Instant::now();
     node.signal(Signal::SIGHUP);
     let undisturbed = || {
-        pair.master.has(pair.protocol.vip())
+        pair.master.has_address(pair.protocol.vip())
             && pair.master.exit_status().is_none()
-            && !pair.master.said_since(asked, "Entering")
-            && !pair.backup.said_since(asked, "Entering MASTER")
+            && !pair.master.logged_since(asked, "Entering")
+            && !pair.backup.logged_since(asked, "Entering MASTER")
     };
-    pair.lab.holds(SPAN, "node 1 holds the VIP and no node changes state", undisturbed);
-    assert_eq!(pair.master.place().times_removed(pair.protocol.vip()), 0);
+    pair.lab.assert_holds(SPAN, "node 1 holds the VIP and no node changes state", undisturbed);
+    assert_eq!(pair.master.place().count_removals(pair.protocol.vip()), 0);
 }

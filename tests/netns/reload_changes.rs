@@ -94,11 +94,11 @@ fn notify_scripts_run_only_for_what_a_reload_changes() {
     lab.wait(LIMIT, "the first instance is MASTER", || take() == ["A MASTER 255"]);
     for (what, instances, held, hears) in STEPS {
         fs::write(&received, "").unwrap();
-        node.rewrite(&configuration(instances));
+        node.write_configuration(&configuration(instances));
         node.signal(Signal::SIGHUP);
-        let holds = |last: u8| node.has(&format!("10.0.0.{last}/24")) == held.contains(&last);
+        let holds = |last: u8| node.has_address(&format!("10.0.0.{last}/24")) == held.contains(&last);
         let as_wanted = || (100..=102).all(holds) && take() == *hears;
         lab.wait(LIMIT, what, as_wanted);
-        lab.holds(AFTER, what, as_wanted);
+        lab.assert_holds(AFTER, what, as_wanted);
     }
 }

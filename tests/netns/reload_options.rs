@@ -28,7 +28,7 @@ fn with_another_address(configuration: &str) -> String {
 
 fn serving(lab: &Lab, configuration: &str) -> Node {
     let node = lab.place(1).start(Program::Subject, configuration);
-    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     node
 }
 
@@ -47,15 +47,17 @@ fn reload_check_config_rejects_any_warning_and_writes_a_report() {
     let report = directory.path().join("report");
     let good = configuration(&format!("reload_check_config {}", report.display()));
     let node = serving(&lab, &good);
-    node.rewrite(&with_another_address(&good).replace("priority 255", "priority 255\n    bogus 1"));
+    node.write_configuration(
+        &with_another_address(&good).replace("priority 255", "priority 255\n    bogus 1"),
+    );
     node.signal(Signal::SIGHUP);
-    lab.wait(LIMIT, "the refusal", || node.said("New config failed validation, see ") == 1);
+    lab.wait(LIMIT, "the refusal", || node.count_log("New config failed validation, see ") == 1);
     assert!(fs::read_to_string(&report).unwrap().contains("Unknown keyword 'bogus'"));
-    assert!(!node.has(ADDED), "a part of it was applied");
+    assert!(!node.has_address(ADDED), "a part of it was applied");
 
-    node.rewrite(&with_another_address(&good));
+    node.write_configuration(&with_another_address(&good));
     node.signal(Signal::SIGHUP);
-    lab.wait(LIMIT, "the address that the good file adds", || node.has(ADDED));
+    lab.wait(LIMIT, "the address that the good file adds", || node.has_address(ADDED));
 }
 
 #[test]
@@ -64,10 +66,10 @@ fn a_reload_comes_at_the_time_that_a_file_names() {
     let file = directory.path().join("time");
     let good = configuration(&format!("reload_time_file {}", file.display()));
     let node = serving(&lab, &good);
-    node.rewrite(&with_another_address(&good));
+    node.write_configuration(&with_another_address(&good));
     let soon = Local::now() + TimeDelta::seconds(3);
     fs::write(&file, soon.format("%H:%M:%S\n").to_string()).unwrap();
-    lab.wait(LIMIT, "the reload", || node.has(ADDED));
+    lab.wait(LIMIT, "the reload", || node.has_address(ADDED));
     assert!(Local::now() >= soon - TimeDelta::seconds(1), "too early");
     lab.wait(LIMIT, "the file is gone", || !file.exists());
     node.assert_logged("Scheduling reload for ", 1);

@@ -6,8 +6,8 @@ use nix::sys::signal::{Signal, kill};
 
 use crate::known_differences::differs;
 use crate::lab::Lab;
-use crate::node::{Node, Place, Program};
-use crate::pair::{SLACK, wait_until_serving};
+use crate::node::{Host, Node, Program};
+use crate::pair::{SLACK, wait_for_vip};
 use crate::protocol::{HIGH, Protocol};
 use crate::routing_table::{ROUTES, RULES};
 
@@ -18,7 +18,7 @@ const SOON: Duration = Duration::from_secs(2);
 const SPAN: Duration = Duration::from_millis(700);
 
 /// Creates a lab with one node that has a second interface.
-fn lab() -> (Lab, Place) {
+fn lab() -> (Lab, Host) {
     let lab = Lab::new(1);
     let place = lab.place(1);
     for arguments in [
@@ -45,23 +45,23 @@ fn configuration(statics: &str, routes: &[&str], rules: &[&str]) -> String {
 }
 
 /// Starts a daemon and waits until it is MASTER.
-fn serving(lab: &Lab, place: &Place, configuration: &str) -> Node {
+fn serving(lab: &Lab, place: &Host, configuration: &str) -> Node {
     let node = place.start(Program::Subject, configuration);
-    wait_until_serving(lab, &node, PROTOCOL);
-    lab.wait(SOON, "the event is logged", || node.said("Entering MASTER STATE") == 1);
+    wait_for_vip(lab, &node, PROTOCOL);
+    lab.wait(SOON, "the event is logged", || node.count_log("Entering MASTER STATE") == 1);
     node
 }
 
 /// Returns all routes and rules that the kernel did not create itself, one per line in the format of `ip -d`.
-fn routing(place: &Place) -> Vec<String> {
+fn routing(place: &Host) -> Vec<String> {
     let shown =
         ["-o -d -4 route show table all", "-o -d -6 route show table all", "-d -4 rule", "-d -6 rule"];
-    let text: String = shown.iter().map(|what| place.ask(what)).collect();
+    let text: String = shown.iter().map(|what| place.ip_output(what)).collect();
     let plain = |line: &str| line.replace('\\', " ").split_whitespace().collect::<Vec<_>>().join(" ");
     text.lines().map(plain).filter(|line| !line.contains("proto kernel")).collect()
 }
 
-fn has_routing(place: &Place, beginning: &str) -> bool {
+fn has_routing(place: &Host, beginning: &str) -> bool {
     routing(place).iter().any(|line| line.contains(beginning))
 }
 
@@ -87,8 +87,8 @@ fn every_line_makes_the_route_or_rule_that_keepalived_makes_of_it() {
     // An address removal triggers a route check, which must recognize every route.
     place.ip("address add 203.0.113.1/32 dev lo");
     place.ip("address del 203.0.113.1/32 dev lo");
-    lab.holds(Duration::from_millis(200), "none is taken for missing", || {
-        node.said("went with an address") == 0
+    lab.assert_holds(Duration::from_millis(200), "none is taken for missing", || {
+        node.count_log("went with an address") == 0
     });
 }
 
@@ -107,7 +107,7 @@ fn routes_and_rules_go_with_the_state() {
 
     node.stop(Duration::from_secs(5));
     assert_eq!(routing(&place), Vec::<String>::new());
-    assert!(place.has("10.0.0.1/24"), "what is not ours stays");
+    assert!(place.has_address("10.0.0.1/24"), "what is not ours stays");
 }
 
 #[test]
@@ -155,16 +155,16 @@ fn removing_a_tracked_route_or_rule_causes_a_cycle_through_backup() {
     ] {
         let removed = Instant::now();
         place.ip(arguments);
-        let again = || node.said_since(removed, "Entering MASTER STATE") && has_routing(&place, lost);
+        let again = || node.logged_since(removed, "Entering MASTER STATE") && has_routing(&place, lost);
         lab.wait(PROTOCOL.skew(HIGH) + SLACK, "MASTER again, with what was removed", again);
-        assert!(node.said_since(removed, "Entering BACKUP STATE"), "{arguments}");
+        assert!(node.logged_since(removed, "Entering BACKUP STATE"), "{arguments}");
     }
     lab.wait(SOON, "all are there", || routing(&place).len() == 5);
     let removed = Instant::now();
     place.ip("route del 10.2.0.0/16");
     place.ip("rule del preference 6");
-    let quiet = || !node.said_since(removed, "Entering BACKUP STATE");
-    lab.holds(SPAN, "what is not tracked is no matter", quiet);
+    let quiet = || !node.logged_since(removed, "Entering BACKUP STATE");
+    lab.assert_holds(SPAN, "what is not tracked is no matter", quiet);
     assert_eq!(routing(&place).len(), 3);
 }
 
@@ -182,15 +182,15 @@ fn the_interface_of_a_route_or_rule_that_goes_down_is_a_fault_unless_it_is_not_t
         let node = serving(&lab, &place, &configuration("", &routes, &rules));
         place.ip("link set eth1 down");
         if !fault {
-            let serves = || node.said("Entering FAULT STATE") == 0 && node.has(PROTOCOL.vip());
-            lab.holds(SPAN, &format!("{routes:?} {rules:?}: the node stays MASTER"), serves);
+            let serves = || node.count_log("Entering FAULT STATE") == 0 && node.has_address(PROTOCOL.vip());
+            lab.assert_holds(SPAN, &format!("{routes:?} {rules:?}: the node stays MASTER"), serves);
             continue;
         }
         let what = format!("{routes:?} {rules:?}: FAULT without anything");
-        let faulty = || node.said("Entering FAULT STATE") == 1 && routing(&place).is_empty();
+        let faulty = || node.count_log("Entering FAULT STATE") == 1 && routing(&place).is_empty();
         lab.wait(SOON, &what, faulty);
         place.ip("link set eth1 up");
-        let again = || node.said("Entering MASTER STATE") == 2 && routing(&place).len() == 1;
+        let again = || node.count_log("Entering MASTER STATE") == 2 && routing(&place).len() == 1;
         lab.wait(PROTOCOL.master_down(HIGH) + SLACK, "MASTER again", again);
     }
 }
@@ -204,8 +204,8 @@ fn a_refused_route_leaves_the_master_a_master() {
         &configuration("", &["10.1.0.0/16 via 203.0.113.9", "10.2.0.0/16 dev eth1"], &[]),
     );
     lab.wait(SOON, "the other route is there", || has_routing(&place, "10.2.0.0/16"));
-    let serves = || node.has(PROTOCOL.vip()) && node.said("Entering BACKUP STATE") == 1;
-    lab.holds(SPAN, "the node holds the VIP", serves);
+    let serves = || node.has_address(PROTOCOL.vip()) && node.count_log("Entering BACKUP STATE") == 1;
+    lab.assert_holds(SPAN, "the node holds the VIP", serves);
 }
 
 #[test]
@@ -214,7 +214,7 @@ fn a_refused_route_is_explained_and_comes_when_its_gateway_can_be_reached() {
         let (lab, place) = lab();
         let node = serving(&lab, &place, &configuration("", &["10.1.0.0/16 via 203.0.113.9"], &[]));
         lab.wait(SOON, "the kernel's error message is logged", || {
-            node.said("Nexthop has invalid gateway") > 0
+            node.count_log("Nexthop has invalid gateway") > 0
         });
         place.ip("address add 203.0.113.1/24 dev eth1");
         lab.wait(Duration::from_secs(5), "the route", || has_routing(&place, "10.1.0.0/16 via 203.0.113.9"));
@@ -230,15 +230,15 @@ fn a_reload_touches_only_the_lines_that_changed() {
     let node = serving(&lab, &place, &configuration("", &before, &rules));
     lab.wait(SOON, "all are there", || routing(&place).len() == 4);
     let after = ["10.1.0.0/16 via 192.0.2.9", "10.3.0.0/16 dev eth1"];
-    node.rewrite(&configuration("", &after, &["from 10.0.0.0/8 table 5 preference 5"]));
+    node.write_configuration(&configuration("", &after, &["from 10.0.0.0/8 table 5 preference 5"]));
     let begun = Instant::now();
     node.signal(Signal::SIGHUP);
     let changed = || has_routing(&place, "10.3.0.0/16") && routing(&place).len() == 3;
     lab.wait(SOON, "the new route is there, the old route and rule are gone", changed);
-    let undisturbed = || !node.said_since(begun, "Entering BACKUP STATE");
-    lab.holds(SPAN, "the node stays MASTER", undisturbed);
-    assert_eq!(place.times_told("Deleted 10.1.0.0/16"), 0);
-    assert_eq!(place.times_told("from 10.0.0.0/8"), 1, "the rule was added once and never touched");
+    let undisturbed = || !node.logged_since(begun, "Entering BACKUP STATE");
+    lab.assert_holds(SPAN, "the node stays MASTER", undisturbed);
+    assert_eq!(place.count_events("Deleted 10.1.0.0/16"), 0);
+    assert_eq!(place.count_events("from 10.0.0.0/8"), 1, "the rule was added once and never touched");
 }
 
 #[test]
@@ -251,12 +251,12 @@ fn the_successor_of_a_killed_worker_adopts_routes_and_rules() {
         lab.wait(SOON, "all are there", || routing(&place).len() == 3);
         let worker = node.worker().expect("the vrrp pid file names a process");
         kill(worker, Signal::SIGKILL).unwrap();
-        lab.wait(SOON, "another worker holds the VIP", || node.said("Resuming MASTER STATE") == 1);
-        lab.holds(SPAN, "all stay", || routing(&place).len() == 3);
-        assert_eq!(place.times_told("Deleted 10."), 0);
+        lab.wait(SOON, "another worker holds the VIP", || node.count_log("Resuming MASTER STATE") == 1);
+        lab.assert_holds(SPAN, "all stay", || routing(&place).len() == 3);
+        assert_eq!(place.count_events("Deleted 10."), 0);
 
         place.ip("route del 10.1.0.0/16");
-        let again = || node.said("Entering MASTER STATE") == 2 && has_routing(&place, "10.1.0.0/16");
+        let again = || node.count_log("Entering MASTER STATE") == 2 && has_routing(&place, "10.1.0.0/16");
         lab.wait(PROTOCOL.skew(HIGH) + SLACK, "the successor notices a removal", again);
         node.stop(Duration::from_secs(5));
         assert_eq!(routing(&place), Vec::<String>::new());
@@ -285,10 +285,13 @@ static_rules {
 fn static_entries_exist_in_every_state_and_are_restored() {
     let (lab, place) = lab();
     let node = place.start(Program::Subject, &configuration(GROUPED, &[], &[]));
-    let stand =
-        || place.has("198.51.100.50/24") && place.has("2001:db8:77::1/64") && routing(&place).len() == 2;
+    let stand = || {
+        place.has_address("198.51.100.50/24")
+            && place.has_address("2001:db8:77::1/64")
+            && routing(&place).len() == 2
+    };
     lab.wait(SOON, "the static entries are added immediately", stand);
-    wait_until_serving(&lab, &node, PROTOCOL);
+    wait_for_vip(&lab, &node, PROTOCOL);
     for arguments in
         ["route del 10.1.0.0/16", "rule del preference 5", "address del 2001:db8:77::1/64 dev eth1"]
     {
@@ -297,7 +300,10 @@ fn static_entries_exist_in_every_state_and_are_restored() {
     }
     node.assert_logged("Entering MASTER STATE", 1);
     node.stop(Duration::from_secs(5));
-    assert!(!place.has("198.51.100.50/24") && !place.has("2001:db8:77::1/64"), "addresses are gone");
+    assert!(
+        !place.has_address("198.51.100.50/24") && !place.has_address("2001:db8:77::1/64"),
+        "addresses are gone"
+    );
     assert_eq!(routing(&place), Vec::<String>::new());
 }
 
@@ -315,9 +321,9 @@ fn members_of_a_track_group_need_the_interfaces_of_its_static_entries() {
             .collect();
         let node = serving(&lab, &place, &configuration(&statics.join("\n"), &[], &[]));
         place.ip("link set eth1 down");
-        lab.wait(SOON, &format!("{kept}: FAULT"), || node.said("Entering FAULT STATE") == 1);
+        lab.wait(SOON, &format!("{kept}: FAULT"), || node.count_log("Entering FAULT STATE") == 1);
         place.ip("link set eth1 up");
-        let again = || node.said("Entering MASTER STATE") == 2;
+        let again = || node.count_log("Entering MASTER STATE") == 2;
         lab.wait(PROTOCOL.master_down(HIGH) + SLACK, "MASTER again", again);
     }
 }
@@ -371,16 +377,16 @@ fn a_route_that_a_reload_changes_is_never_missing() {
         };
         let node = serving(&lab, &place, &text("192.0.2.8"));
         lab.wait(SOON, "both routes", || routing(&place).len() == 2);
-        node.rewrite(&text("192.0.2.9"));
+        node.write_configuration(&text("192.0.2.9"));
         node.signal(Signal::SIGHUP);
         let changed = |to: &str| has_routing(&place, &format!("{to} via 192.0.2.9"));
         lab.wait(SOON, "both routes have changed", || changed("10.1.0.0/16") && changed("10.2.0.0/16"));
         assert_eq!(routing(&place).len(), 2);
         lab.wait(SOON, "the kernel has reported the change", || {
-            place.times_told("10.1.0.0/16 via 192.0.2.9") > 0
+            place.count_events("10.1.0.0/16 via 192.0.2.9") > 0
         });
         for to in ["10.1.0.0/16", "10.2.0.0/16"] {
-            assert_eq!(place.times_told(&format!("Deleted {to}")), 0, "{to} was missing");
+            assert_eq!(place.count_events(&format!("Deleted {to}")), 0, "{to} was missing");
         }
     });
 }
@@ -404,16 +410,16 @@ fn a_reload_restores_missing_routes_but_no_deleted_no_track_address_or_rule() {
     place.ip("address del 192.0.2.7/32 dev eth0");
     place.ip("address del 198.51.100.7/32 dev eth1");
     // Removing an address also triggers a route check, which must be over before the routes are deleted.
-    lab.holds(SPAN, "the routes stay", has_routes);
+    lab.assert_holds(SPAN, "the routes stay", has_routes);
 
     for text in [text.clone(), text.replace("priority 200", "priority 201")] {
         for destination in destinations {
             place.ip(&format!("route del {destination}"));
         }
-        node.rewrite(&text);
+        node.write_configuration(&text);
         node.signal(Signal::SIGHUP);
         lab.wait(Duration::from_secs(10), "the reload restores the routes", has_routes);
     }
-    assert!(!node.has("192.0.2.7/32") && !node.has("198.51.100.7/32") && !has_rule());
+    assert!(!node.has_address("192.0.2.7/32") && !node.has_address("198.51.100.7/32") && !has_rule());
     node.assert_logged("Entering MASTER STATE", 1);
 }

@@ -22,8 +22,11 @@ fn groups_of_script(global: &str, account: &str) -> String {
     let text = Protocol::V3.configuration(1, HIGH, &[&hook]) + &format!("global_defs {{\n{global}\n}}\n");
     let mount = format!("mount --bind {database} /etc/group && exec setpriv --clear-groups \"$@\"");
     let lab = Lab::new(1);
-    let _node =
-        lab.place(1).start_by(&["unshare", "--mount", "sh", "-c", &mount, "sh"], Program::Subject, &text);
+    let _node = lab.place(1).start_wrapped(
+        &["unshare", "--mount", "sh", "-c", &mount, "sh"],
+        Program::Subject,
+        &text,
+    );
     let read = || fs::read_to_string(&output).unwrap_or_default();
     lab.wait(Duration::from_secs(20), "the script's output", || read().ends_with('\n'));
     read().trim().to_owned()

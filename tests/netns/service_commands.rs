@@ -7,7 +7,7 @@ use nix::sys::signal::{Signal, kill};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::lab::Lab;
 use crate::node::Node;
 use crate::script::executable;
@@ -56,7 +56,7 @@ impl Site {
 
     fn wait_until_running(&self) {
         self.lab.wait(TIMEOUT, "the services run", || {
-            self.service("app")["state"] == "running" && self.runs("app") && self.node.has(VIP)
+            self.service("app")["state"] == "running" && self.runs("app") && self.node.has_address(VIP)
         });
     }
 
@@ -74,7 +74,7 @@ impl Site {
 
     /// Runs a command that must exit with `status`, and returns its output.
     fn command(&self, line: &str, status: i32) -> String {
-        let (found, text) = ask(&self.node, &line.split(' ').collect::<Vec<_>>());
+        let (found, text) = run_command(&self.node, &line.split(' ').collect::<Vec<_>>());
         assert_eq!(found, Some(status), "{line}: {text}\n{}", self.node.log());
         text
     }
@@ -82,7 +82,7 @@ impl Site {
     /// The service in `status --json`; null while the daemon does not answer.
     fn service(&self, name: &str) -> Value {
         let status: Value =
-            serde_json::from_str(&ask(&self.node, &["status", "--json"]).1).unwrap_or_default();
+            serde_json::from_str(&run_command(&self.node, &["status", "--json"]).1).unwrap_or_default();
         let services = status["instances"][0]["takeover"]["services"].as_array().cloned().unwrap_or_default();
         services.into_iter().find(|service| service["name"] == name).unwrap_or_default()
     }
@@ -96,7 +96,7 @@ fn restart_and_cleanup_report_what_the_agent_did() {
     assert_eq!(site.calls(), "stop app, stop fs, start fs, start app");
     assert_eq!(site.service("fs")["failure_count"], 0);
     site.lab.wait(TIMEOUT, "the user is logged", || {
-        site.node.said("restart of service fs requested by root") == 1
+        site.node.count_log("restart of service fs requested by root") == 1
     });
     assert!(site.command("service apq restart", 2).contains("did you mean \"app\"?"));
     assert!(site.command("service app restrat", 2).contains("did you mean `restart`?"));
@@ -111,7 +111,7 @@ fn restart_and_cleanup_report_what_the_agent_did() {
     for line in ["status", "why web", "metrics"] {
         assert!(site.command(line, 0).contains("port 80 is in use"), "{line}");
     }
-    let (status, line) = ask(&site.node, &["status", "--check"]);
+    let (status, line) = run_command(&site.node, &["status", "--check"]);
     assert!(matches!(status, Some(1 | 2)) && line.contains("service app"), "{line}");
 
     fs::remove_file(failure).unwrap();
@@ -136,7 +136,7 @@ fn an_unmanaged_service_stays_so_across_a_reload_an_upgrade_and_crashes() {
 
     let is_unchanged = |event: &str| {
         site.lab.wait(TIMEOUT, event, || site.service("app")["unmanaged"] == standing);
-        site.lab.holds(OBSERVATION, event, || !site.runs("app"));
+        site.lab.assert_holds(OBSERVATION, event, || !site.runs("app"));
         assert_eq!(site.service("app")["failure_count"], 0, "{event}");
     };
     for line in ["reload", "upgrade"] {
@@ -149,7 +149,7 @@ fn an_unmanaged_service_stays_so_across_a_reload_an_upgrade_and_crashes() {
     is_unchanged("worker crash");
     assert_eq!(site.calls(), "");
     site.node.kill();
-    site.node.start_again();
+    site.node.restart();
     is_unchanged("daemon crash");
 
     site.command("service app manage", 0);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use tempfile::TempDir;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::script::executable;
@@ -56,8 +56,7 @@ impl Agents {
     }
 
     /// Returns the agent calls on this node since this method was last called.
-    //=> calls
-    pub(crate) fn asked(&self, number: usize) -> String {
+    pub(crate) fn calls(&self, number: usize) -> String {
         let log = self.directory.path().join(format!("{number}/log"));
         let text = fs::read_to_string(&log).unwrap_or_default();
         // The log is never truncated, because the agent may be appending to it.
@@ -79,20 +78,17 @@ impl Agents {
     }
 
     /// Creates a flag file such as `fs.hang-start`, which makes the agent hang or fail.
-    //=> set_flag
-    fn tell(&self, number: usize, what: &str) {
+    fn set_flag(&self, number: usize, what: &str) {
         fs::write(self.directory.path().join(format!("{number}/{what}")), "").unwrap();
     }
 
-    //=> remove_file
-    fn forget(&self, number: usize, what: &str) {
+    fn remove_file(&self, number: usize, what: &str) {
         fs::remove_file(self.directory.path().join(format!("{number}/{what}"))).unwrap();
     }
 
     /// Whether the node holds the VIP and runs both services.
-    //=> is_active
-    pub(crate) fn serves(&self, node: &Node, number: usize) -> bool {
-        node.has(ADDRESS) && self.runs(number, "fs") && self.runs(number, "app")
+    pub(crate) fn is_active(&self, node: &Node, number: usize) -> bool {
+        node.has_address(ADDRESS) && self.runs(number, "fs") && self.runs(number, "app")
     }
 
     fn pair(&self, lab: &Lab, lines: &str) -> [Node; 2] {
@@ -100,9 +96,9 @@ impl Agents {
             lab.place(number).start(Program::Subject, &self.configuration(number, priority, lines))
         };
         let first = start(1, 150);
-        lab.wait(LIMIT, "node 1 holds the VIP", || self.serves(&first, 1));
+        lab.wait(LIMIT, "node 1 holds the VIP", || self.is_active(&first, 1));
         let second = start(2, 100);
-        lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
+        lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
         [first, second]
     }
 }
@@ -113,59 +109,61 @@ pub(crate) const TAKEN: &str = "start fs without, start app with";
 fn services_run_before_the_address_comes_and_stop_before_another_node_takes_over() {
     let (lab, agents) = (Lab::new(2), Agents::new());
     let [first, second] = agents.pair(&lab, "");
-    assert_eq!(agents.asked(1), TAKEN, "a service that the probe finds stopped is not stopped again");
-    assert_eq!(agents.asked(2), "");
+    assert_eq!(agents.calls(1), TAKEN, "a service that the probe finds stopped is not stopped again");
+    assert_eq!(agents.calls(2), "");
     first.signal(Signal::SIGTERM);
     lab.wait(LIMIT, "node 2 holds the VIP", || {
         for service in ["fs", "app"] {
             assert!(!(agents.runs(2, service) && agents.runs(1, service)), "{service} runs on both");
         }
-        agents.serves(&second, 2)
+        agents.is_active(&second, 2)
     });
-    assert_eq!(agents.asked(1), "stop app with, stop fs without");
-    assert_eq!(agents.asked(2), TAKEN);
+    assert_eq!(agents.calls(1), "stop app with, stop fs without");
+    assert_eq!(agents.calls(2), TAKEN);
     lab.wait(LIMIT, "node 1 has ended", || first.exit_status().is_some());
     assert_eq!(first.exit_status().unwrap().code(), Some(0));
 
     // Node 1 returns and preempts node 2, which stops its services after it has lost the VIP.
-    first.start_again();
-    lab.wait(LIMIT, "node 1 holds the VIP again", || agents.serves(&first, 1) && !agents.runs(2, "fs"));
-    assert_eq!(agents.asked(2), "stop app without, stop fs without");
+    first.restart();
+    lab.wait(LIMIT, "node 1 holds the VIP again", || agents.is_active(&first, 1) && !agents.runs(2, "fs"));
+    assert_eq!(agents.calls(2), "stop app without, stop fs without");
 }
 
 #[test]
 fn a_removed_vip_is_restored_while_the_services_keep_running() {
     let (lab, agents) = (Lab::new(2), Agents::new());
     let [first, second] = agents.pair(&lab, "nopreempt");
-    agents.asked(1);
+    agents.calls(1);
     first.place().ip(&format!("address del {ADDRESS} dev eth0"));
     lab.wait(LIMIT, "the VIP is back", || {
-        first.said("removed by another program") == 1 && first.has(ADDRESS)
+        first.count_log("removed by another program") == 1 && first.has_address(ADDRESS)
     });
-    lab.holds(Duration::from_secs(1), "node 2 stays BACKUP", || {
-        !agents.runs(2, "fs") && !second.has(ADDRESS)
+    lab.assert_holds(Duration::from_secs(1), "node 2 stays BACKUP", || {
+        !agents.runs(2, "fs") && !second.has_address(ADDRESS)
     });
-    assert_eq!(agents.asked(1), "");
+    assert_eq!(agents.calls(1), "");
 }
 
 #[test]
 fn a_hung_agent_blocks_no_node_forever() {
     let (lab, agents) = (Lab::new(2), Agents::new());
     let [first, second] = agents.pair(&lab, "nopreempt");
-    agents.tell(1, "fs.hang-monitor");
-    agents.tell(1, "fs.hang-start");
-    lab.wait(LIMIT, "the node waits for fs", || ask(&first, &["status"]).1.contains("waits for fs to start"));
-    assert!(ask(&first, &["why", "web"]).1.contains("It waits for service fs to start"));
-    let (status, line) = ask(&first, &["status", "--check", "--expect", "web=backup"]);
+    agents.set_flag(1, "fs.hang-monitor");
+    agents.set_flag(1, "fs.hang-start");
+    lab.wait(LIMIT, "the node waits for fs", || {
+        run_command(&first, &["status"]).1.contains("waits for fs to start")
+    });
+    assert!(run_command(&first, &["why", "web"]).1.contains("It waits for service fs to start"));
+    let (status, line) = run_command(&first, &["status", "--check", "--expect", "web=backup"]);
     assert!(status == Some(2) && line.contains("the VIP is down because of service fs"), "{line}");
     assert!(!line.contains("not backup"), "{line}");
-    lab.wait(LIMIT, "node 2 holds the VIP", || agents.serves(&second, 2));
-    assert!(!first.has(ADDRESS) && !agents.runs(1, "fs"), "{}", first.log());
-    agents.tell(2, "app.hang-stop");
-    agents.forget(1, "fs.hang-start");
-    agents.forget(1, "fs.hang-monitor");
+    lab.wait(LIMIT, "node 2 holds the VIP", || agents.is_active(&second, 2));
+    assert!(!first.has_address(ADDRESS) && !agents.runs(1, "fs"), "{}", first.log());
+    agents.set_flag(2, "app.hang-stop");
+    agents.remove_file(1, "fs.hang-start");
+    agents.remove_file(1, "fs.hang-monitor");
     second.signal(Signal::SIGTERM);
-    lab.wait(LIMIT, "node 1 holds the VIP", || agents.serves(&first, 1));
+    lab.wait(LIMIT, "node 1 holds the VIP", || agents.is_active(&first, 1));
     lab.wait(LIMIT, "node 2 has ended", || second.exit_status().is_some());
     second.assert_logged("service app does not stop", 1);
 }
@@ -174,38 +172,38 @@ fn a_hung_agent_blocks_no_node_forever() {
 fn a_service_that_fails_too_often_goes_to_another_node() {
     let (lab, agents) = (Lab::new(2), Agents::new());
     let [first, second] = agents.pair(&lab, "");
-    agents.forget(1, "app.runs");
-    lab.wait(LIMIT, "the service starts again", || agents.serves(&first, 1));
-    assert!(!second.has(ADDRESS));
-    agents.forget(1, "fs.runs");
-    lab.wait(LIMIT, "node 2 holds the VIP", || agents.serves(&second, 2));
-    assert!(!first.has(ADDRESS) && !agents.runs(1, "app"));
-    lab.holds(Duration::from_secs(2), "node 1 is the last choice", || agents.serves(&second, 2));
+    agents.remove_file(1, "app.runs");
+    lab.wait(LIMIT, "the service starts again", || agents.is_active(&first, 1));
+    assert!(!second.has_address(ADDRESS));
+    agents.remove_file(1, "fs.runs");
+    lab.wait(LIMIT, "node 2 holds the VIP", || agents.is_active(&second, 2));
+    assert!(!first.has_address(ADDRESS) && !agents.runs(1, "app"));
+    lab.assert_holds(Duration::from_secs(2), "node 1 is the last choice", || agents.is_active(&second, 2));
 }
 
 #[test]
 fn a_killed_worker_takes_no_service_with_it_and_leaves_no_agent() {
     let (lab, agents) = (Lab::new(1), Agents::new());
     let node = lab.place(1).start(Program::Subject, &agents.configuration(1, 150, ""));
-    lab.wait(LIMIT, "the node holds the VIP", || node.said("service app runs") == 1);
-    agents.asked(1);
+    lab.wait(LIMIT, "the node holds the VIP", || node.count_log("service app runs") == 1);
+    agents.calls(1);
     let killed = || {
         let worker = node.worker().expect("the vrrp pid file names a process");
         kill(worker, Signal::SIGKILL).unwrap();
         lab.wait(LIMIT, "another worker runs", || node.worker().is_some_and(|now| now != worker));
     };
     killed();
-    lab.holds(Duration::from_secs(2), "everything is as it was", || agents.serves(&node, 1));
-    assert_eq!((agents.asked(1).as_str(), node.place().times_removed(ADDRESS)), ("", 0));
+    lab.assert_holds(Duration::from_secs(2), "everything is as it was", || agents.is_active(&node, 1));
+    assert_eq!((agents.calls(1).as_str(), node.place().count_removals(ADDRESS)), ("", 0));
 
-    agents.tell(1, "app.hang-start");
-    agents.forget(1, "app.runs");
-    lab.wait(LIMIT, "the service starts again", || agents.asked(1).contains("start app"));
-    agents.forget(1, "app.hang-start");
+    agents.set_flag(1, "app.hang-start");
+    agents.remove_file(1, "app.runs");
+    lab.wait(LIMIT, "the service starts again", || agents.calls(1).contains("start app"));
+    agents.remove_file(1, "app.hang-start");
     killed();
-    lab.wait(LIMIT, "the start is adopted", || node.said("that the previous worker began") == 1);
-    lab.wait(LIMIT, "the start times out", || node.said("does not start (start timed out") == 1);
-    lab.wait(LIMIT, "the node holds the VIP", || agents.serves(&node, 1));
+    lab.wait(LIMIT, "the start is adopted", || node.count_log("that the previous worker began") == 1);
+    lab.wait(LIMIT, "the start times out", || node.count_log("does not start (start timed out") == 1);
+    lab.wait(LIMIT, "the node holds the VIP", || agents.is_active(&node, 1));
 }
 
 #[test]
@@ -213,23 +211,25 @@ fn an_invalid_reload_or_a_new_timeout_restarts_no_service() {
     let (lab, agents) = (Lab::new(1), Agents::new());
     let good = agents.configuration(1, 150, "");
     let node = lab.place(1).start(Program::Subject, &good);
-    lab.wait(LIMIT, "the node holds the VIP", || agents.serves(&node, 1));
-    agents.asked(1);
+    lab.wait(LIMIT, "the node holds the VIP", || agents.is_active(&node, 1));
+    agents.calls(1);
     let reload = |text: &str| {
         fs::write(node.directory().join("daemon.conf"), text).unwrap();
         node.signal(Signal::SIGHUP);
     };
     reload(&good.replace("  directory ", "  directroy "));
-    let reported = || node.said("has the parameter `directroy`, which its agent does not know") > 0;
+    let reported = || node.count_log("has the parameter `directroy`, which its agent does not know") > 0;
     lab.wait(LIMIT, "the error is logged", reported);
-    lab.holds(Duration::from_secs(1), "the node keeps the VIP", || agents.serves(&node, 1));
+    lab.assert_holds(Duration::from_secs(1), "the node keeps the VIP", || agents.is_active(&node, 1));
     reload(&good.replace("stop_timeout 2", "stop_timeout 3"));
-    lab.wait(LIMIT, "the reload completes", || node.said("Startup complete") + node.said("eload") > 2);
-    lab.holds(Duration::from_secs(1), "the node keeps the VIP", || agents.serves(&node, 1));
-    assert_eq!(agents.asked(1), "");
+    lab.wait(LIMIT, "the reload completes", || {
+        node.count_log("Startup complete") + node.count_log("eload") > 2
+    });
+    lab.assert_holds(Duration::from_secs(1), "the node keeps the VIP", || agents.is_active(&node, 1));
+    assert_eq!(agents.calls(1), "");
     reload(&good.replace("  app\n", "").replacen("vrrp_service app", "vrrp_service unused", 1));
-    lab.wait(LIMIT, "an unused service is an error", || node.said("is never started") > 0);
-    assert!(agents.serves(&node, 1));
+    lab.wait(LIMIT, "an unused service is an error", || node.count_log("is never started") > 0);
+    assert!(agents.is_active(&node, 1));
 }
 
 /// Uses the agents of Debian's `resource-agents` package.
@@ -258,8 +258,8 @@ fn pacemaker_agents_run_or_get_a_warning() {
     }
     let state = directory.path().join("runs");
     let node = lab.place(1).start(Program::Subject, &file("Dummy", &format!("state {}", state.display())));
-    lab.wait(LIMIT, "the node holds the VIP", || node.has(ADDRESS));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(ADDRESS));
     fs::remove_file(&state).expect("the service ran before the address came");
-    lab.wait(LIMIT, "the service is started again", || state.exists() && node.has(ADDRESS));
+    lab.wait(LIMIT, "the service is started again", || state.exists() && node.has_address(ADDRESS));
     assert!(node.stop(LIMIT).success() && !state.exists());
 }

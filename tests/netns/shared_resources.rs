@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 
 use crate::known_differences::differs;
 use crate::lab::Lab;
-use crate::node::{Node, Place, Program};
+use crate::node::{Host, Node, Program};
 
 const LIMIT: Duration = Duration::from_secs(5);
 
@@ -15,14 +15,13 @@ const ROUTE: &str = "default via 10.1.0.9";
 const RULE: &str = "from 10.9.0.0/16 lookup 77";
 const ADDRESS: &str = "10.1.0.50/24";
 
-/// The shared route, rule and address. [`SAME_IN_OTHER_WORDS`] is an equivalent spelling.
+/// The shared route, rule and address. [`SHARED_EQUIVALENT`] is an equivalent spelling.
 const SHARED: [&str; 3] = [
     "virtual_routes {\n default via 10.1.0.9 dev eth1\n }",
     "virtual_rules {\n from 10.9.0.0/16 table 77 priority 1000\n }",
     "virtual_ipaddress_excluded {\n 10.1.0.50/24 dev eth1\n }",
 ];
-//=> SHARED_EQUIVALENT
-const SAME_IN_OTHER_WORDS: [&str; 3] = [
+const SHARED_EQUIVALENT: [&str; 3] = [
     "virtual_routes {\n 0.0.0.0/0 via 10.1.0.9 no_track\n }",
     "virtual_rules {\n from 10.9.0.0/16 lookup 77 preference 1000 no_track\n }",
     "virtual_ipaddress_excluded {\n 10.1.0.50/24 dev eth1 no_track\n }",
@@ -42,7 +41,7 @@ fn pair(text: [&str; 3]) -> String {
     instance(101, &SHARED) + &instance(102, &second)
 }
 
-fn lab() -> (Lab, Place) {
+fn lab() -> (Lab, Host) {
     let lab = Lab::new(1).with_second_link();
     let place = lab.place(1);
     place.ip("link add eth2 type veth peer name far2");
@@ -51,53 +50,52 @@ fn lab() -> (Lab, Place) {
     (lab, place)
 }
 
-//=> has_vip
-fn serves(node: &Node, number: u8) -> bool {
-    node.has(&format!("10.0.0.{number}/24"))
+fn has_vip(node: &Node, number: u8) -> bool {
+    node.has_address(&format!("10.0.0.{number}/24"))
 }
 
-//=> all_exist
-fn all_stand(place: &Place) -> bool {
-    place.ask("route").contains(ROUTE) && place.ask("rule").contains(RULE) && place.has(ADDRESS)
+fn all_exist(place: &Host) -> bool {
+    place.ip_output("route").contains(ROUTE)
+        && place.ip_output("rule").contains(RULE)
+        && place.has_address(ADDRESS)
 }
 
-fn started(lab: &Lab, place: &Place, configuration: &str, numbers: &[u8]) -> Node {
+fn started(lab: &Lab, place: &Host, configuration: &str, numbers: &[u8]) -> Node {
     let node = place.start(Program::Subject, configuration);
     lab.wait(LIMIT, "all instances are MASTER", || {
-        numbers.iter().all(|number| serves(&node, *number)) && all_stand(place)
+        numbers.iter().all(|number| has_vip(&node, *number)) && all_exist(place)
     });
     node
 }
 
 fn reload(lab: &Lab, node: &Node, configuration: &str) {
-    let before = node.said("Reload complete");
-    node.rewrite(configuration);
+    let before = node.count_log("Reload complete");
+    node.write_configuration(configuration);
     node.signal(Signal::SIGHUP);
-    lab.wait(LIMIT, "the daemon reloads", || node.said("Reload complete") > before);
+    lab.wait(LIMIT, "the daemon reloads", || node.count_log("Reload complete") > before);
 }
 
 /// Asserts that the shared entries exist and were never removed.
-//=> assert_never_removed
-fn was_never_away(place: &Place) {
-    assert!(all_stand(place), "{}{}", place.ask("route"), place.ask("rule"));
+fn assert_never_removed(place: &Host) {
+    assert!(all_exist(place), "{}{}", place.ip_output("route"), place.ip_output("rule"));
     for gone in ["Deleted default", "Deleted 1000:"] {
-        assert_eq!(place.times_told(gone), 0, "{gone}");
+        assert_eq!(place.count_events(gone), 0, "{gone}");
     }
-    assert_eq!(place.times_removed(ADDRESS), 0, "{ADDRESS} was away");
+    assert_eq!(place.count_removals(ADDRESS), 0, "{ADDRESS} was away");
 }
 
 #[test]
 fn what_two_instances_bring_goes_with_the_last_of_them() {
     differs("what_two_instances_bring_goes_with_the_last_of_them", || {
-        for text in [SHARED, SAME_IN_OTHER_WORDS] {
+        for text in [SHARED, SHARED_EQUIVALENT] {
             let (lab, place) = lab();
             let node = started(&lab, &place, &pair(text), &[101, 102]);
             place.ip("link set eth2 down");
-            lab.wait(LIMIT, "the second is in FAULT", || !serves(&node, 102));
+            lab.wait(LIMIT, "the second is in FAULT", || !has_vip(&node, 102));
             // The VIP is removed last, so the instance has released everything else by now.
-            was_never_away(&place);
+            assert_never_removed(&place);
             place.ip("link set eth2 up");
-            lab.wait(LIMIT, "the node holds the VIP again", || serves(&node, 102));
+            lab.wait(LIMIT, "the node holds the VIP again", || has_vip(&node, 102));
             // Now a reload removes the first instance.
             reload(
                 &lab,
@@ -107,11 +105,11 @@ fn what_two_instances_bring_goes_with_the_last_of_them() {
                     .map(|(_, second)| format!("vrrp_instance VI_102{second}"))
                     .unwrap(),
             );
-            lab.wait(LIMIT, "the first is gone", || !serves(&node, 101));
-            was_never_away(&place);
+            lab.wait(LIMIT, "the first is gone", || !has_vip(&node, 101));
+            assert_never_removed(&place);
             node.stop(LIMIT);
-            assert!(!place.ask("route").contains(ROUTE) && !place.ask("rule").contains(RULE));
-            assert!(!place.has(ADDRESS));
+            assert!(!place.ip_output("route").contains(ROUTE) && !place.ip_output("rule").contains(RULE));
+            assert!(!place.has_address(ADDRESS));
         }
     });
 }
@@ -122,8 +120,8 @@ fn an_instance_added_by_a_reload_removes_nothing_from_a_master() {
         let (lab, place) = lab();
         let node = started(&lab, &place, &instance(101, &SHARED), &[101]);
         reload(&lab, &node, &pair(SHARED));
-        lab.wait(LIMIT, "both instances are MASTER", || serves(&node, 102));
-        was_never_away(&place);
+        lab.wait(LIMIT, "both instances are MASTER", || has_vip(&node, 102));
+        assert_never_removed(&place);
     });
 }
 
@@ -136,12 +134,12 @@ fn static_entries_stay_when_an_instance_with_the_same_ones_gives_up() {
         let second = instance(102, &[SHARED.as_slice(), &["track_interface {\n eth2\n }"]].concat());
         let node = started(&lab, &place, &format!("{statics}{second}"), &[102]);
         place.ip("link set eth2 down");
-        lab.wait(LIMIT, "the node is in FAULT", || !serves(&node, 102));
-        was_never_away(&place);
+        lab.wait(LIMIT, "the node is in FAULT", || !has_vip(&node, 102));
+        assert_never_removed(&place);
         place.ip("link set eth2 up");
-        lab.wait(LIMIT, "the node holds the VIP again", || serves(&node, 102));
+        lab.wait(LIMIT, "the node holds the VIP again", || has_vip(&node, 102));
         // The reload removes the static blocks, but the instance still uses the entries.
         reload(&lab, &node, &second);
-        was_never_away(&place);
+        assert_never_removed(&place);
     });
 }

@@ -7,8 +7,8 @@ use nix::sys::signal::Signal;
 
 use crate::known_differences::differs;
 use crate::lab::Lab;
-use crate::node::{Node, Place, Program};
-use crate::pair::wait_until_serving;
+use crate::node::{Host, Node, Program};
+use crate::pair::wait_for_vip;
 use crate::protocol::{HIGH, Protocol};
 
 const PROTOCOL: Protocol = Protocol::V3;
@@ -16,13 +16,15 @@ const LIMIT: Duration = Duration::from_secs(5);
 
 fn serving(lab: &Lab, configuration: &str) -> Node {
     let node = lab.place(1).start(Program::Subject, configuration);
-    wait_until_serving(lab, &node, PROTOCOL);
-    lab.wait(LIMIT, "the event is logged", || node.said("Entering MASTER STATE") == 1);
+    wait_for_vip(lab, &node, PROTOCOL);
+    lab.wait(LIMIT, "the event is logged", || node.count_log("Entering MASTER STATE") == 1);
     node
 }
 
-fn has_route(place: &Place, route: &str) -> bool {
-    ["-4 route show proto 18", "-6 route show proto 18"].iter().any(|show| place.ask(show).contains(route))
+fn has_route(place: &Host, route: &str) -> bool {
+    ["-4 route show proto 18", "-6 route show proto 18"]
+        .iter()
+        .any(|show| place.ip_output(show).contains(route))
 }
 
 /// A reload replaces the only address of an interface, which a route needs for its gateway or as its source.
@@ -45,13 +47,15 @@ fn a_reload_that_exchanges_an_address_costs_no_route_and_no_mastership() {
         let node = serving(&lab, &text("10"));
         let before = shown.replace("11", "10");
         lab.wait(LIMIT, &before, || has_route(&place, &before));
-        node.rewrite(&text("11"));
+        node.write_configuration(&text("11"));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the new address", || node.has("192.0.2.11/24") && !node.has("192.0.2.10/24"));
+        lab.wait(LIMIT, "the new address", || {
+            node.has_address("192.0.2.11/24") && !node.has_address("192.0.2.10/24")
+        });
         lab.wait(LIMIT, shown, || has_route(&place, shown));
-        lab.holds(Duration::from_millis(300), "the route stays", || has_route(&place, shown));
+        lab.assert_holds(Duration::from_millis(300), "the route stays", || has_route(&place, shown));
         assert_eq!(
-            (node.said("Entering BACKUP STATE"), node.said("Entering MASTER STATE")),
+            (node.count_log("Entering BACKUP STATE"), node.count_log("Entering MASTER STATE")),
             (1, 1),
             "{route}"
         );
@@ -78,11 +82,14 @@ fn routes_come_back_when_the_host_exchanges_the_address_of_a_link() {
         for arguments in ["address add 10.1.0.3/24 dev eth1", "address del 10.1.0.2/24 dev eth1"] {
             place.ip(arguments);
         }
-        if !place.has("10.1.0.3/24") {
+        if !place.has_address("10.1.0.3/24") {
             place.ip("address add 10.1.0.3/24 dev eth1");
         }
         lab.wait(Duration::from_millis(500), "the routes are restored again", stand);
-        assert_eq!((node.said("Entering BACKUP STATE"), node.said("Entering MASTER STATE")), (1, 1));
+        assert_eq!(
+            (node.count_log("Entering BACKUP STATE"), node.count_log("Entering MASTER STATE")),
+            (1, 1)
+        );
         node.assert_logged("went with an address; putting back", 1);
     });
 }
@@ -95,10 +102,10 @@ fn a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a
         let place = lab.place(1);
         let lines = ["virtual_ipaddress_excluded {", "10.1.0.100/24 dev eth1", "10.1.0.101/24 dev eth1", "}"];
         let node = serving(&lab, &PROTOCOL.configuration(1, HIGH, &lines));
-        let both = || node.has("10.1.0.100/24") && node.has("10.1.0.101/24");
+        let both = || node.has_address("10.1.0.100/24") && node.has_address("10.1.0.101/24");
         lab.wait(LIMIT, "both", both);
         place.ip("address del 10.1.0.1/24 dev eth1");
-        let gone = || place.times_removed("10.1.0.100/24") + place.times_removed("10.1.0.101/24") == 2;
+        let gone = || place.count_removals("10.1.0.100/24") + place.count_removals("10.1.0.101/24") == 2;
         lab.wait(LIMIT, "both addresses were removed and restored", || gone() && both());
         node.assert_logged("went with the first address of its subnet on eth1", 1);
         node.assert_logged("Entering MASTER STATE", 1);
@@ -119,22 +126,22 @@ fn where_proc_sys_is_read_only_an_address_goes_without_the_others_of_its_subnet(
             PROTOCOL.configuration(1, HIGH, &lines)
         };
         let by = ["unshare", "--mount", "sh", "-c", READ_ONLY];
-        let node = place.start_by(&by, Program::Subject, &text("10.9.0.1/24 dev eth1"));
-        wait_until_serving(&lab, &node, PROTOCOL);
-        lab.wait(LIMIT, "both", || node.has("10.9.0.1/24") && node.has("10.9.0.2/24"));
+        let node = place.start_wrapped(&by, Program::Subject, &text("10.9.0.1/24 dev eth1"));
+        wait_for_vip(&lab, &node, PROTOCOL);
+        lab.wait(LIMIT, "both", || node.has_address("10.9.0.1/24") && node.has_address("10.9.0.2/24"));
         // An address and a route that the daemon does not manage.
         place.ip("address add 10.9.0.3/24 dev eth1");
         place.ip("route add 10.77.0.0/16 via 10.9.0.9 src 10.9.0.3");
-        node.rewrite(&text(""));
+        node.write_configuration(&text(""));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the first is gone", || !node.has("10.9.0.1/24"));
-        lab.holds(Duration::from_millis(300), "the others stay", || {
-            node.has("10.9.0.2/24")
-                && node.has("10.9.0.3/24")
-                && place.ask("route").contains("10.77.0.0/16 via")
+        lab.wait(LIMIT, "the first is gone", || !node.has_address("10.9.0.1/24"));
+        lab.assert_holds(Duration::from_millis(300), "the others stay", || {
+            node.has_address("10.9.0.2/24")
+                && node.has_address("10.9.0.3/24")
+                && place.ip_output("route").contains("10.77.0.0/16 via")
         });
         node.assert_logged("Entering MASTER STATE", 1);
         node.stop(LIMIT);
-        assert!(node.has("10.9.0.3/24") && !node.has("10.9.0.2/24"));
+        assert!(node.has_address("10.9.0.3/24") && !node.has_address("10.9.0.2/24"));
     });
 }

@@ -23,7 +23,8 @@ const HARMLESS: [Signal; 3] = [Signal::SIGHUP, Signal::SIGUSR1, Signal::SIGUSR2]
 /// Starts an address owner as a process group leader, so that all its processes can be signalled at once, as
 /// by `killall`.
 fn leader(lab: &Lab) -> Node {
-    let node = lab.place(1).start_by(&["setsid"], Program::Subject, &Protocol::V2.configuration(1, 255, &[]));
+    let node =
+        lab.place(1).start_wrapped(&["setsid"], Program::Subject, &Protocol::V2.configuration(1, 255, &[]));
     wait_for_first_instructions(&node);
     node
 }
@@ -51,7 +52,7 @@ fn a_stop_at_any_moment_of_a_start_is_an_orderly_one() {
             let moment = Duration::from_micros(step * step * 50);
             thread::sleep(moment);
             assert!(node.stop(LIMIT).success(), "{moment:?}: {:?}", node.exit_status());
-            assert!(!node.has(VIP), "{moment:?}");
+            assert!(!node.has_address(VIP), "{moment:?}");
             let left = fs::read_dir(node.directory()).unwrap().map(|entry| entry.unwrap().file_name());
             assert_eq!(left.collect::<Vec<_>>(), ["daemon.conf"], "{moment:?}");
         }
@@ -78,7 +79,7 @@ fn a_stop_during_the_startup_script_ends_that_and_leaves_nothing() {
         assert!(node.stop(LIMIT).success(), "{:?}", node.exit_status());
         // The daemon signals the script's `sleep` but cannot wait for it.
         lab.wait(LIMIT, "no process is left", || node.place().namespace().processes().is_empty());
-        assert!(!node.has(VIP));
+        assert!(!node.has_address(VIP));
         let left = fs::read_dir(node.directory()).unwrap().map(|entry| entry.unwrap().file_name());
         assert_eq!(left.collect::<Vec<_>>(), ["daemon.conf"]);
     });
@@ -98,7 +99,7 @@ fn terminating_the_foreground_process_aborts_the_start() {
                 break;
             }
             let configuration = if tried < 20 { &usual } else { &slow };
-            let node = lab.place(1).start_by_caller(Program::Subject, configuration);
+            let node = lab.place(1).start_forking(Program::Subject, configuration);
             wait_for_first_instructions(&node);
             let moment = Duration::from_micros(step * step * 50);
             thread::sleep(moment);
@@ -106,14 +107,14 @@ fn terminating_the_foreground_process_aborts_the_start() {
             node.signal(Signal::SIGTERM);
             lab.wait(LIMIT, "the foreground process exits", || node.exit_status().is_some());
             if node.exit_status().unwrap().success() {
-                lab.wait(LIMIT, "the startup had finished, so the daemon runs", || node.has(VIP));
+                lab.wait(LIMIT, "the startup had finished, so the daemon runs", || node.has_address(VIP));
                 // The next daemon may be stopped before it removes a stale VIP.
                 node.kill();
                 node.place().ip(&format!("address del {VIP} dev eth0"));
                 continue;
             }
             lab.wait(LIMIT, "no process is left", || node.place().namespace().processes().is_empty());
-            assert!(!node.has(VIP), "{moment:?}");
+            assert!(!node.has_address(VIP), "{moment:?}");
             ended += 1;
         }
         assert!(ended > 0, "every signal came too late");
@@ -124,7 +125,7 @@ fn terminating_the_foreground_process_aborts_the_start() {
 fn signals_during_a_stop_change_nothing_of_it() {
     let lab = Lab::new(1);
     let node = leader(&lab);
-    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     let all: Vec<Signal> = HARMLESS.into_iter().chain([Signal::SIGTERM, Signal::SIGINT]).collect();
     node.signal(Signal::SIGTERM);
     let mut sent = 0;
@@ -138,8 +139,8 @@ fn signals_during_a_stop_change_nothing_of_it() {
         node.exit_status().is_some()
     });
     assert!(node.exit_status().unwrap().success(), "{:?}", node.exit_status());
-    assert!(!node.has(VIP));
-    assert_eq!(node.said("ended unexpectedly"), 0);
+    assert!(!node.has_address(VIP));
+    assert_eq!(node.count_log("ended unexpectedly"), 0);
     assert_eq!(node.place().namespace().processes(), Vec::<Pid>::new());
 }
 
@@ -158,7 +159,7 @@ fn reloading(lab: &Lab, directory: &TempDir) -> Node {
     let text = format!("{global}{}", Protocol::V2.configuration(1, 255, &[]));
     let node = lab.place(1).start(Program::Subject, &text);
     lab.wait(LIMIT, "the node holds the VIP", || {
-        node.has(VIP) && directory.path().join("reads_begun").exists()
+        node.has_address(VIP) && directory.path().join("reads_begun").exists()
     });
     node
 }
@@ -173,13 +174,13 @@ fn a_worker_that_dies_while_a_reload_waits_is_replaced_at_once() {
         let file = fs::File::options().write(true).open(node.directory().join("daemon.conf")).unwrap();
         file.set_modified(written).unwrap();
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the daemon reloads", || node.said("Reloading") == 1);
+        lab.wait(LIMIT, "the daemon reloads", || node.count_log("Reloading") == 1);
         let worker = node.worker().unwrap();
         kill(worker, Signal::SIGKILL).unwrap();
         lab.wait(Duration::from_millis(500), "another worker runs", || node.worker() != Some(worker));
-        assert_eq!(node.said("Reload complete"), 0);
-        lab.wait(LIMIT, "the reload comes to its end", || node.said("Reload complete") == 1);
-        assert!(node.has(VIP));
+        assert_eq!(node.count_log("Reload complete"), 0);
+        lab.wait(LIMIT, "the reload comes to its end", || node.count_log("Reload complete") == 1);
+        assert!(node.has_address(VIP));
     });
 }
 
@@ -189,13 +190,13 @@ fn a_stop_does_not_wait_for_a_file_that_is_being_written() {
         let lab = Lab::new(1);
         let text = Protocol::V2.configuration(1, 255, &[]);
         let node = lab.place(1).start(Program::Subject, &text);
-        lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
-        node.rewrite(&text);
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
+        node.write_configuration(&text);
         let file = fs::File::options().write(true).open(node.directory().join("daemon.conf")).unwrap();
         node.signal(Signal::SIGHUP);
         lab.wait(LIMIT, "the daemon reloads", || {
             file.set_modified(SystemTime::now()).unwrap();
-            node.said("Reloading") == 1
+            node.count_log("Reloading") == 1
         });
         let reported = Instant::now();
         node.signal(Signal::SIGTERM);
@@ -204,7 +205,7 @@ fn a_stop_does_not_wait_for_a_file_that_is_being_written() {
             node.exit_status().is_some()
         });
         assert!(reported.elapsed() < Duration::from_millis(500), "{:?}", reported.elapsed());
-        assert!(!node.has(VIP));
+        assert!(!node.has_address(VIP));
     });
 }
 
@@ -233,7 +234,7 @@ mod exclusive {
                 // Each replacement worker goes through its startup under the storm too.
                 for workers in 1..=5 {
                     lab.wait(LIMIT, "a worker runs", || {
-                        node.said("Startup complete") == workers && node.has(VIP)
+                        node.count_log("Startup complete") == workers && node.has_address(VIP)
                     });
                     if workers < 5 {
                         kill(node.worker().unwrap(), Signal::SIGKILL).unwrap();
@@ -245,7 +246,7 @@ mod exclusive {
             });
             node.assert_logged("ended unexpectedly", 4);
             assert!(node.stop(LIMIT).success());
-            assert!(!node.has(VIP));
+            assert!(!node.has_address(VIP));
         });
     }
 }

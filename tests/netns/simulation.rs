@@ -14,7 +14,7 @@ use crate::capture::Capture;
 use crate::examples::localised_example;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
-use crate::pair::{EARLY, assert_due, wait_until_serving};
+use crate::pair::{EARLY, assert_due, wait_for_vip};
 use crate::protocol::{HIGH, LOW, Protocol};
 
 const LIMIT: Duration = Duration::from_secs(10);
@@ -56,13 +56,15 @@ fn a_failover_happens_as_it_was_simulated() {
         // The timer of node 1 must run first: the skew times differ by only 117 ms.
         first.wait_for_log("Entering BACKUP STATE");
         let second = lab.place(2).start(Program::Subject, &texts[1]);
-        wait_until_serving(&lab, &first, protocol);
+        wait_for_vip(&lab, &first, protocol);
         let capture = Capture::start(&lab);
-        lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
+        lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
         // The capture must contain an advert of node 1, to measure the takeover from it.
-        lab.holds(protocol.interval() * 3, "node 1 holds the VIP", || first.has(protocol.vip()));
+        lab.assert_holds(protocol.interval() * 3, "node 1 holds the VIP", || {
+            first.has_address(protocol.vip())
+        });
         first.kill();
-        lab.wait(LIMIT, "node 2 holds the VIP", || second.has(protocol.vip()));
+        lab.wait(LIMIT, "node 2 holds the VIP", || second.has_address(protocol.vip()));
         let frames = capture.frames();
         let last = frames.last_of(1).at;
         assert_due(frames.first_after(2, last).at - last, waited, "the takeover");
@@ -78,15 +80,13 @@ const EXACT: Duration = Duration::from_millis(5);
 const TRIES: usize = 6;
 
 /// The sequence of states for each node number and instance name.
-//=> StateSequences
-type Course = BTreeMap<(usize, String), Vec<String>>;
+type StateSequences = BTreeMap<(usize, String), Vec<String>>;
 
 /// The simulation's prediction for a failover.
-//=> Prediction
-struct Foretold {
+struct Prediction {
     /// The states up to the crash of node 1.
-    before: Course,
-    whole: Course,
+    before: StateSequences,
+    whole: StateSequences,
     /// By VRID, how long each virtual router that node 1 held has no master.
     waits: BTreeMap<u8, Duration>,
 }
@@ -132,7 +132,7 @@ fn as_simulated(names: [&str; 2], options: &[&str]) {
     let texts = names.map(|name| {
         localised_example(name, directory.path()).replace("/usr/bin/pgrep -x nginx", "/bin/true")
     });
-    let Foretold { before, whole, waits } = foretold(&texts, directory.path());
+    let Prediction { before, whole, waits } = predict(&texts, directory.path());
     let mut off = Vec::new();
     for _ in 0..TRIES {
         let lab = Lab::new(2).with_second_link();
@@ -141,14 +141,14 @@ fn as_simulated(names: [&str; 2], options: &[&str]) {
             let options: Vec<&str> = ["-i", &id].into_iter().chain(options.iter().copied()).collect();
             lab.place(node).start_with(Program::Subject, &texts[node - 1], &options)
         };
-        let is_at = |node: &Node, number: usize, course: &Course| {
-            let seen = course_of(node);
+        let is_at = |node: &Node, number: usize, course: &StateSequences| {
+            let seen = state_sequences(node);
             let mut foretold = course.iter().filter(|((of, _), _)| *of == number);
             foretold.all(|((_, name), states)| seen.get(name).is_some_and(|seen| seen.len() >= states.len()))
         };
         let first = start(1);
         let serves = || {
-            let seen = course_of(&first);
+            let seen = state_sequences(&first);
             let mut names = before.keys().filter(|(of, _)| *of == 1).map(|(_, name)| name);
             names.all(|name| seen.get(name).is_some_and(|states| states.len() > 1))
         };
@@ -158,14 +158,14 @@ fn as_simulated(names: [&str; 2], options: &[&str]) {
         let settled = || is_at(&first, 1, &before) && is_at(&second, 2, &before);
         lab.wait(LIMIT, "node 2 follows", settled);
         // The capture must contain an advert of node 1, to measure the takeover from it.
-        lab.holds(Duration::from_millis(2_500), "nothing happens", settled);
+        lab.assert_holds(Duration::from_millis(2_500), "nothing happens", settled);
         first.kill();
         lab.wait(LIMIT, "node 2 holds the VIP", || is_at(&second, 2, &whole));
         let frames = capture.frames();
         for (number, node) in [(1, &first), (2, &second)] {
             let foretold = whole.iter().filter(|((of, _), _)| *of == number);
             let foretold = foretold.map(|((_, name), states)| (name.clone(), states.clone())).collect();
-            assert_eq!(course_of(node), foretold, "node {number} of {names:?}");
+            assert_eq!(state_sequences(node), foretold, "node {number} of {names:?}");
         }
         // The directors' second link is not captured, so its VRID has no adverts here.
         let late = waits.iter().filter_map(|(vrid, wait)| {
@@ -183,8 +183,7 @@ fn as_simulated(names: [&str; 2], options: &[&str]) {
     panic!("{names:?}: each takeover came later than simulated: {off:?}");
 }
 
-//=> predict
-fn foretold(texts: &[String; 2], directory: &Path) -> Foretold {
+fn predict(texts: &[String; 2], directory: &Path) -> Prediction {
     let files = [1, 2].map(|node| directory.join(format!("node{node}.conf")));
     files.iter().zip(texts).for_each(|(file, text)| fs::write(file, text).unwrap());
     let mut command = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
@@ -198,7 +197,8 @@ fn foretold(texts: &[String; 2], directory: &Path) -> Foretold {
     let output = command.output().unwrap();
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
-    let (mut before, mut whole, mut routers) = (Course::new(), Course::new(), BTreeSet::new());
+    let (mut before, mut whole, mut routers) =
+        (StateSequences::new(), StateSequences::new(), BTreeSet::new());
     for change in report["changes"].as_array().unwrap() {
         let text = |field: &str| change[field].as_str().unwrap_or_default();
         let (node, at) = (if text("node") == "node1" { 1 } else { 2 }, change["at"].as_f64().unwrap());
@@ -223,12 +223,11 @@ fn foretold(texts: &[String; 2], directory: &Path) -> Foretold {
     // A sync group takes over when the timer of its first member expires.
     let waited = report["changes"].as_array().unwrap().iter().rev().find_map(waited).expect("a takeover");
     let waits = routers.into_iter().map(|vrid| (vrid, Duration::from_secs_f64(waited))).collect();
-    Foretold { before, whole, waits }
+    Prediction { before, whole, waits }
 }
 
 /// Returns the sequence of states of each instance, from the node's log.
-//=> state_sequences
-fn course_of(node: &Node) -> BTreeMap<String, Vec<String>> {
+fn state_sequences(node: &Node) -> BTreeMap<String, Vec<String>> {
     let mut course: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for line in node.log().lines() {
         let Some((before, after)) = line.split_once(") Entering ") else { continue };

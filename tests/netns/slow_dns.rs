@@ -33,16 +33,14 @@ impl Silent {
     }
 
     /// Starts a daemon whose `resolv.conf` points to this name server.
-    //=> start_daemon
-    fn serve(&self, lab: &Lab, text: &str) -> Node {
+    fn start_daemon(&self, lab: &Lab, text: &str) -> Node {
         let file = self.directory.path().join("resolv.conf");
         let mount = format!("mount --bind {} /etc/resolv.conf && exec \"$@\"", file.display());
         let by = ["unshare", "--mount", "sh", "-c", &mount, "sh"];
-        lab.place(1).start_by(&by, Program::Subject, text)
+        lab.place(1).start_wrapped(&by, Program::Subject, text)
     }
 
-    //=> wait_for_query
-    fn is_asked(&self) {
+    fn wait_for_query(&self) {
         self.socket.recv(&mut [0; 512]).expect("a DNS query arrives");
     }
 }
@@ -58,11 +56,11 @@ fn a_start_that_waits_for_dns_can_be_stopped() {
     differs("a_start_that_waits_for_dns_can_be_stopped", || {
         let lab = Lab::new(1);
         let silent = Silent::start(&lab);
-        let node = silent.serve(&lab, &configuration(true));
-        silent.is_asked();
+        let node = silent.start_daemon(&lab, &configuration(true));
+        silent.wait_for_query();
         let reported = Instant::now();
         assert!(node.stop(AT_ONCE).success(), "{:?}", reported.elapsed());
-        assert!(!node.has(VIP));
+        assert!(!node.has_address(VIP));
     });
 }
 
@@ -71,23 +69,25 @@ fn a_reload_that_waits_for_dns_blocks_nothing() {
     differs("a_reload_that_waits_for_dns_blocks_nothing", || {
         let lab = Lab::new(1);
         let silent = Silent::start(&lab);
-        let node = silent.serve(&lab, &configuration(false));
-        lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
-        node.rewrite(&configuration(true));
+        let node = silent.start_daemon(&lab, &configuration(false));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
+        node.write_configuration(&configuration(true));
         node.signal(Signal::SIGHUP);
-        silent.is_asked();
+        silent.wait_for_query();
         // A dead worker is replaced.
         let worker = node.worker().unwrap();
         kill(worker, Signal::SIGKILL).unwrap();
         lab.wait(AT_ONCE, "another worker runs", || node.worker().is_some_and(|now| now != worker));
         // A new reload does not wait for the blocked one.
-        node.rewrite(&configuration(false).replace("10.0.0.100", "10.0.0.101"));
+        node.write_configuration(&configuration(false).replace("10.0.0.100", "10.0.0.101"));
         node.signal(Signal::SIGHUP);
-        lab.wait(Duration::from_secs(5), "the next configuration takes effect", || node.has("10.0.0.101/24"));
-        node.rewrite(&configuration(true));
+        lab.wait(Duration::from_secs(5), "the next configuration takes effect", || {
+            node.has_address("10.0.0.101/24")
+        });
+        node.write_configuration(&configuration(true));
         node.signal(Signal::SIGHUP);
-        silent.is_asked();
+        silent.wait_for_query();
         assert!(node.stop(AT_ONCE).success());
-        assert!(!node.has("10.0.0.101/24"));
+        assert!(!node.has_address("10.0.0.101/24"));
     });
 }

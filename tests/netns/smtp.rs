@@ -17,8 +17,7 @@ const PORT: u16 = 2525;
 
 /// How the mock relay behaves.
 #[derive(Clone, Copy, PartialEq, Eq)]
-//=> Behavior
-enum Manner {
+enum Behavior {
     Usual,
     /// Accepts connections but never sends a greeting.
     Stalls,
@@ -31,7 +30,7 @@ enum Manner {
 struct Relay(Arc<Mutex<Vec<String>>>);
 
 impl Relay {
-    fn start(lab: &Lab, manner: Manner) -> Self {
+    fn start(lab: &Lab, manner: Behavior) -> Self {
         let relay = Self::default();
         let listener = lab.bridge.inside(|| TcpListener::bind(("10.0.0.254", PORT)).unwrap());
         let received = relay.clone();
@@ -44,7 +43,7 @@ impl Relay {
         relay
     }
 
-    fn serve(&self, stream: TcpStream, manner: Manner) {
+    fn serve(&self, stream: TcpStream, manner: Behavior) {
         let number = {
             let mut texts = self.0.lock().unwrap();
             texts.push(String::new());
@@ -52,7 +51,7 @@ impl Relay {
         };
         let mut lines = BufReader::new(stream.try_clone().unwrap());
         let reply = |text: &str| drop((&stream).write_all(text.as_bytes()));
-        if manner != Manner::Stalls {
+        if manner != Behavior::Stalls {
             reply("220 relay\r\n");
         }
         let mut in_text = false;
@@ -67,7 +66,7 @@ impl Relay {
                 _ if in_text => continue,
                 "DATA" => "354 go\r\n",
                 "QUIT" => "221 bye\r\n",
-                "RCPT TO:<second@example.org>" if manner == Manner::RefusesSecond => "550 who\r\n",
+                "RCPT TO:<second@example.org>" if manner == Behavior::RefusesSecond => "550 who\r\n",
                 _ => "250 ok\r\n",
             };
             in_text = answer.starts_with("354");
@@ -128,7 +127,7 @@ fn dialogue(title: &str, body: &str) -> String {
 #[test]
 fn state_change_mails_match_keepalived_byte_for_byte() {
     let lab = Lab::new(1);
-    let relay = Relay::start(&lab, Manner::Usual);
+    let relay = Relay::start(&lab, Behavior::Usual);
     let node = start(&lab, "smtp_alert", &["track_interface {\n lo\n }"]);
     lab.wait(LIMIT, "MASTER is reported", || relay.mails().len() == 2);
     node.place().ip("link set lo down");
@@ -158,14 +157,14 @@ fn the_most_specific_smtp_alert_setting_wins() {
     ];
     for (global, lines, states) in cases {
         let lab = Lab::new(1);
-        let relay = Relay::start(&lab, Manner::Usual);
+        let relay = Relay::start(&lab, Behavior::Usual);
         let lines = [lines, &["track_interface {\n lo\n }"]].concat();
         let node = start(&lab, global, &lines);
-        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         node.place().ip("link set lo down");
-        lab.wait(LIMIT, "FAULT", || node.said("Entering FAULT STATE") == 1);
+        lab.wait(LIMIT, "FAULT", || node.count_log("Entering FAULT STATE") == 1);
         node.place().ip("link set lo up");
-        lab.wait(LIMIT, "the node holds the VIP again", || node.said("Entering MASTER STATE") == 2);
+        lab.wait(LIMIT, "the node holds the VIP again", || node.count_log("Entering MASTER STATE") == 2);
         let expected = states.iter().map(|state| format!("[R1] VRRP Instance VI_1 - Entering {state} state"));
         let expected: Vec<String> = expected.collect();
         lab.wait(LIMIT, &format!("{global} {lines:?}: {expected:?}"), || relay.subjects() == expected);
@@ -176,7 +175,7 @@ fn the_most_specific_smtp_alert_setting_wins() {
 fn the_mail_of_the_stop_arrives() {
     differs("the_mail_of_the_stop_arrives", || {
         let lab = Lab::new(1);
-        let relay = Relay::start(&lab, Manner::Usual);
+        let relay = Relay::start(&lab, Behavior::Usual);
         let node = start(&lab, "smtp_alert", &[]);
         lab.wait(LIMIT, "MASTER is reported", || relay.mails().len() == 2);
         node.stop(LIMIT);
@@ -190,12 +189,12 @@ fn the_mail_of_the_stop_arrives() {
 #[test]
 fn a_relay_that_stalls_stops_no_advert_and_no_stop() {
     let lab = Lab::new(1);
-    let relay = Relay::start(&lab, Manner::Stalls);
+    let relay = Relay::start(&lab, Behavior::Stalls);
     let capture = Capture::start(&lab);
     let node = start(&lab, "smtp_alert", &[]);
-    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     lab.wait(LIMIT, "the daemon connects to the relay", || relay.connections() > 0);
-    lab.holds(Duration::from_secs(3), "the node keeps the VIP", || node.has("10.0.0.100/24"));
+    lab.assert_holds(Duration::from_secs(3), "the node keeps the VIP", || node.has_address("10.0.0.100/24"));
     let frames = capture.frames();
     assert!(frames.longest_gap(1) < Protocol::V3.interval() * 3 / 2, "an advert is missing: {frames:#?}");
     node.stop(LIMIT);
@@ -206,9 +205,9 @@ fn a_mail_that_cannot_leave_now_leaves_later() {
     differs("a_mail_that_cannot_leave_now_leaves_later", || {
         let lab = Lab::new(1);
         let node = start(&lab, "smtp_alert", &[]);
-        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         // The relay starts only after the first delivery attempts have failed.
-        let relay = Relay::start(&lab, Manner::Usual);
+        let relay = Relay::start(&lab, Behavior::Usual);
         lab.wait(LIMIT * 2, "both mails, in order", || {
             let subjects = relay.subjects();
             subjects.len() == 2 && subjects[0].contains("BACKUP") && subjects[1].contains("MASTER")
@@ -221,7 +220,7 @@ fn a_mail_that_cannot_leave_now_leaves_later() {
 fn one_bad_recipient_does_not_take_the_mail_from_the_others() {
     differs("one_bad_recipient_does_not_take_the_mail_from_the_others", || {
         let lab = Lab::new(1);
-        let relay = Relay::start(&lab, Manner::RefusesSecond);
+        let relay = Relay::start(&lab, Behavior::RefusesSecond);
         let node = start(&lab, "smtp_alert", &[]);
         lab.wait(LIMIT, "MASTER is reported", || relay.mails().len() == 2);
         drop(node);

@@ -11,7 +11,7 @@ use nix::sys::signal::Signal;
 use crate::forged::Forged;
 use crate::known_differences::differs;
 use crate::lab::Lab;
-use crate::node::{Place, Program};
+use crate::node::{Host, Program};
 use crate::protocol::Protocol;
 use crate::wire::Wire;
 
@@ -21,16 +21,15 @@ const KEEPALIVED: &str = ".1.3.6.1.4.1.9586.100.5";
 const NETWORK_SOCKETS: &str = "tcp:127.0.0.1:705,tcp6:[::1]:1705,udp:127.0.0.1:2705";
 
 /// net-snmp's master agent and trap receiver on one host. Both are killed on drop.
-//=> NetSnmp
-struct Managed<'l> {
-    place: &'l Place,
+struct NetSnmp<'l> {
+    place: &'l Host,
     directory: tempfile::TempDir,
     agent: Option<Child>,
     traps: Option<Child>,
 }
 
-impl<'l> Managed<'l> {
-    fn new(place: &'l Place) -> Self {
+impl<'l> NetSnmp<'l> {
+    fn new(place: &'l Host) -> Self {
         Self {
             place,
             directory: tempfile::TempDir::with_prefix("vrrpd-lab-").unwrap(),
@@ -40,7 +39,7 @@ impl<'l> Managed<'l> {
     }
 
     /// Starts the master agent and the trap receiver, and waits until both listen.
-    fn listening(lab: &Lab, place: &'l Place) -> Self {
+    fn listening(lab: &Lab, place: &'l Host) -> Self {
         let mut managed = Self::new(place);
         managed.start_agent();
         managed.listen_for_traps();
@@ -99,8 +98,7 @@ impl<'l> Managed<'l> {
         fs::read_to_string(self.path("traps.log")).unwrap_or_default()
     }
 
-    //=> query
-    fn ask(&self, program: &str, arguments: &str) -> String {
+    fn query(&self, program: &str, arguments: &str) -> String {
         let arguments = format!("-v2c -c public -On -r0 -t3 127.0.0.1:1161 {arguments}");
         let mut command = self.command(program, &arguments);
         let output = self.place.namespace().inside(|| command.output()).unwrap();
@@ -109,13 +107,13 @@ impl<'l> Managed<'l> {
 
     /// Walks the subtree `below`. Returns the values by OID, without that prefix.
     fn walk(&self, below: &str) -> BTreeMap<String, String> {
-        let output = self.ask("snmpbulkwalk", below);
+        let output = self.query("snmpbulkwalk", below);
         let pairs = output.lines().filter_map(|line| line.strip_prefix(below)?.split_once(" = "));
         pairs.map(|(name, value)| (name.to_owned(), value.trim().to_owned())).collect()
     }
 }
 
-impl Drop for Managed<'_> {
+impl Drop for NetSnmp<'_> {
     fn drop(&mut self) {
         self.kill_agent();
         let _ended = self.traps.take().map(|mut traps| traps.kill().and_then(|()| traps.wait()));
@@ -138,24 +136,24 @@ fn a_manager_finds_the_state_however_late_or_often_the_agent_starts() {
     differs("a_manager_finds_the_state_however_late_or_often_the_agent_starts", || {
         let lab = Lab::new(1);
         let place = lab.place(1);
-        let mut managed = Managed::new(&place);
+        let mut managed = NetSnmp::new(&place);
         let node = place.start(Program::Subject, &one_instance(&managed.socket()));
-        lab.wait(LIMIT, "the node holds the VIP without an agent", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP without an agent", || node.has_address("10.0.0.100/24"));
         let master = format!("{STATE} = INTEGER: 2");
         for times in 1..=2 {
             managed.start_agent();
-            lab.wait(LIMIT, "the agent reports MASTER", || managed.ask("snmpget", STATE).contains(&master));
+            lab.wait(LIMIT, "the agent reports MASTER", || managed.query("snmpget", STATE).contains(&master));
             node.assert_logged("AgentX subagent connected", times);
             managed.kill_agent();
         }
         managed.start_agent();
         lab.wait(LIMIT, "the restarted agent reports MASTER", || {
-            managed.ask("snmpget", STATE).contains(&master)
+            managed.query("snmpget", STATE).contains(&master)
         });
-        let refused = managed.ask("snmpset", &format!("{KEEPALIVED}.2.3.1.7.1 i 5"));
+        let refused = managed.query("snmpset", &format!("{KEEPALIVED}.2.3.1.7.1 i 5"));
         assert!(refused.contains("notWritable"), "{refused}");
         place.unplug();
-        lab.wait(LIMIT, "a fault is seen", || managed.ask("snmpget", STATE).contains("INTEGER: 3"));
+        lab.wait(LIMIT, "a fault is seen", || managed.query("snmpget", STATE).contains("INTEGER: 3"));
     });
 }
 
@@ -163,7 +161,7 @@ fn a_manager_finds_the_state_however_late_or_often_the_agent_starts() {
 fn state_changes_send_the_traps_of_keepalived() {
     let lab = Lab::new(1);
     let place = lab.place(1);
-    let managed = Managed::listening(&lab, &place);
+    let managed = NetSnmp::listening(&lab, &place);
     let node = place.start(Program::Subject, &one_instance(&managed.socket()));
     let instance = |state| {
         format!(
@@ -207,8 +205,7 @@ fn everything(socket: &str) -> String {
 }
 
 /// OID prefixes whose values may differ from keepalived's, by design or because of its version.
-//=> KNOWN_DIFFERENCES
-const OTHERWISE: &[(&str, &str)] = &[
+const KNOWN_DIFFERENCES: &[(&str, &str)] = &[
     (".1.1.0", "the version"),
     (".1.3.", "without a mail server it shows an address of zeros"),
     (".1.12.0", "new in 2.4"),
@@ -222,12 +219,12 @@ fn managers_find_what_keepalived_shows() {
     let labs = [Lab::new(1), Lab::new(1)];
     let found = labs.iter().zip([Program::Subject, Program::Peer]).map(|(lab, program)| {
         let place = lab.place(1);
-        let mut managed = Managed::new(&place);
+        let mut managed = NetSnmp::new(&place);
         managed.start_agent();
         lab.wait(LIMIT, "the agent listens", || managed.path("agentx").exists());
         let node = place.start(program, &everything(&managed.socket()));
         lab.wait(LIMIT, "the node holds the VIP", || {
-            ["100/24", "110/32", "120/32"].iter().all(|host| node.has(&format!("10.0.0.{host}")))
+            ["100/24", "110/32", "120/32"].iter().all(|host| node.has_address(&format!("10.0.0.{host}")))
         });
         lab.wait(LIMIT, "all are seen as masters", || {
             managed.walk(&format!("{KEEPALIVED}.2.3.1.4")).values().all(|state| state == "INTEGER: 2")
@@ -235,7 +232,7 @@ fn managers_find_what_keepalived_shows() {
         managed.walk(KEEPALIVED)
     });
     let [ours, theirs] = &found.collect::<Vec<_>>()[..] else { panic!("there are two") };
-    let is_otherwise = |name: &str| OTHERWISE.iter().any(|(known, _)| name.starts_with(known));
+    let is_otherwise = |name: &str| KNOWN_DIFFERENCES.iter().any(|(known, _)| name.starts_with(known));
     let lines = |one: &BTreeMap<String, String>, other: &BTreeMap<String, String>| {
         let own = one.iter().filter(|(name, value)| !is_otherwise(name) && other.get(*name) != Some(value));
         own.map(|(name, value)| format!("{name} = {value}")).collect::<Vec<_>>()
@@ -245,8 +242,7 @@ fn managers_find_what_keepalived_shows() {
 }
 
 /// Returns one advert for each kind of protocol or authentication error.
-//=> invalid_adverts
-fn mistaken() -> Vec<Forged> {
+fn invalid_adverts() -> Vec<Forged> {
     let made = |protocol, vrid, change: fn(&mut Forged)| {
         let mut packet = Forged::new(protocol, [10, 0, 0, 9].into(), 100);
         packet.vrid = vrid;
@@ -266,8 +262,7 @@ fn mistaken() -> Vec<Forged> {
 
 /// The trap values that keepalived 2.2.7 sends for those adverts, with `N` as the interface index. Version
 /// 2.4.3 has these MIBs only as a build option.
-//=> EXPECTED_TRAPS
-const TOLD: [&str; 10] = [
+const EXPECTED_TRAPS: [&str; 10] = [
     ".1.3.6.1.2.1.68.1.5.N.51 = IpAddress: 10.0.0.9",
     ".1.3.6.1.2.1.68.1.6.N.51 = INTEGER: 3",
     ".1.3.6.1.2.1.68.1.5.N.51 = IpAddress: 10.0.0.9",
@@ -284,7 +279,7 @@ const TOLD: [&str; 10] = [
 fn invalid_packets_send_the_traps_of_keepalived() {
     let lab = Lab::new(1);
     let place = lab.place(1);
-    let managed = Managed::listening(&lab, &place);
+    let managed = NetSnmp::listening(&lab, &place);
     let instance = |name: &str, vrid: u8, more: &str| {
         format!(
             "vrrp_instance {name} {{\ninterface eth0\nvirtual_router_id {vrid}\npriority 150\n{more}\n\
@@ -302,8 +297,8 @@ fn invalid_packets_send_the_traps_of_keepalived() {
     let masters = || managed.traps().matches(".1.3.6.1.2.1.207.0.1").count();
     lab.wait(LIMIT, "managers know the masters", || masters() == 2);
     let wire = Wire::new(&lab.bridge, "br0");
-    mistaken().iter().for_each(|packet| wire.send(&packet.frame()));
-    let link = place.ask("-o link show eth0");
+    invalid_adverts().iter().for_each(|packet| wire.send(&packet.frame()));
+    let link = place.ip_output("-o link show eth0");
     let link = link.split(':').next().unwrap();
     let reported = || -> Vec<String> {
         let is_told = |word: &&str| {
@@ -314,8 +309,8 @@ fn invalid_packets_send_the_traps_of_keepalived() {
         let text = traps.split('\t').filter(is_told);
         text.map(|word| word.lines().next().unwrap_or_default().trim().to_owned()).collect()
     };
-    lab.wait(LIMIT, "all traps arrive", || reported().len() >= TOLD.len());
-    assert_eq!(reported(), TOLD.map(|line| line.replace(".N.", &format!(".{link}."))));
+    lab.wait(LIMIT, "all traps arrive", || reported().len() >= EXPECTED_TRAPS.len());
+    assert_eq!(reported(), EXPECTED_TRAPS.map(|line| line.replace(".N.", &format!(".{link}."))));
 }
 
 #[test]
@@ -324,7 +319,7 @@ fn the_master_agent_is_reached_by_every_transport() {
     for address in ["localhost", "TCP:127.1", "tcp6:[::1%lo]:1705", "udp:127.0.0.1:2705"] {
         let lab = Lab::new(1);
         let place = lab.place(1);
-        let managed = Managed::listening(&lab, &place);
+        let managed = NetSnmp::listening(&lab, &place);
         let _node = place.start_with(Program::Subject, &one_instance("/nonexistent"), &["-A", address]);
         // A trap, because snmpd 5.9 does not forward requests over UDP.
         lab.wait(LIMIT, address, || managed.traps().contains("\"web\""));
@@ -335,7 +330,7 @@ fn the_master_agent_is_reached_by_every_transport() {
 fn rfc_rows_show_the_configured_priority_under_their_ifindex_after_a_reload() {
     let lab = Lab::new(1);
     let place = lab.place(1);
-    let managed = Managed::listening(&lab, &place);
+    let managed = NetSnmp::listening(&lab, &place);
     let configuration = |priority: u8| {
         format!(
             "global_defs {{\nenable_snmp_vrrp\nenable_snmp_rfcv2\nenable_snmp_rfcv3\nsnmp_socket {}\n}}\n\
@@ -344,12 +339,12 @@ fn rfc_rows_show_the_configured_priority_under_their_ifindex_after_a_reload() {
             managed.socket()
         )
     };
-    let link = place.ask("-o link show eth0");
+    let link = place.ip_output("-o link show eth0");
     let ifindex = link.split(':').next().unwrap();
     let assert_rows = |priority: u8| {
         let effective = format!("INTEGER: {}", priority + 7);
         lab.wait(LIMIT, "the weight is applied", || {
-            managed.ask("snmpget", &format!("{KEEPALIVED}.2.3.1.8.1")).contains(&effective)
+            managed.query("snmpget", &format!("{KEEPALIVED}.2.3.1.8.1")).contains(&effective)
         });
         let v2 = BTreeMap::from([(format!(".{ifindex}.51"), format!("INTEGER: {priority}"))]);
         assert_eq!(managed.walk(".1.3.6.1.2.1.68.1.3.1.5"), v2);
@@ -358,14 +353,14 @@ fn rfc_rows_show_the_configured_priority_under_their_ifindex_after_a_reload() {
     };
     let node = place.start(Program::Subject, &configuration(100));
     assert_rows(100);
-    node.rewrite(&configuration(120));
+    node.write_configuration(&configuration(120));
     node.signal(Signal::SIGHUP);
-    lab.wait(LIMIT, "the reload completes", || node.said("Reload complete") == 1);
+    lab.wait(LIMIT, "the reload completes", || node.count_log("Reload complete") == 1);
     assert_rows(120);
 }
 
 /// `KIND NAME STATE` for each trap of an instance or sync group so far.
-fn state_traps(managed: &Managed<'_>) -> Vec<String> {
+fn state_traps(managed: &NetSnmp<'_>) -> Vec<String> {
     let summary = |line: &str| {
         let mut fields = line.split_once(&format!("OID: {KEEPALIVED}.2.10.0."))?.1.split('\t');
         let kind = if fields.next()? == "1" { "group" } else { "instance" };
@@ -379,7 +374,7 @@ fn state_traps(managed: &Managed<'_>) -> Vec<String> {
 fn reloads_and_shutdown_send_the_traps_of_keepalived() {
     let lab = Lab::new(1);
     let place = lab.place(1);
-    let managed = Managed::listening(&lab, &place);
+    let managed = NetSnmp::listening(&lab, &place);
     let configuration = |instances: &[(&str, u8, &str)]| {
         let blocks = instances.iter().map(|(name, vrid, more)| {
             format!(
@@ -410,7 +405,7 @@ fn reloads_and_shutdown_send_the_traps_of_keepalived() {
         seen += expected.len();
     };
 
-    node.rewrite(&configuration(&[("b", 51, ""), ("a", 52, faulty), ("e", 55, ""), x, y]));
+    node.write_configuration(&configuration(&[("b", 51, ""), ("a", 52, faulty), ("e", 55, ""), x, y]));
     node.signal(Signal::SIGHUP);
     expect(&["instance c 3", "instance d 6", "instance e 1", "instance e 2"]);
     let states: Vec<_> = managed.walk(&format!("{KEEPALIVED}.2.3.1.4")).into_values().collect();

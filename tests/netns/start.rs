@@ -84,7 +84,7 @@ fn a_daemon_without_hooks_stops_within_half_a_second() {
     differs("a_daemon_without_hooks_stops_within_half_a_second", || {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Subject, &Protocol::V3.configuration(1, HIGH, &[]));
-        lab.wait(Duration::from_secs(5), "the process runs", || node.said("Entering BACKUP STATE") == 1);
+        lab.wait(Duration::from_secs(5), "the process runs", || node.count_log("Entering BACKUP STATE") == 1);
         let reported = Instant::now();
         node.stop(Duration::from_secs(8));
         assert!(reported.elapsed() < Duration::from_millis(500), "{:?}", reported.elapsed());

@@ -5,7 +5,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
@@ -25,28 +25,27 @@ fn status_and_why_report_the_master_and_the_reason() {
     differs("status_and_why_report_the_master_and_the_reason", || {
         let lab = Lab::new(2);
         let first = lab.place(1).start(Program::Subject, &configuration(150));
-        lab.wait(LIMIT, "node 1 holds the VIP", || first.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address("10.0.0.100/24"));
         let second = lab.place(2).start(Program::Subject, &configuration(100));
-        lab.wait(LIMIT, "node 2 runs", || second.said("Startup complete") > 0);
-        assert_eq!(ask(&second, &["wait", "web", "served"]).0, Some(0));
-        let (status, output) = ask(&second, &["status"]);
+        lab.wait(LIMIT, "node 2 runs", || second.count_log("Startup complete") > 0);
+        assert_eq!(run_command(&second, &["wait", "web", "served"]).0, Some(0));
+        let (status, output) = run_command(&second, &["status"]);
         assert_eq!(status, Some(0));
         assert!(output.contains("10.0.0.1 (150)"), "{output}");
         first.signal(Signal::SIGTERM);
-        assert_eq!(ask(&second, &["wait", "web", "master"]).0, Some(0));
-        let (_, output) = ask(&second, &["why", "web"]);
+        assert_eq!(run_command(&second, &["wait", "web", "master"]).0, Some(0));
+        let (_, output) = run_command(&second, &["why", "web"]);
         assert!(output.contains("BACKUP -> MASTER  release  10.0.0.1 gave the address up"), "{output}");
-        assert_eq!(ask(&second, &["wait", "web", "backup", "--timeout", "0.3"]).0, Some(1));
-        assert_eq!(ask(&second, &["status", "wbe"]).0, Some(2));
-        assert_eq!(ask(&second, &["status", "--check", "--expect", "web=backup"]).0, Some(2));
+        assert_eq!(run_command(&second, &["wait", "web", "backup", "--timeout", "0.3"]).0, Some(1));
+        assert_eq!(run_command(&second, &["status", "wbe"]).0, Some(2));
+        assert_eq!(run_command(&second, &["status", "--check", "--expect", "web=backup"]).0, Some(2));
         second.kill();
-        assert_eq!(ask(&second, &["status"]).0, Some(3), "the daemon is not running");
+        assert_eq!(run_command(&second, &["status"]).0, Some(3), "the daemon is not running");
     });
 }
 
 /// Returns how many control processes have been started, and the PID of the last one.
-//=> control_processes
-fn answering(node: &Node) -> (usize, Option<Pid>) {
+fn control_processes(node: &Node) -> (usize, Option<Pid>) {
     let log = node.log();
     let pids: Vec<&str> =
         log.lines().filter_map(|line| line.split_once(CONTROL_STARTED).map(|(_, pid)| pid)).collect();
@@ -58,22 +57,24 @@ fn the_control_process_runs_on_demand_and_knows_the_history() {
     differs("the_control_process_runs_on_demand_and_knows_the_history", || {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &configuration(100));
-        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
-        node.rewrite("vrrp_instance web {");
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
+        node.write_configuration("vrrp_instance web {");
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the configuration is rejected", || node.said("the old one stays in force") == 1);
-        assert_eq!(answering(&node).0, 0, "no control process runs before the first request");
-        let (status, output) = ask(&node, &["why", "web"]);
+        lab.wait(LIMIT, "the configuration is rejected", || {
+            node.count_log("the old one stays in force") == 1
+        });
+        assert_eq!(control_processes(&node).0, 0, "no control process runs before the first request");
+        let (status, output) = run_command(&node, &["why", "web"]);
         assert_eq!(status, Some(0), "{output}");
         assert!(output.contains("BACKUP -> MASTER  silence"), "{output}");
-        assert!(ask(&node, &["status", "--json"]).1.contains("\"applied\":false"));
+        assert!(run_command(&node, &["status", "--json"]).1.contains("\"applied\":false"));
         node.assert_logged(CONTROL_STARTED, 1);
-        let (_, pid) = answering(&node);
+        let (_, pid) = control_processes(&node);
         let is_gone = || kill(pid.unwrap(), None).is_err();
         lab.wait(Duration::from_secs(100), "the idle control process exits", is_gone);
-        assert_eq!(ask(&node, &["status"]).0, Some(0));
+        assert_eq!(run_command(&node, &["status"]).0, Some(0));
         node.assert_logged(CONTROL_STARTED, 2);
-        assert_eq!(node.said("ended unexpectedly"), 0);
+        assert_eq!(node.count_log("ended unexpectedly"), 0);
     });
 }
 
@@ -82,15 +83,15 @@ fn a_dead_control_process_costs_nothing_and_has_a_successor() {
     differs("a_dead_control_process_costs_nothing_and_has_a_successor", || {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &configuration(100));
-        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         // Seven crashes are more than the supervisor restarts without a backoff.
         for deaths in 1..=7 {
-            let answers = || ask(&node, &["status"]).0 == Some(0);
+            let answers = || run_command(&node, &["status"]).0 == Some(0);
             lab.wait(LIMIT, "status requests are answered", answers);
             node.assert_logged(CONTROL_STARTED, deaths);
-            let (_, pid) = answering(&node);
+            let (_, pid) = control_processes(&node);
             kill(pid.unwrap(), Signal::SIGKILL).unwrap();
-            lab.wait(LIMIT, "the crash is logged", || node.said("ended unexpectedly") == deaths);
+            lab.wait(LIMIT, "the crash is logged", || node.count_log("ended unexpectedly") == deaths);
         }
         node.assert_logged("Entering", 2);
     });
@@ -103,18 +104,18 @@ fn with_dbus_the_control_process_always_runs() {
         let reported = configuration(100).replace("vrrp_version 3", "vrrp_version 3\nenable_dbus");
         let node = lab.place(1).start(Program::Subject, &reported);
         for deaths in 1..=7 {
-            lab.wait(LIMIT, "a control process runs", || answering(&node).0 == deaths);
-            kill(answering(&node).1.unwrap(), Signal::SIGKILL).unwrap();
-            lab.wait(LIMIT, "the crash is logged", || node.said("ended unexpectedly") == deaths);
+            lab.wait(LIMIT, "a control process runs", || control_processes(&node).0 == deaths);
+            kill(control_processes(&node).1.unwrap(), Signal::SIGKILL).unwrap();
+            lab.wait(LIMIT, "the crash is logged", || node.count_log("ended unexpectedly") == deaths);
         }
-        lab.wait(LIMIT, "a new control process runs", || answering(&node).0 == 8);
-        node.rewrite(&reported.replace("vrrp_version 3", "vrrp_version 3\n@vrrpd control off"));
+        lab.wait(LIMIT, "a new control process runs", || control_processes(&node).0 == 8);
+        node.write_configuration(&reported.replace("vrrp_version 3", "vrrp_version 3\n@vrrpd control off"));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "a control process runs without a socket", || answering(&node).0 == 9);
-        assert_eq!(ask(&node, &["status"]).0, Some(3));
+        lab.wait(LIMIT, "a control process runs without a socket", || control_processes(&node).0 == 9);
+        assert_eq!(run_command(&node, &["status"]).0, Some(3));
         assert!(node.stop(LIMIT).success());
         lab.wait(LIMIT, "the control process has exited", || {
-            kill(answering(&node).1.unwrap(), None).is_err()
+            kill(control_processes(&node).1.unwrap(), None).is_err()
         });
     });
 }
@@ -125,21 +126,23 @@ fn a_disabled_or_impossible_control_socket_does_not_affect_vrrp() {
         let lab = Lab::new(1);
         let off = configuration(100).replace("vrrp_version 3", "vrrp_version 3\n@vrrpd control off");
         let node = lab.place(1).start(Program::Subject, &off);
-        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         assert!(!node.directory().join("vrrp.pid.d").exists());
-        assert_eq!(ask(&node, &["status"]).0, Some(3));
-        node.rewrite(&configuration(100));
+        assert_eq!(run_command(&node, &["status"]).0, Some(3));
+        node.write_configuration(&configuration(100));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "status requests work after a reload", || ask(&node, &["status"]).0 == Some(0));
+        lab.wait(LIMIT, "status requests work after a reload", || {
+            run_command(&node, &["status"]).0 == Some(0)
+        });
         assert!(node.stop(LIMIT).success());
         assert!(!node.directory().join("vrrp.pid.d").exists(), "nothing is left");
         drop(node);
         // A regular file occupies the path of the socket directory.
         let by = ["sh", "-c", "touch $TMPDIR/vrrp.pid.d; exec \"$@\"", "sh"];
-        let node = lab.place(1).start_by(&by, Program::Subject, &configuration(100));
-        lab.wait(LIMIT, "the node still holds the VIP", || node.has("10.0.0.100/24"));
+        let node = lab.place(1).start_wrapped(&by, Program::Subject, &configuration(100));
+        lab.wait(LIMIT, "the node still holds the VIP", || node.has_address("10.0.0.100/24"));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the reload completes", || node.said("Reload complete") == 1);
+        lab.wait(LIMIT, "the reload completes", || node.count_log("Reload complete") == 1);
         node.assert_logged("cannot listen for status requests", 1);
     });
 }

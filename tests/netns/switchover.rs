@@ -8,7 +8,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::pair::{Pair, SubjectIs};
@@ -20,7 +20,7 @@ const LIMIT: Duration = Duration::from_secs(10);
 fn unanswered(lab: &Lab, protocol: Protocol, work: impl FnOnce()) -> u32 {
     lab.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
     // Resolve the address first, or the first pings would wait for that.
-    assert!(lab.whose_is(protocol.bare_vip()).is_some());
+    assert!(lab.resolve_mac(protocol.bare_vip()).is_some());
     let mut ping = Command::new("ping");
     ping.args(["-q", "-i", "0.001", protocol.bare_vip()]).stdout(Stdio::piped());
     let ping = lab.bridge.inside(move || ping.spawn()).expect("ping of iputils is needed");
@@ -43,23 +43,27 @@ fn pair(protocol: Protocol, lines: &[&str]) -> Pair {
 fn there_and_back(protocol: Protocol) {
     let (pair, vip) = (pair(protocol, &[]), protocol.vip());
     let lost = unanswered(&pair.lab, protocol, || {
-        let (status, output) = ask(&pair.master, &["switchover", "VI_1"]);
+        let (status, output) = run_command(&pair.master, &["switchover", "VI_1"]);
         assert_eq!(status, Some(0), "{output}");
         assert!(output.contains("the address was served throughout"), "{output}");
-        pair.lab.wait(LIMIT, "node 2 holds the VIP alone", || pair.backup.has(vip) && !pair.master.has(vip));
-        let (status, output) = ask(&pair.master, &["switchover", "VI_1"]);
+        pair.lab.wait(LIMIT, "node 2 holds the VIP alone", || {
+            pair.backup.has_address(vip) && !pair.master.has_address(vip)
+        });
+        let (status, output) = run_command(&pair.master, &["switchover", "VI_1"]);
         assert_eq!(status, Some(1), "{output}");
         assert!(output.contains("run this there"), "{output}");
-        let stays = || pair.backup.has(vip) && !pair.master.has(vip);
-        pair.lab.holds(protocol.master_down(HIGH) * 2, "the VIP stays on the peer", stays);
-        assert!(ask(&pair.master, &["status"]).1.contains("held after a switchover"));
-        let (status, output) = ask(&pair.master, &["switchover", "--back", "VI_1"]);
+        let stays = || pair.backup.has_address(vip) && !pair.master.has_address(vip);
+        pair.lab.assert_holds(protocol.master_down(HIGH) * 2, "the VIP stays on the peer", stays);
+        assert!(run_command(&pair.master, &["status"]).1.contains("held after a switchover"));
+        let (status, output) = run_command(&pair.master, &["switchover", "--back", "VI_1"]);
         assert_eq!((status, output.as_str()), (Some(0), "this node serves VI_1\n"));
-        pair.lab.wait(LIMIT, "node 1 holds the VIP alone", || pair.master.has(vip) && !pair.backup.has(vip));
+        pair.lab.wait(LIMIT, "node 1 holds the VIP alone", || {
+            pair.master.has_address(vip) && !pair.backup.has_address(vip)
+        });
     });
     // Only the few pings are lost that were sent before the client learnt the new MAC address.
     assert!(lost < 50, "{lost} questions without an answer");
-    let lowest = pair.judged_frames().of(1).filter(|advert| advert.priority == 1).count();
+    let lowest = pair.validated_frames().of(1).filter(|advert| advert.priority == 1).count();
     assert!(lowest >= 2, "{lowest} adverts with the lowest priority");
 }
 
@@ -84,17 +88,19 @@ fn peers_that_never_preempt_get_a_release_and_take_over_within_an_interval() {
         let protocol = Protocol::V2;
         let (pair, vip) = (pair(protocol, &["state BACKUP", "nopreempt"]), protocol.vip());
         let lost = unanswered(&pair.lab, protocol, || {
-            let (status, output) = ask(&pair.master, &["switchover", "VI_1"]);
+            let (status, output) = run_command(&pair.master, &["switchover", "VI_1"]);
             assert_eq!(status, Some(0), "{output}");
             assert!(output.contains("nobody did for 0."), "{output}");
-            pair.lab.wait(LIMIT, "node 2 holds the VIP", || pair.backup.has(vip) && !pair.master.has(vip));
+            pair.lab.wait(LIMIT, "node 2 holds the VIP", || {
+                pair.backup.has_address(vip) && !pair.master.has_address(vip)
+            });
         });
         assert!(lost < 1000, "{lost} questions without an answer");
         pair.backup.kill();
-        pair.lab.wait(LIMIT, "node 1 holds the VIP again", || pair.master.has(vip));
-        let (status, output) = ask(&pair.master, &["switchover", "VI_1"]);
+        pair.lab.wait(LIMIT, "node 1 holds the VIP again", || pair.master.has_address(vip));
+        let (status, output) = run_command(&pair.master, &["switchover", "VI_1"]);
         assert_eq!(status, Some(1), "{output}");
         assert!(output.contains("no node took over"), "{output}");
-        pair.lab.wait(LIMIT, "without a peer, node 1 keeps the VIP", || pair.master.has(vip));
+        pair.lab.wait(LIMIT, "without a peer, node 1 keeps the VIP", || pair.master.has_address(vip));
     });
 }

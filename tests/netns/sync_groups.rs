@@ -57,7 +57,7 @@ impl Groups {
         let master = lab.place(1).start(one, &configuration(HIGH, blocks, of_group));
         lab.wait(LIMIT, "node 1 is MASTER on both links", || has_both(&master));
         let backup = lab.place(2).start(two, &configuration(LOW, "", ""));
-        let entered = || backup.said("Entering BACKUP STATE") == 2;
+        let entered = || backup.count_log("Entering BACKUP STATE") == 2;
         lab.wait(LIMIT, "both members of node 2 are BACKUP", entered);
         Self { master, backup, lab }
     }
@@ -90,16 +90,16 @@ fn configuration(priority: u8, blocks: &str, of_group: &str) -> String {
 }
 
 fn has_both(node: &Node) -> bool {
-    node.has(FIRST) && node.has(SECOND)
+    node.has_address(FIRST) && node.has_address(SECOND)
 }
 
 fn has_none(node: &Node) -> bool {
-    !node.has(FIRST) && !node.has(SECOND)
+    !node.has_address(FIRST) && !node.has_address(SECOND)
 }
 
 fn lose_one_link(subject: SubjectIs) {
     let groups = Groups::settled(subject, "", "");
-    let faults = groups.master.said("Entering FAULT STATE");
+    let faults = groups.master.count_log("Entering FAULT STATE");
     groups.master.place().unplug_second();
     groups.moved(Protocol::V3.master_down(LOW) + SLACK);
     groups.master.assert_logged("Entering FAULT STATE", faults + 2);
@@ -134,7 +134,7 @@ fn the_notify_scripts_of_a_group_run_for_each_state() {
     let hook = executable(directory.path(), "hook", &format!("echo \"$@\" >> {}", log.display()));
     let lines = format!("notify \"{0} any\"\n notify_master \"{0} master\"", hook.display());
     let groups = Groups::settled(SubjectIs::Master, "", &lines);
-    let count = |text: &str| said(&log).iter().filter(|line| *line == text).count();
+    let count = |text: &str| read_lines(&log).iter().filter(|line| *line == text).count();
     groups.lab.wait(LIMIT, "the notify scripts of MASTER ran", || {
         count("any GROUP G MASTER 0") == 1 && count("master") == 1
     });
@@ -144,12 +144,11 @@ fn the_notify_scripts_of_a_group_run_for_each_state() {
     groups.lab.wait(LIMIT, "the notify scripts of MASTER ran again", || count("any GROUP G MASTER 0") == 2);
     groups.master.stop(Duration::from_secs(8));
     groups.lab.wait(LIMIT, "the notify script of STOP ran", || count("any GROUP G STOP 0") == 1);
-    let states: Vec<String> = said(&log).into_iter().filter(|line| line.starts_with("any")).collect();
+    let states: Vec<String> = read_lines(&log).into_iter().filter(|line| line.starts_with("any")).collect();
     let wanted = ["BACKUP", "MASTER", "FAULT", "BACKUP", "MASTER", "STOP"];
     assert_eq!(states, wanted.map(|state| format!("any GROUP G {state} 0")));
 }
 
-//=> read_lines
-fn said(log: &Path) -> Vec<String> {
+fn read_lines(log: &Path) -> Vec<String> {
     fs::read_to_string(log).unwrap_or_default().lines().map(str::to_owned).collect()
 }

@@ -50,7 +50,7 @@ fn systemd_is_notified_of_every_step_and_gets_watchdog_pings() {
             panic!("no {wanted}");
         };
         let socket_word = format!("NOTIFY_SOCKET={}", path.display());
-        let node = lab.place(1).start_by(
+        let node = lab.place(1).start_wrapped(
             &["env", &socket_word, "WATCHDOG_USEC=1000000"],
             Program::Subject,
             &owner(&[]),
@@ -81,8 +81,8 @@ fn the_first_process_of_a_container_leaves_no_zombies() {
     let hook = executable(directory.path(), "hook", &format!("(sleep 0.2; touch {}) &", done.display()));
     let line = format!("notify_master {}", hook.display());
     let container = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"];
-    let node = lab.place(1).start_by(&container, Program::Subject, &owner(&[&line]));
-    lab.wait(LIMIT, "the notify script has run", || node.has(VIP) && done.exists());
+    let node = lab.place(1).start_wrapped(&container, Program::Subject, &owner(&[&line]));
+    lab.wait(LIMIT, "the notify script has run", || node.has_address(VIP) && done.exists());
     let zombies = || {
         let inside = lab.place(1).namespace().processes();
         inside.iter().filter(|pid| status(**pid, "State").starts_with('Z')).count()
@@ -95,7 +95,7 @@ fn the_first_process_of_a_container_leaves_no_zombies() {
     kill(*all.iter().find(is_first).unwrap(), Signal::SIGTERM).unwrap();
     lab.wait(LIMIT, "the container ends", || node.exit_status().is_some());
     assert!(node.exit_status().unwrap().success());
-    assert!(!node.has(VIP));
+    assert!(!node.has_address(VIP));
 }
 
 #[test]
@@ -105,19 +105,22 @@ fn the_worker_keeps_the_privileges_that_its_configuration_needs() {
         const AND_KILL: &str = "0000000000003020";
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &owner(&["notify_master /bin/true"]));
-        lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
         let first = node.worker().unwrap();
         assert_eq!(status(first, "CapEff"), NET_ADMIN_AND_RAW);
         assert_eq!(status(first, "CapPrm"), NET_ADMIN_AND_RAW);
 
         // Killing another user's script needs `CAP_KILL`, so the worker is replaced without a failover.
         let check = "vrrp_script other {\n script /bin/true\n user nobody\n}\n";
-        node.rewrite(&format!("{check}{}", owner(&["track_script {\n other\n}", "notify_master /bin/true"])));
+        node.write_configuration(&format!(
+            "{check}{}",
+            owner(&["track_script {\n other\n}", "notify_master /bin/true"])
+        ));
         node.signal(Signal::SIGHUP);
         let can = || node.worker().is_some_and(|worker| status(worker, "CapEff") == AND_KILL);
         lab.wait(LIMIT, "the worker can kill processes of others", can);
-        lab.holds(Duration::from_secs(1), "the node holds the VIP", || node.has(VIP));
-        assert_eq!(node.place().times_removed(VIP), 0);
+        lab.assert_holds(Duration::from_secs(1), "the node holds the VIP", || node.has_address(VIP));
+        assert_eq!(node.place().count_removals(VIP), 0);
     });
 }
 
@@ -136,11 +139,11 @@ fn two_capabilities_are_enough_without_root() {
         caps,
     ];
     let text = owner(&[]).replace("script_user root", "script_user nobody nogroup");
-    let node = lab.place(1).start_by(&by, Program::Subject, &text);
-    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
+    let node = lab.place(1).start_wrapped(&by, Program::Subject, &text);
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     assert_eq!(status(node.worker().unwrap(), "Uid").split_whitespace().next(), Some("65534"));
     assert!(node.stop(LIMIT).success());
-    assert!(!node.has(VIP));
+    assert!(!node.has_address(VIP));
 }
 
 #[test]
@@ -148,12 +151,12 @@ fn an_idle_daemon_wakes_up_twice_a_second_at_most() {
     const SPAN: Duration = Duration::from_secs(10);
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &owner(&[]));
-    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     // Let the startup and the delayed announcements pass.
-    lab.holds(Duration::from_secs(7), "the node holds the VIP", || node.has(VIP));
+    lab.assert_holds(Duration::from_secs(7), "the node holds the VIP", || node.has_address(VIP));
     let wake_ups = || [node.supervisor(), node.worker().unwrap()].map(switches).iter().sum::<u64>();
     let before = wake_ups();
-    lab.holds(SPAN, "the node holds the VIP", || node.has(VIP));
+    lab.assert_holds(SPAN, "the node holds the VIP", || node.has_address(VIP));
     let seen = wake_ups() - before;
     assert!(seen <= 2 * SPAN.as_secs(), "{seen} wake-ups in {SPAN:?}");
 }
@@ -173,7 +176,7 @@ fn switches(pid: Pid) -> u64 {
 fn a_second_daemon_with_the_same_pid_file_changes_nothing() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &owner(&[]));
-    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     let pid = |file: &str| node.directory().join(file).display().to_string();
     let (parent, vrrp) = (pid("parent.pid"), pid("vrrp.pid"));
     let before = fs::read_to_string(&vrrp).unwrap();
@@ -182,7 +185,7 @@ fn a_second_daemon_with_the_same_pid_file_changes_nothing() {
     assert_eq!(ended, Some(0), "{output}");
     assert!(output.contains("daemon is already running"), "{output}");
     assert_eq!(fs::read_to_string(&vrrp).unwrap(), before);
-    assert!(node.has(VIP));
+    assert!(node.has_address(VIP));
 }
 
 /// Older keepalived versions, which most hosts still run, do not lock their pid files.
@@ -199,14 +202,14 @@ fn a_keepalived_that_holds_no_lock_is_left_alone() {
         fs::write(&files[0], &text).unwrap();
         let options = ["-p", &files[0], "-r", &files[1]];
         let (ended, output) = lab.place(1).run_beside(Program::Subject, &owner(&[]), &options);
-        let untouched = fs::read_to_string(&files[0]).unwrap() == text && !lab.place(1).has(VIP);
+        let untouched = fs::read_to_string(&files[0]).unwrap() == text && !lab.place(1).has_address(VIP);
         other.kill().unwrap();
         other.wait().unwrap();
         assert_eq!(ended, Some(0), "{output}");
         assert!(output.contains("daemon is already running") && untouched, "{output}");
         // The stale pid file of a killed keepalived does not prevent a start.
         let node = lab.place(1).start_with(Program::Subject, &owner(&[]), &options);
-        lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     });
 }
 
@@ -218,7 +221,7 @@ fn a_pid_file_that_cannot_be_written_ends_the_start_and_is_named() {
             lab.place(1).run(Program::Subject, &owner(&[]), &["-p", "/proc/none/parent.pid"]);
         assert_eq!(ended, Some(1), "{output}");
         assert!(output.contains("/proc/none/parent.pid"), "{output}");
-        assert!(!lab.place(1).has(VIP));
+        assert!(!lab.place(1).has_address(VIP));
     });
 }
 
@@ -231,7 +234,7 @@ fn a_forking_daemon_runs_when_its_foreground_process_exits() {
     let (reported, output) = lab.place(1).start_daemon(Program::Subject, &owner(&[]), &["-p", &path]);
     assert_eq!(reported, Some(0), "{output}");
     let daemon: i32 = fs::read_to_string(&pid).unwrap().trim().parse().unwrap();
-    lab.wait(LIMIT, "the node holds the VIP", || lab.place(1).has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || lab.place(1).has_address(VIP));
     kill(Pid::from_raw(daemon), Signal::SIGTERM).unwrap();
-    lab.wait(LIMIT, "the daemon exits", || !pid.exists() && !lab.place(1).has(VIP));
+    lab.wait(LIMIT, "the daemon exits", || !pid.exists() && !lab.place(1).has_address(VIP));
 }

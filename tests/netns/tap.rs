@@ -20,13 +20,12 @@ const RECEIVE_BUFFER: usize = 8 << 20;
 /// A packet socket that records every frame that the bridge receives or sends.
 pub(crate) struct Tap {
     socket: OwnedFd,
-    frames: RefCell<Vec<Seen>>,
+    frames: RefCell<Vec<Frame>>,
 }
 
 /// A captured frame with its kernel timestamp, since the Unix epoch.
 #[derive(Clone, Debug)]
-//=> Frame
-pub(crate) struct Seen {
+pub(crate) struct Frame {
     pub(crate) at: Duration,
     pub(crate) bytes: Vec<u8>,
 }
@@ -56,13 +55,12 @@ impl Tap {
 
     /// Returns the IPv4 frames captured so far, in order.
     pub(crate) fn frames(&self) -> Vec<Vec<u8>> {
-        let is_ipv4 = |frame: &Seen| frame.bytes.len() > 42 && frame.bytes[12..14] == [8, 0];
-        self.seen(is_ipv4).into_iter().map(|frame| frame.bytes).collect()
+        let is_ipv4 = |frame: &Frame| frame.bytes.len() > 42 && frame.bytes[12..14] == [8, 0];
+        self.filter(is_ipv4).into_iter().map(|frame| frame.bytes).collect()
     }
 
     /// Returns the frames captured so far that `wanted` accepts, in order.
-    //=> filter
-    pub(crate) fn seen(&self, wanted: impl Fn(&Seen) -> bool) -> Vec<Seen> {
+    pub(crate) fn filter(&self, wanted: impl Fn(&Frame) -> bool) -> Vec<Frame> {
         self.read();
         self.frames.borrow().iter().filter(|frame| wanted(frame)).cloned().collect()
     }
@@ -79,7 +77,7 @@ impl Tap {
                 Err(error) => panic!("tap: {error}"),
             };
             let at = at.expect("the kernel provides a timestamp");
-            self.frames.borrow_mut().push(Seen { at, bytes: buffer[..len].to_vec() });
+            self.frames.borrow_mut().push(Frame { at, bytes: buffer[..len].to_vec() });
         }
     }
 }

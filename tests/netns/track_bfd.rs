@@ -34,19 +34,21 @@ impl Watching {
         let lab = Lab::new(3);
         let router = lab.place(3).start(Program::Peer, &session("to1", 1));
         let ours = lab.place(1).start(Program::Subject, &format!("{}{ours}", session("up", 3)));
-        lab.wait(LIMIT, "node 1 holds the VIP", || ours.has(VIP));
+        lab.wait(LIMIT, "node 1 holds the VIP", || ours.has_address(VIP));
         let other = lab.place(2).start(Program::Peer, &Protocol::V3.configuration(2, LOW, &[]));
-        lab.wait(LIMIT, "node 2 is there", || other.said("Entering BACKUP STATE") > 0);
+        lab.wait(LIMIT, "node 2 is there", || other.count_log("Entering BACKUP STATE") > 0);
         Self { ours, other, router, lab }
     }
 
     /// Kills and restarts the BFD neighbor, and asserts that the VIP moves to node 2 and back.
     fn follows_the_router(&self) {
         self.router.kill();
-        self.lab.wait(DETECTION, "node 2 holds the VIP", || self.other.has(VIP) && !self.ours.has(VIP));
+        self.lab.wait(DETECTION, "node 2 holds the VIP", || {
+            self.other.has_address(VIP) && !self.ours.has_address(VIP)
+        });
         self.ours.assert_logged("VRRP_Instance(VI_1) Tracked BFD instance up is DOWN", 1);
         restart_killed_peer(&self.router);
-        let is_back = || self.ours.has(VIP) && !self.other.has(VIP);
+        let is_back = || self.ours.has_address(VIP) && !self.other.has_address(VIP);
         self.lab.wait(LIMIT, "node 1 alone holds the VIP again", is_back);
         self.ours.assert_logged("VRRP_Instance(VI_1) Tracked BFD instance up is UP", 2);
     }
@@ -56,7 +58,7 @@ impl Watching {
 fn a_session_that_is_lost_is_a_fault_and_the_address_moves_at_once() {
     let tracks = Protocol::V3.configuration(1, HIGH, &["track_bfd {", "up", "}"]);
     let watching = Watching::settled(&tracks);
-    let faults = watching.ours.said("(VI_1) Entering FAULT STATE");
+    let faults = watching.ours.count_log("(VI_1) Entering FAULT STATE");
     watching.follows_the_router();
     watching.ours.assert_logged("(VI_1) Entering FAULT STATE", faults + 1);
 }
@@ -66,7 +68,7 @@ fn a_session_with_a_weight_lowers_the_priority_below_that_of_the_other_node() {
     let tracks = Protocol::V3.configuration(1, HIGH, &["track_bfd {", "up weight -150", "}"]);
     let watching = Watching::settled(&tracks);
     watching.follows_the_router();
-    assert_eq!(watching.ours.said("(VI_1) Entering FAULT STATE"), 0);
+    assert_eq!(watching.ours.count_log("(VI_1) Entering FAULT STATE"), 0);
     watching.ours.wait_for_log("(VI_1) Changing effective priority from 200 to 50");
 }
 
@@ -83,7 +85,7 @@ fn a_session_of_a_sync_group_takes_all_members_along() {
     watching.follows_the_router();
     let fault = "VRRP_Group(G) Syncing instances to FAULT state";
     watching.ours.assert_logged(fault, 1);
-    let both = || watching.ours.has(VIP) && watching.ours.has("10.0.0.101/24");
+    let both = || watching.ours.has_address(VIP) && watching.ours.has_address("10.0.0.101/24");
     watching.lab.wait(LIMIT, "both are back", both);
 }
 
@@ -96,19 +98,24 @@ fn no_address_moves_because_a_process_that_knows_of_sessions_is_replaced() {
         for tracks in [fault, Protocol::V3.configuration(1, 50, &weight)] {
             let watching = Watching::settled(&tracks);
             let Watching { ours, other, lab, .. } = &watching;
-            let reported =
-                || (ours.said("is DOWN"), ours.said("Entering FAULT"), other.said("Entering MASTER"));
+            let reported = || {
+                (
+                    ours.count_log("is DOWN"),
+                    ours.count_log("Entering FAULT"),
+                    other.count_log("Entering MASTER"),
+                )
+            };
             let before = reported();
             let dead = ours.worker().unwrap();
             kill(dead, Signal::SIGKILL).unwrap();
             lab.wait(LIMIT, "another worker", || ours.worker().is_some_and(|worker| worker != dead));
-            lab.holds(Protocol::V3.master_down(LOW) * 2, "node 1 holds the VIP", || {
-                ours.has(VIP) && reported() == before
+            lab.assert_holds(Protocol::V3.master_down(LOW) * 2, "node 1 holds the VIP", || {
+                ours.has_address(VIP) && reported() == before
             });
             ours.signal(Signal::SIGHUP);
-            lab.wait(LIMIT, "reloaded", || ours.said("Reload complete") > 0);
-            lab.holds(Protocol::V3.master_down(LOW) * 2, "node 1 holds the VIP", || {
-                ours.has(VIP) && reported() == before
+            lab.wait(LIMIT, "reloaded", || ours.count_log("Reload complete") > 0);
+            lab.assert_holds(Protocol::V3.master_down(LOW) * 2, "node 1 holds the VIP", || {
+                ours.has_address(VIP) && reported() == before
             });
         }
     });

@@ -27,16 +27,16 @@ fn a_fault(subject: SubjectIs) {
     let directory = TempDir::new().unwrap();
     let pair = pair_with_check(subject, directory.path(), 0);
     break_it(directory.path());
-    pair.lab.wait(LIMIT, "node 2 holds the VIP", || pair.backup.has("10.0.0.100/24"));
-    pair.lab.wait(LIMIT, "node 1 gave up", || !pair.master.has("10.0.0.100/24"));
+    pair.lab.wait(LIMIT, "node 2 holds the VIP", || pair.backup.has_address("10.0.0.100/24"));
+    pair.lab.wait(LIMIT, "node 1 gave up", || !pair.master.has_address("10.0.0.100/24"));
     pair.master.assert_logged("Entering FAULT STATE", 1);
 
     repair_it(directory.path());
-    let back = || pair.master.has("10.0.0.100/24") && !pair.backup.has("10.0.0.100/24");
+    let back = || pair.master.has_address("10.0.0.100/24") && !pair.backup.has_address("10.0.0.100/24");
     pair.lab.wait(LIMIT, "node 1 alone holds the VIP again", back);
     pair.master.assert_logged("now returning 1", 1);
     pair.master.assert_logged("now returning 0", 1);
-    let frames = pair.judged_frames();
+    let frames = pair.validated_frames();
     assert!(frames.of(1).any(|advert| advert.priority == 0), "node 1 resigned: {frames:#?}");
 }
 
@@ -54,14 +54,14 @@ fn a_weight(subject: SubjectIs) {
     let directory = TempDir::new().unwrap();
     let pair = pair_with_check(subject, directory.path(), -150);
     break_it(directory.path());
-    pair.lab.wait(LIMIT, "node 2 holds the VIP", || pair.backup.has("10.0.0.100/24"));
-    pair.lab.wait(LIMIT, "node 1 gave way", || !pair.master.has("10.0.0.100/24"));
-    assert_eq!(pair.master.said("Entering FAULT STATE"), 0);
+    pair.lab.wait(LIMIT, "node 2 holds the VIP", || pair.backup.has_address("10.0.0.100/24"));
+    pair.lab.wait(LIMIT, "node 1 gave way", || !pair.master.has_address("10.0.0.100/24"));
+    assert_eq!(pair.master.count_log("Entering FAULT STATE"), 0);
 
     repair_it(directory.path());
-    let back = || pair.master.has("10.0.0.100/24") && !pair.backup.has("10.0.0.100/24");
+    let back = || pair.master.has_address("10.0.0.100/24") && !pair.backup.has_address("10.0.0.100/24");
     pair.lab.wait(LIMIT, "node 1 alone holds the VIP again", back);
-    let frames = pair.judged_frames();
+    let frames = pair.validated_frames();
     let priorities: Vec<u8> = frames.of(1).map(|advert| advert.priority).collect();
     assert!(priorities.contains(&(HIGH - 150)), "the lowered priority is advertised: {priorities:?}");
     assert!(!priorities.contains(&0), "a weight is no reason to resign: {priorities:?}");

@@ -23,12 +23,12 @@ fn pair(subject: SubjectIs, blocks: &str, lines: &[&str]) -> Pair {
 }
 
 fn moves(pair: &Pair, limit: Duration) {
-    pair.lab.wait(limit, "node 2 holds the VIP", || pair.backup.has(VIP));
-    pair.lab.wait(limit, "node 1 gave way", || !pair.master.has(VIP));
+    pair.lab.wait(limit, "node 2 holds the VIP", || pair.backup.has_address(VIP));
+    pair.lab.wait(limit, "node 1 gave way", || !pair.master.has_address(VIP));
 }
 
 fn comes_back(pair: &Pair) {
-    let back = || pair.master.has(VIP) && !pair.backup.has(VIP);
+    let back = || pair.master.has_address(VIP) && !pair.backup.has_address(VIP);
     pair.lab.wait(LIMIT, "node 1 alone holds the VIP again", back);
 }
 
@@ -50,7 +50,7 @@ fn a_number_in_a_file_lowers_a_priority_however_it_is_written() {
     fs::write(&new, "0x96").unwrap();
     fs::rename(&new, &path).unwrap();
     moves(&pair, LIMIT);
-    let frames = pair.judged_frames();
+    let frames = pair.validated_frames();
     let priorities: Vec<u8> = frames.of(1).map(|advert| advert.priority).collect();
     assert!(priorities.contains(&(HIGH - 150)) && !priorities.contains(&0), "{priorities:?}");
 }
@@ -99,14 +99,14 @@ fn a_link_that_is_down_for_less_than_its_delay_is_not_down() {
     // The delay may be at most two advert intervals, which is 0.6 s here.
     let block = "interface_up_down_delays {\n eth0 0.5\n}";
     let pair = pair(SubjectIs::Master, block, &[]);
-    let faults = pair.master.said("Entering FAULT STATE");
+    let faults = pair.master.count_log("Entering FAULT STATE");
     pair.master.place().unplug();
     pair.master.place().plug();
-    let steady = || pair.master.has(VIP) && pair.master.said("Entering FAULT STATE") == faults;
-    pair.lab.holds(Protocol::V3.interval() * 2, "node 1 does not notice", steady);
+    let steady = || pair.master.has_address(VIP) && pair.master.count_log("Entering FAULT STATE") == faults;
+    pair.lab.assert_holds(Protocol::V3.interval() * 2, "node 1 does not notice", steady);
     pair.master.place().unplug();
     pair.lab.wait(Duration::from_millis(500) + SLACK, "node 1 is in FAULT", || {
-        pair.master.said("Entering FAULT STATE") > faults
+        pair.master.count_log("Entering FAULT STATE") > faults
     });
 }
 
@@ -115,8 +115,9 @@ fn a_link_that_is_polled_is_down_within_a_second_or_two() {
     let block = "linkbeat_interfaces {\n eth0 ETHTOOL\n}";
     let pair = pair(SubjectIs::Master, block, &[]);
     pair.master.place().unplug();
-    pair.lab.wait(LIMIT, "node 1 is in FAULT", || !pair.master.has(VIP));
+    pair.lab.wait(LIMIT, "node 1 is in FAULT", || !pair.master.has_address(VIP));
     pair.master.place().plug();
-    pair.lab
-        .wait(LIMIT, "node 1 alone holds the VIP again", || pair.master.has(VIP) && !pair.backup.has(VIP));
+    pair.lab.wait(LIMIT, "node 1 alone holds the VIP again", || {
+        pair.master.has_address(VIP) && !pair.backup.has_address(VIP)
+    });
 }

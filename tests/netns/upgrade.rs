@@ -7,10 +7,10 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::capture::Capture;
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
-use crate::pair::wait_until_serving;
+use crate::pair::wait_for_vip;
 use crate::protocol::{HIGH, LOW, Protocol};
 use crate::script::executable;
 
@@ -38,29 +38,29 @@ fn another_version_takes_over_and_the_peer_notices_nothing() {
     let lab = Lab::new(2);
     let capture = Capture::start(&lab);
     let master = lab.place(1).start_copy(&protocol.configuration(1, HIGH, &[]), &[]);
-    wait_until_serving(&lab, &master, protocol);
+    wait_for_vip(&lab, &master, protocol);
     let backup = lab.place(2).start(Program::Peer, &protocol.configuration(2, LOW, &[]));
-    lab.wait(LIMIT, "node 2 is BACKUP", || backup.said("Entering BACKUP STATE") > 0);
+    lab.wait(LIMIT, "node 2 is BACKUP", || backup.count_log("Entering BACKUP STATE") > 0);
     let (supervisor, worker) = (master.supervisor(), master.worker());
     install_next(&master);
-    let (status, output) = ask(&master, &["upgrade"]);
+    let (status, output) = run_command(&master, &["upgrade"]);
     assert_eq!((status, output), (Some(0), format!("{NEXT} serves; it was {VERSION}\n")));
     assert_ne!(master.worker(), worker, "another worker holds the VIP");
     assert_eq!(
         std::fs::read_to_string(master.directory().join("parent.pid")).unwrap(),
         format!("{supervisor}\n")
     );
-    let serves = || master.has("10.0.0.100/24") && backup.said("Entering MASTER STATE") == 0;
-    lab.holds(protocol.master_down(LOW), "node 1 holds the VIP, node 2 is BACKUP", serves);
-    assert_eq!(master.place().times_removed("10.0.0.100/24"), 0, "the address was never away");
+    let serves = || master.has_address("10.0.0.100/24") && backup.count_log("Entering MASTER STATE") == 0;
+    lab.assert_holds(protocol.master_down(LOW), "node 1 holds the VIP, node 2 is BACKUP", serves);
+    assert_eq!(master.place().count_removals("10.0.0.100/24"), 0, "the address was never away");
     let frames = capture.frames();
     frames.assert_valid(protocol);
     assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
     assert!(frames.longest_gap(1) < Duration::from_millis(1500), "{frames:#?}");
     assert!(frames.of(1).all(|advert| advert.priority != 0), "{frames:#?}");
-    assert_eq!(ask(&master, &["status"]).0, Some(0));
+    assert_eq!(run_command(&master, &["status"]).0, Some(0));
     assert!(master.stop(LIMIT).success());
-    lab.wait(LIMIT, "node 2 holds the VIP", || backup.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "node 2 holds the VIP", || backup.has_address("10.0.0.100/24"));
 }
 
 /// Shell commands that print an unusable binary, each with the error that `upgrade` must report.
@@ -82,10 +82,10 @@ fn a_program_that_cannot_take_over_changes_nothing() {
     let lab = Lab::new(1);
     let configuration = Protocol::V3.configuration(1, HIGH, &[]);
     let node = lab.place(1).start_copy(&configuration, &[]);
-    wait_until_serving(&lab, &node, Protocol::V3);
+    wait_for_vip(&lab, &node, Protocol::V3);
     let worker = node.worker();
     let keeps = |what: &str, why: &str| {
-        let (status, output) = ask(&node, &["upgrade"]);
+        let (status, output) = run_command(&node, &["upgrade"]);
         assert_eq!(status, Some(1), "{what}: {output}");
         assert!(
             output.contains(why) && output.ends_with(&format!("{VERSION} goes on\n")),
@@ -94,21 +94,21 @@ fn a_program_that_cannot_take_over_changes_nothing() {
         assert_eq!(node.worker(), worker, "{what}: the worker keeps the VIP");
     };
     for (program, why) in UNUSABLE {
-        node.keep_program();
+        node.save_binary();
         install(&node, program);
         keeps(program, why);
-        node.put_program_back();
+        node.restore_binary();
     }
     for (file, why) in [
         ("vrrp_instance web {\n".to_owned(), "daemon.conf:1:1: error:"),
         (format!("instance other\n{configuration}"), "cannot be changed by a reload"),
     ] {
-        node.rewrite(&file);
+        node.write_configuration(&file);
         keeps(&file, why);
     }
-    node.rewrite(&configuration);
-    assert_eq!(ask(&node, &["upgrade"]).0, Some(0));
-    assert_eq!(node.place().times_removed("10.0.0.100/24"), 0, "the address was never away");
+    node.write_configuration(&configuration);
+    assert_eq!(run_command(&node, &["upgrade"]).0, Some(0));
+    assert_eq!(node.place().count_removals("10.0.0.100/24"), 0, "the address was never away");
 }
 
 /// Shell fragments for a binary that passes the preflight but fails to take over: one for the preflight, one
@@ -150,8 +150,8 @@ fn rollback_process(node: &Node) -> Option<Pid> {
 fn a_supervisor_crash_as_the_upgrade_completes_leaves_no_vip_without_a_daemon() {
     let lab = Lab::new(1);
     let node = lab.place(1).start_copy(&Protocol::V3.configuration(1, HIGH, &[]), &[]);
-    wait_until_serving(&lab, &node, Protocol::V3);
-    node.keep_program();
+    wait_for_vip(&lab, &node, Protocol::V3);
+    node.save_binary();
     let directory = node.directory().display();
     let script = format!(
         "#!/bin/bash\ncd {directory}\nif [ \"$1\" != __upgrade ]; then\n: > paused\nuntil [ -e resume ]; do sleep 0.02; done\nfi\n\
@@ -168,10 +168,10 @@ fn a_supervisor_crash_as_the_upgrade_completes_leaves_no_vip_without_a_daemon() 
     let rollback = rollback_process(&node).expect("a rollback process");
     kill(rollback, Signal::SIGSTOP).unwrap();
     std::fs::write(node.directory().join("resume"), "").unwrap();
-    lab.wait(LIMIT, "the new VRRP process is ready", || node.said("Startup complete") == 2);
+    lab.wait(LIMIT, "the new VRRP process is ready", || node.count_log("Startup complete") == 2);
     node.signal(Signal::SIGKILL);
     kill(rollback, Signal::SIGCONT).unwrap();
-    let is_settled = || !node.has("10.0.0.100/24") || node.said("No upgrade") > 0;
+    let is_settled = || !node.has_address("10.0.0.100/24") || node.count_log("No upgrade") > 0;
     lab.wait(LIMIT, "the VIP is released, or the old version has resumed", is_settled);
     upgrade.wait().unwrap();
 }
@@ -201,9 +201,9 @@ fn notifications_maintenance_and_kernel_state_survive_an_upgrade() {
     let text = |file| std::fs::read_to_string(file).unwrap_or_default();
     let node = lab.place(1).start_copy(&format!("{head}{both}{}", instance("three", 103, "")), &[]);
     lab.wait(LIMIT, "all instances are MASTER", || {
-        ["101", "102", "103"].iter().all(|end| node.has(&format!("10.0.0.{end}/24")))
+        ["101", "102", "103"].iter().all(|end| node.has_address(&format!("10.0.0.{end}/24")))
     });
-    assert_eq!(ask(&node, &["maintenance", "on", "three", "--force"]).0, Some(0));
+    assert_eq!(run_command(&node, &["maintenance", "on", "three", "--force"]).0, Some(0));
     let left = |file, words: &str| text(file).lines().filter(|line| line.contains(words)).count() == 2;
     lab.wait(LIMIT, "the script and the FIFO have reported the change", || {
         left(&hooked, "three BACKUP") && left(&read, "\"three\" BACKUP")
@@ -211,25 +211,26 @@ fn notifications_maintenance_and_kernel_state_survive_an_upgrade() {
     lab.wait(LIMIT, "the notify scripts of the group have run", || {
         ["one MASTER", "two MASTER"].iter().all(|line| text(&hooked).contains(line))
     });
-    let (routes, reported) = (node.place().ask("route show table all"), node.place().times_told("10."));
+    let (routes, reported) =
+        (node.place().ip_output("route show table all"), node.place().count_events("10."));
     let before = [text(&hooked), text(&read)];
 
     install_next(&node);
-    assert_eq!(ask(&node, &["upgrade"]).0, Some(0));
-    assert_eq!(node.place().ask("route show table all"), routes);
-    assert_eq!(node.place().times_told("10."), reported, "no address has moved");
-    let (_, output) = ask(&node, &["status"]);
+    assert_eq!(run_command(&node, &["upgrade"]).0, Some(0));
+    assert_eq!(node.place().ip_output("route show table all"), routes);
+    assert_eq!(node.place().count_events("10."), reported, "no address has moved");
+    let (_, output) = run_command(&node, &["status"]);
     assert!(output.contains("in maintenance since"), "{output}");
-    let (_, output) = ask(&node, &["why", "one"]);
+    let (_, output) = run_command(&node, &["why", "one"]);
     assert!(output.contains("BACKUP -> MASTER"), "the history survives the upgrade: {output}");
     assert_eq!([text(&hooked), text(&read)], before, "no notify script ran");
 
     // An instance that the upgrade removes from the configuration sends priority 0.
-    assert_eq!(ask(&node, &["maintenance", "off", "three"]).0, Some(0));
-    lab.wait(LIMIT, "the node holds the VIP again", || node.has("10.0.0.103/24"));
-    node.rewrite(&(head + &both));
-    assert_eq!(ask(&node, &["upgrade"]).0, Some(0));
-    assert!(!node.has("10.0.0.103/24"));
+    assert_eq!(run_command(&node, &["maintenance", "off", "three"]).0, Some(0));
+    lab.wait(LIMIT, "the node holds the VIP again", || node.has_address("10.0.0.103/24"));
+    node.write_configuration(&(head + &both));
+    assert_eq!(run_command(&node, &["upgrade"]).0, Some(0));
+    assert!(!node.has_address("10.0.0.103/24"));
     node.assert_logged("(three) sent 0 priority", 2);
     assert!(node.stop(LIMIT).success());
     assert!(!directory.path().join("fifo").exists(), "the daemon removes the FIFO that it created");
@@ -240,15 +241,15 @@ fn a_stop_in_the_middle_of_an_upgrade_is_a_stop() {
     let lab = Lab::new(1);
     for moment in ["upgrade asked for", "takes over", "Resuming MASTER STATE"] {
         let node = lab.place(1).start_copy(&Protocol::V3.configuration(1, HIGH, &[]), &[]);
-        wait_until_serving(&lab, &node, Protocol::V3);
+        wait_for_vip(&lab, &node, Protocol::V3);
         let mut asking = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
         asking.arg("-r").arg(node.directory().join("vrrp.pid")).arg("upgrade");
         let mut asking = asking.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        lab.wait(LIMIT, moment, || node.said(moment) > 0);
+        lab.wait(LIMIT, moment, || node.count_log(moment) > 0);
         assert!(node.stop(LIMIT).success(), "{moment}");
         let status = asking.wait().unwrap().code();
         assert!(matches!(status, Some(0 | 1 | 3)), "{moment}: {status:?}");
-        assert!(!node.has("10.0.0.100/24"), "{moment}");
+        assert!(!node.has_address("10.0.0.100/24"), "{moment}");
         assert_eq!(
             std::fs::read_dir(node.directory()).unwrap().count(),
             2,
@@ -265,9 +266,9 @@ mod exclusive {
     fn a_program_that_fails_after_it_has_taken_over_gives_the_place_back() {
         let lab = Lab::new(1);
         let node = lab.place(1).start_copy(&Protocol::V2.configuration(1, HIGH, &[]), &[]);
-        wait_until_serving(&lab, &node, Protocol::V2);
+        wait_for_vip(&lab, &node, Protocol::V2);
         for (trial, then) in FAILING {
-            node.keep_program();
+            node.save_binary();
             let directory = node.directory().display();
             let script = format!(
                 "#!/bin/bash\ncd {directory}\nreal={directory}/kept\nold=$(cat vrrp.pid)\n\
@@ -275,14 +276,14 @@ mod exclusive {
             );
             std::fs::write(node.directory().join("script"), script).unwrap();
             install(&node, "cat script");
-            let (status, output) = ask(&node, &["upgrade"]);
+            let (status, output) = run_command(&node, &["upgrade"]);
             assert_eq!(status, Some(1), "{output}");
             assert!(output.contains("could not take over") && output.contains("goes on"), "{output}");
-            node.put_program_back();
+            node.restore_binary();
         }
-        assert!(node.has("10.0.0.100/24"));
-        assert_eq!(node.place().times_removed("10.0.0.100/24"), 0, "the address was never away");
-        assert_eq!(ask(&node, &["upgrade"]).0, Some(0));
+        assert!(node.has_address("10.0.0.100/24"));
+        assert_eq!(node.place().count_removals("10.0.0.100/24"), 0, "the address was never away");
+        assert_eq!(run_command(&node, &["upgrade"]).0, Some(0));
         assert!(node.stop(LIMIT).success());
     }
 
@@ -291,9 +292,9 @@ mod exclusive {
         let lab = Lab::new(1);
         for (dies, how) in DYING {
             let node = lab.place(1).start_copy(&Protocol::V2.configuration(1, HIGH, &[]), &[]);
-            wait_until_serving(&lab, &node, Protocol::V2);
-            let removed = node.place().times_removed("10.0.0.100/24");
-            node.keep_program();
+            wait_for_vip(&lab, &node, Protocol::V2);
+            let removed = node.place().count_removals("10.0.0.100/24");
+            node.save_binary();
             let directory = node.directory().display();
             let script = format!(
                 "#!/bin/bash\ncd {directory}\nold=$(cat vrrp.pid)\nif [ \"$1\" != __upgrade ]; then\n{dies}\nfi\n\
@@ -301,19 +302,19 @@ mod exclusive {
             );
             std::fs::write(node.directory().join("script"), script).unwrap();
             install(&node, "cat script");
-            let (status, output) = ask(&node, &["upgrade"]);
+            let (status, output) = run_command(&node, &["upgrade"]);
             assert_eq!(status, Some(1), "{how}: {output}");
             assert!(
                 output.contains("ended before it served") && output.contains("goes on"),
                 "{how}: {output}"
             );
-            node.put_program_back();
+            node.restore_binary();
             lab.wait(LIMIT, "the process that was started is dead", || node.exit_status().is_some());
-            assert_eq!(ask(&node, &["status", "--check"]).0, Some(0), "{how}");
+            assert_eq!(run_command(&node, &["status", "--check"]).0, Some(0), "{how}");
             // A further upgrade takes place in the process that the rollback left running.
-            assert_eq!(ask(&node, &["upgrade"]).0, Some(0), "{how}");
+            assert_eq!(run_command(&node, &["upgrade"]).0, Some(0), "{how}");
             assert_eq!(
-                node.place().times_removed("10.0.0.100/24"),
+                node.place().count_removals("10.0.0.100/24"),
                 removed,
                 "{how}: the address was never away"
             );
@@ -322,7 +323,7 @@ mod exclusive {
             assert_ne!(daemon, node.supervisor(), "{how}");
             kill(daemon, Signal::SIGTERM).unwrap();
             lab.wait(LIMIT, "a stop is a stop", || {
-                !node.has("10.0.0.100/24") && !node.directory().join("parent.pid").exists()
+                !node.has_address("10.0.0.100/24") && !node.directory().join("parent.pid").exists()
             });
         }
     }

@@ -26,18 +26,20 @@ fn without_ipvs_only_the_balanced_instance_is_in_fault() {
     // If this kernel does have IPVS, the virtual server works. The guest tests cover that case.
     let balances = || std::path::Path::new("/proc/net/ip_vs").exists();
     lab.wait(LIMIT, "the missing IPVS is logged", || {
-        balances() || node.said("virtual servers cannot be served") > 0
+        balances() || node.count_log("virtual servers cannot be served") > 0
     });
     lab.wait(LIMIT, "the other VIP is held, and the balanced one only with IPVS", || {
-        node.has("10.0.0.101/24") && node.has("10.0.0.100/24") == balances()
+        node.has_address("10.0.0.101/24") && node.has_address("10.0.0.100/24") == balances()
     });
     if !balances() {
-        lab.wait(LIMIT, "the instance enters FAULT", || node.said("(BALANCES) Entering FAULT") > 0);
-        assert_eq!(node.said("(BALANCES) Entering MASTER"), 0, "not for a moment");
+        lab.wait(LIMIT, "the instance enters FAULT", || node.count_log("(BALANCES) Entering FAULT") > 0);
+        assert_eq!(node.count_log("(BALANCES) Entering MASTER"), 0, "not for a moment");
     }
-    node.rewrite(&instance("BALANCES", 51, "10.0.0.100/24"));
+    node.write_configuration(&instance("BALANCES", 51, "10.0.0.100/24"));
     node.signal(Signal::SIGHUP);
-    lab.wait(LIMIT, "without the virtual server the node holds the VIP", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "without the virtual server the node holds the VIP", || {
+        node.has_address("10.0.0.100/24")
+    });
     assert!(node.stop(LIMIT).success());
 }
 
@@ -45,7 +47,9 @@ fn without_ipvs_only_the_balanced_instance_is_in_fault() {
 fn an_instance_waits_for_its_ipvs_table_and_logs_why() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &(instance("OTHER", 52, "10.0.0.101/24") + BALANCED));
-    lab.wait(LIMIT, "the process runs", || node.said("Startup complete") == 1 && node.checker().is_some());
+    lab.wait(LIMIT, "the process runs", || {
+        node.count_log("Startup complete") == 1 && node.checker().is_some()
+    });
     // The next checker process waits for this one to exit before it changes the IPVS table.
     let first = node.checker().unwrap();
     kill(first, Signal::SIGSTOP).unwrap();
@@ -53,13 +57,13 @@ fn an_instance_waits_for_its_ipvs_table_and_logs_why() {
         .into_iter()
         .for_each(|pid| kill(pid, Signal::SIGKILL).unwrap());
     lab.wait(LIMIT, "the daemon has exited", || node.exit_status().is_some());
-    node.rewrite(&(instance("BALANCES", 51, "10.0.0.100/24") + BALANCED));
-    node.start_again();
+    node.write_configuration(&(instance("BALANCES", 51, "10.0.0.100/24") + BALANCED));
+    node.restart();
     lab.wait(LIMIT, "the next checker process waits", || {
-        node.said("Startup complete") == 2 && node.checker().is_some_and(|next| next != first)
+        node.count_log("Startup complete") == 2 && node.checker().is_some_and(|next| next != first)
     });
-    assert_eq!(node.said("(BALANCES) Entering"), 0);
+    assert_eq!(node.count_log("(BALANCES) Entering"), 0);
     kill(node.checker().unwrap(), Signal::SIGKILL).unwrap();
     let why = "virtual servers cannot be served: the checker process is not running";
-    lab.wait(LIMIT, "the instance logs why it is not MASTER", || node.said(why) > 0);
+    lab.wait(LIMIT, "the instance logs why it is not MASTER", || node.count_log(why) > 0);
 }

@@ -10,8 +10,8 @@ use crate::capture::Frames;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::namespace::write_sysctl;
-use crate::node::{Place, Program};
-use crate::pair::{Pair, SLACK, SubjectIs, wait_until_serving};
+use crate::node::{Host, Program};
+use crate::pair::{Pair, SLACK, SubjectIs, wait_for_vip};
 use crate::protocol::{HIGH, Protocol};
 
 const LIMIT: Duration = Duration::from_secs(5);
@@ -40,13 +40,13 @@ fn the_virtual_mac_of_ipv6_moves_from_a_keepalived() {
 fn xmit_base_keeps_adverts_on_the_parent_and_announces_from_the_vmac() {
     let lines = ["use_vmac", "vmac_xmit_base"];
     let pair = Pair::settled_with(Protocol::V3, SubjectIs::Master, &lines, &lines);
-    assert!(pair.lab.whose_is("10.0.0.100").is_some());
+    assert!(pair.lab.resolve_mac("10.0.0.100").is_some());
     pair.master.stop(LIMIT);
     pair.wait_for_takeover();
-    let frames = pair.judged_frames();
+    let frames = pair.validated_frames();
     assert_eq!(frames.last_of(1).priority, 0, "the release came by the parent: {frames:#?}");
     assert!(frames.adverts.iter().all(|advert| advert.mac.starts_with("02:00:00:00:00:0")), "{frames:#?}");
-    assert_told(&frames, Protocol::V3);
+    assert_virtual_mac_only(&frames, Protocol::V3);
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn a_stop_removes_the_vmac_and_puts_every_setting_back() {
         place.namespace().inside(|| write_sysctl("net/ipv4/conf/all/rp_filter", "2"));
         let (settings, links) = (place.settings(), links(&place));
         let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
-        wait_until_serving(&lab, &node, Protocol::V3);
+        wait_for_vip(&lab, &node, Protocol::V3);
         let now = place.settings();
         for set in [
             "net/ipv4/conf/eth0/arp_ignore = 1",
@@ -86,7 +86,7 @@ fn changed_vmac_sysctls_are_restored_and_logged_once() {
         let place = lab.place(1);
         place.ip("link add eth7 type veth peer name eth8");
         let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
-        wait_until_serving(&lab, &node, Protocol::V3);
+        wait_for_vip(&lab, &node, Protocol::V3);
         let set = |name: &str, value: &str| place.namespace().inside(|| write_sysctl(name, value));
         // udev does this for a new interface, and `sysctl --system` for all interfaces.
         set("net/ipv4/conf/vrrp.51/rp_filter", "1");
@@ -96,7 +96,7 @@ fn changed_vmac_sysctls_are_restored_and_logged_once() {
         let is = |name: &str, value: &str| place.sysctl(&format!("net/ipv4/conf/{name}")) == value;
         lab.wait(LIMIT, "the settings are restored", || kept.iter().all(|(name, value)| is(name, value)));
         lab.wait(LIMIT, "eth7 is as strict as all was to be", || is("eth7/rp_filter", "2"));
-        assert!(lab.whose_is("10.0.0.100").is_some());
+        assert!(lab.resolve_mac("10.0.0.100").is_some());
         node.assert_logged("another process set", 1);
         assert!(node.stop(LIMIT).success());
         assert_eq!(
@@ -118,7 +118,7 @@ fn the_reverse_path_filter_of_a_third_interface_stays_as_strict_as_all_was() {
         place.ip("link set eth7 up");
         place.namespace().inside(|| write_sysctl("net/ipv4/conf/all/rp_filter", "1"));
         let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
-        wait_until_serving(&lab, &node, Protocol::V3);
+        wait_for_vip(&lab, &node, Protocol::V3);
         assert!(place.settings().contains("net/ipv4/conf/eth7/rp_filter = 1"));
     });
 }
@@ -133,8 +133,10 @@ fn a_killed_worker_s_successor_takes_the_vmac_over_and_puts_the_settings_back() 
         kill(worker, Signal::SIGKILL).unwrap();
         let replaced = || pair.master.worker().is_some_and(|now| now != worker);
         pair.lab.wait(LIMIT, "another worker runs", replaced);
-        let serves = || pair.master.has("10.0.0.100/24") && pair.backup.said("Entering MASTER STATE") == 0;
-        pair.lab.holds(pair.master_down() * 2, "node 1 has the address, node 2 is BACKUP", serves);
+        let serves = || {
+            pair.master.has_address("10.0.0.100/24") && pair.backup.count_log("Entering MASTER STATE") == 0
+        };
+        pair.lab.assert_holds(pair.master_down() * 2, "node 1 has the address, node 2 is BACKUP", serves);
         assert_eq!(place.output("ip -o link show vrrp.51"), before, "the VMAC is not recreated");
         assert!(pair.master.stop(LIMIT).success());
         assert!(!links(place).contains("vrrp.51"));
@@ -150,7 +152,7 @@ fn a_vmac_that_a_crashed_daemon_left_is_taken_over_up_or_down() {
         let place = lab.place(1);
         place.ip("link add link eth0 name left address 00:00:5e:00:01:33 type macvlan mode private");
         let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
-        wait_until_serving(&lab, &node, Protocol::V3);
+        wait_for_vip(&lab, &node, Protocol::V3);
         assert_eq!(links(&place), BTreeSet::from(["eth0", "left", "lo"].map(str::to_owned)));
         assert!(node.stop(LIMIT).success());
         assert!(!links(&place).contains("left"));
@@ -163,7 +165,7 @@ fn a_name_that_another_interface_has_is_left_to_it() {
     let place = lab.place(1);
     place.ip("link add vrrp.51 type veth peer name other");
     let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
-    wait_until_serving(&lab, &node, Protocol::V3);
+    wait_for_vip(&lab, &node, Protocol::V3);
     assert!(address_is_on(&place, "vrrp1.51"));
     assert!(node.stop(LIMIT).success());
     assert_eq!(links(&place), BTreeSet::from(["eth0", "lo", "other", "vrrp.51"].map(str::to_owned)));
@@ -175,17 +177,17 @@ fn a_reload_brings_a_vmac_and_takes_it_away() {
     let place = lab.place(1);
     let configuration = |lines: &[&str]| Protocol::V3.configuration(1, HIGH, lines);
     let node = place.start(Program::Subject, &configuration(&[]));
-    wait_until_serving(&lab, &node, Protocol::V3);
+    wait_for_vip(&lab, &node, Protocol::V3);
     assert!(address_is_on(&place, "eth0"));
     for (lines, device) in [(&["use_vmac"][..], "vrrp.51"), (&[], "eth0"), (&["use_vmac lan"], "lan")] {
-        node.rewrite(&configuration(lines));
+        node.write_configuration(&configuration(lines));
         node.signal(Signal::SIGHUP);
         lab.wait(LIMIT, "the address moves", || address_is_on(&place, device));
         let vmacs = links(&place).into_iter().filter(|name| !["eth0", "lo"].contains(&name.as_str()));
         let wanted: Vec<&str> = (device != "eth0").then_some(device).into_iter().collect();
         assert_eq!(vmacs.collect::<Vec<_>>(), wanted);
     }
-    assert_eq!(node.said("Entering FAULT STATE"), 0, "an instance began before its VMAC was there");
+    assert_eq!(node.count_log("Entering FAULT STATE"), 0, "an instance began before its VMAC was there");
 }
 
 #[test]
@@ -193,9 +195,11 @@ fn a_vmac_follows_a_parent_that_is_recreated() {
     let lab = Lab::new(1);
     let place = lab.place(1);
     let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
-    wait_until_serving(&lab, &node, Protocol::V3);
+    wait_for_vip(&lab, &node, Protocol::V3);
     place.ip("link del eth0");
-    lab.wait(LIMIT, "FAULT", || node.said("Entering FAULT STATE") == 1 && !links(&place).contains("vrrp.51"));
+    lab.wait(LIMIT, "FAULT", || {
+        node.count_log("Entering FAULT STATE") == 1 && !links(&place).contains("vrrp.51")
+    });
     lab.reconnect(1);
     lab.wait(LIMIT, "the node is MASTER on a new VMAC", || address_is_on(&place, "vrrp.51"));
     assert!(place.settings().contains("net/ipv4/conf/eth0/arp_ignore = 1"));
@@ -206,9 +210,9 @@ fn a_deleted_vmac_is_recreated() {
     let lab = Lab::new(1);
     let place = lab.place(1);
     let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
-    wait_until_serving(&lab, &node, Protocol::V3);
+    wait_for_vip(&lab, &node, Protocol::V3);
     place.ip("link del vrrp.51");
-    lab.wait(LIMIT, "FAULT", || node.said("Entering FAULT STATE") == 1);
+    lab.wait(LIMIT, "FAULT", || node.count_log("Entering FAULT STATE") == 1);
     lab.wait(LIMIT, "the node holds the VIP again", || address_is_on(&place, "vrrp.51"));
     assert!(place.settings().contains("net/ipv4/conf/vrrp.51/rp_filter = 0"));
 }
@@ -219,7 +223,7 @@ fn a_renamed_vmac_gets_its_name_and_its_vip_back() {
         let lab = Lab::new(1);
         let place = lab.place(1);
         let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
-        wait_until_serving(&lab, &node, Protocol::V3);
+        wait_for_vip(&lab, &node, Protocol::V3);
         place.ip("link set vrrp.51 name other");
         let back = || address_is_on(&place, "vrrp.51") && !links(&place).contains("other");
         lab.wait(LIMIT, "the node holds the VIP again", back);
@@ -231,10 +235,12 @@ fn a_vmac_that_is_set_down_holds_its_instance_in_fault_until_it_is_up() {
     let lab = Lab::new(1);
     let place = lab.place(1);
     let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
-    wait_until_serving(&lab, &node, Protocol::V3);
+    wait_for_vip(&lab, &node, Protocol::V3);
     place.ip("link set vrrp.51 down");
-    lab.wait(LIMIT, "FAULT", || node.said("Entering FAULT STATE") == 1 && !node.has("10.0.0.100/24"));
-    lab.holds(LIMIT / 2, "the node stays in FAULT", || node.said("Entering BACKUP STATE") == 1);
+    lab.wait(LIMIT, "FAULT", || {
+        node.count_log("Entering FAULT STATE") == 1 && !node.has_address("10.0.0.100/24")
+    });
+    lab.assert_holds(LIMIT / 2, "the node stays in FAULT", || node.count_log("Entering BACKUP STATE") == 1);
     place.ip("link set vrrp.51 up");
     lab.wait(LIMIT, "the node holds the VIP again", || address_is_on(&place, "vrrp.51"));
 }
@@ -245,9 +251,9 @@ fn garp_extra_if_announces_on_the_vmacs_that_no_advert_leaves_by() {
         let lines = ["use_vmac", "vmac_xmit_base", "garp_extra_if 1", "garp_master_delay 1"];
         let pair =
             Pair::settled_with(Protocol::V3, SubjectIs::Master, &lines, &["use_vmac", "vmac_xmit_base"]);
-        let serves = || pair.master.has("10.0.0.100/24");
-        pair.lab.holds(Duration::from_secs(4), "node 1 holds the VIP", serves);
-        let frames = pair.judged_frames();
+        let serves = || pair.master.has_address("10.0.0.100/24");
+        pair.lab.assert_holds(Duration::from_secs(4), "node 1 holds the VIP", serves);
+        let frames = pair.validated_frames();
         let sent: Vec<_> = frames.announcements.iter().filter(|sent| sent.address == "10.0.0.100").collect();
         let alone = sent.windows(2).filter(|two| two[1].at - two[0].at > Duration::from_millis(800)).count();
         // One burst immediately, one after `garp_master_delay`, and then one per second.
@@ -259,19 +265,19 @@ fn garp_extra_if_announces_on_the_vmacs_that_no_advert_leaves_by() {
 fn the_virtual_mac_moves(protocol: Protocol, subject: SubjectIs) {
     let pair = Pair::settled_with(protocol, subject, &["use_vmac"], &["use_vmac"]);
     let mac = virtual_mac(protocol);
-    assert!(pair.lab.whose_is(protocol.bare_vip()).is_some());
+    assert!(pair.lab.resolve_mac(protocol.bare_vip()).is_some());
     pair.lab.wait(LIMIT, "the switch knows the port", || port_of(&pair, mac).as_deref() == Some("port1"));
     pair.master.kill();
     pair.wait_for_takeover();
     pair.lab
         .wait(SLACK, "the switch knows the other port", || port_of(&pair, mac).as_deref() == Some("port2"));
-    assert!(pair.lab.whose_is(protocol.bare_vip()).is_some());
+    assert!(pair.lab.resolve_mac(protocol.bare_vip()).is_some());
 
-    let frames = pair.judged_frames();
+    let frames = pair.validated_frames();
     assert!(frames.adverts.iter().all(|advert| advert.mac == mac), "{frames:#?}");
     let sources: BTreeSet<&str> = frames.adverts.iter().map(|advert| advert.source.as_str()).collect();
     assert_eq!(sources.len(), 2, "each node sends from its own address: {sources:?}");
-    assert_told(&frames, protocol);
+    assert_virtual_mac_only(&frames, protocol);
 }
 
 /// Returns the virtual router MAC address (RFC 9568 §7.3).
@@ -280,8 +286,7 @@ fn virtual_mac(protocol: Protocol) -> &'static str {
 }
 
 /// Asserts that announcements and ARP replies associate the VIP only with the virtual MAC address.
-//=> assert_virtual_mac_only
-fn assert_told(frames: &Frames, protocol: Protocol) {
+fn assert_virtual_mac_only(frames: &Frames, protocol: Protocol) {
     let (mac, vip) = (virtual_mac(protocol), protocol.bare_vip());
     let announced: Vec<_> = frames.announcements.iter().filter(|sent| sent.address == vip).collect();
     assert!(!announced.is_empty(), "{frames:#?}");
@@ -300,12 +305,12 @@ fn port_of(pair: &Pair, mac: &str) -> Option<String> {
 }
 
 /// Returns the names of all interfaces of a host.
-fn links(place: &Place) -> BTreeSet<String> {
+fn links(place: &Host) -> BTreeSet<String> {
     let lines = place.output("ip -o link");
     let name = |line: &str| line.split(": ").nth(1)?.split('@').next().map(str::to_owned);
     lines.lines().filter_map(name).collect()
 }
 
-fn address_is_on(place: &Place, device: &str) -> bool {
+fn address_is_on(place: &Host, device: &str) -> bool {
     place.output(&format!("ip -o address show dev {device}")).contains("10.0.0.100/24")
 }

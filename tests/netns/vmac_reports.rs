@@ -9,7 +9,7 @@ use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::namespace::write_sysctl;
 use crate::node::Program;
-use crate::pair::wait_until_serving;
+use crate::pair::wait_for_vip;
 use crate::protocol::{HIGH, Protocol};
 use crate::seccomp::{NO_NFTABLES, lacking};
 use crate::tap::Tap;
@@ -19,8 +19,7 @@ const PARENT: &[u8] = &[0x02, 0, 0, 0, 0, 1];
 const VIRTUAL: &[u8] = &[0x00, 0x00, 0x5e, 0x00];
 
 /// Classifies a frame that must not come from a virtual MAC address. Returns `None` for any other frame.
-//=> classify
-fn said(frame: &[u8]) -> Option<&'static str> {
+fn classify(frame: &[u8]) -> Option<&'static str> {
     const IGMP: u8 = 2;
     const HOP_BY_HOP: u8 = 0;
     const ICMPV6: u8 = 58;
@@ -44,10 +43,9 @@ fn said(frame: &[u8]) -> Option<&'static str> {
     }
 }
 
-//=> kernel_packets_from
-fn all_said_by(tap: &Tap, sender: &[u8]) -> Vec<&'static str> {
-    let frames = tap.seen(|frame| frame.bytes[6..].starts_with(sender));
-    frames.iter().filter_map(|frame| said(&frame.bytes)).collect()
+fn kernel_packets_from(tap: &Tap, sender: &[u8]) -> Vec<&'static str> {
+    let frames = tap.filter(|frame| frame.bytes[6..].starts_with(sender));
+    frames.iter().filter_map(|frame| classify(&frame.bytes)).collect()
 }
 
 #[test]
@@ -65,11 +63,11 @@ fn a_vmac_does_not_answer_for_the_address_of_its_parent() {
     let lab = Lab::new(1);
     let tap = Tap::new(&lab);
     let node = lab.place(1).start(Program::Subject, &Protocol::V3Ipv6.configuration(1, HIGH, &["use_vmac"]));
-    wait_until_serving(&lab, &node, Protocol::V3Ipv6);
+    wait_for_vip(&lab, &node, Protocol::V3Ipv6);
     lab.bridge.output("ping -c 1 -W 1 fe80::ff:fe00:1%br0");
     let answer = "neighbour advertisement of the parent";
-    assert!(all_said_by(&tap, PARENT).contains(&answer));
-    assert!(!all_said_by(&tap, VIRTUAL).contains(&answer));
+    assert!(kernel_packets_from(&tap, PARENT).contains(&answer));
+    assert!(!kernel_packets_from(&tap, VIRTUAL).contains(&answer));
 }
 
 /// Such a solicitation would associate the parent's address with the virtual MAC address, which moves in a
@@ -81,37 +79,37 @@ fn a_vmac_sends_no_solicitation_from_the_address_of_its_parent() {
         let tap = Tap::new(&lab);
         let place = lab.place(1);
         let node = place.start(Program::Subject, &Protocol::V3Ipv6.configuration(1, HIGH, &["use_vmac"]));
-        wait_until_serving(&lab, &node, Protocol::V3Ipv6);
+        wait_for_vip(&lab, &node, Protocol::V3Ipv6);
         place.namespace().inside(|| write_sysctl("net/ipv6/neigh/vrrp.51/delay_first_probe_time", "1"));
         lab.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
         // The reply leaves through the VMAC once the parent has no route to the sender.
         place.ip("address del 2001:db8::1/64 dev eth0");
-        let neighbour = || place.ask("-6 neighbour show dev vrrp.51");
+        let neighbour = || place.ip_output("-6 neighbour show dev vrrp.51");
         lab.bridge.output("ping -c 1 -W 1 2001:db8::100");
         assert!(neighbour().contains("2001:db8::fe"), "{}", neighbour());
         let is_judged = || !["DELAY", "PROBE"].iter().any(|state| neighbour().contains(state));
         lab.wait(LIMIT, "the neighbour probe has finished", is_judged);
         let question = "neighbour solicitation of the parent";
-        assert!(!all_said_by(&tap, VIRTUAL).contains(&question));
+        assert!(!kernel_packets_from(&tap, VIRTUAL).contains(&question));
     });
 }
 
 fn reports_leave_by_the_parent(protocol: Protocol, report: &str) {
     let lab = Lab::new(1);
     let tap = Tap::new(&lab);
-    let before = all_said_by(&tap, PARENT).len();
+    let before = kernel_packets_from(&tap, PARENT).len();
     let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &["use_vmac"]));
-    wait_until_serving(&lab, &node, protocol);
-    lab.wait(LIMIT, "the parent reports", || all_said_by(&tap, PARENT)[before..].contains(&report));
+    wait_for_vip(&lab, &node, protocol);
+    lab.wait(LIMIT, "the parent reports", || kernel_packets_from(&tap, PARENT)[before..].contains(&report));
     // The firewall rules must survive a worker crash. keepalived is skipped, because it may ignore SIGTERM
     // after one.
-    if !Program::keepalived_is_judged() {
+    if !Program::is_keepalived_under_test() {
         let worker = node.worker().expect("the vrrp pid file names a process");
         kill(worker, Signal::SIGKILL).unwrap();
         lab.wait(LIMIT, "another worker runs", || node.worker().is_some_and(|now| now != worker));
     }
     assert!(node.stop(LIMIT).success());
-    let said = all_said_by(&tap, VIRTUAL);
+    let said = kernel_packets_from(&tap, VIRTUAL);
     assert!(!said.contains(&report) && !said.contains(&"router solicitation"), "{said:?}");
     assert_eq!(lab.place(1).output("nft list ruleset"), "");
 }
@@ -120,8 +118,8 @@ fn reports_leave_by_the_parent(protocol: Protocol, report: &str) {
 fn missing_nftables_is_logged_once_and_the_vmac_works() {
     let lab = Lab::new(1);
     let text = Protocol::V2.configuration(1, 255, &["use_vmac"]);
-    let node = lab.place(1).start_by(&lacking(NO_NFTABLES), Program::Subject, &text);
-    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+    let node = lab.place(1).start_wrapped(&lacking(NO_NFTABLES), Program::Subject, &text);
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     assert!(node.stop(LIMIT).success());
     let reported =
         node.log().lines().filter(|line| line.contains("nftables") || line.contains("firewall")).count();

@@ -22,12 +22,14 @@ fn a_killed_worker_is_replaced_before_the_peer_misses_it() {
         let killed = Instant::now();
         let replaced = || pair.master.worker().is_some_and(|now| now != worker);
         pair.lab.wait(Duration::from_secs(2), "another worker runs", replaced);
-        let serves = || pair.master.has("10.0.0.100/24") && pair.backup.said("Entering MASTER STATE") == 0;
+        let serves = || {
+            pair.master.has_address("10.0.0.100/24") && pair.backup.count_log("Entering MASTER STATE") == 0
+        };
         let twice_its_down_time = pair.master_down() * 2;
-        pair.lab.holds(twice_its_down_time, "node 1 has the address, node 2 is BACKUP", serves);
+        pair.lab.assert_holds(twice_its_down_time, "node 1 has the address, node 2 is BACKUP", serves);
 
-        assert_eq!(pair.master.place().times_removed("10.0.0.100/24"), 0, "the address was never away");
-        let frames = pair.judged_frames();
+        assert_eq!(pair.master.place().count_removals("10.0.0.100/24"), 0, "the address was never away");
+        let frames = pair.validated_frames();
         assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
         assert!(frames.longest_gap(1) < Duration::from_secs(3), "{:?}: {frames:#?}", killed.elapsed());
         assert!(frames.of(1).all(|advert| advert.priority != 0), "{frames:#?}");
@@ -39,10 +41,11 @@ fn the_successor_of_a_terminated_worker_starts_as_backup() {
     let pair = Pair::settled(Protocol::V2, SubjectIs::Master);
     let worker = pair.master.worker().expect("the vrrp pid file names a process");
     kill(worker, Signal::SIGTERM).unwrap();
-    let begins = || pair.master.said("Entering BACKUP STATE (init)") == 2;
+    let begins = || pair.master.count_log("Entering BACKUP STATE (init)") == 2;
     pair.lab.wait(Duration::from_secs(3), "another worker is BACKUP", begins);
     // The STOP notify scripts have run, so the new worker must go through a full transition to MASTER.
-    let again = || pair.master.said("Entering MASTER STATE") == 2 && pair.master.has("10.0.0.100/24");
+    let again =
+        || pair.master.count_log("Entering MASTER STATE") == 2 && pair.master.has_address("10.0.0.100/24");
     pair.lab.wait(pair.master_down() * 2, "the new worker becomes MASTER", again);
 }
 
@@ -55,9 +58,9 @@ fn signals_that_ask_for_nothing_end_nothing() {
         pair.master.signal(signal);
         kill(worker, signal).unwrap();
     }
-    let serves = || pair.master.has("10.0.0.100/24") && pair.master.worker() == Some(worker);
-    pair.lab.holds(pair.master_down(), "the same worker holds the VIP", serves);
-    assert_eq!(pair.backup.said("Entering MASTER STATE"), 0);
+    let serves = || pair.master.has_address("10.0.0.100/24") && pair.master.worker() == Some(worker);
+    pair.lab.assert_holds(pair.master_down(), "the same worker holds the VIP", serves);
+    assert_eq!(pair.backup.count_log("Entering MASTER STATE"), 0);
 }
 
 #[test]
@@ -75,7 +78,7 @@ fn a_notify_script_that_was_queued_when_the_worker_died_runs_once() {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &lines));
         lab.wait(Duration::from_secs(5), "the node holds the VIP", || {
-            node.said("Entering MASTER STATE") == 1
+            node.count_log("Entering MASTER STATE") == 1
         });
         assert_eq!(output(), "backup\n", "the notify script of MASTER waits for that of BACKUP");
         let worker = node.worker().expect("the vrrp pid file names a process");
@@ -89,6 +92,6 @@ fn a_notify_script_that_was_queued_when_the_worker_died_runs_once() {
         let replaced = || node.worker().is_some_and(|now| now != worker);
         lab.wait(Duration::from_secs(2), "another worker runs", replaced);
         let quiet = || output() == "backup\nmaster\n";
-        lab.holds(Duration::from_secs(1), "no notify script runs again", quiet);
+        lab.assert_holds(Duration::from_secs(1), "no notify script runs again", quiet);
     });
 }

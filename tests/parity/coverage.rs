@@ -55,7 +55,7 @@ fn every_keyword_has_a_probe_that_accepts_it_and_where_it_can_be_wrong_one_that_
         if reading.keepalived_status() == 0 {
             accepted.extend(uses.into_iter().map(|(_, found)| found));
         } else {
-            let refused = refused_lines(&main, &reading.problems);
+            let refused = rejected_lines(&main, &reading.problems);
             rejected
                 .extend(uses.into_iter().filter(|(line, _)| refused.contains(line)).map(|(_, found)| found));
         }
@@ -87,8 +87,7 @@ fn every_keyword_has_a_probe_that_accepts_it_and_where_it_can_be_wrong_one_that_
 }
 
 /// Returns the numbers of the lines in the main file that have a problem.
-//=> rejected_lines
-fn refused_lines(main: &Path, problems: &[Problem]) -> BTreeSet<u32> {
+fn rejected_lines(main: &Path, problems: &[Problem]) -> BTreeSet<u32> {
     let refuses = |problem: &&Problem| {
         problem.class().is_some() || matches!(problem.consequence, Consequence::MissingWord { .. })
     };

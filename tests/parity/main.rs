@@ -10,9 +10,8 @@ mod coverage;
 mod lab;
 mod probes;
 
-use vrrpd_test_support::namespace::Namespace;
-
 use lab::Lab;
+use vrrpd_test_support::namespace::Namespace;
 
 /// The exit statuses must be equal unless the probe declares an intended difference.
 #[test]

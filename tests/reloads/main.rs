@@ -21,14 +21,13 @@ mod stage;
 use std::env;
 use std::net::TcpListener;
 
-use vrrpd_simulate::lan::Random;
-use vrrpd_sys::kernel::Ipvs;
-use vrrpd_test_support::guest;
-
 use daemon::{Daemon, SCRIPT, calls, eventually, kill_checker_process, log_text, wait_for};
 use edits::{Config, HOSTS, health_address};
 use kernel::Kernel;
 use outcome::{Effects, Health, Outcome, Simulated};
+use vrrpd_simulate::lan::Random;
+use vrrpd_sys::kernel::Ipvs;
+use vrrpd_test_support::guest;
 
 const SEEDS: u64 = 2;
 const ROUNDS: usize = 8;

@@ -12,7 +12,7 @@ use programs::{Server, free_port};
 use vrrpd::config::model::TlsClient;
 use vrrpd::config::model::virtual_server::{DnsType, HttpProtocol, Url};
 use vrrpd_proto::balancer::{HttpProbe, Outcome, Probe, ProbeKind, Target};
-use vrrpd_sys::checker::{Means, look};
+use vrrpd_sys::checker::{ProbeContext, run_probe};
 use vrrpd_sys::script::ScriptPermissions;
 
 const PASSED: Outcome = Outcome::Passed { weight: None };
@@ -23,8 +23,7 @@ fn failed(why: &str) -> Outcome {
     Outcome::Failed(why.to_owned())
 }
 
-//=> probe
-async fn find(port: u16, kind: ProbeKind) -> Outcome {
+async fn probe(port: u16, kind: ProbeKind) -> Outcome {
     let target = Target {
         address: [127, 0, 0, 1].into(),
         port,
@@ -34,15 +33,15 @@ async fn find(port: u16, kind: ProbeKind) -> Outcome {
         fwmark: 0,
         timeout: Duration::from_secs(20),
     };
-    look(&Probe { target, kind }, &Means::new(ScriptPermissions::default(), TlsClient::default())).await
+    run_probe(&Probe { target, kind }, &ProbeContext::new(ScriptPermissions::default(), TlsClient::default()))
+        .await
 }
 
 /// Repeats a probe until it passes.
-//=> wait_until_ready
-async fn until_it_serves(port: u16, kind: &ProbeKind) {
+async fn wait_until_ready(port: u16, kind: &ProbeKind) {
     let began = Instant::now();
     loop {
-        let outcome = find(port, kind.clone()).await;
+        let outcome = probe(port, kind.clone()).await;
         if outcome == PASSED {
             return;
         }
@@ -52,8 +51,7 @@ async fn until_it_serves(port: u16, kind: &ProbeKind) {
 }
 
 /// Returns the peak resident size of this process in KiB.
-//=> peak_memory
-fn most_memory() -> u64 {
+fn peak_memory() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
     line.trim().trim_end_matches(" kB").parse().unwrap()
@@ -86,7 +84,7 @@ async fn nginx_has_pages_virtual_hosts_and_codes() {
     );
     let server = server.file("nginx.conf", &text).run("truncate", "-s 400M large");
     let _server = server.start("nginx", "usr/sbin/nginx", "-p . -c nginx.conf");
-    until_it_serves(plain, &ProbeKind::Tcp).await;
+    wait_until_ready(plain, &ProbeKind::Tcp).await;
     let digest = |digest: &str| Url { digest: Some(digest.to_owned()), ..Url::default() };
     let right = "b1946ac92492d2347c6235b4d2611184";
     let wrong = "00000000000000000000000000000000";
@@ -106,16 +104,16 @@ async fn nginx_has_pages_virtual_hosts_and_codes() {
         (plain, page(Some("a.example"), false, Url { status_codes: vec![(302, 302)], ..moved }), PASSED),
         (tls, page(Some("a.example"), true, regex), PASSED),
     ] {
-        assert_eq!(find(port, kind.clone()).await, want, "{kind:?}");
+        assert_eq!(probe(port, kind.clone()).await, want, "{kind:?}");
     }
     // A large body is searched to its end without being held in memory.
     let large = || Url { path: "/large".to_owned(), regex: Some("absent".to_owned()), ..Url::default() };
     for (port, is_tls) in [(plain, false), (tls, true)] {
-        let outcome = find(port, page(Some("a.example"), is_tls, large())).await;
+        let outcome = probe(port, page(Some("a.example"), is_tls, large())).await;
         assert_eq!(outcome, failed("the page has no match of the regex"));
     }
-    assert!(most_memory() < 300 * 1024, "{} KiB", most_memory());
-    let outcome = find(plain, page(Some("a.example"), true, Url::default())).await;
+    assert!(peak_memory() < 300 * 1024, "{} KiB", peak_memory());
+    let outcome = probe(plain, page(Some("a.example"), true, Url::default())).await;
     assert!(matches!(&outcome, Outcome::Failed(why) if why.starts_with("TLS: ")), "{outcome:?}");
 }
 
@@ -127,10 +125,10 @@ async fn opensmtpd_greets() {
     );
     let server = Server::new("opensmtpd").file("smtpd.conf", &text);
     let packages = ["libevent-2.1-7", "libdb5.3", "libpam0g"];
-    let _server = server.start_apart("opensmtpd", &packages, "usr/sbin/smtpd", "-d -f smtpd.conf");
-    until_it_serves(port, &ProbeKind::Smtp { helo_name: None }).await;
+    let _server = server.start_isolated("opensmtpd", &packages, "usr/sbin/smtpd", "-d -f smtpd.conf");
+    wait_until_ready(port, &ProbeKind::Smtp { helo_name: None }).await;
     // An HTTP check of a mail server fails.
-    let outcome = find(port, page(None, false, Url::default())).await;
+    let outcome = probe(port, page(None, false, Url::default())).await;
     assert!(
         matches!(&outcome, Outcome::Failed(why) if why.starts_with("the answer is not HTTP: `220 ")),
         "{outcome:?}"
@@ -148,19 +146,18 @@ async fn nsd_answers_for_its_zone_alone() {
     let zone = "$ORIGIN example.\n@ 60 SOA ns host 1 60 60 60 60\n@ 60 NS ns\nns 60 A 127.0.0.1\nwww 60 A 192.0.2.1\n";
     let server = Server::new("nsd").file("nsd.conf", &text).file("zone", zone);
     let packages = ["libevent-2.1-7", "libfstrm0", "libprotobuf-c1"];
-    let _server = server.start_apart("nsd", &packages, "usr/sbin/nsd", "-d -c nsd.conf");
+    let _server = server.start_isolated("nsd", &packages, "usr/sbin/nsd", "-d -c nsd.conf");
     let query = |kind, name: &str| ProbeKind::Dns { kind, name: Some(name.to_owned()) };
-    until_it_serves(port, &query(DnsType::A, "www.example")).await;
-    assert_eq!(find(port, query(DnsType::Soa, "example")).await, PASSED);
+    wait_until_ready(port, &query(DnsType::A, "www.example")).await;
+    assert_eq!(probe(port, query(DnsType::Soa, "example")).await, PASSED);
     for (name, rcode) in [("none.example", "NXDOMAIN"), ("elsewhere.test", "REFUSED")] {
-        let outcome = find(port, query(DnsType::A, name)).await;
+        let outcome = probe(port, query(DnsType::A, name)).await;
         assert!(matches!(&outcome, Outcome::Failed(why) if why.contains(rcode)), "{name}: {outcome:?}");
     }
 }
 
 #[tokio::test]
-//=> chrony_answers_an_ntp_request
-async fn chrony_tells_the_time() {
+async fn chrony_answers_an_ntp_request() {
     let port = free_port();
     let text = format!(
         "port {port}\nbindaddress 127.0.0.1\nallow 127.0.0.1\nlocal stratum 10\ncmdport 0\npidfile chrony.pid\n"
@@ -175,9 +172,9 @@ async fn chrony_tells_the_time() {
         min_reply,
         max_reply: 48,
     };
-    until_it_serves(port, &query(4, 48)).await;
+    wait_until_ready(port, &query(4, 48)).await;
     for kind in [query(3, 48), query(4, 49)] {
-        let outcome = find(port, kind.clone()).await;
+        let outcome = probe(port, kind.clone()).await;
         assert!(matches!(outcome, Outcome::Failed(_)), "{kind:?}: {outcome:?}");
     }
 }

@@ -65,8 +65,13 @@ impl Server {
 
     /// Starts a program that also needs the packages `more`. A private mount namespace provides its users and
     /// spool directories.
-    //=> start_isolated
-    pub(crate) fn start_apart(self, package: &str, more: &[&str], program: &str, arguments: &str) -> Running {
+    pub(crate) fn start_isolated(
+        self,
+        package: &str,
+        more: &[&str],
+        program: &str,
+        arguments: &str,
+    ) -> Running {
         let root = unpacked(package, more);
         let users = |file: &str| {
             let known = fs::read_to_string(format!("/etc/{file}")).unwrap();

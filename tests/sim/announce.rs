@@ -38,7 +38,7 @@ fn whatever_happens_two_announcements_of_a_node_keep_their_gap() {
                 1 => lan.set_link(0, true),
                 2 => lan.pause(0),
                 3 => lan.wake(0),
-                _ => lan.take_away(0, lan.nodes[0].conf.virtual_addresses()[1]),
+                _ => lan.remove_address(0, lan.nodes[0].conf.virtual_addresses()[1]),
             }
         }
         for node in 0..2 {
@@ -66,8 +66,7 @@ fn refreshes_do_not_multiply_with_masterships() {
 }
 
 #[test]
-//=> a_node_that_leaves_master_stops_announcing
-fn who_ceases_to_be_master_announces_nothing_more() {
+fn a_node_that_leaves_master_stops_announcing() {
     let mut lan = Lan::new(1, [paced(200), paced(100)]);
     lan.run_for(secs(20));
     lan.set_link(0, false);

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd::units::{IfName, Instant};
-use vrrpd_proto::engine::{Ending, Remark, Steer, Steered, Task};
-use vrrpd_proto::vrrp::{Duty, State};
-use vrrpd_simulate::lan::{self, Host, Life, Random, Step, Witness, wire};
+use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand, OperatorReply, TargetOutcome};
+use vrrpd_proto::vrrp::{AdminState, State};
+use vrrpd_simulate::lan::{self, Host, HostState, Observer, Random, Step, wire};
 
 use crate::harness::conf::{ms, secs};
 use crate::harness::models::{address, instance, model};
@@ -18,48 +18,43 @@ use crate::harness::models::{address, instance, model};
 #[derive(Default)]
 struct Referee {
     last: Option<(Instant, usize)>,
-    //=> outage
-    none: Duration,
-    //=> split_brain
-    two: Duration,
+    outage: Duration,
+    split_brain: Duration,
 }
 
-impl Witness for Referee {
-    fn saw(&mut self, step: &Step<'_>) {
-        if matches!(step.cause, lan::Cause::Gathering) {
+impl Observer for Referee {
+    fn observe(&mut self, step: &Step<'_>) {
+        if matches!(step.cause, lan::Cause::Setup) {
             return;
         }
         let owners = step.hosts.iter().filter(|host| host.holds_since(address(51)).is_some()).count();
         if let Some((since, before)) = self.last.replace((step.at, owners)) {
             let span = step.at.since(since);
             match before {
-                0 => self.none += span,
+                0 => self.outage += span,
                 1 => {}
-                _ => self.two += span,
+                _ => self.split_brain += span,
             }
         }
         let host = &step.hosts[step.host];
-        let Some(engine) = host.engine().filter(|_| host.life() == Life::Running) else { return };
+        let Some(engine) = host.engine().filter(|_| host.state() == HostState::Running) else { return };
         for instance in engine.instances() {
-            let is_out = host
-                .duties()
-                .iter()
-                .any(|(key, ordered)| *key == instance.settings().key() && ordered.duty == Duty::Maintenance);
+            let is_out = host.duties().iter().any(|(key, ordered)| {
+                *key == instance.settings().key() && ordered.duty == AdminState::Maintenance
+            });
             assert!(!(is_out && instance.state() == State::Master), "MASTER in maintenance at {}", step.at);
         }
     }
 }
 
-//=> command
-fn steer(number: u32, names: &[&str], task: Task) -> Steer {
+fn command(number: u32, names: &[&str], task: OperatorAction) -> OperatorCommand {
     let names = names.iter().map(|name| (*name).to_owned()).collect();
-    Steer { number, names, task, remark: Arc::default() }
+    OperatorCommand { number, names, task, remark: Arc::default() }
 }
 
 struct Lan {
     sim: lan::Lan<Referee>,
-    //=> commands
-    orders: u32,
+    commands: u32,
 }
 
 impl Lan {
@@ -69,16 +64,15 @@ impl Lan {
         let mut sim = lan::Lan::new(machines, seed, Referee::default()).unwrap();
         (0..texts.len()).for_each(|host| sim.start(host).unwrap());
         sim.settle(secs(3_600)).unwrap();
-        let mut lan = Self { sim, orders: 0 };
+        let mut lan = Self { sim, commands: 0 };
         assert_eq!(lan.owners(), [0], "{texts:?}");
-        lan.forget();
+        lan.reset_times();
         lan
     }
 
-    //=> reset_times
-    fn forget(&mut self) {
+    fn reset_times(&mut self) {
         let last = Some((self.sim.now(), self.owners().len()));
-        self.sim.witness = Referee { last, ..Referee::default() };
+        self.sim.observer = Referee { last, ..Referee::default() };
     }
 
     fn owners(&self) -> Vec<usize> {
@@ -98,16 +92,15 @@ impl Lan {
     }
 
     /// Sends a command. Returns its result and how long it took.
-    //=> command
-    fn order(&mut self, host: usize, task: Task) -> (Ending, Duration) {
+    fn command(&mut self, host: usize, task: OperatorAction) -> (TargetOutcome, Duration) {
         let began = self.sim.now();
-        self.orders += 1;
-        let order = steer(self.orders, &["VI"], task);
-        self.sim.steer(host, order).unwrap();
+        self.commands += 1;
+        let order = command(self.commands, &["VI"], task);
+        self.sim.send_command(host, order).unwrap();
         for _ in 0..100_000 {
             if let Some((number, steered)) = self.sim.answers(host).pop() {
-                assert_eq!(number, self.orders);
-                let Steered::Ended(mut endings) = steered else { panic!("{steered:?}") };
+                assert_eq!(number, self.commands);
+                let OperatorReply::Ended(mut endings) = steered else { panic!("{steered:?}") };
                 return (endings.pop().unwrap().1, self.sim.now().since(began));
             }
             self.run_for(ms(1));
@@ -116,16 +109,15 @@ impl Lan {
     }
 }
 
-const SWITCH: Task = Task::SwitchOver { release: false };
-const LEAVE: Task = Task::EnterMaintenance { release: false, force: false };
+const SWITCH: OperatorAction = OperatorAction::SwitchOver { release: false };
+const LEAVE: OperatorAction = OperatorAction::EnterMaintenance { release: false, force: false };
 
 fn pair(more: &str) -> [String; 2] {
     [200, 100].map(|priority| instance("VI", 51, "eth0", priority, more))
 }
 
 #[test]
-//=> a_switchover_and_its_return_cause_no_outage
-fn the_address_goes_to_the_other_node_and_stays_and_comes_back_and_is_always_served() {
+fn a_switchover_and_its_return_cause_no_outage() {
     let v3 = |text: [String; 2], interval: &str| {
         text.map(|text| text.replace("advert_int 1", &format!("version 3\n advert_int {interval}")))
     };
@@ -142,76 +134,79 @@ fn the_address_goes_to_the_other_node_and_stays_and_comes_back_and_is_always_ser
         three(pair("")),
     ] {
         let mut lan = Lan::settled(3, &texts);
-        let (ending, _) = lan.order(0, SWITCH);
-        assert!(matches!(ending, Ending::HandedOver(Some(_), Duration::ZERO, _)), "{ending:?} {texts:?}");
+        let (ending, _) = lan.command(0, SWITCH);
+        assert!(
+            matches!(ending, TargetOutcome::HandedOver(Some(_), Duration::ZERO, _)),
+            "{ending:?} {texts:?}"
+        );
         lan.run_for(secs(3_600));
         assert_eq!((lan.owners(), lan.state(0)), (vec![1], State::Backup), "{texts:?}");
-        assert_eq!(lan.sim.witness.none, Duration::ZERO, "{texts:?}");
-        assert!(lan.sim.witness.two < ms(5), "{:?} {texts:?}", lan.sim.witness.two);
-        let (ending, _) = lan.order(0, Task::Return);
-        assert_eq!(ending, Ending::Serves, "{texts:?}");
+        assert_eq!(lan.sim.observer.outage, Duration::ZERO, "{texts:?}");
+        assert!(lan.sim.observer.split_brain < ms(5), "{:?} {texts:?}", lan.sim.observer.split_brain);
+        let (ending, _) = lan.command(0, OperatorAction::Return);
+        assert_eq!(ending, TargetOutcome::IsMaster, "{texts:?}");
         lan.run_for(secs(60));
-        assert_eq!((lan.owners(), lan.sim.witness.none), (vec![0], Duration::ZERO), "{texts:?}");
+        assert_eq!((lan.owners(), lan.sim.observer.outage), (vec![0], Duration::ZERO), "{texts:?}");
     }
 }
 
 #[test]
-//=> without_preemption_the_vip_is_released_and_taken_back_if_no_peer_takes_over
-fn where_priorities_do_not_decide_the_address_is_released_and_taken_back_if_nobody_comes() {
+fn without_preemption_the_vip_is_released_and_taken_back_if_no_peer_takes_over() {
     let owner = pair("").map(|text| text.replace("priority 200", "priority 255"));
     for texts in [pair(" state BACKUP\n nopreempt"), owner] {
         let mut lan = Lan::settled(5, &texts);
-        let (ending, took) = lan.order(0, SWITCH);
-        assert!(matches!(ending, Ending::HandedOver(Some(_), gap, _) if took - gap <= ms(1)), "{ending:?}");
+        let (ending, took) = lan.command(0, SWITCH);
         assert!(
-            lan.sim.witness.none > ms(500) && lan.sim.witness.none < ms(700),
+            matches!(ending, TargetOutcome::HandedOver(Some(_), gap, _) if took - gap <= ms(1)),
+            "{ending:?}"
+        );
+        assert!(
+            lan.sim.observer.outage > ms(500) && lan.sim.observer.outage < ms(700),
             "{:?}",
-            lan.sim.witness.none
+            lan.sim.observer.outage
         );
         lan.run_for(secs(100));
         assert_eq!(lan.owners(), [1]);
         lan.sim.crash(1).unwrap();
         lan.run_for(secs(10));
         assert_eq!((lan.owners(), lan.host(0).duties()), (vec![0], &[][..]), "it is held no more");
-        lan.forget();
-        let (ending, _) = lan.order(0, SWITCH);
-        assert!(matches!(ending, Ending::NobodyCame(..)), "{ending:?}");
+        lan.reset_times();
+        let (ending, _) = lan.command(0, SWITCH);
+        assert!(matches!(ending, TargetOutcome::NoPeerTookOver(..)), "{ending:?}");
         lan.run_for(secs(10));
         assert_eq!(lan.owners(), [0]);
-        assert!(lan.sim.witness.none <= secs(1), "{:?}", lan.sim.witness.none);
+        assert!(lan.sim.observer.outage <= secs(1), "{:?}", lan.sim.observer.outage);
     }
 }
 
 #[test]
-//=> a_node_without_peers_keeps_the_vip
-fn who_is_alone_keeps_the_address_all_the_time() {
+fn a_node_without_peers_keeps_the_vip() {
     let mut lan = Lan::settled(5, &pair("")[..1]);
     for task in [SWITCH, LEAVE] {
-        let (ending, took) = lan.order(0, task);
-        assert!(matches!(ending, Ending::NobodyCame(..)), "{ending:?}");
+        let (ending, took) = lan.command(0, task);
+        assert!(matches!(ending, TargetOutcome::NoPeerTookOver(..)), "{ending:?}");
         assert!(took <= secs(5) + ms(1), "{took:?}");
     }
     lan.run_for(secs(10));
     assert_eq!(
-        (lan.owners(), lan.sim.witness.none, lan.host(0).duties()),
+        (lan.owners(), lan.sim.observer.outage, lan.host(0).duties()),
         (vec![0], Duration::ZERO, &[][..])
     );
-    let (ending, _) = lan.order(0, Task::EnterMaintenance { release: false, force: true });
-    assert_eq!(ending, Ending::InMaintenance(None));
+    let (ending, _) = lan.command(0, OperatorAction::EnterMaintenance { release: false, force: true });
+    assert_eq!(ending, TargetOutcome::InMaintenance(None));
     assert_eq!(lan.owners(), [0; 0]);
-    assert_eq!(lan.order(0, SWITCH).0, Ending::NotMaster(State::Backup, None));
-    let (ending, _) = lan.order(0, Task::LeaveMaintenance);
-    assert!(matches!(ending, Ending::TakesPart(_, true, None)), "{ending:?}");
+    assert_eq!(lan.command(0, SWITCH).0, TargetOutcome::NotMaster(State::Backup, None));
+    let (ending, _) = lan.command(0, OperatorAction::LeaveMaintenance);
+    assert!(matches!(ending, TargetOutcome::Rejoined(_, true, None)), "{ending:?}");
     lan.run_for(secs(10));
     assert_eq!(lan.owners(), [0]);
 }
 
 #[test]
-//=> a_node_in_maintenance_never_becomes_master
-fn a_node_in_maintenance_serves_nothing_whatever_happens() {
+fn a_node_in_maintenance_never_becomes_master() {
     let texts = pair("");
     let mut lan = Lan::settled(5, &texts);
-    assert!(matches!(lan.order(0, LEAVE).0, Ending::HandedOver(Some(_), Duration::ZERO, _)));
+    assert!(matches!(lan.command(0, LEAVE).0, TargetOutcome::HandedOver(Some(_), Duration::ZERO, _)));
     let eth0 = IfName::new("eth0").unwrap();
     let quiet = |lan: &mut Lan, what: &str| {
         lan.run_for(secs(30));
@@ -241,7 +236,10 @@ fn a_node_in_maintenance_serves_nothing_whatever_happens() {
     quiet(&mut lan, "another boot");
     lan.sim.start(1).unwrap();
     lan.run_for(secs(10));
-    assert!(matches!(lan.order(0, Task::LeaveMaintenance).0, Ending::TakesPart(_, true, Some(_))));
+    assert!(matches!(
+        lan.command(0, OperatorAction::LeaveMaintenance).0,
+        TargetOutcome::Rejoined(_, true, Some(_))
+    ));
     lan.run_for(secs(10));
     assert_eq!(lan.owners(), [0]);
 }
@@ -259,29 +257,28 @@ fn a_sync_group_goes_as_a_whole() {
                 lan.sim.holders(address(vrid)).into_iter().map(|holder| holder.host).collect::<Vec<_>>()
             })
         };
-        let (ending, _) = lan.order(0, SWITCH);
-        assert!(matches!(ending, Ending::HandedOver(Some(_), ..)), "{ending:?}");
+        let (ending, _) = lan.command(0, SWITCH);
+        assert!(matches!(ending, TargetOutcome::HandedOver(Some(_), ..)), "{ending:?}");
         lan.run_for(secs(100));
         assert_eq!(both(&lan), [[1], [1]], "{more}");
-        assert!(matches!(lan.order(1, LEAVE).0, Ending::HandedOver(Some(_), ..)), "{more}");
+        assert!(matches!(lan.command(1, LEAVE).0, TargetOutcome::HandedOver(Some(_), ..)), "{more}");
         lan.run_for(secs(100));
         assert_eq!(both(&lan), [[0], [0]], "{more}");
         lan.sim.crash(1).unwrap();
-        let (ending, _) = lan.order(0, SWITCH);
-        assert!(matches!(ending, Ending::NobodyCame(..)), "{ending:?}");
+        let (ending, _) = lan.command(0, SWITCH);
+        assert!(matches!(ending, TargetOutcome::NoPeerTookOver(..)), "{ending:?}");
         lan.run_for(secs(10));
         assert_eq!(both(&lan), [[0], [0]], "{more}");
     }
 }
 
 #[test]
-//=> a_command_with_a_duration_expires
-fn what_was_ordered_for_a_time_ends_with_it() {
+fn a_command_with_a_duration_expires() {
     for task in [SWITCH, LEAVE] {
         let mut lan = Lan::settled(5, &pair(""));
         let ends = lan.sim.now().as_nanos() / 1_000_000_000 + 100;
-        let remark = Arc::new(Remark { until: Some(ends), ..Remark::default() });
-        lan.sim.steer(0, Steer { remark, ..steer(1, &["VI"], task) }).unwrap();
+        let remark = Arc::new(CommandInfo { until: Some(ends), ..CommandInfo::default() });
+        lan.sim.send_command(0, OperatorCommand { remark, ..command(1, &["VI"], task) }).unwrap();
         lan.run_for(secs(95));
         assert_eq!(lan.owners(), [1]);
         // A worker that starts in the meantime inherits the expiry time.
@@ -291,28 +288,26 @@ fn what_was_ordered_for_a_time_ends_with_it() {
         assert_eq!(lan.owners(), [1]);
         lan.run_for(secs(10));
         assert_eq!((lan.owners(), lan.host(0).duties()), (vec![0], &[][..]));
-        assert_eq!(lan.sim.witness.none, Duration::ZERO);
+        assert_eq!(lan.sim.observer.outage, Duration::ZERO);
     }
 }
 
 #[test]
-//=> a_command_is_rejected_while_another_is_in_progress
-fn no_order_is_begun_before_the_last_one_has_ended() {
+fn a_command_is_rejected_while_another_is_in_progress() {
     let mut lan = Lan::settled(5, &pair(""));
-    let order = |number, task| steer(number, &["VI"], task);
-    lan.sim.steer(0, order(1, SWITCH)).unwrap();
+    let order = |number, task| command(number, &["VI"], task);
+    lan.sim.send_command(0, order(1, SWITCH)).unwrap();
     lan.run_for(secs(1));
-    for task in [SWITCH, LEAVE, Task::Return, Task::LeaveMaintenance] {
-        lan.sim.steer(0, order(2, task)).unwrap();
-        assert_eq!(lan.sim.answers(0), [(2, Steered::Busy("VI".into()))]);
+    for task in [SWITCH, LEAVE, OperatorAction::Return, OperatorAction::LeaveMaintenance] {
+        lan.sim.send_command(0, order(2, task)).unwrap();
+        assert_eq!(lan.sim.answers(0), [(2, OperatorReply::Busy("VI".into()))]);
     }
     lan.run_for(secs(10));
-    assert!(matches!(&lan.sim.answers(0)[..], [(1, Steered::Ended(_))]));
+    assert!(matches!(&lan.sim.answers(0)[..], [(1, OperatorReply::Ended(_))]));
 }
 
 #[test]
-//=> under_random_faults_every_command_ends_and_one_node_recovers
-fn whatever_fails_meanwhile_every_order_ends_and_somebody_serves_in_the_end() {
+fn under_random_faults_every_command_ends_and_one_node_recovers() {
     let eth0 = IfName::new("eth0").unwrap();
     for seed in 0..200 {
         let mut chance = Random::new(seed);
@@ -340,15 +335,15 @@ fn whatever_fails_meanwhile_every_order_ends_and_somebody_serves_in_the_end() {
                 _ => {
                     let tasks = [
                         SWITCH,
-                        Task::SwitchOver { release: true },
+                        OperatorAction::SwitchOver { release: true },
                         LEAVE,
-                        Task::EnterMaintenance { release: false, force: true },
-                        Task::LeaveMaintenance,
-                        Task::Return,
+                        OperatorAction::EnterMaintenance { release: false, force: true },
+                        OperatorAction::LeaveMaintenance,
+                        OperatorAction::Return,
                     ];
                     given += 1;
                     let task = tasks[chance.below(tasks.len())];
-                    sim.steer(host, steer(given, &[], task)).unwrap();
+                    sim.send_command(host, command(given, &[], task)).unwrap();
                 }
             }
             let pause = chance.up_to(secs(8));
@@ -360,7 +355,7 @@ fn whatever_fails_meanwhile_every_order_ends_and_somebody_serves_in_the_end() {
         answered += (0..3).map(|host| sim.answers(host).len()).sum::<usize>();
         assert!(answered + lost >= given as usize && answered <= given as usize, "seed {seed}");
         for host in 0..3 {
-            sim.steer(host, steer(0, &[], Task::LeaveMaintenance)).unwrap();
+            sim.send_command(host, command(0, &[], OperatorAction::LeaveMaintenance)).unwrap();
         }
         sim.run_for(secs(60));
         assert_eq!(sim.holders(address(51)).len(), 1, "seed {seed}");

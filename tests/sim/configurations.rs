@@ -5,7 +5,7 @@ use std::time::Duration;
 use vrrpd::config::model::Model;
 use vrrpd::units::IfName;
 use vrrpd_proto::vrrp::{NoticeKind, State};
-use vrrpd_simulate::lan::{Error, Happening, History, Holder, Lan, Life, What, wire};
+use vrrpd_simulate::lan::{Error, History, HistoryEntry, Holder, HostEvent, HostState, Lan, wire};
 
 use crate::harness::conf::{ms, secs};
 use crate::harness::models::{address, instance, model};
@@ -26,20 +26,22 @@ fn holders(lan: &Lan, vrid: u8) -> Vec<usize> {
 }
 
 #[test]
-//=> a_failover_is_recorded_with_its_time
-fn a_failover_is_tried_out_and_told_with_times() {
+fn a_failover_is_recorded_with_its_time() {
     let texts = [instance("VI", 51, "eth0", 200, ""), instance("VI", 51, "ens3", 100, "")];
     let mut lan = settled(&texts);
     assert_eq!(holders(&lan, 51), [0]);
-    lan.witness.clear();
+    lan.observer.clear();
     let died = lan.now();
     lan.crash(0).unwrap();
     let last = lan.settle(HOUR).unwrap();
     assert_eq!(lan.holders(address(51)), [Holder { host: 1, since: last }]);
     assert!(last.since(died) < secs(4), "{last}");
-    let notified = What::Told("VI".into(), NoticeKind::Entered(State::Master));
-    let of_last: Vec<&Happening> = lan.witness.happenings().filter(|one| one.at == last).collect();
-    assert!(of_last.iter().any(|one| one.host == 1 && one.what == What::Took(address(51))), "{of_last:?}");
+    let notified = HostEvent::Notified("VI".into(), NoticeKind::Entered(State::Master));
+    let of_last: Vec<&HistoryEntry> = lan.observer.entries().filter(|one| one.at == last).collect();
+    assert!(
+        of_last.iter().any(|one| one.host == 1 && one.what == HostEvent::AddedAddress(address(51))),
+        "{of_last:?}"
+    );
     assert!(of_last.iter().any(|one| one.host == 1 && one.what == notified), "{of_last:?}");
     lan.start(0).unwrap();
     lan.settle(HOUR).unwrap();
@@ -65,8 +67,7 @@ fn unicast_peers_find_each_other_by_the_addresses_in_their_lists() {
 }
 
 #[test]
-//=> a_vmac_is_created_and_follows_its_parent
-fn a_vmac_is_made_speaks_and_goes_down_with_its_interface() {
+fn a_vmac_is_created_and_follows_its_parent() {
     let texts = [200, 100].map(|priority| instance("VI", 51, "eth0", priority, " use_vmac\n"));
     let mut lan = settled(&texts);
     assert_eq!(holders(&lan, 51), [0]);
@@ -97,20 +98,18 @@ fn a_failing_check_moves_a_whole_sync_group() {
 }
 
 #[test]
-//=> a_cut_causes_a_split_brain_until_it_is_restored
-fn a_cut_makes_two_masters_and_its_mending_one() {
+fn a_cut_causes_a_split_brain_until_it_is_restored() {
     let mut lan = settled(&[instance("VI", 51, "eth0", 200, ""), instance("VI", 51, "eth0", 100, "")]);
     lan.network.cut(0, 0, 1);
     lan.settle(HOUR).unwrap();
     assert_eq!(holders(&lan, 51), [0, 1]);
-    lan.network.mend(0, 0, 1);
+    lan.network.restore(0, 0, 1);
     lan.settle(HOUR).unwrap();
     assert_eq!(holders(&lan, 51), [0]);
 }
 
 #[test]
-//=> the_seed_determines_the_whole_run
-fn the_seed_decides_about_everything() {
+fn the_seed_determines_the_whole_run() {
     let run = |seed| {
         let texts = [instance("VI", 51, "eth0", 200, ""), instance("VI", 51, "eth0", 100, "")];
         let mut lan =
@@ -121,19 +120,18 @@ fn the_seed_decides_about_everything() {
         lan.start(0).unwrap();
         lan.start(1).unwrap();
         lan.run_for(secs(600));
-        lan.witness.happenings().cloned().collect::<Vec<_>>()
+        lan.observer.entries().cloned().collect::<Vec<_>>()
     };
     assert_eq!(run(1), run(1));
     assert_ne!(run(1), run(2));
 }
 
 #[test]
-//=> invalid_operations_return_errors
-fn what_does_not_fit_to_the_hosts_is_an_error() {
+fn invalid_operations_return_errors() {
     let mut lan = settled(&[instance("VI", 51, "eth0", 200, "")]);
     let eth1 = IfName::new("eth1").unwrap();
     assert_eq!(lan.crash(1), Err(Error::NoHost(1)));
-    assert_eq!(lan.start(0), Err(Error::NotNow(0, Life::Running)));
+    assert_eq!(lan.start(0), Err(Error::WrongState(0, HostState::Running)));
     assert_eq!(lan.set_link(0, &eth1, false), Err(Error::NoInterface(0, eth1)));
     assert_eq!(lan.set_check(0, "web", false), Err(Error::NoCheck(0, "web".to_owned())));
     assert_eq!(wire(vec![Model::default(); 300]).err(), Some(Error::TooManyHosts(254)));

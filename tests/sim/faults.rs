@@ -7,8 +7,7 @@ use vrrpd_proto::vrrp::State;
 use crate::harness::conf::{Conf, ms, prio, secs, us};
 use crate::harness::lan::{Claim, Lan};
 
-//=> TRANSIT
-const WAY: Duration = us(100);
+const TRANSIT: Duration = us(100);
 
 fn ns(nanoseconds: u64) -> Duration {
     Duration::from_nanos(nanoseconds)
@@ -48,7 +47,7 @@ fn only_the_best_survivor_claims_and_in_time() {
             let claims = lan.claims_since(died);
             lan.expect(nodes(&claims) == [1], "node 1 alone claims");
             let took = claims[0].at.since(died);
-            let range = ns(2_414_062_500)..=ns(3_414_062_500) + WAY;
+            let range = ns(2_414_062_500)..=ns(3_414_062_500) + TRANSIT;
             lan.expect(range.contains(&took), "3 intervals and the skew after the last advert");
         }
     }
@@ -61,7 +60,7 @@ fn a_stopped_master_is_replaced_within_the_skew() {
         lan.run_for(secs(10));
         let stopped = lan.stop(0);
         lan.run_for(secs(10));
-        assert_eq!(lan.claims_since(stopped), [Claim { at: stopped + WAY + ns(414_062_500), node: 1 }]);
+        assert_eq!(lan.claims_since(stopped), [Claim { at: stopped + TRANSIT + ns(414_062_500), node: 1 }]);
     }
 }
 
@@ -75,7 +74,7 @@ fn a_release_that_gets_lost_costs_what_a_crash_does() {
     lan.run_for(secs(10));
     let claims = lan.claims_since(stopped);
     lan.expect(
-        nodes(&claims) == [1] && claims[0].at.since(stopped) <= ns(3_414_062_500) + WAY,
+        nodes(&claims) == [1] && claims[0].at.since(stopped) <= ns(3_414_062_500) + TRANSIT,
         "as in a crash",
     );
 }
@@ -94,7 +93,7 @@ fn a_partition_has_a_master_on_each_side_and_heals_to_one() {
         let healed = lan.now();
         lan.heal();
         lan.connectivity_changed();
-        lan.run_for(secs(1) + WAY * 2);
+        lan.run_for(secs(1) + TRANSIT * 2);
         assert_eq!(lan.masters(), [0], "within one advert of the higher-priority node");
         lan.run_for(secs(30));
         assert_eq!(lan.claims_since(healed), []);
@@ -103,8 +102,7 @@ fn a_partition_has_a_master_on_each_side_and_heals_to_one() {
 }
 
 #[test]
-//=> a_one_way_cut_from_the_master_causes_a_split_brain_until_it_heals
-fn a_master_that_is_not_heard_has_a_rival_until_it_is() {
+fn a_one_way_cut_from_the_master_causes_a_split_brain_until_it_heals() {
     // Node 1 receives nothing from node 0. Node 0 receives the adverts of node 1, and its responses are lost.
     let mut lan = Lan::new(1, [prio(200), prio(150)]);
     lan.run_for(secs(10));
@@ -113,13 +111,12 @@ fn a_master_that_is_not_heard_has_a_rival_until_it_is() {
     assert_eq!(lan.masters(), [0, 1]);
     lan.heal();
     lan.connectivity_changed();
-    lan.run_for(secs(1) + WAY * 2);
+    lan.run_for(secs(1) + TRANSIT * 2);
     assert_eq!(lan.masters(), [0]);
 }
 
 #[test]
-//=> a_one_way_cut_from_the_backup_changes_nothing
-fn a_backup_that_is_not_heard_stays_one() {
+fn a_one_way_cut_from_the_backup_changes_nothing() {
     let mut lan = Lan::new(1, [prio(200), prio(150)]);
     lan.run_for(secs(10));
     let cut = lan.now();
@@ -129,8 +126,7 @@ fn a_backup_that_is_not_heard_stays_one() {
 }
 
 #[test]
-//=> nopreempt_does_not_preempt_a_live_master
-fn nopreempt_leaves_a_master_that_is_heard_alone() {
+fn nopreempt_does_not_preempt_a_live_master() {
     for kind in kinds() {
         let mut lan = Lan::off(1, [prio(200).nopreempt(), prio(150).nopreempt(), prio(100)].map(kind));
         lan.start(2);
@@ -193,8 +189,7 @@ fn a_reload_that_changes_nothing_is_not_noticed() {
 }
 
 #[test]
-//=> a_reload_that_lowers_the_priority_causes_preemption
-fn a_reload_that_lowers_the_priority_hands_over_to_the_better_one() {
+fn a_reload_that_lowers_the_priority_causes_preemption() {
     let mut lan = Lan::new(1, [prio(200), prio(150)]);
     lan.run_for(secs(10));
     let before = lan.now();
@@ -213,7 +208,7 @@ fn a_removed_instance_sends_a_release_and_a_new_one_starts_as_a_backup() {
     lan.reload(0, prio(200).without_instance());
     assert_eq!(lan.sent_since(0, removed), [(secs(0), 0)]);
     lan.run_for(secs(20));
-    assert_eq!(lan.claims_since(removed), [Claim { at: removed + WAY + ns(414_062_500), node: 1 }]);
+    assert_eq!(lan.claims_since(removed), [Claim { at: removed + TRANSIT + ns(414_062_500), node: 1 }]);
     let back = lan.now();
     lan.reload(0, prio(200));
     assert_eq!(lan.state(0), Some(State::Backup));

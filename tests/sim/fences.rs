@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd::config::model::{Model, StoreLoss, VrrpTakeover};
-use vrrpd_proto::engine::{Ending, Remark, Steer, Steered, Task};
-use vrrpd_proto::takeover::fence::Confirmed;
+use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand, OperatorReply, TargetOutcome};
+use vrrpd_proto::takeover::fence::ConfirmationResult;
 use vrrpd_proto::takeover::services as takeover;
 use vrrpd_proto::vrrp::State;
-use vrrpd_simulate::lan::{Cause, Habit, Lan, Life, Random, Step, Witness, wire};
+use vrrpd_simulate::lan::{AgentBehavior, Cause, HostState, Lan, Observer, Random, Step, wire};
 
 use crate::harness::conf::{ms, secs};
-use crate::harness::faults::{mend, strike};
+use crate::harness::faults::{inject_fault, repair_all};
 use crate::harness::models::{address, fenced, instance, model, preempting};
 use crate::harness::seeds::seeds;
 
@@ -21,19 +21,18 @@ use crate::harness::seeds::seeds;
 struct Referee {
     seed: u64,
     /// Disables the check, because fencing is expected to be ineffective.
-    //=> allows_overlap
-    is_betrayed: bool,
+    allows_overlap: bool,
     last: Vec<String>,
 }
 
-impl Witness for Referee {
-    fn saw(&mut self, step: &Step<'_>) {
-        if !matches!(step.cause, Cause::Gathering) && std::env::var("SHOW").is_ok() {
+impl Observer for Referee {
+    fn observe(&mut self, step: &Step<'_>) {
+        if !matches!(step.cause, Cause::Setup) && std::env::var("SHOW").is_ok() {
             self.last.push(format!("{} host {} {:?} {:?}", step.at, step.host, step.cause, step.actions));
         }
         for service in ["fs", "app"] {
             let runs = |host: &&vrrpd_simulate::lan::Host| host.services().any(|one| one == service);
-            if step.hosts.iter().filter(runs).count() > 1 && !self.is_betrayed {
+            if step.hosts.iter().filter(runs).count() > 1 && !self.allows_overlap {
                 let last = self.last.len().saturating_sub(80);
                 panic!(
                     "seed {}: {service} runs twice at {}\n{}",
@@ -55,34 +54,31 @@ fn nodes_of(seed: u64, model: &dyn Fn(usize, u8) -> Model) -> Lan<Referee> {
     let mut lan = Lan::new(machines, seed, Referee { seed, ..Referee::default() }).unwrap();
     (0..3).for_each(|host| lan.start(host).unwrap());
     lan.run_for(secs(15));
-    assert_eq!(serves(&lan), Some(0));
+    assert_eq!(active_node(&lan), Some(0));
     lan
 }
 
 /// Returns the only node that holds the VIP, if it also runs both services.
-//=> active_node
-fn serves(lan: &Lan<Referee>) -> Option<usize> {
+fn active_node(lan: &Lan<Referee>) -> Option<usize> {
     let [holder] = lan.holders(address(51))[..] else { return None };
     lan.hosts()[holder.host].services().eq(["app", "fs"]).then_some(holder.host)
 }
 
 /// Whether `host` is waiting for another node to be fenced.
-//=> is_waiting_for_fence
-fn waits(lan: &Lan<Referee>, host: usize) -> bool {
+fn is_waiting_for_fence(lan: &Lan<Referee>, host: usize) -> bool {
     let engine = lan.hosts()[host].engine();
     engine.is_some_and(|engine| engine.statuses(0, 1)[0].1.waits_for_fence.is_some())
 }
 
 /// Runs until a node other than `before` is active. Returns that node and the time it took.
-//=> await_next_active
-fn serves_next(lan: &mut Lan<Referee>, before: Option<usize>, limit: Duration) -> (usize, Duration) {
+fn await_next_active(lan: &mut Lan<Referee>, before: Option<usize>, limit: Duration) -> (usize, Duration) {
     let began = lan.now();
     loop {
         lan.run_for(ms(10));
         let took = lan.now().since(began);
-        match serves(lan) {
+        match active_node(lan) {
             Some(host) if Some(host) != before => return (host, took),
-            _ => assert!(took < limit, "seed {}: no node is active", lan.witness.seed),
+            _ => assert!(took < limit, "seed {}: no node is active", lan.observer.seed),
         }
     }
 }
@@ -91,20 +87,19 @@ fn serves_next(lan: &mut Lan<Referee>, before: Option<usize>, limit: Duration) -
 fn a_master_whose_daemon_dies_is_fenced_before_its_services_start_elsewhere() {
     let mut lan = nodes(1);
     lan.kill_daemon(0).unwrap();
-    let (host, took) = serves_next(&mut lan, Some(0), secs(12));
+    let (host, took) = await_next_active(&mut lan, Some(0), secs(12));
     assert!(host == 1 && took > secs(6), "{took:?}");
-    assert_eq!((lan.shots, lan.hosts()[0].services().count()), (1, 0));
+    assert_eq!((lan.fence_count, lan.hosts()[0].services().count()), (1, 0));
     lan.run_for(secs(60));
     assert_eq!(
-        (serves(&lan), lan.shots, lan.hosts()[0].life()),
-        (Some(1), 1, Life::Running),
+        (active_node(&lan), lan.fence_count, lan.hosts()[0].state()),
+        (Some(1), 1, HostState::Running),
         "the fenced node does not fence its peer in return"
     );
 }
 
 #[test]
-//=> two_takeovers_fence_a_dead_node_once
-fn two_takeovers_switch_a_dead_node_off_once() {
+fn two_takeovers_fence_a_dead_node_once() {
     let with = |(own, priority)| {
         let lines = " state BACKUP\n nopreempt\n";
         let text = instance("VI", 51, "eth0", priority, lines) + &instance("VJ", 52, "eth0", priority, lines);
@@ -116,50 +111,51 @@ fn two_takeovers_switch_a_dead_node_off_once() {
     let mut lan = Lan::new(wire([(0, 200), (1, 150)].map(with)).unwrap(), 1, Referee::default()).unwrap();
     (0..2).for_each(|host| lan.start(host).unwrap());
     lan.run_for(secs(15));
-    assert_eq!((serves(&lan), lan.holders(address(52))[0].host), (Some(0), 0));
+    assert_eq!((active_node(&lan), lan.holders(address(52))[0].host), (Some(0), 0));
     lan.kill_daemon(0).unwrap();
     lan.run_for(secs(12));
-    assert_eq!((serves(&lan), lan.holders(address(52))[0].host, lan.shots), (Some(1), 1, 1));
+    assert_eq!((active_node(&lan), lan.holders(address(52))[0].host, lan.fence_count), (Some(1), 1, 1));
 }
 
 #[test]
-//=> an_orderly_handover_causes_no_fencing
-fn who_leaves_in_order_is_not_fenced() {
+fn an_orderly_handover_causes_no_fencing() {
     let mut lan = nodes(1);
     lan.stop(0).unwrap();
-    let (host, took) = serves_next(&mut lan, Some(0), secs(5));
-    assert!(host == 1 && lan.shots == 0, "{took:?}");
-    let task = Task::SwitchOver { release: false };
-    lan.steer(1, Steer { number: 1, names: Vec::new(), task, remark: Arc::<Remark>::default() }).unwrap();
+    let (host, took) = await_next_active(&mut lan, Some(0), secs(5));
+    assert!(host == 1 && lan.fence_count == 0, "{took:?}");
+    let task = OperatorAction::SwitchOver { release: false };
+    lan.send_command(
+        1,
+        OperatorCommand { number: 1, names: Vec::new(), task, remark: Arc::<CommandInfo>::default() },
+    )
+    .unwrap();
     lan.run_for(secs(10));
-    assert_eq!((serves(&lan), lan.shots), (Some(2), 0));
+    assert_eq!((active_node(&lan), lan.fence_count), (Some(2), 0));
 }
 
 #[test]
-//=> preemption_moves_the_services_without_fencing
-fn a_better_node_that_comes_back_gets_the_services_in_order_and_nobody_is_fenced() {
-    for habit in [Habit::Works, Habit::Dawdles] {
+fn preemption_moves_the_services_without_fencing() {
+    for habit in [AgentBehavior::Works, AgentBehavior::Sluggish] {
         let mut lan = nodes_of(1, &|own, priority| preempting(fenced(own, priority)));
         for (host, service) in (0..3).flat_map(|host| [(host, "fs"), (host, "app")]) {
             lan.set_agent(host, service, takeover::Task::Stop, habit).unwrap();
         }
         lan.stop(0).unwrap();
-        serves_next(&mut lan, Some(0), secs(12));
+        await_next_active(&mut lan, Some(0), secs(12));
         lan.run_for(secs(10));
-        assert_eq!(serves(&lan), Some(1));
+        assert_eq!(active_node(&lan), Some(1));
         lan.start(0).unwrap();
-        let (host, took) = serves_next(&mut lan, Some(1), secs(20));
-        assert_eq!((host, lan.shots), (0, 0), "{took:?}");
+        let (host, took) = await_next_active(&mut lan, Some(1), secs(20));
+        assert_eq!((host, lan.fence_count), (0, 0), "{took:?}");
         lan.run_for(secs(100));
-        assert_eq!((serves(&lan), lan.shots), (Some(0), 0));
+        assert_eq!((active_node(&lan), lan.fence_count), (Some(0), 0));
     }
 }
 
 /// With `on_store_loss keep`, the master's lease expires while it stays active. A node that acquired the
 /// lease would fence it.
 #[test]
-//=> a_master_that_keeps_its_vip_without_etcd_is_not_preempted
-fn a_better_node_leaves_one_in_peace_that_serves_without_the_store() {
+fn a_master_that_keeps_its_vip_without_etcd_is_not_preempted() {
     let keeps = |own, priority| {
         let mut model = preempting(fenced(own, priority));
         let lease = model.takeovers[0].lease.as_mut().unwrap();
@@ -168,44 +164,42 @@ fn a_better_node_leaves_one_in_peace_that_serves_without_the_store() {
     };
     let mut lan = nodes_of(1, &keeps);
     lan.stop(0).unwrap();
-    serves_next(&mut lan, Some(0), secs(12));
+    await_next_active(&mut lan, Some(0), secs(12));
     lan.store.cut.push(1);
     lan.run_for(secs(20));
     lan.start(0).unwrap();
     for _ in 0..600 {
         lan.run_for(ms(100));
-        assert_eq!(serves(&lan), Some(1));
+        assert_eq!(active_node(&lan), Some(1));
     }
     lan.store.cut.clear();
-    let (host, took) = serves_next(&mut lan, Some(1), secs(20));
-    assert_eq!((host, lan.shots), (0, 0), "{took:?}");
+    let (host, took) = await_next_active(&mut lan, Some(1), secs(20));
+    assert_eq!((host, lan.fence_count), (0, 0), "{took:?}");
 }
 
 /// The higher-priority node's services fail to start. It gives up, and its further attempts are rate-limited.
 #[test]
-//=> a_preempting_node_whose_services_fail_returns_the_vip
-fn a_better_node_whose_services_fail_gives_the_address_back() {
+fn a_preempting_node_whose_services_fail_returns_the_vip() {
     let mut lan = nodes_of(1, &|own, priority| preempting(fenced(own, priority)));
     lan.crash(0).unwrap();
-    serves_next(&mut lan, Some(0), secs(12));
-    lan.set_agent(0, "fs", takeover::Task::Start, Habit::Fails).unwrap();
+    await_next_active(&mut lan, Some(0), secs(12));
+    lan.set_agent(0, "fs", takeover::Task::Start, AgentBehavior::Fails).unwrap();
     lan.start(0).unwrap();
     let (mut none, mut moments) = (Duration::ZERO, 0);
     for _ in 0..5_500 {
         lan.run_for(ms(100));
-        if serves(&lan).is_none() {
+        if active_node(&lan).is_none() {
             none += ms(100);
             moments += 1;
         }
     }
-    assert!(serves(&lan) == Some(1) && moments > 0 && none < secs(4), "{none:?}");
+    assert!(active_node(&lan) == Some(1) && moments > 0 && none < secs(4), "{none:?}");
 }
 
 /// Node 1 needs six seconds to stop its services. Meanwhile the challenger dies, or etcd fails so that no
 /// node could acquire the lease.
 #[test]
-//=> a_yielding_master_resumes_if_the_challenger_cannot_take_over
-fn who_leaves_for_a_better_node_serves_on_when_that_one_cannot_come() {
+fn a_yielding_master_resumes_if_the_challenger_cannot_take_over() {
     for dies in [true, false] {
         let slow = |(own, priority)| {
             let mut model = preempting(fenced(own, priority));
@@ -220,7 +214,7 @@ fn who_leaves_for_a_better_node_serves_on_when_that_one_cannot_come() {
         lan.start(1).unwrap();
         lan.run_for(secs(15));
         for service in ["disk", "fs", "app"] {
-            lan.set_agent(1, service, takeover::Task::Stop, Habit::Dawdles).unwrap();
+            lan.set_agent(1, service, takeover::Task::Stop, AgentBehavior::Sluggish).unwrap();
         }
         lan.start(0).unwrap();
         while lan.hosts()[1].engine().unwrap().statuses(0, 1)[0].1.pending.is_none() {
@@ -229,7 +223,7 @@ fn who_leaves_for_a_better_node_serves_on_when_that_one_cannot_come() {
         if dies {
             lan.crash(0).unwrap();
         } else {
-            lan.store.is_away = true;
+            lan.store.is_down = true;
         }
         for _ in 0..120 {
             lan.run_for(ms(100));
@@ -242,42 +236,39 @@ fn who_leaves_for_a_better_node_serves_on_when_that_one_cannot_come() {
 
 /// Node 1 fails to stop a service and all fence agents fail, so only node 1 itself can become active again.
 #[test]
-//=> a_challenger_that_cannot_fence_backs_off
-fn a_better_node_that_cannot_fence_leaves_the_address_alone_for_a_while() {
+fn a_challenger_that_cannot_fence_backs_off() {
     let mut lan = nodes_of(1, &|own, priority| preempting(fenced(own, priority)));
     lan.stop(0).unwrap();
-    serves_next(&mut lan, Some(0), secs(12));
-    lan.fence_agents = Habit::Fails;
-    lan.set_agent(1, "fs", takeover::Task::Stop, Habit::Fails).unwrap();
+    await_next_active(&mut lan, Some(0), secs(12));
+    lan.fence_agents = AgentBehavior::Fails;
+    lan.set_agent(1, "fs", takeover::Task::Stop, AgentBehavior::Fails).unwrap();
     lan.run_for(secs(10));
     lan.start(0).unwrap();
-    while !waits(&lan, 0) {
+    while !is_waiting_for_fence(&lan, 0) {
         lan.run_for(ms(10));
     }
-    lan.set_agent(1, "fs", takeover::Task::Stop, Habit::Works).unwrap();
-    serves_next(&mut lan, None, secs(100));
+    lan.set_agent(1, "fs", takeover::Task::Stop, AgentBehavior::Works).unwrap();
+    await_next_active(&mut lan, None, secs(100));
     for _ in 0..5_000 {
         lan.run_for(ms(100));
-        assert_eq!(serves(&lan), Some(1));
+        assert_eq!(active_node(&lan), Some(1));
     }
 }
 
 #[test]
-//=> a_failed_stop_causes_fencing_even_in_an_orderly_shutdown
-fn who_cannot_stop_a_service_is_fenced_though_it_leaves() {
+fn a_failed_stop_causes_fencing_even_in_an_orderly_shutdown() {
     let mut lan = nodes(1);
-    lan.set_agent(0, "fs", takeover::Task::Stop, Habit::Fails).unwrap();
+    lan.set_agent(0, "fs", takeover::Task::Stop, AgentBehavior::Fails).unwrap();
     lan.stop(0).unwrap();
-    let (host, _) = serves_next(&mut lan, Some(0), secs(10));
-    assert_eq!((host, lan.shots), (1, 1));
+    let (host, _) = await_next_active(&mut lan, Some(0), secs(10));
+    assert_eq!((host, lan.fence_count), (1, 1));
 }
 
 #[test]
-//=> a_failed_stop_survives_a_worker_crash
-fn the_death_of_a_worker_makes_nobody_forget_what_could_not_be_stopped() {
+fn a_failed_stop_survives_a_worker_crash() {
     for dies in [false, true] {
         let mut lan = nodes(1);
-        lan.set_agent(0, "app", takeover::Task::Stop, Habit::Fails).unwrap();
+        lan.set_agent(0, "app", takeover::Task::Stop, AgentBehavior::Fails).unwrap();
         let mut model = fenced(0, 200);
         model.takeovers[0].below.clear();
         lan.reload(0, model).unwrap();
@@ -290,17 +281,16 @@ fn the_death_of_a_worker_makes_nobody_forget_what_could_not_be_stopped() {
         }
         assert!(lan.holders(address(51))[0].host == 0 && lan.hosts()[0].services().eq(["app", "fs"]));
         lan.stop(0).unwrap();
-        let (host, _) = serves_next(&mut lan, Some(0), secs(20));
-        assert_eq!((host, lan.shots), (1, 1), "{dies}");
+        let (host, _) = await_next_active(&mut lan, Some(0), secs(20));
+        assert_eq!((host, lan.fence_count), (1, 1), "{dies}");
     }
 }
 
 #[test]
-//=> a_stop_in_progress_survives_a_worker_crash
-fn the_death_of_a_worker_makes_nobody_forget_what_was_being_stopped() {
+fn a_stop_in_progress_survives_a_worker_crash() {
     for is_removed in [false, true] {
         let mut lan = nodes(1);
-        lan.set_agent(0, "app", takeover::Task::Stop, Habit::Dawdles).unwrap();
+        lan.set_agent(0, "app", takeover::Task::Stop, AgentBehavior::Sluggish).unwrap();
         let mut model = fenced(0, 200);
         let below = &mut model.takeovers[0].below;
         match is_removed {
@@ -316,31 +306,29 @@ fn the_death_of_a_worker_makes_nobody_forget_what_was_being_stopped() {
         let running: Vec<&str> = lan.hosts()[0].services().collect();
         assert_eq!(running, if is_removed { &["fs"][..] } else { &["app", "fs"] });
         lan.stop(0).unwrap();
-        let (host, _) = serves_next(&mut lan, Some(0), secs(20));
-        assert_eq!((host, lan.shots), (1, 0), "the adopted stop succeeded; removed: {is_removed}");
+        let (host, _) = await_next_active(&mut lan, Some(0), secs(20));
+        assert_eq!((host, lan.fence_count), (1, 0), "the adopted stop succeeded; removed: {is_removed}");
     }
 }
 
 #[test]
-//=> a_node_still_stopping_its_services_when_etcd_returns_is_not_fenced
-fn who_still_stops_its_services_when_the_store_is_back_is_not_fenced() {
+fn a_node_still_stopping_its_services_when_etcd_returns_is_not_fenced() {
     for away in [3_600, 4_200, 4_800] {
         let mut lan = nodes(1);
         for service in ["fs", "app"] {
-            lan.set_agent(0, service, takeover::Task::Stop, Habit::Dawdles).unwrap();
+            lan.set_agent(0, service, takeover::Task::Stop, AgentBehavior::Sluggish).unwrap();
         }
-        lan.store.is_away = true;
+        lan.store.is_down = true;
         lan.run_for(ms(away));
-        lan.store.is_away = false;
+        lan.store.is_down = false;
         lan.run_for(ms(500));
-        serves_next(&mut lan, None, secs(15));
-        assert_eq!(lan.shots, 0, "{away}");
+        await_next_active(&mut lan, None, secs(15));
+        assert_eq!(lan.fence_count, 0, "{away}");
     }
 }
 
 #[test]
-//=> removing_the_lease_keeps_the_fencing_record_of_running_services
-fn a_reload_that_takes_the_lease_away_leaves_the_mark_of_services_that_run_on() {
+fn removing_the_lease_keeps_the_fencing_record_of_running_services() {
     for whole in [false, true] {
         let mut lan = nodes(1);
         let mut model = fenced(0, 200);
@@ -350,60 +338,62 @@ fn a_reload_that_takes_the_lease_away_leaves_the_mark_of_services_that_run_on() 
         }
         lan.reload(0, model).unwrap();
         lan.run_for(secs(3));
-        assert_eq!((serves(&lan), lan.shots), (Some(0), 0));
+        assert_eq!((active_node(&lan), lan.fence_count), (Some(0), 0));
         lan.kill_daemon(0).unwrap();
         // Simulated fence agents cannot find a node that has no `fence` block, so the peer keeps waiting.
         let mut is_waited_for = false;
         for _ in 0..150 {
             lan.run_for(ms(100));
-            is_waited_for |= waits(&lan, 1);
+            is_waited_for |= is_waiting_for_fence(&lan, 1);
         }
         assert!(is_waited_for);
     }
 }
 
 #[test]
-//=> failed_fencing_blocks_the_takeover_until_an_operator_confirms_it
-fn while_agents_fail_nobody_serves_until_an_operator_knows_better() {
-    for habit in [Habit::Fails, Habit::Hangs] {
+fn failed_fencing_blocks_the_takeover_until_an_operator_confirms_it() {
+    for habit in [AgentBehavior::Fails, AgentBehavior::Hangs] {
         let mut lan = nodes(1);
         lan.fence_agents = habit;
         lan.crash(0).unwrap();
         let mut tried = [false; 3];
         for _ in 0..1_000 {
             lan.run_for(ms(100));
-            assert_eq!(serves(&lan), None);
-            (0..3).for_each(|host| tried[host] |= waits(&lan, host));
+            assert_eq!(active_node(&lan), None);
+            (0..3).for_each(|host| tried[host] |= is_waiting_for_fence(&lan, host));
         }
         assert_eq!(tried, [false, true, true], "{habit:?}: each lets the other one try");
         // The confirmation may go to any node, whether or not it holds the lease at that moment.
-        let (task, names) = (Task::ConfirmFenced, vec!["node0".to_owned()]);
-        lan.steer(2, Steer { number: 7, names, task, remark: Arc::<Remark>::default() }).unwrap();
-        serves_next(&mut lan, Some(0), secs(20));
-        let ending = Ending::Fenced("node0".into(), Confirmed::Done);
-        assert_eq!(lan.answers(2), [(7, Steered::Ended(vec![("VI".into(), ending)]))]);
-        assert_eq!(lan.shots, 0);
+        let (task, names) = (OperatorAction::ConfirmFenced, vec!["node0".to_owned()]);
+        lan.send_command(
+            2,
+            OperatorCommand { number: 7, names, task, remark: Arc::<CommandInfo>::default() },
+        )
+        .unwrap();
+        await_next_active(&mut lan, Some(0), secs(20));
+        let ending = TargetOutcome::Fenced("node0".into(), ConfirmationResult::Done);
+        assert_eq!(lan.answers(2), [(7, OperatorReply::Ended(vec![("VI".into(), ending)]))]);
+        assert_eq!(lan.fence_count, 0);
     }
 }
 
 #[test]
 fn a_node_that_comes_back_ends_the_wait_itself() {
     let mut lan = nodes(1);
-    lan.fence_agents = Habit::Fails;
+    lan.fence_agents = AgentBehavior::Fails;
     lan.crash(0).unwrap();
     lan.run_for(secs(30));
-    assert_eq!(serves(&lan), None);
+    assert_eq!(active_node(&lan), None);
     lan.start(0).unwrap();
-    serves_next(&mut lan, None, secs(20));
-    assert_eq!(lan.shots, 0);
+    await_next_active(&mut lan, None, secs(20));
+    assert_eq!(lan.fence_count, 0);
 }
 
 #[test]
-//=> a_false_fence_success_lets_a_service_run_twice
-fn an_agent_that_lies_is_the_one_way_to_run_a_service_twice() {
+fn a_false_fence_success_lets_a_service_run_twice() {
     let mut lan = nodes(1);
-    lan.fence_agents = Habit::Lies;
-    lan.witness.is_betrayed = true;
+    lan.fence_agents = AgentBehavior::FalseSuccess;
+    lan.observer.allows_overlap = true;
     lan.kill_daemon(0).unwrap();
     lan.run_for(secs(20));
     assert!([0, 1].iter().all(|host| lan.hosts()[*host].services().eq(["app", "fs"])));
@@ -417,14 +407,13 @@ fn the_death_of_a_worker_stops_no_service() {
     lan.respawn_worker(0).unwrap();
     for _ in 0..1_000 {
         lan.run_for(ms(10));
-        assert_eq!(serves(&lan), Some(0));
+        assert_eq!(active_node(&lan), Some(0));
     }
-    assert_eq!(lan.shots, 0);
+    assert_eq!(lan.fence_count, 0);
 }
 
 #[test]
-//=> with_keep_services_stay_on_the_master_while_etcd_is_down
-fn services_that_may_stay_without_the_store_do_and_nobody_else_starts_them() {
+fn with_keep_services_stay_on_the_master_while_etcd_is_down() {
     let keeps = |own, priority| {
         let mut model = fenced(own, priority);
         let lease = model.takeovers[0].lease.as_mut().unwrap();
@@ -435,26 +424,25 @@ fn services_that_may_stay_without_the_store_do_and_nobody_else_starts_them() {
     let mut lan = Lan::new(machines, 1, Referee::default()).unwrap();
     (0..3).for_each(|host| lan.start(host).unwrap());
     lan.run_for(secs(15));
-    lan.store.is_away = true;
+    lan.store.is_down = true;
     for _ in 0..600 {
         lan.run_for(ms(100));
-        assert_eq!(serves(&lan), Some(0));
+        assert_eq!(active_node(&lan), Some(0));
     }
-    lan.store.is_away = false;
+    lan.store.is_down = false;
     lan.run_for(secs(30));
-    assert_eq!((serves(&lan).is_some(), lan.shots), (true, 0));
+    assert_eq!((active_node(&lan).is_some(), lan.fence_count), (true, 0));
     // The active node is isolated, and the others see its lease expire in etcd.
-    let host = serves(&lan).unwrap();
+    let host = active_node(&lan).unwrap();
     let others: Vec<usize> = (0..3).filter(|other| *other != host).collect();
     lan.network.partition(0, &[&[host], &others]);
     lan.store.cut.push(host);
-    serves_next(&mut lan, Some(host), secs(30));
-    assert_eq!(lan.shots, 1);
+    await_next_active(&mut lan, Some(host), secs(30));
+    assert_eq!(lan.fence_count, 1);
 }
 
 #[test]
-//=> a_reload_enables_fencing_on_the_active_node
-fn a_reload_brings_the_fence_to_who_serves() {
+fn a_reload_enables_fencing_on_the_active_node() {
     let mut lan = nodes(1);
     for is_fenced in [false, true] {
         for (host, priority) in [200, 150, 100].into_iter().enumerate() {
@@ -462,49 +450,48 @@ fn a_reload_brings_the_fence_to_who_serves() {
             model.takeovers[0].fence.take_if(|_| !is_fenced);
             lan.reload(host, model).unwrap();
             lan.run_for(secs(5));
-            assert_eq!(serves(&lan), Some(0));
+            assert_eq!(active_node(&lan), Some(0));
         }
     }
     lan.kill_daemon(0).unwrap();
-    serves_next(&mut lan, Some(0), secs(12));
-    assert_eq!(lan.shots, 1, "the fencing record was written");
+    await_next_active(&mut lan, Some(0), secs(12));
+    assert_eq!(lan.fence_count, 1, "the fencing record was written");
 }
 
 #[test]
 fn a_reload_that_takes_the_fence_away_ends_its_agents() {
     let mut lan = nodes(1);
     lan.kill_daemon(0).unwrap();
-    lan.witness.is_betrayed = true;
-    while !waits(&lan, 1) {
+    lan.observer.allows_overlap = true;
+    while !is_waiting_for_fence(&lan, 1) {
         lan.run_for(ms(10));
     }
     let mut model = fenced(1, 150);
     model.takeovers[0].fence = None;
     lan.reload(1, model).unwrap();
-    let (host, took) = serves_next(&mut lan, Some(0), secs(2));
+    let (host, took) = await_next_active(&mut lan, Some(0), secs(2));
     lan.run_for(secs(10));
-    assert_eq!((host, lan.shots), (1, 0), "{took:?}");
+    assert_eq!((host, lan.fence_count), (1, 0), "{took:?}");
 }
 
 #[test]
-//=> removing_the_fence_answers_a_pending_confirmation
-fn a_reload_that_takes_the_fence_away_answers_who_waits_for_it() {
+fn removing_the_fence_answers_a_pending_confirmation() {
     let mut lan = nodes(1);
-    lan.store.is_away = true;
-    let (task, names) = (Task::ConfirmFenced, vec!["node0".to_owned()]);
-    lan.steer(2, Steer { number: 7, names, task, remark: Arc::<Remark>::default() }).unwrap();
+    lan.store.is_down = true;
+    let (task, names) = (OperatorAction::ConfirmFenced, vec!["node0".to_owned()]);
+    lan.send_command(2, OperatorCommand { number: 7, names, task, remark: Arc::<CommandInfo>::default() })
+        .unwrap();
     lan.run_for(ms(100));
     assert_eq!(lan.answers(2), []);
     let mut model = fenced(2, 100);
     model.takeovers[0].fence = None;
     lan.reload(2, model).unwrap();
     lan.run_for(ms(100));
-    assert_eq!(lan.answers(2), [(7, Steered::Ended(vec![("VI".into(), Ending::Gone)]))]);
+    assert_eq!(lan.answers(2), [(7, OperatorReply::Ended(vec![("VI".into(), TargetOutcome::Gone)]))]);
 }
 
 #[test]
-//=> under_random_faults_no_service_runs_twice_and_one_node_recovers
-fn whatever_fails_no_service_runs_twice_and_in_the_end_one_node_serves() {
+fn under_random_faults_no_service_runs_twice_and_one_node_recovers() {
     let mut shots = 0;
     for seed in seeds(200) {
         let preempts = |own, priority| preempting(fenced(own, priority));
@@ -514,30 +501,38 @@ fn whatever_fails_no_service_runs_twice_and_in_the_end_one_node_serves() {
         lan.network.jitter = ms(1);
         for _ in 0..40 {
             match random.below(8) {
-                0 => lan.fence_agents = [Habit::Works, Habit::Fails, Habit::Hangs][random.below(3)],
+                0 => {
+                    lan.fence_agents =
+                        [AgentBehavior::Works, AgentBehavior::Fails, AgentBehavior::Hangs][random.below(3)]
+                }
                 1 => {
                     let task = [takeover::Task::Start, takeover::Task::Stop][random.below(2)];
-                    let habit = [Habit::Works, Habit::Works, Habit::Fails, Habit::Hangs][random.below(4)];
+                    let habit = [
+                        AgentBehavior::Works,
+                        AgentBehavior::Works,
+                        AgentBehavior::Fails,
+                        AgentBehavior::Hangs,
+                    ][random.below(4)];
                     lan.set_agent(random.below(3), ["fs", "app"][random.below(2)], task, habit).unwrap();
                 }
-                _ => strike(&mut lan, &mut random, model),
+                _ => inject_fault(&mut lan, &mut random, model),
             }
             lan.run_for(ms([0, 100, 700, 2_000, 9_000][random.below(5)]));
         }
-        lan.fence_agents = Habit::Works;
+        lan.fence_agents = AgentBehavior::Works;
         for (host, service) in (0..3).flat_map(|host| [(host, "fs"), (host, "app")]) {
             for task in [takeover::Task::Start, takeover::Task::Stop] {
-                lan.set_agent(host, service, task, Habit::Works).unwrap();
+                lan.set_agent(host, service, task, AgentBehavior::Works).unwrap();
             }
         }
-        mend(&mut lan);
+        repair_all(&mut lan);
         // Power on any node that was fenced with `off` in the meantime.
         lan.run_for(secs(30));
-        mend(&mut lan);
-        serves_next(&mut lan, None, secs(60));
+        repair_all(&mut lan);
+        await_next_active(&mut lan, None, secs(60));
         lan.run_for(secs(60));
-        assert!(serves(&lan).is_some(), "seed {seed}");
-        shots += lan.shots;
+        assert!(active_node(&lan).is_some(), "seed {seed}");
+        shots += lan.fence_count;
     }
     assert!(shots > 0, "no node was ever fenced");
 }

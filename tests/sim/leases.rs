@@ -6,18 +6,17 @@ use std::time::Duration;
 
 use vrrpd::config::model::{Model, StoreLoss, VrrpTakeover};
 use vrrpd::units::{IfName, Instant};
-use vrrpd_proto::engine::{Remark, Steer, Task};
-use vrrpd_simulate::lan::{Cause, Lan, Life, Random, Step, Witness, wire};
+use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand};
+use vrrpd_simulate::lan::{Cause, HostState, Lan, Observer, Random, Step, wire};
 
 use crate::harness::conf::{ms, secs};
-use crate::harness::faults::{mend, strike};
+use crate::harness::faults::{inject_fault, repair_all};
 use crate::harness::models::{SERVICES, address, grouped, instance, leased, leased_with, model};
 use crate::harness::seeds::seeds;
 
 /// Time limit from the last fault until a node holds the VIP. It covers a dead node's lease, a delayed etcd
 /// request, a master down interval and a few round trips.
-//=> RECOVERY_LIMIT
-pub(crate) const LONGEST: Duration = secs(13);
+pub(crate) const RECOVERY_LIMIT: Duration = secs(13);
 
 /// Checks after every event that at most one node holds each VIP. Suspended nodes do not count, because they
 /// do not respond.
@@ -30,11 +29,9 @@ pub(crate) struct Referee {
     excused: Option<usize>,
     /// A split brain is allowed until this time, because etcd is unusable for some node. Never set with
     /// `on_store_loss release`.
-    //=> split_brain_until
-    pub(crate) two_until: Option<Instant>,
+    pub(crate) split_brain_until: Option<Instant>,
     /// No node may acquire the VIP after this time. Set with `on_store_loss keep` while etcd is down.
-    //=> no_takeover_since
-    pub(crate) none_comes_since: Option<Instant>,
+    pub(crate) no_takeover_since: Option<Instant>,
     last: Vec<String>,
 }
 
@@ -44,19 +41,19 @@ impl Referee {
     }
 }
 
-impl Witness for Referee {
-    fn saw(&mut self, step: &Step<'_>) {
-        let answers = |life| !matches!(life, Life::Off | Life::Suspended);
+impl Observer for Referee {
+    fn observe(&mut self, step: &Step<'_>) {
+        let answers = |life| !matches!(life, HostState::Off | HostState::Suspended);
         let who_has = |vrid: &u8| -> Vec<usize> {
             let has = |one: &vrrpd_simulate::lan::Host| {
-                answers(one.life()) && one.holds_since(address(*vrid)).is_some()
+                answers(one.state()) && one.holds_since(address(*vrid)).is_some()
             };
             let others = (0..step.hosts.len()).filter(|host| self.excused != Some(*host));
             others.filter(|host| has(&step.hosts[*host])).collect()
         };
         let all = [51].iter().chain(&self.others).map(who_has);
         let there = all.max_by_key(Vec::len).unwrap_or_default();
-        if !matches!(step.cause, Cause::Gathering) && std::env::var("SHOW").is_ok() {
+        if !matches!(step.cause, Cause::Setup) && std::env::var("SHOW").is_ok() {
             self.last.push(format!(
                 "{} host {} {:?} {there:?} {:?}",
                 step.at, step.host, step.cause, step.actions
@@ -66,13 +63,13 @@ impl Witness for Referee {
             let came = there.iter().filter_map(|host| step.hosts[*host].holds_since(address(51)));
             came.max().filter(|came| *came > since)
         };
-        let came = self.none_comes_since.and_then(comes);
+        let came = self.no_takeover_since.and_then(comes);
         assert!(
             came.is_none(),
             "seed {}: {there:?} have the address since {came:?}, without a store",
             self.seed
         );
-        if there.len() > 1 && self.two_until.is_none_or(|until| step.at > until) {
+        if there.len() > 1 && self.split_brain_until.is_none_or(|until| step.at > until) {
             let last = self.last.len().saturating_sub(60);
             panic!(
                 "seed {}: {there:?} have the address at {}\n{}",
@@ -97,22 +94,20 @@ pub(crate) fn nodes_of(seed: u64, model: &dyn Fn(usize, u8) -> Model) -> Lan<Ref
     let mut lan = Lan::new(machines, seed, Referee::new(seed)).unwrap();
     (0..3).for_each(|host| lan.start(host).unwrap());
     lan.run_for(secs(10));
-    assert_eq!(serves(&lan), [0]);
+    assert_eq!(holders(&lan), [0]);
     lan
 }
 
-//=> holders
-pub(crate) fn serves(lan: &Lan<Referee>) -> Vec<usize> {
+pub(crate) fn holders(lan: &Lan<Referee>) -> Vec<usize> {
     lan.holders(address(51)).into_iter().map(|holder| holder.host).collect()
 }
 
 /// Runs until exactly one node holds the VIP. Returns that node and the time it took.
-//=> await_one_holder
-pub(crate) fn serves_next(lan: &mut Lan<Referee>) -> (usize, Duration) {
+pub(crate) fn await_one_holder(lan: &mut Lan<Referee>) -> (usize, Duration) {
     let began = lan.now();
     while lan.now().since(began) < secs(60) {
         lan.run_for(ms(10));
-        if let [host] = serves(lan)[..] {
+        if let [host] = holders(lan)[..] {
             return (host, lan.now().since(began));
         }
     }
@@ -123,7 +118,7 @@ pub(crate) fn serves_next(lan: &mut Lan<Referee>) -> (usize, Duration) {
 fn a_master_that_dies_is_replaced_when_its_lease_is_over() {
     let mut lan = nodes(1);
     lan.crash(0).unwrap();
-    let (host, took) = serves_next(&mut lan);
+    let (host, took) = await_one_holder(&mut lan);
     assert!(host == 1 && took > secs(5) && took < ms(7_200), "{host} {took:?}");
 }
 
@@ -134,24 +129,26 @@ fn a_master_that_leaves_is_replaced_within_the_skew() {
         if leave {
             lan.stop(0).unwrap();
         } else {
-            let task = Task::SwitchOver { release: false };
-            lan.steer(0, Steer { number: 1, names: Vec::new(), task, remark: Arc::<Remark>::default() })
-                .unwrap();
+            let task = OperatorAction::SwitchOver { release: false };
+            lan.send_command(
+                0,
+                OperatorCommand { number: 1, names: Vec::new(), task, remark: Arc::<CommandInfo>::default() },
+            )
+            .unwrap();
         }
-        let (host, took) = serves_next(&mut lan);
+        let (host, took) = await_one_holder(&mut lan);
         assert!(host == 1 && took < ms(600), "{host} {took:?}");
     }
 }
 
 #[test]
-//=> a_partition_does_not_move_the_vip
-fn nodes_that_do_not_hear_each_other_leave_the_address_where_it_is() {
+fn a_partition_does_not_move_the_vip() {
     let mut lan = nodes(1);
     for islands in [&[&[0][..], &[1], &[2]][..], &[&[0], &[1, 2]]] {
         lan.network.partition(0, islands);
         for _ in 0..60 {
             lan.run_for(secs(1));
-            assert_eq!(serves(&lan), [0]);
+            assert_eq!(holders(&lan), [0]);
         }
     }
 }
@@ -162,14 +159,13 @@ fn a_master_that_is_cut_off_from_peers_and_store_gives_the_address_up() {
     lan.network.partition(0, &[&[0], &[1, 2]]);
     lan.store.cut.push(0);
     lan.run_for(secs(4));
-    assert!(serves(&lan).is_empty());
-    let (host, took) = serves_next(&mut lan);
+    assert!(holders(&lan).is_empty());
+    let (host, took) = await_one_holder(&mut lan);
     assert!(host == 1 && took < secs(3), "{host} {took:?}");
 }
 
 #[test]
-//=> a_conflict_expires_while_a_node_waits_for_the_lease
-fn who_waits_for_a_lease_forgets_a_conflict_that_is_over() {
+fn a_conflict_expires_while_a_node_waits_for_the_lease() {
     let versions = [(200, " version 3"), (100, " version 2")];
     let machines = wire(versions.map(|(priority, version)| leased(priority, version))).unwrap();
     let mut lan = Lan::new(machines, 1, Referee::default()).unwrap();
@@ -177,23 +173,22 @@ fn who_waits_for_a_lease_forgets_a_conflict_that_is_over() {
     lan.run_for(secs(20));
     let conflicts =
         |lan: &Lan<Referee>| lan.hosts()[1].engine().unwrap().instances().next().unwrap().conflicts().count();
-    assert_eq!((serves(&lan), conflicts(&lan)), (vec![0], 1));
+    assert_eq!((holders(&lan), conflicts(&lan)), (vec![0], 1));
     lan.network.partition(0, &[&[0], &[1]]);
     lan.run_for(secs(60));
-    assert_eq!((serves(&lan), conflicts(&lan)), (vec![0], 0));
+    assert_eq!((holders(&lan), conflicts(&lan)), (vec![0], 0));
 }
 
 #[test]
-//=> no_node_holds_the_vip_while_etcd_is_down
-fn without_a_store_nobody_serves_until_it_is_back() {
+fn no_node_holds_the_vip_while_etcd_is_down() {
     let mut lan = nodes(1);
-    lan.store.is_away = true;
+    lan.store.is_down = true;
     lan.run_for(secs(4));
-    assert!(serves(&lan).is_empty());
+    assert!(holders(&lan).is_empty());
     lan.run_for(secs(60));
-    assert!(serves(&lan).is_empty());
-    lan.store.is_away = false;
-    let (host, took) = serves_next(&mut lan);
+    assert!(holders(&lan).is_empty());
+    lan.store.is_down = false;
+    let (host, took) = await_one_holder(&mut lan);
     assert!(host == 0 && took < secs(3), "{host} {took:?}");
 }
 
@@ -203,7 +198,7 @@ fn the_election_of_a_leader_costs_nothing() {
     lan.elect_leader(ms(1_700));
     for _ in 0..1_000 {
         lan.run_for(ms(10));
-        assert_eq!(serves(&lan), [0]);
+        assert_eq!(holders(&lan), [0]);
     }
 }
 
@@ -215,7 +210,7 @@ fn the_death_of_a_worker_costs_nothing_and_that_of_all_processes_a_lease() {
     lan.respawn_worker(0).unwrap();
     for _ in 0..1_000 {
         lan.run_for(ms(10));
-        assert_eq!(serves(&lan), [0]);
+        assert_eq!(holders(&lan), [0]);
     }
     for kill in [true, false] {
         let mut lan = nodes(1);
@@ -225,13 +220,13 @@ fn the_death_of_a_worker_costs_nothing_and_that_of_all_processes_a_lease() {
             lan.pause(0).unwrap()
         }
         lan.run_for(ms(5_080));
-        assert!(!serves(&lan).contains(&0), "the kernel has removed it");
-        let (host, took) = serves_next(&mut lan);
+        assert!(!holders(&lan).contains(&0), "the kernel has removed it");
+        let (host, took) = await_one_holder(&mut lan);
         assert!(host == 1 && took < ms(2_100), "{host} {took:?}");
         if !kill {
             lan.wake(0).unwrap();
             lan.run_for(secs(10));
-            assert_eq!(serves(&lan), [1]);
+            assert_eq!(holders(&lan), [1]);
         }
     }
 }
@@ -249,7 +244,7 @@ fn with_services() -> Lan<Referee> {
     let mut lan = Lan::new(wire([200, 100].map(with)).unwrap(), 1, Referee::default()).unwrap();
     (0..2).for_each(|host| lan.start(host).unwrap());
     lan.run_for(secs(10));
-    assert_eq!(serves(&lan), [0]);
+    assert_eq!(holders(&lan), [0]);
     lan
 }
 
@@ -264,7 +259,7 @@ fn a_node_keeps_its_lease_until_its_services_have_stopped() {
             lan.stop(0).unwrap();
         }
         let mut took = Duration::ZERO;
-        while serves(&lan) != [1] {
+        while holders(&lan) != [1] {
             lan.run_for(ms(10));
             took += ms(10);
             for service in ["fs", "app"] {
@@ -306,19 +301,19 @@ fn a_reload_brings_the_lease_and_takes_it_away() {
         lan.reload(host, plain(priority)).unwrap();
         for _ in 0..1_000 {
             lan.run_for(ms(10));
-            assert_eq!(serves(&lan), [0], "it stays");
+            assert_eq!(holders(&lan), [0], "it stays");
         }
     }
     for (host, priority) in [200, 150, 100].into_iter().enumerate() {
         lan.reload(host, leased(priority, "")).unwrap();
-        let (_, took) = serves_next(&mut lan);
+        let (_, took) = await_one_holder(&mut lan);
         assert!(took < secs(1), "{took:?}");
         lan.run_for(secs(10));
-        assert_eq!(serves(&lan).len(), 1);
+        assert_eq!(holders(&lan).len(), 1);
     }
-    lan.store.is_away = true;
+    lan.store.is_down = true;
     lan.run_for(secs(5));
-    assert!(serves(&lan).is_empty(), "it counts again");
+    assert!(holders(&lan).is_empty(), "it counts again");
 }
 
 #[test]
@@ -378,8 +373,7 @@ fn an_instance_that_waits_for_its_lease_claims_when_it_comes_under_one_that_is_h
 }
 
 #[test]
-//=> a_thawed_machine_does_not_take_the_lease_back
-fn a_machine_that_was_frozen_takes_the_lease_from_nobody() {
+fn a_thawed_machine_does_not_take_the_lease_back() {
     let mut late = 0;
     for seed in 0..40 {
         let mut lan = nodes(seed);
@@ -387,7 +381,7 @@ fn a_machine_that_was_frozen_takes_the_lease_from_nobody() {
         lan.suspend(0).unwrap();
         lan.run_for(secs(15));
         assert!(lan.hosts()[1].holds_since(address(51)).is_some());
-        lan.witness.excused = Some(0);
+        lan.observer.excused = Some(0);
         lan.thaw(0).unwrap();
         let began = lan.now();
         while lan.hosts()[0].holds_since(address(51)).is_some() {
@@ -396,19 +390,18 @@ fn a_machine_that_was_frozen_takes_the_lease_from_nobody() {
         }
         // A response that was in transit when the machine froze is lost.
         late += usize::from(lan.now().since(began) > ms(1_050));
-        lan.witness.excused = None;
+        lan.observer.excused = None;
         let since = lan.hosts()[1].holds_since(address(51)).unwrap();
         assert!(since < began, "it has served all the time");
         lan.run_for(secs(20));
         assert_eq!(lan.hosts()[1].holds_since(address(51)), Some(since));
-        assert_eq!(serves(&lan), [1]);
+        assert_eq!(holders(&lan), [1]);
     }
     assert!(late <= 2, "{late}");
 }
 
 #[test]
-//=> a_higher_priority_master_without_a_lease_wins_eventually
-fn a_better_master_that_asks_no_store_has_the_address_to_itself_in_the_end() {
+fn a_higher_priority_master_without_a_lease_wins_eventually() {
     let plain = Model { takeovers: Vec::new(), ..leased(200, "") };
     let referee = Referee { excused: Some(1), ..Referee::default() };
     let mut lan = Lan::new(wire([leased(100, ""), plain]).unwrap(), 1, referee).unwrap();
@@ -417,32 +410,31 @@ fn a_better_master_that_asks_no_store_has_the_address_to_itself_in_the_end() {
     lan.network.partition(0, &[&[0], &[1]]);
     lan.start(1).unwrap();
     lan.run_for(secs(10));
-    assert_eq!(serves(&lan), [0, 1]);
+    assert_eq!(holders(&lan), [0, 1]);
     lan.network.heal();
     lan.run_for(secs(9));
-    assert_eq!(serves(&lan), [0, 1], "it may be one that has yet to ask");
+    assert_eq!(holders(&lan), [0, 1], "it may be one that has yet to ask");
     lan.run_for(secs(5));
-    assert_eq!(serves(&lan), [1]);
+    assert_eq!(holders(&lan), [1]);
 }
 
 #[test]
-//=> under_random_faults_there_is_no_split_brain_and_one_node_recovers
-fn whatever_fails_two_never_have_the_address_and_in_the_end_one_has() {
+fn under_random_faults_there_is_no_split_brain_and_one_node_recovers() {
     let mut longest = Duration::ZERO;
     for seed in seeds(400) {
         let (mut lan, mut random) = (nodes(seed), Random::new(seed));
         lan.lateness = ms(1);
         lan.network.jitter = ms(1);
         for _ in 0..40 {
-            strike(&mut lan, &mut random, &|_, priority| leased(priority, ""));
+            inject_fault(&mut lan, &mut random, &|_, priority| leased(priority, ""));
             lan.run_for(ms([0, 100, 700, 2_000, 9_000][random.below(5)]));
         }
-        mend(&mut lan);
-        let (_, took) = serves_next(&mut lan);
+        repair_all(&mut lan);
+        let (_, took) = await_one_holder(&mut lan);
         longest = longest.max(took);
-        assert!(took <= LONGEST, "seed {seed}: {took:?}");
+        assert!(took <= RECOVERY_LIMIT, "seed {seed}: {took:?}");
         lan.run_for(secs(60));
-        assert_eq!(serves(&lan).len(), 1, "seed {seed}");
+        assert_eq!(holders(&lan).len(), 1, "seed {seed}");
     }
     assert!(longest > secs(2), "nothing ever failed");
 }

@@ -6,30 +6,28 @@ use std::time::Duration;
 
 use vrrpd::config::model::{Model, Preemption, StoreLoss};
 use vrrpd::units::{IfName, Priority};
-use vrrpd_proto::engine::{Ending, Remark, Steer, Steered, Task};
+use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand, OperatorReply, TargetOutcome};
 use vrrpd_simulate::lan::{Lan, Random, wire};
 
 use crate::harness::conf::{ms, secs};
-use crate::harness::faults::{mend, strike};
+use crate::harness::faults::{inject_fault, repair_all};
 use crate::harness::models::{address, grouped, instance, leased, leased_with, model, preempting};
 use crate::harness::seeds::{seeds, single_seed};
-use crate::leases::{LONGEST, Referee, serves, serves_next};
+use crate::leases::{RECOVERY_LIMIT, Referee, await_one_holder, holders};
 
 /// Maximum outage in a handover: the new master's skew time and two etcd round trips.
-//=> MAX_HANDOVER_GAP
-const SHORT: Duration = ms(450);
+const MAX_HANDOVER_GAP: Duration = ms(450);
 
 fn nodes_of(models: Vec<Model>, seed: u64) -> Lan<Referee> {
     Lan::new(wire(models).unwrap(), seed, Referee::new(seed)).unwrap()
 }
 
 /// Creates two nodes and starts only the lower-priority one, which becomes MASTER.
-//=> low_priority_master
-fn without_the_best(seed: u64) -> Lan<Referee> {
+fn low_priority_master(seed: u64) -> Lan<Referee> {
     let mut lan = nodes_of([200, 100].map(|priority| preempting(leased(priority, ""))).into(), seed);
     lan.start(1).unwrap();
     lan.run_for(secs(10) + ms(seed * 37));
-    assert_eq!(serves(&lan), [1]);
+    assert_eq!(holders(&lan), [1]);
     lan
 }
 
@@ -46,13 +44,13 @@ fn watch_with(
     happen: impl Fn(&mut Lan<Referee>),
 ) -> (Duration, u32) {
     let (mut none, mut longest, mut moves) = (Duration::ZERO, Duration::ZERO, 0);
-    let mut last = serves(lan);
+    let mut last = holders(lan);
     for step in 0..u64::try_from(time.as_millis() / 10).unwrap() {
         if ms(step * 10) == after {
             happen(lan);
         }
         lan.run_for(ms(10));
-        let now = serves(lan);
+        let now = holders(lan);
         none = if now.is_empty() { none + ms(10) } else { Duration::ZERO };
         longest = longest.max(none);
         if !now.is_empty() && now != last {
@@ -63,21 +61,19 @@ fn watch_with(
 }
 
 #[test]
-//=> a_returning_higher_priority_node_preempts_with_a_short_gap
-fn a_better_node_that_comes_back_has_the_address_again_after_a_moment() {
+fn a_returning_higher_priority_node_preempts_with_a_short_gap() {
     for seed in 0..20 {
-        let mut lan = without_the_best(seed);
+        let mut lan = low_priority_master(seed);
         lan.start(0).unwrap();
         let (none, moves) = watch(&mut lan, secs(6));
-        assert_eq!((serves(&lan), moves), (vec![0], 1), "seed {seed}");
-        assert!(none < SHORT, "seed {seed}: {none:?}");
+        assert_eq!((holders(&lan), moves), (vec![0], 1), "seed {seed}");
+        assert!(none < MAX_HANDOVER_GAP, "seed {seed}: {none:?}");
         assert_eq!(watch(&mut lan, secs(200)), (Duration::ZERO, 0), "seed {seed}");
     }
 }
 
 #[test]
-//=> an_equal_priority_or_an_older_version_is_not_preempted
-fn an_equal_node_and_one_that_knows_nothing_of_requests_are_left_in_peace() {
+fn an_equal_priority_or_an_older_version_is_not_preempted() {
     for (priority, ignores) in [(100, false), (200, true)] {
         let mut lan = nodes_of([priority, 100].map(|priority| preempting(leased(priority, ""))).into(), 1);
         lan.store.ignores_requests = ignores;
@@ -86,14 +82,13 @@ fn an_equal_node_and_one_that_knows_nothing_of_requests_are_left_in_peace() {
         lan.start(0).unwrap();
         assert_eq!(watch(&mut lan, secs(100)), (Duration::ZERO, 0));
         lan.crash(1).unwrap();
-        let (host, took) = serves_next(&mut lan);
+        let (host, took) = await_one_holder(&mut lan);
         assert!(host == 0 && took > secs(5) && took < ms(7_200), "{took:?}");
     }
 }
 
 #[test]
-//=> a_challenger_respects_preempt_delay
-fn a_better_node_waits_as_long_as_it_is_told_to() {
+fn a_challenger_respects_preempt_delay() {
     let mut best = preempting(leased(200, ""));
     Arc::make_mut(&mut best.instances[0]).preemption = Preemption::Delayed(secs(30));
     let mut lan = nodes_of(vec![best, preempting(leased(100, ""))], 1);
@@ -107,11 +102,10 @@ fn a_better_node_waits_as_long_as_it_is_told_to() {
 /// At every stage of its takeover, the challenger crashes, loses etcd, loses its link or has its worker
 /// replaced.
 #[test]
-//=> a_failing_challenger_causes_no_longer_outage_than_a_failing_master
-fn a_newcomer_that_does_not_come_leaves_the_address_on_nobody_for_no_longer_than_any_master() {
+fn a_failing_challenger_causes_no_longer_outage_than_a_failing_master() {
     let mut in_vain = 0;
     for seed in 0..80 {
-        let mut lan = without_the_best(seed);
+        let mut lan = low_priority_master(seed);
         lan.start(0).unwrap();
         lan.run_for(ms(2_900 + seed / 4 * 100));
         match seed % 4 {
@@ -126,7 +120,7 @@ fn a_newcomer_that_does_not_come_leaves_the_address_on_nobody_for_no_longer_than
         }
         let (none, moved) = watch(&mut lan, secs(30));
         assert!(none < ms(7_600), "seed {seed}: {none:?}");
-        assert!(moved <= 1 && serves(&lan).len() == 1, "seed {seed}: {moved}");
+        assert!(moved <= 1 && holders(&lan).len() == 1, "seed {seed}: {moved}");
         if moved == 0 && !none.is_zero() {
             assert!(none < ms(4_700), "seed {seed}: {none:?}");
             in_vain += 1;
@@ -136,40 +130,38 @@ fn a_newcomer_that_does_not_come_leaves_the_address_on_nobody_for_no_longer_than
 }
 
 #[test]
-//=> a_challenger_that_misses_the_priority_0_advert_still_takes_over
-fn a_newcomer_that_misses_the_last_word_of_the_master_comes_all_the_same() {
+fn a_challenger_that_misses_the_priority_0_advert_still_takes_over() {
     for seed in 0..20 {
-        let mut lan = without_the_best(seed);
+        let mut lan = low_priority_master(seed);
         lan.start(0).unwrap();
-        while lan.hosts()[0].engine().unwrap().lacks(0).is_none() {
+        while lan.hosts()[0].engine().unwrap().lease_blocker(0).is_none() {
             lan.run_for(ms(1));
         }
         lan.network.partition(0, &[&[0], &[1]]);
         let (none, moves) = watch_with(&mut lan, secs(60), ms(1_200), |lan| lan.network.heal());
         assert!(none < secs(4), "seed {seed}: {none:?}");
-        assert!(moves == 1 && serves(&lan) == [0], "seed {seed}: {moves}");
+        assert!(moves == 1 && holders(&lan) == [0], "seed {seed}: {moves}");
     }
 }
 
 #[test]
 fn a_master_that_gets_another_worker_while_it_leaves_leaves_all_the_same() {
     for seed in 0..40 {
-        let mut lan = without_the_best(seed);
+        let mut lan = low_priority_master(seed);
         lan.start(0).unwrap();
         lan.run_for(ms(3_000 + seed * 40));
         lan.kill_worker(1).unwrap();
         lan.run_for(ms(50));
         lan.respawn_worker(1).unwrap();
         let (none, _) = watch(&mut lan, secs(20));
-        assert!(none < secs(5) && serves(&lan) == [0], "seed {seed}: {none:?}");
+        assert!(none < secs(5) && holders(&lan) == [0], "seed {seed}: {none:?}");
     }
 }
 
 /// A node that keeps losing etcd gets the VIP at most once per minute.
 #[test]
-//=> an_unstable_challenger_moves_the_vip_rarely
-fn a_better_node_that_never_serves_for_long_moves_the_address_seldom() {
-    let mut lan = without_the_best(1);
+fn an_unstable_challenger_moves_the_vip_rarely() {
+    let mut lan = low_priority_master(1);
     lan.start(0).unwrap();
     let mut moves = 0;
     for _ in 0..30 {
@@ -191,12 +183,12 @@ fn a_master_whose_check_fails_again_and_again_leaves_each_time() {
     for round in 0..3 {
         let is_back = (0..70).any(|_| {
             lan.run_for(secs(1));
-            serves(&lan) == [0]
+            holders(&lan) == [0]
         });
         assert!(is_back, "round {round}");
         lan.set_check(0, "web", false).unwrap();
         lan.run_for(secs(8));
-        assert_eq!(serves(&lan), [1], "round {round}");
+        assert_eq!(holders(&lan), [1], "round {round}");
         lan.set_check(0, "web", true).unwrap();
     }
 }
@@ -209,22 +201,21 @@ fn a_sync_group_comes_back_as_a_whole_or_not_at_all() {
             Arc::make_mut(instance).priority = Priority::clamped(priority);
         }
         let mut lan = nodes_of(vec![preempting(grouped(200)), other], 1);
-        lan.witness.others = vec![52];
+        lan.observer.others = vec![52];
         lan.start(1).unwrap();
         lan.run_for(secs(15));
         lan.start(0).unwrap();
         let (none, moved) = watch(&mut lan, secs(60));
-        assert!(moved == moves && none < SHORT, "{worse:?}: {moved} {none:?}");
+        assert!(moved == moves && none < MAX_HANDOVER_GAP, "{worse:?}: {moved} {none:?}");
         let others = lan.holders(address(52)).into_iter().map(|holder| holder.host);
-        assert!(others.eq(serves(&lan)), "{worse:?}");
+        assert!(others.eq(holders(&lan)), "{worse:?}");
     }
 }
 
 /// The challenger's second member has a lower priority than its peer, but receives no adverts from it. That
 /// must not block the first member.
 #[test]
-//=> a_sync_group_preempts_although_a_member_receives_no_adverts
-fn a_sync_group_comes_back_though_a_member_hears_nobody() {
+fn a_sync_group_preempts_although_a_member_receives_no_adverts() {
     let with = |priorities: [u8; 2]| {
         let mut model = preempting(grouped(100));
         for (instance, priority) in model.instances.iter_mut().zip(priorities) {
@@ -234,50 +225,55 @@ fn a_sync_group_comes_back_though_a_member_hears_nobody() {
         model
     };
     let mut lan = nodes_of(vec![with([200, 50]), with([100, 100])], 1);
-    lan.witness.others = vec![52];
+    lan.observer.others = vec![52];
     lan.network.partition(1, &[&[0], &[1]]);
     lan.start(1).unwrap();
     lan.run_for(secs(15));
     lan.start(0).unwrap();
     let (none, moves) = watch(&mut lan, secs(30));
-    assert_eq!((serves(&lan), moves), (vec![0], 1), "{none:?}");
+    assert_eq!((holders(&lan), moves), (vec![0], 1), "{none:?}");
 }
 
-//=> command
-fn order(lan: &mut Lan<Referee>, host: usize, task: Task) {
+fn command(lan: &mut Lan<Referee>, host: usize, task: OperatorAction) {
     let names = vec!["VI".to_owned()];
-    lan.steer(host, Steer { number: 1, names, task, remark: Arc::<Remark>::default() }).unwrap();
+    lan.send_command(host, OperatorCommand { number: 1, names, task, remark: Arc::<CommandInfo>::default() })
+        .unwrap();
 }
 
 #[test]
-//=> operator_commands_override_priorities
-fn what_an_operator_has_ordered_counts_for_more_than_priorities() {
-    let mut lan = without_the_best(1);
+fn operator_commands_override_priorities() {
+    let mut lan = low_priority_master(1);
     lan.start(0).unwrap();
     watch(&mut lan, secs(10));
-    assert_eq!(serves(&lan), [0]);
+    assert_eq!(holders(&lan), [0]);
     // The VIP returns at once for an operator command. Otherwise a node that has just acquired it keeps it
     // for a while.
     for (leave, back, time) in [
-        (Task::SwitchOver { release: false }, Task::Return, secs(10)),
-        (Task::EnterMaintenance { release: false, force: false }, Task::LeaveMaintenance, secs(100)),
+        (OperatorAction::SwitchOver { release: false }, OperatorAction::Return, secs(10)),
+        (
+            OperatorAction::EnterMaintenance { release: false, force: false },
+            OperatorAction::LeaveMaintenance,
+            secs(100),
+        ),
     ] {
-        order(&mut lan, 0, leave);
+        command(&mut lan, 0, leave);
         let (none, moves) = watch(&mut lan, time);
-        assert!(none < secs(1) && moves == 1 && serves(&lan) == [1], "{leave:?}: {none:?}");
+        assert!(none < secs(1) && moves == 1 && holders(&lan) == [1], "{leave:?}: {none:?}");
         lan.answers(0);
-        order(&mut lan, 0, back);
+        command(&mut lan, 0, back);
         let (none, moves) = watch(&mut lan, secs(10));
-        assert!(none < SHORT && moves == 1 && serves(&lan) == [0], "{back:?}: {none:?}");
+        assert!(none < MAX_HANDOVER_GAP && moves == 1 && holders(&lan) == [0], "{back:?}: {none:?}");
         let answers = lan.answers(0);
-        let [(_, Steered::Ended(endings))] = &answers[..] else { panic!("{answers:?}") };
-        assert!(matches!(endings[0].1, Ending::Serves | Ending::TakesPart(_, true, _)), "{endings:?}");
+        let [(_, OperatorReply::Ended(endings))] = &answers[..] else { panic!("{answers:?}") };
+        assert!(
+            matches!(endings[0].1, TargetOutcome::IsMaster | TargetOutcome::Rejoined(_, true, _)),
+            "{endings:?}"
+        );
     }
 }
 
 #[test]
-//=> a_lower_priority_master_without_a_lease_is_preempted_eventually
-fn a_worse_node_that_asks_no_store_is_replaced_in_the_end() {
+fn a_lower_priority_master_without_a_lease_is_preempted_eventually() {
     for on_loss in [StoreLoss::Release, StoreLoss::Vrrp, StoreLoss::Keep] {
         let plain = Model { takeovers: Vec::new(), ..preempting(leased(100, "")) };
         let mut lan = nodes_of(vec![preempting(leased_with(on_loss, 200, "")), plain], 1);
@@ -286,30 +282,28 @@ fn a_worse_node_that_asks_no_store_is_replaced_in_the_end() {
         lan.start(0).unwrap();
         assert_eq!(watch(&mut lan, secs(12)).1, 0, "it may have lost its lease a moment ago");
         // The lease guarantees nothing when a peer does not use it.
-        lan.witness.two_until = Some(lan.now() + secs(10));
+        lan.observer.split_brain_until = Some(lan.now() + secs(10));
         lan.run_for(secs(10));
-        assert_eq!(serves(&lan), [usize::from(on_loss != StoreLoss::Vrrp)], "{on_loss:?}");
+        assert_eq!(holders(&lan), [usize::from(on_loss != StoreLoss::Vrrp)], "{on_loss:?}");
     }
 }
 
 /// Each node finds its own lease free, so etcd does not prevent a split brain here.
 #[test]
-//=> different_lease_names_cause_no_split_brain
-fn nodes_that_call_their_leases_by_other_names_do_not_serve_both() {
+fn different_lease_names_cause_no_split_brain() {
     let mut other = preempting(leased(100, ""));
     other.takeovers[0].name = "other".to_owned();
     let mut lan = nodes_of(vec![preempting(leased(200, "")), other], 1);
     lan.start(1).unwrap();
     lan.run_for(secs(10));
     lan.start(0).unwrap();
-    assert_eq!((watch(&mut lan, secs(60)), serves(&lan)), ((Duration::ZERO, 0), vec![1]));
+    assert_eq!((watch(&mut lan, secs(60)), holders(&lan)), ((Duration::ZERO, 0), vec![1]));
 }
 
 /// A third node has the highest priority but does not preempt. It would win the election after any priority 0
 /// advert.
 #[test]
-//=> a_handover_goes_to_the_challenger_and_not_to_a_third_node
-fn a_master_that_leaves_for_a_better_node_leaves_for_that_one() {
+fn a_handover_goes_to_the_challenger_and_not_to_a_third_node() {
     for seed in 0..20 {
         let mut third = leased(250, "");
         if seed % 2 == 0 {
@@ -322,8 +316,8 @@ fn a_master_that_leaves_for_a_better_node_leaves_for_that_one() {
         lan.run_for(secs(10) + ms(seed * 37));
         lan.start(0).unwrap();
         let (none, moves) = watch(&mut lan, secs(60));
-        assert_eq!((serves(&lan), moves), (vec![0], 1), "seed {seed}");
-        assert!(none < SHORT, "seed {seed}: {none:?}");
+        assert_eq!((holders(&lan), moves), (vec![0], 1), "seed {seed}");
+        assert!(none < MAX_HANDOVER_GAP, "seed {seed}: {none:?}");
     }
 }
 
@@ -334,13 +328,12 @@ fn is_settled(lan: &Lan<Referee>) -> bool {
         let is_held = engine.statuses(0, 1)[0].1.ordered.is_some();
         if is_held { 0 } else { engine.instances().next().unwrap().priority().get() }
     };
-    let [host] = serves(lan)[..] else { return false };
+    let [host] = holders(lan)[..] else { return false };
     (0..lan.hosts().len()).all(|other| priority(other) <= priority(host))
 }
 
 #[test]
-//=> under_random_faults_there_is_no_split_brain_and_the_highest_priority_wins
-fn whatever_fails_two_never_have_the_address_and_in_the_end_the_best_one_has() {
+fn under_random_faults_there_is_no_split_brain_and_the_highest_priority_wins() {
     let mut passed = 0;
     for seed in seeds(100) {
         let model = |_: usize, priority| preempting(leased(priority, ""));
@@ -350,20 +343,20 @@ fn whatever_fails_two_never_have_the_address_and_in_the_end_the_best_one_has() {
         lan.lateness = ms(1);
         lan.network.jitter = ms(1);
         for _ in 0..40 {
-            strike(&mut lan, &mut random, &model);
+            inject_fault(&mut lan, &mut random, &model);
             lan.run_for(ms([0, 100, 700, 2_000, 9_000][random.below(5)]));
         }
         // Repair twice, because a node that was not running has missed its link change.
-        mend(&mut lan);
-        mend(&mut lan);
-        let (_, took) = serves_next(&mut lan);
-        assert!(took <= LONGEST, "seed {seed}: {took:?}");
+        repair_all(&mut lan);
+        repair_all(&mut lan);
+        let (_, took) = await_one_holder(&mut lan);
+        assert!(took <= RECOVERY_LIMIT, "seed {seed}: {took:?}");
         // The current master's lease may still expire.
-        let (_, first) = watch(&mut lan, LONGEST);
+        let (_, first) = watch(&mut lan, RECOVERY_LIMIT);
         // A node that has just yielded waits before it yields again.
         let (none, second) = watch(&mut lan, secs(80));
         let moves = first + second;
-        assert!(is_settled(&lan) && moves <= 3, "seed {seed}: {moves} {:?}", serves(&lan));
+        assert!(is_settled(&lan) && moves <= 3, "seed {seed}: {moves} {:?}", holders(&lan));
         // The priority 0 advert of a yielding master may overtake its last regular advert.
         assert!(none < secs(4), "seed {seed}: {none:?}");
         passed += moves;

@@ -77,8 +77,7 @@ fn signed(unix: Duration, id: u8) -> Authentication {
 }
 
 /// Returns one packet for each defect that applies to the node's configuration.
-//=> invalid_packets
-fn wrong(lan: &Lan, to: usize) -> Vec<(&'static str, Packet)> {
+fn invalid_packets(lan: &Lan, to: usize) -> Vec<(&'static str, Packet)> {
     let conf = &lan.nodes[to].conf;
     let good = good(lan, to);
     let spoilt = |spoil: &dyn Fn(&mut Packet)| {
@@ -193,8 +192,7 @@ fn confs() -> Vec<Conf> {
 }
 
 #[test]
-//=> the_uncorrupted_packet_is_accepted
-fn what_is_to_be_spoilt_is_heard_as_it_is() {
+fn the_uncorrupted_packet_is_accepted() {
     for conf in confs() {
         let mut lan = Lan::new(1, [conf.clone(), conf.priority(100)]);
         lan.run_for(secs(10));
@@ -213,19 +211,18 @@ fn packet_again(lan: &Lan, changed: Packet) -> Packet {
 }
 
 #[test]
-//=> a_flood_of_each_kind_of_invalid_packet_changes_nothing
-fn a_flood_of_each_kind_of_wrong_packet_changes_nothing_for_anybody() {
+fn a_flood_of_each_kind_of_invalid_packet_changes_nothing() {
     for conf in confs() {
         let mut lan = Lan::new(1, [conf.clone(), conf.clone().priority(100)]);
         lan.run_for(secs(10));
-        for kind in 0..wrong(&lan, 0).len() {
-            let (name, to_master) = wrong(&lan, 0).swap_remove(kind);
-            let (_, to_backup) = wrong(&lan, 1).swap_remove(kind);
+        for kind in 0..invalid_packets(&lan, 0).len() {
+            let (name, to_master) = invalid_packets(&lan, 0).swap_remove(kind);
+            let (_, to_backup) = invalid_packets(&lan, 1).swap_remove(kind);
             let (before, claims) = (lan.now(), lan.claims.len());
             // One packet every 0.4 s silences keepalived. This sends 50 in that time.
             for _ in 0..600 {
-                lan.inject_wrong(0, to_master.clone());
-                lan.inject_wrong(1, to_backup.clone());
+                lan.inject_invalid(0, to_master.clone());
+                lan.inject_invalid(1, to_backup.clone());
                 lan.run_for(ms(8));
             }
             lan.expect(lan.masters() == [0] && lan.claims.len() == claims, name);
@@ -237,16 +234,15 @@ fn a_flood_of_each_kind_of_wrong_packet_changes_nothing_for_anybody() {
 }
 
 #[test]
-//=> a_flood_does_not_delay_a_takeover
-fn a_flood_does_not_keep_a_backup_from_its_turn() {
+fn a_flood_does_not_delay_a_takeover() {
     for conf in confs() {
         let mut lan = Lan::new(1, [conf.clone().priority(200), conf]);
         lan.run_for(secs(10));
-        let kinds = wrong(&lan, 1);
+        let kinds = invalid_packets(&lan, 1);
         let died = lan.crash(0);
         for _ in 0..500 {
             for (_, packet) in &kinds {
-                lan.inject_wrong(1, packet.clone());
+                lan.inject_invalid(1, packet.clone());
             }
             lan.run_for(ms(8));
         }
@@ -257,14 +253,13 @@ fn a_flood_does_not_keep_a_backup_from_its_turn() {
 }
 
 #[test]
-//=> a_router_in_fault_ignores_adverts
-fn a_router_in_fault_hears_nothing() {
+fn a_router_in_fault_ignores_adverts() {
     for conf in confs() {
         let mut lan = Lan::new(1, [conf.clone(), conf.priority(100)]);
         lan.run_for(secs(10));
         lan.set_link(0, false);
         let packet = packet_again(&lan, good(&lan, 0));
-        lan.inject_wrong(0, packet);
+        lan.inject_invalid(0, packet);
         assert_eq!(lan.state(0), Some(State::Fault));
     }
 }

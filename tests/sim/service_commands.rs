@@ -7,10 +7,11 @@ use vrrpd::config::model::Model;
 use vrrpd::units::Instant;
 use vrrpd_proto::engine::ServiceAction::{Cleanup, Manage, Restart, Unmanage};
 use vrrpd_proto::engine::{
-    Ending, Remark, ServiceAction, ServiceOutcome, Steer, Steered, TakeoverStatus, Task,
+    CommandInfo, OperatorAction, OperatorCommand, OperatorReply, ServiceAction, ServiceOutcome,
+    TakeoverStatus, TargetOutcome,
 };
 use vrrpd_proto::takeover::services::{self as takeover, ServiceState, ServiceStatus};
-use vrrpd_simulate::lan::{Habit, History, Lan, wire};
+use vrrpd_simulate::lan::{AgentBehavior, History, Lan, wire};
 
 use crate::harness::conf::{ms, secs};
 use crate::harness::models::{SERVICES, address, instance, model};
@@ -65,16 +66,18 @@ impl Cluster {
         self.lan.hosts()[host].engine().unwrap().statuses(0, 1)[0].1.priority.get()
     }
 
-    fn send(&mut self, host: usize, service: &str, action: ServiceAction, remark: Remark) {
-        let (names, task) = (vec![service.to_owned()], Task::Service(action));
-        self.lan.steer(host, Steer { number: 7, names, task, remark: Arc::new(remark) }).unwrap();
+    fn send(&mut self, host: usize, service: &str, action: ServiceAction, remark: CommandInfo) {
+        let (names, task) = (vec![service.to_owned()], OperatorAction::Service(action));
+        self.lan
+            .send_command(host, OperatorCommand { number: 7, names, task, remark: Arc::new(remark) })
+            .unwrap();
     }
 
     /// Runs the simulation up to the answer, and no further.
     fn outcome(&mut self, host: usize) -> ServiceOutcome {
         for _ in 0..10_000 {
             for (_, answer) in self.lan.answers(host) {
-                if let Steered::Service(answer) = answer {
+                if let OperatorReply::Service(answer) = answer {
                     return answer.outcome;
                 }
             }
@@ -84,11 +87,11 @@ impl Cluster {
     }
 
     fn command(&mut self, host: usize, service: &str, action: ServiceAction) -> ServiceOutcome {
-        self.send(host, service, action, Remark::default());
+        self.send(host, service, action, CommandInfo::default());
         self.outcome(host)
     }
 
-    fn set_agent(&mut self, service: &str, task: takeover::Task, habit: Habit) {
+    fn set_agent(&mut self, service: &str, task: takeover::Task, habit: AgentBehavior) {
         self.lan.set_agent(0, service, task, habit).unwrap();
     }
 }
@@ -100,10 +103,10 @@ fn restarted(services: &[&str]) -> ServiceOutcome {
 #[test]
 fn a_restart_is_answered_when_the_dependents_run_again_and_counts_no_failure() {
     let mut cluster = Cluster::new(2);
-    cluster.set_agent("app", takeover::Task::Start, Habit::Dawdles);
+    cluster.set_agent("app", takeover::Task::Start, AgentBehavior::Sluggish);
     // More often than `fail_limit` allows.
     for _ in 0..4 {
-        cluster.send(0, "fs", Restart, Remark::default());
+        cluster.send(0, "fs", Restart, CommandInfo::default());
         cluster.lan.run_for(ms(500));
         assert_eq!((cluster.running(0), cluster.lan.answers(0)), (vec![], vec![]));
         assert_eq!(cluster.takeover(0).vip_blocked_by, None, "no service has failed");
@@ -120,7 +123,7 @@ fn a_restart_is_answered_when_the_dependents_run_again_and_counts_no_failure() {
 fn a_restart_reports_the_agent_call_that_failed() {
     for service in ["fs", "app"] {
         for task in [takeover::Task::Stop, takeover::Task::Start] {
-            for habit in [Habit::Fails, Habit::Hangs] {
+            for habit in [AgentBehavior::Fails, AgentBehavior::Hangs] {
                 let mut cluster = Cluster::new(2);
                 cluster.set_agent(service, task, habit);
                 let outcome = cluster.command(0, "fs", Restart);
@@ -145,23 +148,26 @@ fn a_restart_that_cannot_complete_is_rejected_before_anything_stops() {
 #[test]
 fn a_switchover_or_a_reload_ends_the_wait_for_a_restart() {
     let mut cluster = Cluster::new(2);
-    cluster.send(0, "app", Restart, Remark::default());
+    cluster.send(0, "app", Restart, CommandInfo::default());
     let without_app = SERVICES.replace("  app\n", "  api\n").replace("service app", "service api");
     cluster.lan.reload(0, configuration(200, &without_app)).unwrap();
     assert_eq!(cluster.outcome(0), ServiceOutcome::Removed);
 
     let mut cluster = Cluster::new(2);
-    cluster.send(0, "app", Restart, Remark::default());
-    let task = Task::SwitchOver { release: true };
-    cluster.lan.steer(0, Steer { number: 8, names: Vec::new(), task, remark: Arc::default() }).unwrap();
+    cluster.send(0, "app", Restart, CommandInfo::default());
+    let task = OperatorAction::SwitchOver { release: true };
+    cluster
+        .lan
+        .send_command(0, OperatorCommand { number: 8, names: Vec::new(), task, remark: Arc::default() })
+        .unwrap();
     assert_eq!(cluster.outcome(0), ServiceOutcome::Interrupted);
 }
 
 #[test]
 fn cleanup_restores_the_priority_of_a_node_that_gave_up() {
     let mut cluster = Cluster::new(2);
-    cluster.set_agent("fs", takeover::Task::Start, Habit::Dawdles);
-    cluster.set_agent("app", takeover::Task::Start, Habit::Fails);
+    cluster.set_agent("fs", takeover::Task::Start, AgentBehavior::Sluggish);
+    cluster.set_agent("app", takeover::Task::Start, AgentBehavior::Fails);
     cluster.lan.end_service(0, "app").unwrap();
     cluster.lan.run_for(2 * MONITOR_ROUND);
     assert_eq!((cluster.holders(), cluster.priority(0)), (vec![1], 1));
@@ -181,16 +187,16 @@ fn cleanup_restores_the_priority_of_a_node_that_gave_up() {
 #[test]
 fn cleanup_succeeds_only_once_a_failed_stop_is_resolved() {
     let mut cluster = Cluster::new(2);
-    cluster.set_agent("fs", takeover::Task::Stop, Habit::Fails);
-    cluster.set_agent("fs", takeover::Task::Probe, Habit::Fails);
-    cluster.set_agent("fs", takeover::Task::Monitor, Habit::Fails);
+    cluster.set_agent("fs", takeover::Task::Stop, AgentBehavior::Fails);
+    cluster.set_agent("fs", takeover::Task::Probe, AgentBehavior::Fails);
+    cluster.set_agent("fs", takeover::Task::Monitor, AgentBehavior::Fails);
     cluster.lan.run_for(secs(300));
     assert_eq!(cluster.service(0, "fs").state, ServiceState::StopFailed);
     assert_eq!(cluster.takeover(0).vip_blocked_by.as_deref(), Some("fs"));
     assert_eq!(cluster.command(0, "fs", Restart), ServiceOutcome::BlockedByFailedStop("fs".into()));
     assert!(matches!(cluster.command(0, "fs", Cleanup), ServiceOutcome::Failed(..)));
     for task in [takeover::Task::Stop, takeover::Task::Probe, takeover::Task::Monitor] {
-        cluster.set_agent("fs", task, Habit::Works);
+        cluster.set_agent("fs", task, AgentBehavior::Works);
     }
     assert!(matches!(cluster.command(0, "fs", Cleanup), ServiceOutcome::CleanedUp { .. }));
     cluster.lan.run_for(secs(1));
@@ -200,13 +206,13 @@ fn cleanup_succeeds_only_once_a_failed_stop_is_resolved() {
 #[test]
 fn a_service_that_is_retried_in_place_does_not_hold_up_the_restart_of_another() {
     let mut cluster = Cluster::with(1, &SERVICES.replace("service app {", "service app {\n on_fail retry"));
-    cluster.set_agent("app", takeover::Task::Start, Habit::Fails);
+    cluster.set_agent("app", takeover::Task::Start, AgentBehavior::Fails);
     cluster.lan.end_service(0, "app").unwrap();
     cluster.lan.run_for(secs(200));
     assert_eq!(cluster.service(0, "app").state, ServiceState::Retrying);
     assert_eq!(cluster.command(0, "fs", Restart), restarted(&["fs"]));
     assert!(matches!(cluster.command(0, "app", Restart), ServiceOutcome::Failed(..)));
-    cluster.set_agent("app", takeover::Task::Start, Habit::Works);
+    cluster.set_agent("app", takeover::Task::Start, AgentBehavior::Works);
     assert!(matches!(cluster.command(0, "app", Cleanup), ServiceOutcome::CleanedUp { .. }));
     cluster.lan.run_for(secs(1));
     assert_eq!(cluster.running(0), ["app", "fs"]);
@@ -248,7 +254,7 @@ fn an_unmanaged_service_is_left_alone_across_reloads_crashes_and_upgrades() {
 fn unmanage_expires_on_time_in_a_successor() {
     let mut cluster = Cluster::new(1);
     let until = cluster.lan.now().since(Instant::ZERO).as_secs() + 100;
-    cluster.send(0, "app", Unmanage, Remark { until: Some(until), ..Remark::default() });
+    cluster.send(0, "app", Unmanage, CommandInfo { until: Some(until), ..CommandInfo::default() });
     cluster.lan.end_service(0, "app").unwrap();
     cluster.lan.upgrade(0).unwrap();
     cluster.lan.run_for(secs(98));
@@ -288,10 +294,13 @@ fn a_reload_that_changes_a_service_keeps_the_vip_until_the_manual_work_has_ended
 fn a_switchover_is_rejected_while_a_service_is_unmanaged() {
     let mut cluster = Cluster::new(2);
     cluster.command(0, "app", Unmanage);
-    let task = Task::SwitchOver { release: true };
-    cluster.lan.steer(0, Steer { number: 1, names: Vec::new(), task, remark: Arc::default() }).unwrap();
+    let task = OperatorAction::SwitchOver { release: true };
+    cluster
+        .lan
+        .send_command(0, OperatorCommand { number: 1, names: Vec::new(), task, remark: Arc::default() })
+        .unwrap();
     cluster.lan.run_for(MONITOR_ROUND);
-    let rejection = Steered::Ended(vec![("VI".into(), Ending::Unmanaged("app".to_owned()))]);
+    let rejection = OperatorReply::Ended(vec![("VI".into(), TargetOutcome::Unmanaged("app".to_owned()))]);
     assert_eq!(cluster.lan.answers(0), [(1, rejection)]);
     assert_eq!((cluster.holders(), cluster.running(0)), (vec![0], vec!["app", "fs"]));
 }

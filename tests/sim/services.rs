@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd::units::IfName;
-use vrrpd_proto::engine::{Remark, Steer, Task};
+use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand};
 use vrrpd_proto::takeover::services as takeover;
-use vrrpd_simulate::lan::{Cause, Habit, Lan, Life, Random, Step, Witness, wire};
+use vrrpd_simulate::lan::{AgentBehavior, Cause, HostState, Lan, Observer, Random, Step, wire};
 
 use crate::harness::conf::{ms, secs};
 use crate::harness::models::{SERVICES, address, instance, model};
@@ -23,9 +23,9 @@ struct Referee {
     is_unsure: bool,
 }
 
-impl Witness for Referee {
-    fn saw(&mut self, step: &Step<'_>) {
-        if matches!(step.cause, Cause::Gathering) {
+impl Observer for Referee {
+    fn observe(&mut self, step: &Step<'_>) {
+        if matches!(step.cause, Cause::Setup) {
             return;
         }
         for service in ["fs", "app"] {
@@ -51,13 +51,12 @@ fn pair(more: &str) -> Lan<Referee> {
     lan.settle(HOUR).unwrap();
     lan.start(1).unwrap();
     lan.settle(HOUR).unwrap();
-    assert_eq!(serves(&lan), [0]);
+    assert_eq!(holders(&lan), [0]);
     lan
 }
 
 /// Returns the nodes that hold the VIP. Asserts that exactly those nodes run the services.
-//=> holders
-fn serves(lan: &Lan<Referee>) -> Vec<usize> {
+fn holders(lan: &Lan<Referee>) -> Vec<usize> {
     let holders: Vec<usize> = lan.holders(address(51)).into_iter().map(|holder| holder.host).collect();
     for (number, host) in lan.hosts().iter().enumerate() {
         let services: Vec<&str> = host.services().collect();
@@ -67,36 +66,39 @@ fn serves(lan: &Lan<Referee>) -> Vec<usize> {
     holders
 }
 
-//=> command
-fn steer(lan: &mut Lan<Referee>, host: usize, task: Task) {
-    lan.steer(host, Steer { number: 1, names: Vec::new(), task, remark: Arc::<Remark>::default() }).unwrap();
+fn command(lan: &mut Lan<Referee>, host: usize, task: OperatorAction) {
+    lan.send_command(
+        host,
+        OperatorCommand { number: 1, names: Vec::new(), task, remark: Arc::<CommandInfo>::default() },
+    )
+    .unwrap();
 }
 
 #[test]
 fn services_go_before_the_address_does_and_run_before_it_comes() {
     let mut lan = pair("");
-    steer(&mut lan, 0, Task::SwitchOver { release: false });
+    command(&mut lan, 0, OperatorAction::SwitchOver { release: false });
     lan.settle(HOUR).unwrap();
-    assert_eq!(serves(&lan), [1], "after a switchover");
-    steer(&mut lan, 1, Task::EnterMaintenance { release: false, force: false });
+    assert_eq!(holders(&lan), [1], "after a switchover");
+    command(&mut lan, 1, OperatorAction::EnterMaintenance { release: false, force: false });
     lan.settle(HOUR).unwrap();
-    assert_eq!(serves(&lan), [0], "the other one is in maintenance");
-    steer(&mut lan, 1, Task::LeaveMaintenance);
+    assert_eq!(holders(&lan), [0], "the other one is in maintenance");
+    command(&mut lan, 1, OperatorAction::LeaveMaintenance);
     lan.stop(0).unwrap();
-    assert_eq!(lan.hosts()[0].life(), Life::Running, "it waits for its services");
+    assert_eq!(lan.hosts()[0].state(), HostState::Running, "it waits for its services");
     lan.settle(HOUR).unwrap();
-    assert_eq!((serves(&lan), lan.hosts()[0].life()), (vec![1], Life::Stopped));
+    assert_eq!((holders(&lan), lan.hosts()[0].state()), (vec![1], HostState::Stopped));
 }
 
 #[test]
 fn a_node_whose_services_do_not_start_leaves_the_address_to_another() {
-    for habit in [Habit::Fails, Habit::Hangs] {
+    for habit in [AgentBehavior::Fails, AgentBehavior::Hangs] {
         let mut lan = pair(" nopreempt\n state BACKUP\n");
         lan.set_agent(0, "fs", takeover::Task::Start, habit).unwrap();
         lan.end_service(0, "fs").unwrap();
-        lan.witness.is_unsure = true;
+        lan.observer.is_unsure = true;
         lan.settle(HOUR).unwrap();
-        assert_eq!(serves(&lan), [1], "{habit:?}");
+        assert_eq!(holders(&lan), [1], "{habit:?}");
     }
 }
 
@@ -104,31 +106,31 @@ fn a_node_whose_services_do_not_start_leaves_the_address_to_another() {
 fn three_failures_are_too_many_and_count_until_they_are_old() {
     let mut lan = pair("");
     for failure in 1..=3 {
-        lan.witness.is_unsure = true;
+        lan.observer.is_unsure = true;
         lan.end_service(0, "app").unwrap();
         lan.run_for(secs(12));
-        assert_eq!(serves(&lan), [usize::from(failure == 3)], "failure {failure}");
+        assert_eq!(holders(&lan), [usize::from(failure == 3)], "failure {failure}");
     }
     lan.run_for(secs(560));
-    assert_eq!(serves(&lan), [1], "they count still");
+    assert_eq!(holders(&lan), [1], "they count still");
     // Node 0 then preempts node 1, which loses the VIP before it can stop its services.
-    lan.witness.is_forced = true;
+    lan.observer.is_forced = true;
     lan.run_for(secs(60));
-    assert_eq!(serves(&lan), [0], "they are forgotten");
+    assert_eq!(holders(&lan), [0], "they are forgotten");
 }
 
 #[test]
 fn a_node_that_is_the_last_one_goes_on_trying() {
     let mut lan = pair("");
     lan.crash(1).unwrap();
-    lan.set_agent(0, "fs", takeover::Task::Start, Habit::Fails).unwrap();
+    lan.set_agent(0, "fs", takeover::Task::Start, AgentBehavior::Fails).unwrap();
     lan.end_service(0, "fs").unwrap();
-    lan.witness.is_unsure = true;
+    lan.observer.is_unsure = true;
     lan.run_for(secs(60));
-    assert!(serves(&lan).is_empty());
-    lan.set_agent(0, "fs", takeover::Task::Start, Habit::Works).unwrap();
+    assert!(holders(&lan).is_empty());
+    lan.set_agent(0, "fs", takeover::Task::Start, AgentBehavior::Works).unwrap();
     lan.run_for(secs(70));
-    assert_eq!(serves(&lan), [0]);
+    assert_eq!(holders(&lan), [0]);
 }
 
 #[test]
@@ -137,33 +139,36 @@ fn the_death_of_a_worker_ends_no_service() {
     lan.kill_worker(0).unwrap();
     lan.respawn_worker(0).unwrap();
     lan.run_for(secs(10));
-    assert_eq!(serves(&lan), [0]);
+    assert_eq!(holders(&lan), [0]);
     // Crash the worker during a switchover, while no node holds the VIP.
-    steer(&mut lan, 0, Task::SwitchOver { release: false });
+    command(&mut lan, 0, OperatorAction::SwitchOver { release: false });
     lan.run_for(ms(450));
     lan.kill_worker(0).unwrap();
     lan.respawn_worker(0).unwrap();
     lan.settle(HOUR).unwrap();
-    assert_eq!(serves(&lan).len(), 1);
+    assert_eq!(holders(&lan).len(), 1);
 }
 
 #[test]
-//=> under_random_commands_a_service_never_runs_twice_and_one_node_recovers
-fn whatever_is_chosen_a_service_runs_on_one_node_and_in_the_end_one_serves() {
+fn under_random_commands_a_service_never_runs_twice_and_one_node_recovers() {
     for seed in 0..200 {
         let mut random = Random::new(seed);
         let mut lan = pair(" nopreempt\n state BACKUP\n");
         for _ in 0..12 {
             let host = random.below(2);
-            let runs = lan.hosts()[host].life() == Life::Running;
+            let runs = lan.hosts()[host].state() == HostState::Running;
             match random.below(6) {
-                0 if runs => steer(&mut lan, host, Task::SwitchOver { release: random.below(2) == 0 }),
-                1 if runs => steer(&mut lan, host, Task::EnterMaintenance { release: false, force: false }),
-                2 if runs => steer(&mut lan, host, Task::LeaveMaintenance),
+                0 if runs => {
+                    command(&mut lan, host, OperatorAction::SwitchOver { release: random.below(2) == 0 })
+                }
+                1 if runs => {
+                    command(&mut lan, host, OperatorAction::EnterMaintenance { release: false, force: false })
+                }
+                2 if runs => command(&mut lan, host, OperatorAction::LeaveMaintenance),
                 3 if runs => lan.stop(host).unwrap(),
                 4 if !runs => lan.start(host).unwrap(),
                 5 => {
-                    lan.witness.is_unsure = true;
+                    lan.observer.is_unsure = true;
                     let service = ["fs", "app"][random.below(2)];
                     lan.end_service(host, service).unwrap();
                 }
@@ -173,38 +178,37 @@ fn whatever_is_chosen_a_service_runs_on_one_node_and_in_the_end_one_serves() {
         }
         lan.run_for(secs(60));
         for host in 0..2 {
-            if lan.hosts()[host].life() != Life::Running {
+            if lan.hosts()[host].state() != HostState::Running {
                 lan.start(host).unwrap();
             }
-            steer(&mut lan, host, Task::LeaveMaintenance);
+            command(&mut lan, host, OperatorAction::LeaveMaintenance);
         }
         lan.run_for(secs(1_000));
-        assert_eq!(serves(&lan).len(), 1, "seed {seed}");
+        assert_eq!(holders(&lan).len(), 1, "seed {seed}");
     }
 }
 
 #[test]
 fn a_lost_link_takes_the_address_first_and_the_services_after_it() {
     let mut lan = pair("");
-    lan.witness.is_forced = true;
+    lan.observer.is_forced = true;
     let eth0 = IfName::new("eth0").unwrap();
     lan.set_link(0, &eth0, false).unwrap();
     lan.settle(HOUR).unwrap();
-    assert_eq!(serves(&lan), [1]);
+    assert_eq!(holders(&lan), [1]);
     lan.set_link(0, &eth0, true).unwrap();
     lan.settle(HOUR).unwrap();
-    assert_eq!(serves(&lan), [0]);
+    assert_eq!(holders(&lan), [0]);
 }
 
 #[test]
-//=> a_hung_stop_blocks_neither_the_shutdown_nor_the_peer
-fn a_service_that_nobody_can_stop_holds_up_neither_a_stop_nor_the_other_node() {
+fn a_hung_stop_blocks_neither_the_shutdown_nor_the_peer() {
     let mut lan = pair("");
-    lan.set_agent(0, "fs", takeover::Task::Stop, Habit::Hangs).unwrap();
-    lan.witness.is_forced = true;
+    lan.set_agent(0, "fs", takeover::Task::Stop, AgentBehavior::Hangs).unwrap();
+    lan.observer.is_forced = true;
     lan.stop(0).unwrap();
     lan.settle(HOUR).unwrap();
-    assert_eq!(lan.hosts()[0].life(), Life::Stopped);
+    assert_eq!(lan.hosts()[0].state(), HostState::Stopped);
     assert!(lan.hosts()[0].services().eq(["fs"]) && lan.hosts()[1].services().eq(["app", "fs"]));
 }
 
@@ -226,10 +230,10 @@ fn tracking_pair() -> Lan<Referee> {
         lan.start(host).unwrap();
         lan.settle(HOUR).unwrap();
         for service in ["fs", "app"] {
-            lan.set_agent(host, service, takeover::Task::Stop, Habit::Slow(ms(2_900))).unwrap();
+            lan.set_agent(host, service, takeover::Task::Stop, AgentBehavior::Slow(ms(2_900))).unwrap();
         }
     }
-    assert_eq!(serves(&lan), [0]);
+    assert_eq!(holders(&lan), [0]);
     lan
 }
 
@@ -238,7 +242,7 @@ fn a_master_with_a_failed_check_advertises_until_its_services_have_stopped() {
     let mut lan = tracking_pair();
     lan.set_file(0, "/run/standby", 1).unwrap();
     lan.settle(HOUR).unwrap();
-    assert_eq!(serves(&lan), [1]);
+    assert_eq!(holders(&lan), [1]);
 }
 
 #[test]
@@ -248,7 +252,7 @@ fn a_check_that_recovers_while_the_services_stop_leaves_the_vip_in_place() {
     lan.run_for(secs(4));
     lan.set_file(0, "/run/standby", 0).unwrap();
     lan.settle(HOUR).unwrap();
-    assert_eq!(serves(&lan), [0]);
+    assert_eq!(holders(&lan), [0]);
 }
 
 #[test]
@@ -256,23 +260,23 @@ fn a_group_that_loses_one_link_advertises_on_the_other_until_its_services_have_s
     let mut lan = tracking_pair();
     lan.set_link(0, &IfName::new("eth1").unwrap(), false).unwrap();
     lan.settle(HOUR).unwrap();
-    assert_eq!(serves(&lan), [1]);
+    assert_eq!(holders(&lan), [1]);
 }
 
 #[test]
 fn a_vip_that_another_program_removes_is_restored_without_a_failover() {
     let mut lan = tracking_pair();
-    lan.take_address(0, address(51)).unwrap();
+    lan.remove_address(0, address(51)).unwrap();
     lan.settle(HOUR).unwrap();
-    assert_eq!(serves(&lan), [0]);
+    assert_eq!(holders(&lan), [0]);
 }
 
 #[test]
 fn a_service_that_starts_nowhere_is_retried_ever_less_often() {
     let mut lan = pair(NOPREEMPT);
-    lan.witness.is_unsure = true;
+    lan.observer.is_unsure = true;
     for host in 0..2 {
-        lan.set_agent(host, "fs", takeover::Task::Start, Habit::Fails).unwrap();
+        lan.set_agent(host, "fs", takeover::Task::Start, AgentBehavior::Fails).unwrap();
     }
     lan.end_service(0, "fs").unwrap();
     let mut starts_in = |time: Duration| {

@@ -45,8 +45,7 @@ fn a_backup_that_sleeps_does_not_claim_while_its_master_lives() {
 }
 
 #[test]
-//=> a_backup_that_slept_through_the_death_of_its_master_takes_over
-fn a_backup_that_slept_through_the_death_of_its_master_serves_in_the_end() {
+fn a_backup_that_slept_through_the_death_of_its_master_takes_over() {
     let mut lan = settled([prio(200), prio(100)]);
     lan.pause(1);
     lan.run_for(secs(2));
@@ -137,8 +136,7 @@ fn a_fact_about_the_link_does_not_break_the_silence_of_a_master_that_was_stalled
 }
 
 #[test]
-//=> a_suspended_master_listens_before_it_advertises
-fn a_suspended_master_finds_out_who_serves_before_it_speaks() {
+fn a_suspended_master_listens_before_it_advertises() {
     // (own priority, priority of the peer, length of the suspend, final master, nodes that became MASTER
     // meanwhile)
     let cases = [

@@ -6,50 +6,48 @@ use std::time::Duration;
 
 use vrrpd::config::model::StoreLoss;
 use vrrpd::units::Instant;
-use vrrpd_proto::engine::{Ending, Steer, Steered, Task};
-use vrrpd_simulate::lan::{Life, Random};
+use vrrpd_proto::engine::{OperatorAction, OperatorCommand, OperatorReply, TargetOutcome};
+use vrrpd_simulate::lan::{HostState, Random};
 
 use crate::harness::conf::{ms, secs};
-use crate::harness::faults::{mend, strike};
+use crate::harness::faults::{inject_fault, repair_all};
 use crate::harness::models::{leased_with, preempting};
 use crate::harness::seeds::{seeds, single_seed};
-use crate::leases::{LONGEST, nodes_of, nodes_with, serves, serves_next};
+use crate::leases::{RECOVERY_LIMIT, await_one_holder, holders, nodes_of, nodes_with};
 
 const BOTH: [StoreLoss; 2] = [StoreLoss::Keep, StoreLoss::Vrrp];
 const NEVER_ENDS: Duration = secs(1_000_000);
 
 #[test]
-//=> a_master_keeps_the_vip_during_an_etcd_outage_and_regains_its_lease
-fn a_master_serves_on_while_the_store_is_away_and_has_a_lease_again_when_it_is_back() {
+fn a_master_keeps_the_vip_during_an_etcd_outage_and_regains_its_lease() {
     for on_loss in BOTH {
         let mut lan = nodes_with(on_loss, 1);
-        lan.store.is_away = true;
+        lan.store.is_down = true;
         for _ in 0..600 {
             lan.run_for(ms(100));
-            assert_eq!(serves(&lan), [0], "{on_loss:?}");
+            assert_eq!(holders(&lan), [0], "{on_loss:?}");
         }
-        lan.store.is_away = false;
+        lan.store.is_down = false;
         for _ in 0..100 {
             lan.run_for(ms(100));
-            assert_eq!(serves(&lan), [0], "{on_loss:?}");
+            assert_eq!(holders(&lan), [0], "{on_loss:?}");
         }
         lan.crash(0).unwrap();
-        let (host, took) = serves_next(&mut lan);
+        let (host, took) = await_one_holder(&mut lan);
         assert!(host == 1 && took > secs(5) && took < ms(7_200), "{on_loss:?}: {host} {took:?}");
     }
 }
 
 #[test]
-//=> without_etcd_a_backup_takes_over_with_vrrp_but_not_with_keep
-fn without_a_store_a_backup_stays_what_it_is_or_is_elected_as_ever() {
+fn without_etcd_a_backup_takes_over_with_vrrp_but_not_with_keep() {
     let mut lan = nodes_with(StoreLoss::Keep, 1);
-    lan.store.is_away = true;
+    lan.store.is_down = true;
     lan.run_for(secs(10));
     lan.crash(0).unwrap();
     lan.run_for(secs(60));
-    assert!(serves(&lan).is_empty());
-    lan.store.is_away = false;
-    let (host, took) = serves_next(&mut lan);
+    assert!(holders(&lan).is_empty());
+    lan.store.is_down = false;
+    let (host, took) = await_one_holder(&mut lan);
     assert!(host == 1 && took < secs(3), "{host} {took:?}");
 
     let mut lan = nodes_with(StoreLoss::Vrrp, 1);
@@ -57,30 +55,29 @@ fn without_a_store_a_backup_stays_what_it_is_or_is_elected_as_ever() {
     lan.elect_leader(secs(30));
     lan.run_for(secs(5));
     lan.crash(0).unwrap();
-    let (host, took) = serves_next(&mut lan);
+    let (host, took) = await_one_holder(&mut lan);
     assert!(host == 1 && took < secs(8), "{host} {took:?}");
     for _ in 0..600 {
         lan.run_for(ms(100));
-        assert_eq!(serves(&lan), [1]);
+        assert_eq!(holders(&lan), [1]);
     }
 }
 
 #[test]
-//=> an_isolated_master_causes_a_split_brain_until_it_reconnects
-fn a_master_that_is_cut_off_serves_beside_another_one_until_it_is_back() {
+fn an_isolated_master_causes_a_split_brain_until_it_reconnects() {
     for on_loss in BOTH {
         let mut lan = nodes_with(on_loss, 1);
-        lan.witness.two_until = Some(lan.now() + NEVER_ENDS);
+        lan.observer.split_brain_until = Some(lan.now() + NEVER_ENDS);
         lan.network.partition(0, &[&[0], &[1, 2]]);
         lan.store.cut.push(0);
         lan.run_for(secs(20));
-        assert_eq!(serves(&lan), [0, 1], "{on_loss:?}");
+        assert_eq!(holders(&lan), [0, 1], "{on_loss:?}");
         lan.network.heal();
         lan.store.cut.clear();
-        let (host, took) = serves_next(&mut lan);
+        let (host, took) = await_one_holder(&mut lan);
         assert!(host == 1 && took < secs(3), "{on_loss:?}: {host} {took:?}");
         lan.run_for(secs(30));
-        assert_eq!(serves(&lan), [1], "{on_loss:?}");
+        assert_eq!(holders(&lan), [1], "{on_loss:?}");
     }
 }
 
@@ -88,19 +85,18 @@ fn a_master_that_is_cut_off_serves_beside_another_one_until_it_is_back() {
 fn the_kernel_takes_the_addresses_from_one_whose_processes_hang_also_without_a_store() {
     for on_loss in BOTH {
         let mut lan = nodes_with(on_loss, 1);
-        lan.store.is_away = true;
+        lan.store.is_down = true;
         lan.run_for(secs(20));
         lan.pause(0).unwrap();
         lan.run_for(if on_loss == StoreLoss::Keep { ms(9_080) } else { ms(5_080) });
-        assert!(!serves(&lan).contains(&0), "{on_loss:?}");
+        assert!(!holders(&lan).contains(&0), "{on_loss:?}");
     }
 }
 
 #[test]
-//=> with_keep_a_master_survives_pauses_of_several_seconds
-fn a_master_that_stands_still_for_some_seconds_keeps_what_nobody_else_can_take() {
+fn with_keep_a_master_survives_pauses_of_several_seconds() {
     let mut lan = nodes_with(StoreLoss::Keep, 1);
-    lan.store.is_away = true;
+    lan.store.is_down = true;
     lan.run_for(secs(20));
     for _ in 0..20 {
         lan.pause(0).unwrap();
@@ -108,33 +104,40 @@ fn a_master_that_stands_still_for_some_seconds_keeps_what_nobody_else_can_take()
         lan.wake(0).unwrap();
         for _ in 0..13 {
             lan.run_for(ms(100));
-            assert_eq!(serves(&lan), [0]);
+            assert_eq!(holders(&lan), [0]);
         }
     }
 }
 
 #[test]
-//=> a_handover_is_not_reported_as_done_while_etcd_is_down
-fn nobody_is_told_that_another_node_serves_where_none_can() {
-    let leave = |force| Task::EnterMaintenance { release: true, force };
+fn a_handover_is_not_reported_as_done_while_etcd_is_down() {
+    let leave = |force| OperatorAction::EnterMaintenance { release: true, force };
     for (away, task, want, left) in [
-        (secs(20), Task::SwitchOver { release: true }, Ending::NoStore, vec![0]),
-        (secs(20), leave(false), Ending::NoStore, vec![0]),
-        (secs(20), leave(true), Ending::InMaintenance(None), vec![]),
+        (secs(20), OperatorAction::SwitchOver { release: true }, TargetOutcome::NoStore, vec![0]),
+        (secs(20), leave(false), TargetOutcome::NoStore, vec![0]),
+        (secs(20), leave(true), TargetOutcome::InMaintenance(None), vec![]),
         // No renewal has failed yet, but the trial grant does.
-        (ms(1), Task::SwitchOver { release: true }, Ending::NoGrant("no answer".to_owned()), vec![0]),
+        (
+            ms(1),
+            OperatorAction::SwitchOver { release: true },
+            TargetOutcome::NoGrant("no answer".to_owned()),
+            vec![0],
+        ),
     ] {
         let mut lan = nodes_with(StoreLoss::Keep, 1);
-        lan.store.is_away = true;
+        lan.store.is_down = true;
         lan.run_for(away);
-        lan.steer(0, Steer { number: 1, names: vec!["VI".to_owned()], task, remark: Arc::default() })
-            .unwrap();
+        lan.send_command(
+            0,
+            OperatorCommand { number: 1, names: vec!["VI".to_owned()], task, remark: Arc::default() },
+        )
+        .unwrap();
         lan.run_for(secs(10));
-        assert_eq!(lan.answers(0), [(1, Steered::Ended(vec![("VI".into(), want)]))], "{task:?}");
-        assert_eq!(serves(&lan), left, "{task:?}");
-        lan.store.is_away = false;
+        assert_eq!(lan.answers(0), [(1, OperatorReply::Ended(vec![("VI".into(), want)]))], "{task:?}");
+        assert_eq!(holders(&lan), left, "{task:?}");
+        lan.store.is_down = false;
         lan.run_for(secs(20));
-        assert_eq!(serves(&lan).len(), 1, "{task:?}");
+        assert_eq!(holders(&lan).len(), 1, "{task:?}");
     }
 }
 
@@ -149,15 +152,14 @@ fn a_reload_that_asks_for_a_longer_time_leaves_the_end_of_the_lease_that_is_ther
         lan.run_for(secs(5));
         lan.pause(0).unwrap();
         lan.run_for(secs(10));
-        assert_eq!(serves(&lan), [1], "{on_loss:?}");
+        assert_eq!(holders(&lan), [1], "{on_loss:?}");
     }
 }
 
 /// The referee allows a split brain only while etcd is unusable for some node, and shortly afterwards. With
 /// `keep`, no node may acquire the VIP while etcd is down.
 #[test]
-//=> under_random_faults_a_split_brain_needs_an_etcd_outage_and_one_node_recovers
-fn whatever_fails_two_have_the_address_only_while_the_store_is_away_and_in_the_end_one_has() {
+fn under_random_faults_a_split_brain_needs_an_etcd_outage_and_one_node_recovers() {
     let seeds = seeds(200);
     let mut had_two = [false; 2];
     for (nth, on_loss) in BOTH.into_iter().enumerate() {
@@ -174,50 +176,50 @@ fn whatever_fails_two_have_the_address_only_while_the_store_is_away_and_in_the_e
             lan.network.jitter = ms(1);
             let (mut was_of_use, mut went_away) = (true, None);
             for _ in 0..40 {
-                strike(&mut lan, &mut random, &model);
-                let is_of_use = lan.store.serves_all(lan.now());
+                inject_fault(&mut lan, &mut random, &model);
+                let is_of_use = lan.store.is_healthy(lan.now());
                 if !is_of_use {
-                    lan.witness.two_until = Some(lan.now() + NEVER_ENDS);
+                    lan.observer.split_brain_until = Some(lan.now() + NEVER_ENDS);
                 } else if !was_of_use {
-                    lan.witness.two_until = Some(lan.now() + mending);
+                    lan.observer.split_brain_until = Some(lan.now() + mending);
                 }
                 was_of_use = is_of_use;
-                went_away = if lan.store.is_away { went_away.or(Some(lan.now())) } else { None };
+                went_away = if lan.store.is_down { went_away.or(Some(lan.now())) } else { None };
                 // A lease that was granted just before the outage may still take effect.
                 let since = went_away.map(|since: Instant| since + secs(2));
-                lan.witness.none_comes_since = since.filter(|_| on_loss == StoreLoss::Keep);
+                lan.observer.no_takeover_since = since.filter(|_| on_loss == StoreLoss::Keep);
                 lan.run_for(ms([0, 100, 700, 2_000, 9_000][random.below(5)]));
-                had_two[nth] |= serves(&lan).len() > 1;
+                had_two[nth] |= holders(&lan).len() > 1;
             }
-            lan.witness.none_comes_since = None;
+            lan.observer.no_takeover_since = None;
             if on_loss == StoreLoss::Vrrp {
                 // With `vrrp`, one node must hold the VIP even without etcd.
-                mend(&mut lan);
-                lan.store.is_away = true;
-                lan.witness.two_until = Some(lan.now() + NEVER_ENDS);
-                lan.run_for(LONGEST);
-                assert_eq!(serves(&lan).len(), 1, "seed {seed}");
-                assert!(lan.hosts().iter().all(|host| host.life() == Life::Running));
+                repair_all(&mut lan);
+                lan.store.is_down = true;
+                lan.observer.split_brain_until = Some(lan.now() + NEVER_ENDS);
+                lan.run_for(RECOVERY_LIMIT);
+                assert_eq!(holders(&lan).len(), 1, "seed {seed}");
+                assert!(lan.hosts().iter().all(|host| host.state() == HostState::Running));
             }
-            mend(&mut lan);
-            lan.witness.two_until = Some(lan.now() + mending);
-            let (_, took) = serves_next(&mut lan);
-            assert!(took <= LONGEST, "{on_loss:?} seed {seed}: {took:?}");
+            repair_all(&mut lan);
+            lan.observer.split_brain_until = Some(lan.now() + mending);
+            let (_, took) = await_one_holder(&mut lan);
+            assert!(took <= RECOVERY_LIMIT, "{on_loss:?} seed {seed}: {took:?}");
             lan.run_for(secs(60));
             // A higher-priority node may be preempting at this moment.
-            let (_, took) = serves_next(&mut lan);
+            let (_, took) = await_one_holder(&mut lan);
             assert!(took <= secs(2), "{on_loss:?} seed {seed}: {took:?}");
             lan.run_for(secs(10));
-            assert_eq!(serves(&lan).len(), 1, "{on_loss:?} seed {seed}");
+            assert_eq!(holders(&lan).len(), 1, "{on_loss:?} seed {seed}");
         }
     }
     assert!(had_two == [true; 2] || single_seed().is_some(), "nothing ever failed");
 }
 
-const SWITCHOVER: Task = Task::SwitchOver { release: false };
+const SWITCHOVER: OperatorAction = OperatorAction::SwitchOver { release: false };
 
-fn command(number: u32, task: Task) -> Steer {
-    Steer { number, names: vec!["VI".to_owned()], task, remark: Arc::default() }
+fn command(number: u32, task: OperatorAction) -> OperatorCommand {
+    OperatorCommand { number, names: vec!["VI".to_owned()], task, remark: Arc::default() }
 }
 
 #[test]
@@ -229,43 +231,46 @@ fn a_full_etcd_is_reported_on_every_node_until_it_has_space_again() {
         for host in lan.hosts() {
             assert_eq!(host.engine().unwrap().statuses(0, 1)[0].1.store_fault.is_some(), is_full);
         }
-        assert_eq!(serves(&lan), [0]);
+        assert_eq!(holders(&lan), [0]);
     }
 }
 
 #[test]
 fn the_lease_is_handed_over_only_if_a_peer_can_take_over() {
-    let maintenance = |force| Task::EnterMaintenance { release: true, force };
+    let maintenance = |force| OperatorAction::EnterMaintenance { release: true, force };
     for (on_loss, task, is_refused) in [
         (StoreLoss::Release, SWITCHOVER, true),
-        (StoreLoss::Keep, Task::ForceSwitchOver { release: true }, true),
+        (StoreLoss::Keep, OperatorAction::ForceSwitchOver { release: true }, true),
         (StoreLoss::Keep, maintenance(false), true),
         (StoreLoss::Release, maintenance(true), false),
         (StoreLoss::Vrrp, SWITCHOVER, false),
     ] {
         let mut lan = nodes_with(on_loss, 1);
-        lan.witness.two_until = Some(lan.now() + secs(60)).filter(|_| on_loss == StoreLoss::Vrrp);
+        lan.observer.split_brain_until = Some(lan.now() + secs(60)).filter(|_| on_loss == StoreLoss::Vrrp);
         lan.store.is_full = true;
-        lan.steer(0, command(1, task)).unwrap();
+        lan.send_command(0, command(1, task)).unwrap();
         lan.run_for(secs(20));
-        let [(1, Steered::Ended(endings))] = &lan.answers(0)[..] else { panic!("{on_loss:?} {task:?}") };
+        let [(1, OperatorReply::Ended(endings))] = &lan.answers(0)[..] else {
+            panic!("{on_loss:?} {task:?}")
+        };
         assert_eq!(
-            matches!(endings[0].1, Ending::NoGrant(_)),
+            matches!(endings[0].1, TargetOutcome::NoGrant(_)),
             is_refused,
             "{on_loss:?} {task:?} {endings:?}"
         );
-        assert_eq!(serves(&lan) == [0], is_refused, "{on_loss:?} {task:?}");
+        assert_eq!(holders(&lan) == [0], is_refused, "{on_loss:?} {task:?}");
     }
 }
 
 #[test]
 fn a_command_cannot_overtake_one_that_waits_for_its_trial_grant() {
     let mut lan = nodes_with(StoreLoss::Release, 1);
-    lan.steer(0, command(1, Task::EnterMaintenance { release: false, force: false })).unwrap();
-    lan.steer(0, command(2, Task::LeaveMaintenance)).unwrap();
+    lan.send_command(0, command(1, OperatorAction::EnterMaintenance { release: false, force: false }))
+        .unwrap();
+    lan.send_command(0, command(2, OperatorAction::LeaveMaintenance)).unwrap();
     lan.run_for(secs(10));
-    assert_eq!(lan.answers(0)[0], (2, Steered::Busy("VI".into())));
-    assert_eq!(serves(&lan), [1]);
+    assert_eq!(lan.answers(0)[0], (2, OperatorReply::Busy("VI".into())));
+    assert_eq!(holders(&lan), [1]);
 }
 
 #[test]
@@ -276,11 +281,11 @@ fn with_a_long_ttl_a_slow_etcd_permits_a_switchover_and_a_failover() {
         model
     });
     lan.store.latency = ms(2_500);
-    lan.steer(0, command(1, SWITCHOVER)).unwrap();
+    lan.send_command(0, command(1, SWITCHOVER)).unwrap();
     lan.run_for(secs(60));
-    let [(1, Steered::Ended(endings))] = &lan.answers(0)[..] else { panic!("no answer") };
-    assert!(matches!(endings[0].1, Ending::HandedOver(..)), "{endings:?}");
-    let [master] = serves(&lan)[..] else { panic!("no master") };
+    let [(1, OperatorReply::Ended(endings))] = &lan.answers(0)[..] else { panic!("no answer") };
+    assert!(matches!(endings[0].1, TargetOutcome::HandedOver(..)), "{endings:?}");
+    let [master] = holders(&lan)[..] else { panic!("no master") };
     lan.crash(master).unwrap();
-    assert_ne!(serves_next(&mut lan).0, master);
+    assert_ne!(await_one_holder(&mut lan).0, master);
 }

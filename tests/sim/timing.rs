@@ -13,8 +13,7 @@ use crate::harness::conf::{Conf, ms, prio, secs, us};
 use crate::harness::lan::{Claim, Lan};
 
 /// Transit time of a packet.
-//=> TRANSIT
-const WAY: Duration = us(100);
+const TRANSIT: Duration = us(100);
 
 fn ns(nanoseconds: u64) -> Duration {
     Duration::from_nanos(nanoseconds)
@@ -109,7 +108,7 @@ fn a_backup_claims_one_master_down_interval_after_the_last_advert() {
         let (mut lan, last) = settled([conf.clone().priority(255), conf]);
         lan.crash(0);
         lan.run_for(secs(10));
-        assert_eq!(lan.claims, [Claim { at: last + WAY + ns(after), node: 1 }], "{what}");
+        assert_eq!(lan.claims, [Claim { at: last + TRANSIT + ns(after), node: 1 }], "{what}");
     }
 }
 
@@ -132,31 +131,29 @@ fn a_release_is_followed_after_the_skew() {
         let stopped = lan.stop(0);
         assert_eq!(lan.sent_since(0, stopped), [(Duration::ZERO, 0)], "{what}");
         lan.run_for(secs(100));
-        assert_eq!(lan.claims, [Claim { at: stopped + WAY + ns(after), node: 1 }], "{what}");
+        assert_eq!(lan.claims, [Claim { at: stopped + TRANSIT + ns(after), node: 1 }], "{what}");
     }
 }
 
 #[test]
-//=> a_backup_waits_by_the_masters_interval_and_advertises_by_its_own
-fn a_backup_waits_by_the_interval_of_its_master_and_serves_by_its_own() {
+fn a_backup_waits_by_the_masters_interval_and_advertises_by_its_own() {
     let (mut lan, last) = settled([prio(200).v3(50), prio(100).v3(200)]);
     lan.crash(0);
     lan.run_for(secs(30));
-    let claim = last + WAY + ns(1_804_687_500);
+    let claim = last + TRANSIT + ns(1_804_687_500);
     assert_eq!(lan.claims, [Claim { at: claim, node: 1 }]);
     let sent = lan.sent_since(1, claim);
     assert_eq!(sent[..4], [(secs(0), 100), (secs(2), 100), (secs(4), 100), (secs(6), 100)]);
     let address = lan.nodes[1].conf.virtual_addresses()[0];
     lan.claims.clear();
     let taken = lan.now();
-    lan.take_away(1, address);
+    lan.remove_address(1, address);
     lan.run_for(secs(30));
     assert_eq!(lan.claims, [Claim { at: taken + ns(1_218_750_000), node: 1 }], "by its own interval again");
 }
 
 #[test]
-//=> a_preempted_master_adopts_the_new_masters_interval
-fn a_master_that_yields_waits_by_the_interval_of_the_better_one() {
+fn a_preempted_master_adopts_the_new_masters_interval() {
     let mut lan = Lan::off(1, [prio(100).v3(50), prio(200).v3(300)]);
     lan.start(0);
     lan.run_for(secs(10));
@@ -165,15 +162,14 @@ fn a_master_that_yields_waits_by_the_interval_of_the_better_one() {
     lan.expect(lan.masters() == [1], "the higher-priority node has just taken over");
     let last = lan.sent.last().unwrap();
     assert_eq!(last.node, 1);
-    let claim = last.at + WAY + ns(10_828_125_000);
+    let claim = last.at + TRANSIT + ns(10_828_125_000);
     let died = lan.crash(1);
     lan.run_for(secs(30));
     assert_eq!(lan.claims_since(died), [Claim { at: claim, node: 0 }]);
 }
 
 #[test]
-//=> a_higher_priority_router_preempts_one_master_down_interval_after_its_start
-fn a_better_router_that_starts_takes_over_after_its_own_patience() {
+fn a_higher_priority_router_preempts_one_master_down_interval_after_its_start() {
     let cases = [
         (prio(150).v2(1), Some(3_414_062_500)),
         (prio(150), Some(3_414_062_500)),
@@ -208,13 +204,12 @@ fn preempt_delay_counts_from_the_first_losing_advert() {
     lan.run_for(secs(60));
     // Lower-priority adverts arrive 0.4, 1.4, 2.4, 3.4 and 4.4 s after the start. The one at 4.4 s ends the 4
     // s preempt delay.
-    let last_accepted = last + secs(4) + WAY;
+    let last_accepted = last + secs(4) + TRANSIT;
     assert_eq!(lan.claims, [Claim { at: last_accepted + ns(3_218_750_000), node: 0 }]);
 }
 
 #[test]
-//=> preempt_delay_restarts_after_a_higher_priority_master
-fn preempt_delay_begins_anew_after_a_better_master() {
+fn preempt_delay_restarts_after_a_higher_priority_master() {
     let mut lan = Lan::off(1, [prio(150).preempt_delay(secs(5)), prio(100), prio(200)]);
     lan.start(1);
     lan.run_for(secs(10));
@@ -227,7 +222,7 @@ fn preempt_delay_begins_anew_after_a_better_master() {
     lan.claims.clear();
     let stopped = lan.stop(2);
     lan.run_for(secs(60));
-    let first = stopped + WAY + ns(414_062_500);
+    let first = stopped + TRANSIT + ns(414_062_500);
     assert_eq!(
         lan.claims,
         [Claim { at: first, node: 0 }],
@@ -249,8 +244,7 @@ fn a_higher_packet_once_costs_one_master_down_interval() {
 }
 
 #[test]
-//=> a_master_responds_to_lower_priority_and_priority_0_and_restarts_its_timer
-fn a_master_answers_what_loses_and_what_leaves_and_counts_anew() {
+fn a_master_responds_to_lower_priority_and_priority_0_and_restarts_its_timer() {
     // (received priority, sending node: its address is higher or lower than ours)
     for (priority, from) in [(0, 2), (0, 0), (100, 2), (100, 0), (150, 0)] {
         let mut lan = Lan::off(1, [prio(1), prio(150), prio(1)]);
@@ -265,8 +259,7 @@ fn a_master_answers_what_loses_and_what_leaves_and_counts_anew() {
 }
 
 #[test]
-//=> responses_to_a_flood_of_lower_priority_adverts_are_coalesced
-fn thousands_who_lose_are_answered_together() {
+fn responses_to_a_flood_of_lower_priority_adverts_are_coalesced() {
     let mut lan = Lan::off(1, [prio(1), prio(150)]);
     lan.start(1);
     lan.run_for(secs(20));
@@ -289,8 +282,7 @@ fn thousands_who_lose_are_answered_together() {
 }
 
 #[test]
-//=> with_equal_priorities_the_higher_address_wins
-fn of_equals_the_higher_address_serves() {
+fn with_equal_priorities_the_higher_address_wins() {
     for conf in [prio(150), prio(150).v2(1), prio(150).ipv6(), prio(150).unicast(), prio(255)] {
         let mut lan = Lan::new(1, [conf.clone(), conf.clone(), conf]);
         lan.run_for(secs(30));
@@ -320,7 +312,7 @@ fn an_address_removed_by_hand_costs_one_skew() {
         let (mut lan, _) = settled([conf.addresses(3)]);
         let address = lan.nodes[0].conf.virtual_addresses()[1];
         let taken = lan.now();
-        lan.take_away(0, address);
+        lan.remove_address(0, address);
         assert_eq!(lan.states(), [Some(State::Backup)]);
         assert_eq!(lan.sent_since(0, taken), [(secs(0), 0)]);
         lan.run_for(secs(10));
@@ -358,7 +350,7 @@ fn a_script_of_weight_0_decides_on_fault_and_back() {
     let releases: Vec<_> =
         lan.sent_since(0, bad).into_iter().filter(|(_, priority)| *priority == 0).collect();
     let [(failed, 0)] = releases[..] else { panic!("one release, not {releases:?}") };
-    assert_eq!(lan.claims, [Claim { at: bad + failed + WAY + ns(609_375_000), node: 1 }]);
+    assert_eq!(lan.claims, [Claim { at: bad + failed + TRANSIT + ns(609_375_000), node: 1 }]);
     lan.set_script(0, true);
     let good = lan.now();
     lan.run_for(secs(10));
@@ -419,7 +411,7 @@ fn a_tracked_change_of_priority_does_not_delay_a_takeover() {
     let stopped = lan.stop(0);
     lan.set_script(1, true);
     lan.run_for(secs(10));
-    let waited = lan.claims[0].at.since(stopped + WAY);
+    let waited = lan.claims[0].at.since(stopped + TRANSIT);
     assert!(waited <= ns(609_375_000), "{waited:?}");
 }
 

@@ -16,8 +16,7 @@ fn settled(confs: impl IntoIterator<Item = Conf>) -> Lan {
 }
 
 #[test]
-//=> a_prompt_successor_causes_no_failover
-fn a_successor_in_time_goes_on_and_nobody_notices() {
+fn a_prompt_successor_causes_no_failover() {
     let confs = [
         prio(200),
         prio(200).v2(1),
@@ -38,7 +37,7 @@ fn a_successor_in_time_goes_on_and_nobody_notices() {
         let mut lan = Lan::new(4, [conf.clone(), conf.clone().priority(100)]);
         lan.run_for(secs(60));
         lan.expect(lan.masters() == [0], "node 0 is the master");
-        let told = lan.nodes[0].record.told;
+        let told = lan.nodes[0].record.notified;
         lan.claims.clear();
         lan.kill_worker(0);
         lan.run_for(ms(500));
@@ -47,7 +46,7 @@ fn a_successor_in_time_goes_on_and_nobody_notices() {
         assert_eq!(lan.sent_since(0, back).len(), 1, "{what}");
         lan.run_for(secs(60));
         assert_eq!(lan.claims, [], "{what}");
-        assert_eq!((lan.masters(), lan.nodes[0].record.told), (vec![0], told), "{what}");
+        assert_eq!((lan.masters(), lan.nodes[0].record.notified), (vec![0], told), "{what}");
     }
 }
 
@@ -75,8 +74,7 @@ fn a_late_successor_listens_first() {
 }
 
 #[test]
-//=> the_successor_of_a_backup_stays_backup
-fn the_successor_of_a_backup_is_a_backup_and_tells_nobody() {
+fn the_successor_of_a_backup_stays_backup() {
     let mut lan = settled([prio(200), prio(100)]);
     for _ in 0..5 {
         lan.kill_worker(1);

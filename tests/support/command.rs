@@ -27,8 +27,7 @@ pub fn find(program: impl AsRef<OsStr>) -> Option<PathBuf> {
 }
 
 /// Prints a line to standard output. Unlike `println!`, it returns an error if the output is closed.
-//=> print_line
-pub fn say(line: &str) -> io::Result<()> {
+pub fn print_line(line: &str) -> io::Result<()> {
     writeln!(io::stdout(), "{line}")
 }
 

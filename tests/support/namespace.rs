@@ -83,12 +83,11 @@ impl Namespace {
 
     /// Runs `ip` in this namespace. Panics if it fails.
     pub fn ip(&self, arguments: &str) {
-        self.ask(arguments);
+        self.ip_output(arguments);
     }
 
     /// Runs `ip` in this namespace and returns its output. Panics if it fails.
-    //=> ip_output
-    pub fn ask(&self, arguments: &str) -> String {
+    pub fn ip_output(&self, arguments: &str) -> String {
         match &self.name {
             // With `-n`, ip also mounts the namespace's own /sys.
             Some(name) => ip(&format!("-n {name} {arguments}")),
@@ -202,8 +201,7 @@ pub fn write_sysctl(name: &str, value: &str) {
 }
 
 /// Returns the per-interface sysctls of the calling thread's namespace, such as `net/ipv4/conf/eth0/arp_ignore = 0`.
-//=> interface_sysctls
-pub fn settings() -> BTreeSet<String> {
+pub fn interface_sysctls() -> BTreeSet<String> {
     let mut sysctls = BTreeSet::new();
     for family in ["net/ipv4/conf", "net/ipv6/conf"] {
         for interface in fs::read_dir(format!("/proc/sys/{family}")).unwrap().flatten() {

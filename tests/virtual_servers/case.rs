@@ -78,8 +78,7 @@ impl Case {
     }
 
     /// Removes the lines that differ on purpose, and normalizes the wording of older keepalived releases.
-    //=> comparable
-    pub(crate) fn what_counts(&self, reports: &[String]) -> Vec<String> {
+    pub(crate) fn comparable(&self, reports: &[String]) -> Vec<String> {
         let older = if is_before_2_4() { BEFORE_2_4 } else { &[] };
         let is_compared = |line: &&String| !self.differs.iter().chain(older).any(|part| line.contains(part));
         let (old, current) = HTTP_FAILURE_MAIL;

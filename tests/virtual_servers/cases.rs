@@ -40,8 +40,7 @@ pub(crate) fn all() -> Vec<Case> {
 }
 
 /// Returns the names of the files in `cases/` that are missing from the list.
-//=> unlisted
-pub(crate) fn forgotten() -> Vec<String> {
+pub(crate) fn unlisted() -> Vec<String> {
     let directory =
         std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/virtual_servers/cases")).unwrap();
     let names =

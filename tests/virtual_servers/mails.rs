@@ -21,13 +21,12 @@ pub(crate) fn receive(notes: Sender<String>) {
     thread::spawn(move || {
         for stream in listener.incoming().flatten() {
             let notes = notes.clone();
-            thread::spawn(move || hear(&stream, &notes));
+            thread::spawn(move || serve_session(&stream, &notes));
         }
     });
 }
 
-//=> serve_session
-fn hear(stream: &TcpStream, notes: &Sender<String>) {
+fn serve_session(stream: &TcpStream, notes: &Sender<String>) {
     let (mut out, mut text) = (stream, None::<Vec<String>>);
     if out.write_all(b"220 here\r\n").is_err() {
         return;

@@ -24,16 +24,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use case::{Case, Step};
+use node::{Node, Program, Timeout};
+use semaphore::Semaphore;
 use vrrpd_test_support::command::find;
 use vrrpd_test_support::guest::{self, IN_THE_GUEST};
 use vrrpd_test_support::keepalived;
 
-use case::{Case, Step};
-use node::{Node, Program, Timeout};
-use semaphore::Turns;
-
 /// Limits the number of cases that start concurrently.
-static STARTS: Turns = Turns::of(4);
+static STARTS: Semaphore = Semaphore::new(4);
 /// Timeout for one step, long enough for an emulated CPU on a busy machine.
 const STEP_TIMEOUT: Duration = Duration::from_secs(180);
 /// Timeout for the remaining reports of a step, once the table is correct.
@@ -43,7 +42,7 @@ fn main() -> ExitCode {
     if env::args().nth(1).is_some_and(|word| word == IN_THE_GUEST) {
         return in_the_guest(env::args().nth(2).as_deref());
     }
-    assert_eq!(cases::forgotten(), [""; 0], "add these files to cases.rs");
+    assert_eq!(cases::unlisted(), [""; 0], "add these files to cases.rs");
     let (keepalived, openssl) = (keepalived::path().unwrap(), find("openssl").expect("openssl is installed"));
     let vrrpd = Path::new(env!("CARGO_BIN_EXE_vrrpd"));
     let programs = [("vrrpd", vrrpd), ("keepalived", &keepalived), ("openssl", &openssl)];
@@ -61,7 +60,7 @@ fn in_the_guest(part: Option<&str>) -> ExitCode {
             scope.spawn(|| {
                 while let Some(case) = cases.get(next.fetch_add(1, Ordering::Relaxed)) {
                     let began = Instant::now();
-                    let (errors, times) = judge(case);
+                    let (errors, times) = run_case(case);
                     let seconds = format!("{} s: {}", began.elapsed().as_secs(), times.join(" "));
                     // The lock also keeps the output of concurrent cases apart.
                     let mut failed = failed.lock().unwrap();
@@ -79,15 +78,14 @@ fn in_the_guest(part: Option<&str>) -> ExitCode {
 }
 
 /// Runs a case in both daemons. Returns the errors and the duration of each step in seconds.
-//=> run_case
-fn judge(case: &Case) -> (Vec<String>, Vec<String>) {
+fn run_case(case: &Case) -> (Vec<String>, Vec<String>) {
     let (mut errors, mut times) = (Vec::new(), Vec::new());
     // Startup is CPU-bound, while later steps mostly wait.
-    let mut permit = Some(STARTS.take());
+    let mut permit = Some(STARTS.acquire());
     let mut nodes = [Program::Keepalived, Program::Vrrpd].map(|program| Node::new(program, case));
     for step in &case.steps {
         let began = Instant::now();
-        nodes.iter_mut().for_each(|node| node.take(&step.action));
+        nodes.iter_mut().for_each(|node| node.perform(&step.action));
         let before = errors.len();
         for node in &mut nodes {
             let expected = step.table_of(node.program);
@@ -121,11 +119,11 @@ fn judge(case: &Case) -> (Vec<String>, Vec<String>) {
 fn differences(case: &Case, step: &Step, nodes: &mut [Node; 2]) -> Vec<String> {
     let end = Instant::now() + REPORT_TIMEOUT;
     loop {
-        let [mut keepalived, mut vrrpd] = nodes.each_ref().map(|node| case.what_counts(node.told()));
+        let [mut keepalived, mut vrrpd] = nodes.each_ref().map(|node| case.comparable(node.reports()));
         keepalived.sort_unstable();
         vrrpd.sort_unstable();
         if keepalived == vrrpd || Instant::now() > end {
-            nodes.iter_mut().for_each(Node::forget);
+            nodes.iter_mut().for_each(Node::clear_reports);
             let only = |one: &[String], other: &[String], daemon: &str| {
                 let mut left = other.to_vec();
                 let mut only = Vec::new();

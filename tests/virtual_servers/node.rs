@@ -105,10 +105,8 @@ pub(crate) struct Node {
     servers: HashMap<&'static str, Server>,
     daemon: Option<Child>,
     notes: Receiver<String>,
-    //=> sender
-    teller: Sender<String>,
-    //=> reports
-    told: Vec<String>,
+    sender: Sender<String>,
+    reports: Vec<String>,
     log: Vec<String>,
 }
 
@@ -139,8 +137,8 @@ impl Node {
             servers: HashMap::new(),
             daemon: None,
             notes,
-            teller,
-            told: Vec::new(),
+            sender: teller,
+            reports: Vec::new(),
             log: Vec::new(),
             directory,
         };
@@ -151,7 +149,7 @@ impl Node {
             node.listen(kind, OpenOptions::new().read(true).write(true).open(path).unwrap());
         }
         if case.files[0].contains(MAILS) {
-            let teller = node.teller.clone();
+            let teller = node.sender.clone();
             node.network.inside(|| mails::receive(teller));
         }
         for text in &case.files {
@@ -167,7 +165,7 @@ impl Node {
 
     /// Records every line from `from`, prefixed with `kind`.
     fn listen(&self, kind: &'static str, from: impl std::io::Read + Send + 'static) {
-        let teller = self.teller.clone();
+        let teller = self.sender.clone();
         thread::spawn(move || {
             for line in BufReader::new(from).lines().map_while(Result::ok) {
                 if teller.send(format!("{kind}: {line}")).is_err() {
@@ -190,8 +188,7 @@ impl Node {
         }
     }
 
-    //=> perform
-    pub(crate) fn take(&mut self, actions: &[Action]) {
+    pub(crate) fn perform(&mut self, actions: &[Action]) {
         for action in actions {
             match *action {
                 Action::Start => self.start_daemon(),
@@ -212,7 +209,7 @@ impl Node {
                 Action::Stop => {
                     self.signal(Signal::SIGTERM);
                     let status = self.daemon.take().unwrap().wait().unwrap();
-                    self.teller.send(format!("ended: {status}")).unwrap();
+                    self.sender.send(format!("ended: {status}")).unwrap();
                 }
             }
         }
@@ -258,7 +255,7 @@ impl Node {
             let is_missing = |place: &usize| {
                 let part = until[*place];
                 let wanted = until[..=*place].iter().filter(|other| **other == part).count();
-                self.told.iter().filter(|line| line.contains(part)).count() < wanted
+                self.reports.iter().filter(|line| line.contains(part)).count() < wanted
             };
             let missing = (0..until.len()).find(is_missing).map(|place| &until[place]);
             if is == table && missing.is_none() {
@@ -280,23 +277,21 @@ impl Node {
     }
 
     fn note(&mut self, note: String) {
-        let Some(line) = note.strip_prefix("log: ") else { return self.told.push(note) };
+        let Some(line) = note.strip_prefix("log: ") else { return self.reports.push(note) };
         let text = line.get(TIMESTAMP_LENGTH..).unwrap_or(line);
         if ALERTS.iter().any(|beginning| text.starts_with(beginning)) {
-            self.told.push(format!("log: {text}"));
+            self.reports.push(format!("log: {text}"));
         }
         self.log.push(line.get(TIME_OF_DAY_OFFSET..).unwrap_or(line).to_owned());
     }
 
     /// Returns the reports since they were last cleared.
-    //=> reports
-    pub(crate) fn told(&self) -> &[String] {
-        &self.told
+    pub(crate) fn reports(&self) -> &[String] {
+        &self.reports
     }
 
-    //=> clear_reports
-    pub(crate) fn forget(&mut self) {
-        self.told.clear();
+    pub(crate) fn clear_reports(&mut self) {
+        self.reports.clear();
     }
 
     pub(crate) fn last_lines(&self) -> String {

@@ -3,32 +3,28 @@
 use std::sync::{Condvar, Mutex};
 
 /// Hands out a limited number of permits.
-//=> Semaphore
-pub(crate) struct Turns {
+pub(crate) struct Semaphore {
     free: Mutex<usize>,
     freed: Condvar,
 }
 
 /// A permit, which is returned on drop.
-//=> Permit
-pub(crate) struct Turn<'t>(&'t Turns);
+pub(crate) struct Permit<'t>(&'t Semaphore);
 
-impl Turns {
-    //=> new
-    pub(crate) const fn of(free: usize) -> Self {
+impl Semaphore {
+    pub(crate) const fn new(free: usize) -> Self {
         Self { free: Mutex::new(free), freed: Condvar::new() }
     }
 
     /// Waits for a free permit.
-    //=> acquire
-    pub(crate) fn take(&self) -> Turn<'_> {
+    pub(crate) fn acquire(&self) -> Permit<'_> {
         let free = self.free.lock().unwrap();
         *self.freed.wait_while(free, |free| *free == 0).unwrap() -= 1;
-        Turn(self)
+        Permit(self)
     }
 }
 
-impl Drop for Turn<'_> {
+impl Drop for Permit<'_> {
     fn drop(&mut self) {
         *self.0.free.lock().unwrap() += 1;
         self.0.freed.notify_one();

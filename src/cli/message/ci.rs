@@ -135,8 +135,7 @@ mod tests {
     }
 
     #[test]
-    //=> each_ci_format_has_the_location_and_no_absolute_path
-    fn each_pipeline_finds_the_place_and_no_path_of_this_machine() {
+    fn each_ci_format_has_the_location_and_no_absolute_path() {
         let problems = problems();
         let sarif: Value = serde_json::from_str(&sarif(&problems)).unwrap();
         let result = &sarif["runs"][0]["results"][0];

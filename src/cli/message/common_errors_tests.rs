@@ -2,7 +2,7 @@
 
 use vrrpd_config::{Level, Request, read};
 
-use super::{MessageFormat, told};
+use super::{MessageFormat, render_problems};
 
 /// Returns the output for a configuration in those three formats.
 fn shown(text: &str) -> String {
@@ -18,7 +18,8 @@ fn shown(text: &str) -> String {
         namespace: None,
     });
     let formats = [MessageFormat::Short, MessageFormat::Log, MessageFormat::Json];
-    let output: String = formats.iter().map(|format| told(&reading.problems, *format, false)).collect();
+    let output: String =
+        formats.iter().map(|format| render_problems(&reading.problems, *format, false)).collect();
     output.replace(&format!("{}/", directory.path().display()), "")
 }
 
@@ -34,8 +35,7 @@ const GOOD: &str = "vrrp_instance VI_1 {
 ";
 
 #[test]
-//=> two_misspelt_keywords_are_reported_with_suggestions
-fn two_misspelt_keywords_are_told_with_what_was_meant() {
+fn two_misspelt_keywords_are_reported_with_suggestions() {
     insta::assert_snapshot!(shown(&GOOD.replace("priority", "prioritiy").replace("advert_int", "advert_inr")), @r#"
     k.conf:4:5: error: unknown keyword `prioritiy` in vrrp_instance; did you mean `priority`?
     k.conf:5:5: error: unknown keyword `advert_inr` in vrrp_instance; did you mean `advert_int`?
@@ -47,8 +47,7 @@ fn two_misspelt_keywords_are_told_with_what_was_meant() {
 }
 
 #[test]
-//=> a_missing_brace_is_reported_once_at_the_open_block
-fn a_missing_brace_is_told_once_with_the_block_that_it_leaves_open() {
+fn a_missing_brace_is_reported_once_at_the_open_block() {
     let text = GOOD.replace("    }\n}", "    }\n") + &GOOD.replace("VI_1", "VI_2").replace("51", "52");
     insta::assert_snapshot!(shown(&text), @r#"
     k.conf:1:1: error: the block `vrrp_instance` opened here is never closed
@@ -58,8 +57,7 @@ fn a_missing_brace_is_told_once_with_the_block_that_it_leaves_open() {
 }
 
 #[test]
-//=> a_non_numeric_value_is_reported_with_the_valid_range
-fn a_word_where_a_number_belongs_is_told_with_what_fits() {
+fn a_non_numeric_value_is_reported_with_the_valid_range() {
     insta::assert_snapshot!(shown(&GOOD.replace("priority 100", "priority high")), @r#"
     k.conf:4:14: error: expected 1 to 255, found `high`
     (k.conf: Line 4) expected 1 to 255, found `high`

@@ -9,8 +9,7 @@ use vrrpd_model::text::visible_path;
 const WIDTH: usize = 120;
 
 /// Renders all problems, separated by empty lines.
-//=> render
-pub(super) fn told(problems: &[Problem], colours: bool) -> String {
+pub(super) fn render(problems: &[Problem], colours: bool) -> String {
     let renderer = if colours { Renderer::styled() } else { Renderer::plain() };
     let renderer = renderer.decor_style(DecorStyle::Ascii).term_width(WIDTH);
     let texts: Vec<String> = problems.iter().map(|problem| renderer.render(&[group(problem)])).collect();
@@ -69,12 +68,11 @@ mod tests {
             vrrp_only: false,
             namespace: None,
         });
-        told(&reading.problems, colours).replace(&format!("{}/", directory.path().display()), "")
+        render(&reading.problems, colours).replace(&format!("{}/", directory.path().display()), "")
     }
 
     #[test]
-    //=> two_misspelt_keywords_are_underlined_with_suggestions
-    fn two_misspelt_keywords_are_underlined_with_what_was_meant() {
+    fn two_misspelt_keywords_are_underlined_with_suggestions() {
         let text = shown(
             "vrrp_instance VI_1 {
     interface eth0
@@ -104,8 +102,7 @@ mod tests {
     }
 
     #[test]
-    //=> a_missing_brace_shows_the_open_block_and_the_misplaced_keyword
-    fn a_missing_brace_shows_the_open_block_and_what_cannot_stand_in_it() {
+    fn a_missing_brace_shows_the_open_block_and_the_misplaced_keyword() {
         let text = shown(
             "vrrp_instance VI_1 {
     interface eth0
@@ -186,8 +183,7 @@ vrrp_instance VI_2 {
     }
 
     #[test]
-    //=> control_characters_from_the_file_never_reach_the_terminal
-    fn colours_and_bytes_of_the_file_do_not_reach_a_terminal_that_did_not_ask() {
+    fn control_characters_from_the_file_never_reach_the_terminal() {
         let text = "bogus \u{1b}[31m\u{7}\u{202e}é\tx\n\"\u{1b}\n";
         let plain = shown(text, false);
         assert!(!plain.contains(['\u{1b}', '\u{7}', '\u{202e}']), "{plain}");

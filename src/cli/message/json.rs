@@ -16,12 +16,11 @@ struct Message<'p> {
     code: &'p str,
     message: &'p str,
     suggestion: Option<&'p str>,
-    related: Option<Elsewhere<'p>>,
+    related: Option<RelatedLocation<'p>>,
 }
 
 #[derive(Serialize)]
-//=> RelatedLocation
-struct Elsewhere<'p> {
+struct RelatedLocation<'p> {
     file: String,
     line: u32,
     column: u32,
@@ -29,8 +28,7 @@ struct Elsewhere<'p> {
 }
 
 /// Renders one problem as a line of JSON.
-//=> render
-pub(super) fn told(problem: &Problem) -> String {
+pub(super) fn render(problem: &Problem) -> String {
     let message = Message {
         file: problem.file.display().to_string(),
         line: problem.line,
@@ -39,7 +37,7 @@ pub(super) fn told(problem: &Problem) -> String {
         code: problem.code,
         message: &problem.text,
         suggestion: problem.suggestion.as_deref(),
-        related: problem.related.as_ref().map(elsewhere),
+        related: problem.related.as_ref().map(related_location),
     };
     // Strings and numbers always serialize.
     let text = serde_json::to_string(&message).unwrap_or_default();
@@ -62,9 +60,8 @@ fn escaped(text: &str) -> String {
     shown
 }
 
-//=> related_location
-fn elsewhere(related: &Related) -> Elsewhere<'_> {
-    Elsewhere {
+fn related_location(related: &Related) -> RelatedLocation<'_> {
+    RelatedLocation {
         file: related.file.display().to_string(),
         line: related.line,
         column: related.column,
@@ -76,11 +73,10 @@ fn elsewhere(related: &Related) -> Elsewhere<'_> {
 mod tests {
     use vrrpd_config::{Level, Request, read};
 
-    use crate::cli::message::{MessageFormat, told};
+    use crate::cli::message::{MessageFormat, render_problems};
 
     #[test]
-    //=> each_problem_is_one_object_with_its_location_and_code
-    fn each_problem_is_one_object_with_its_place_and_code() {
+    fn each_problem_is_one_object_with_its_location_and_code() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("a \"b\".conf");
         std::fs::write(&file, "global_defs {\n  router_od r1\n}\n  vrrp_instnce \"\u{1b}[0m\" {\n}\n")
@@ -93,7 +89,7 @@ mod tests {
             vrrp_only: false,
             namespace: None,
         });
-        let text = told(&reading.problems, MessageFormat::Json, true);
+        let text = render_problems(&reading.problems, MessageFormat::Json, true);
         assert!(text.chars().all(|c| c == '\n' || !c.is_control()), "{text}");
         let objects: Vec<serde_json::Value> =
             text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();

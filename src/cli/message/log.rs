@@ -5,8 +5,7 @@ use vrrpd_model::text::visible_path;
 
 /// Renders one problem as a line. If tools look for keepalived's wording of the problem, that comes before
 /// vrrpd's.
-//=> render
-pub(super) fn told(problem: &Problem) -> String {
+pub(super) fn render(problem: &Problem) -> String {
     let file = visible_path(&problem.file);
     let location =
         if problem.line > 0 { format!("({file}: Line {})", problem.line) } else { format!("({file})") };

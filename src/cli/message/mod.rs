@@ -33,13 +33,11 @@ pub enum MessageFormat {
 
 impl MessageFormat {
     /// Whether the format is for a CI system, and so goes to stdout.
-    //=> is_for_ci
-    pub(super) fn is_document(self) -> bool {
+    pub(super) fn is_for_ci(self) -> bool {
         matches!(self, Self::Sarif | Self::GitHub | Self::GitLab)
     }
 
-    //=> from_name
-    pub(super) fn named(name: &OsStr) -> Option<Self> {
+    pub(super) fn from_name(name: &OsStr) -> Option<Self> {
         match name.to_str() {
             Some("human") => Some(Self::Human),
             Some("short") => Some(Self::Short),
@@ -54,13 +52,12 @@ impl MessageFormat {
 }
 
 /// Renders `problems`. `colours` only affects [`MessageFormat::Human`].
-//=> render_problems
-pub fn told(problems: &[Problem], format: MessageFormat, colours: bool) -> String {
+pub fn render_problems(problems: &[Problem], format: MessageFormat, colours: bool) -> String {
     match format {
-        MessageFormat::Human => human::told(problems, colours),
-        MessageFormat::Short => problems.iter().map(short::told).collect(),
-        MessageFormat::Json => problems.iter().map(json::told).collect(),
-        MessageFormat::Log => problems.iter().map(log::told).collect(),
+        MessageFormat::Human => human::render(problems, colours),
+        MessageFormat::Short => problems.iter().map(short::render).collect(),
+        MessageFormat::Json => problems.iter().map(json::render).collect(),
+        MessageFormat::Log => problems.iter().map(log::render).collect(),
         MessageFormat::Sarif => ci::sarif(problems),
         MessageFormat::GitHub => ci::github(problems),
         MessageFormat::GitLab => ci::gitlab(problems),

@@ -3,7 +3,6 @@
 use vrrpd_config::Problem;
 
 /// Renders one problem as a line.
-//=> render
-pub(super) fn told(problem: &Problem) -> String {
+pub(super) fn render(problem: &Problem) -> String {
     format!("{problem}\n")
 }

@@ -11,19 +11,18 @@ const FEW: usize = 16;
 
 /// A set for detecting duplicate list entries, optimized for few values.
 #[derive(Debug)]
-//=> SmallSet
-pub(crate) enum Once<T> {
+pub(crate) enum SmallSet<T> {
     Few(Vec<T>),
     Many(FxHashSet<T>),
 }
 
-impl<T> Default for Once<T> {
+impl<T> Default for SmallSet<T> {
     fn default() -> Self {
         Self::Few(Vec::new())
     }
 }
 
-impl<T: Eq + Hash> Once<T> {
+impl<T: Eq + Hash> SmallSet<T> {
     pub(crate) fn contains(&self, value: &T) -> bool {
         match self {
             Self::Few(values) => values.contains(value),
@@ -74,9 +73,8 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> detects_duplicates_among_few_and_many_values
-    fn few_and_many_values_are_new_once() {
-        let mut once = Once::default();
+    fn detects_duplicates_among_few_and_many_values() {
+        let mut once = SmallSet::default();
         for value in 0..4 * FEW {
             assert!(!once.contains(&value), "{value}");
             assert!(once.insert(value), "{value}");

@@ -38,8 +38,7 @@ pub(crate) struct GlobalDraft {
     /// `vrrp_rx_bufs_policy` and `vrrp_rx_bufs_multiplier`.
     pub(crate) receive_buffers: ReceiveBuffers,
     /// `reload_check_config`: every reported problem is fatal.
-    //=> all_problems_fatal
-    pub(crate) every_fault_ends: bool,
+    pub(crate) all_problems_fatal: bool,
     /// Position of `script_user`.
     pub(crate) script_user: Option<Position>,
     /// Position of `lvs_sync_daemon`.
@@ -76,7 +75,7 @@ impl Default for GlobalDraft {
             vmac_addr_prefix: None,
             notify: NotifyDefaults::default(),
             receive_buffers: ReceiveBuffers::default(),
-            every_fault_ends: false,
+            all_problems_fatal: false,
             startup_timeout: TimedCommand::TIMEOUT,
             shutdown_timeout: TimedCommand::TIMEOUT,
             scripts: Vec::new(),

@@ -5,8 +5,7 @@ use vrrpd_model::units::IfName;
 
 /// The options of `use_vmac` or `use_ipvlan`.
 #[derive(Clone, Debug, Default)]
-//=> OwnInterfaceOptions
-pub(crate) struct OwnWords {
+pub(crate) struct OwnInterfaceOptions {
     pub(crate) name: Option<IfName>,
     /// The configured MAC address: five or six bytes.
     pub(crate) mac: Option<Vec<u8>>,

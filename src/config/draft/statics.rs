@@ -12,14 +12,12 @@ pub(crate) struct StaticsDraft {
     pub(crate) routes: Vec<Route>,
     pub(crate) rules: Vec<Rule>,
     /// Pairs of a track group name and an interface that the group's members must track.
-    //=> tracked_interfaces
-    pub(crate) followed: Vec<(String, IfName)>,
+    pub(crate) tracked_interfaces: Vec<(String, IfName)>,
 }
 
 impl StaticsDraft {
     /// Records that a static entry on `dev` belongs to a `track_group`.
-    //=> add_to_track_group
-    pub(crate) fn follow(&mut self, group: Option<Located<String>>, dev: Option<&IfName>) {
-        self.followed.extend(group.map(|group| group.value).zip(dev.cloned()));
+    pub(crate) fn add_to_track_group(&mut self, group: Option<Located<String>>, dev: Option<&IfName>) {
+        self.tracked_interfaces.extend(group.map(|group| group.value).zip(dev.cloned()));
     }
 }

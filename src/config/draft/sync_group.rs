@@ -28,8 +28,7 @@ impl SyncGroupDraft {
 
     /// Moves the draft's values into a [`SyncGroup`]. The caller resolves `notify`, which also depends on
     /// `global_defs`.
-    //=> take_group
-    pub(crate) fn as_said(&mut self, notify: Arc<NotifyScripts>) -> SyncGroup {
+    pub(crate) fn take_group(&mut self, notify: Arc<NotifyScripts>) -> SyncGroup {
         SyncGroup {
             name: take(&mut self.name.value),
             members: values(take(&mut self.members.names)),

@@ -23,8 +23,7 @@ pub(crate) struct ServiceDraft {
 
 /// A line of `services`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> ServiceEntry
-pub(crate) enum Listed {
+pub(crate) enum ServiceEntry {
     /// The `address` entry, which stands for the VIPs, routes and rules.
     Address,
     Service(String),
@@ -34,7 +33,7 @@ pub(crate) enum Listed {
 #[derive(Debug)]
 pub(crate) struct TakeoverDraft {
     pub(crate) name: Located<String>,
-    pub(crate) services: Vec<Located<Listed>>,
+    pub(crate) services: Vec<Located<ServiceEntry>>,
     pub(crate) fail_limit: (u32, Duration),
     pub(crate) lease: Option<Located<LeaseDraft>>,
     pub(crate) fences: Vec<FenceDraft>,
@@ -56,8 +55,7 @@ pub(crate) struct FenceDraft {
 #[derive(Debug, Default)]
 pub(crate) struct LeaseDraft {
     /// The `etcd` keyword is present, valid or not.
-    //=> has_etcd
-    pub(crate) knows_store: bool,
+    pub(crate) has_etcd: bool,
     /// `etcd` endpoints given as IP addresses.
     pub(crate) servers: Vec<SocketAddr>,
     /// `etcd` endpoints given as host names.
@@ -71,8 +69,7 @@ pub(crate) struct LeaseDraft {
     /// `password_file`.
     pub(crate) password_file: Option<Located<String>>,
     /// The `on_store_loss` keyword is present, valid or not.
-    //=> has_on_store_loss
-    pub(crate) knows_loss: bool,
+    pub(crate) has_on_store_loss: bool,
     /// `on_store_loss`.
     pub(crate) on_loss: StoreLoss,
     /// `ttl` in seconds.

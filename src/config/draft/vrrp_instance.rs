@@ -9,10 +9,10 @@ use vrrpd_model::units::{AdvertInterval, Family, IfName, Priority, Version, Vrid
 
 use super::announcements::GarpDraft;
 use super::auth_hmac::HmacDraft;
-use super::duplicates::Once;
+use super::duplicates::SmallSet;
 use super::located::{Located, values};
 use super::notification::NotifyDraft;
-use super::own_interface::OwnWords;
+use super::own_interface::OwnInterfaceOptions;
 use super::track::TrackDrafts;
 use crate::text::Position;
 
@@ -28,15 +28,14 @@ pub(crate) enum AuthType {
 
 /// The addresses listed so far in an instance, for detecting duplicates while its block is parsed.
 #[derive(Debug, Default)]
-//=> SeenAddresses
-pub(crate) struct Listed {
-    pub(crate) peers: Once<IpAddr>,
+pub(crate) struct SeenAddresses {
+    pub(crate) peers: SmallSet<IpAddr>,
     /// Addresses of `virtual_ipaddress`, which may not be listed twice even on two interfaces.
-    pub(crate) addresses: Once<IpAddr>,
+    pub(crate) addresses: SmallSet<IpAddr>,
     /// Addresses of `virtual_ipaddress` with their interfaces.
-    pub(crate) on_interfaces: Once<(IpAddr, Option<IfName>)>,
+    pub(crate) on_interfaces: SmallSet<(IpAddr, Option<IfName>)>,
     /// Addresses of `virtual_ipaddress_excluded`.
-    pub(crate) excluded: Once<(IpAddr, Option<IfName>)>,
+    pub(crate) excluded: SmallSet<(IpAddr, Option<IfName>)>,
 }
 
 /// A `vrrp_instance` block.
@@ -73,7 +72,7 @@ pub(crate) struct InstanceDraft {
     pub(crate) receive_buffer: Option<u32>,
     pub(crate) addresses: Vec<Located<VirtualAddress>>,
     pub(crate) excluded: Vec<Located<VirtualAddress>>,
-    pub(crate) listed: Option<Box<Listed>>,
+    pub(crate) listed: Option<Box<SeenAddresses>>,
     pub(crate) routes: Vec<Route>,
     pub(crate) rules: Vec<Rule>,
     pub(crate) no_virtual_ipaddress: Option<Position>,
@@ -96,7 +95,7 @@ pub(crate) struct InstanceDraft {
     /// Position of `use_ipvlan`, and whether it has an address argument.
     pub(crate) ipvlan: Option<Located<bool>>,
     /// The options of `use_vmac` or `use_ipvlan`. They are boxed because most instances have neither.
-    pub(crate) own: Option<Box<OwnWords>>,
+    pub(crate) own: Option<Box<OwnInterfaceOptions>>,
     pub(crate) use_vmac_addr: bool,
     /// `Some` if the instance is in a sync group, with the group's `sync_group_tracking_weight`.
     pub(crate) grouped: Option<bool>,
@@ -119,8 +118,7 @@ impl InstanceDraft {
 
     /// Moves the values that need no validation into a [`VrrpInstance`]. Fields that depend on other
     /// keywords, `global_defs` or strict mode get defaults, which the caller replaces.
-    //=> take_instance
-    pub(crate) fn as_said(&mut self, vrid: Vrid, advert_interval: AdvertInterval) -> VrrpInstance {
+    pub(crate) fn take_instance(&mut self, vrid: Vrid, advert_interval: AdvertInterval) -> VrrpInstance {
         VrrpInstance {
             vmac_for_addresses: self.use_vmac_addr,
             addresses: values(take(&mut self.addresses)),
@@ -139,19 +137,17 @@ impl InstanceDraft {
     }
 
     /// Returns the options of `use_vmac` or `use_ipvlan`, creating them if necessary.
-    //=> own_options
-    pub(crate) fn own_words(&mut self) -> &mut OwnWords {
+    pub(crate) fn own_options(&mut self) -> &mut OwnInterfaceOptions {
         self.own.get_or_insert_default()
     }
 
     /// Returns the duplicate detection state, creating it if necessary.
-    pub(crate) fn listed(&mut self) -> &mut Listed {
+    pub(crate) fn listed(&mut self) -> &mut SeenAddresses {
         self.listed.get_or_insert_default()
     }
 
     /// Frees the memory that only parsing needed, because a file may have thousands of instances.
-    //=> finish_block
-    pub(crate) fn block_ends(&mut self) {
+    pub(crate) fn finish_block(&mut self) {
         self.listed = None;
         for list in [&mut self.addresses, &mut self.excluded] {
             // `shrink_to_fit` would fragment the heap with gaps too small for the next list.

@@ -5,18 +5,17 @@ use std::net::{IpAddr, Ipv4Addr};
 use vrrpd_model::config::{Prefix, VirtualAddress};
 use vrrpd_model::units::{Family, IfName};
 
-use super::line::{Line, Rejected, Set, expected, number};
-use super::track::twice;
+use super::line::{Line, LineResult, Rejected, expected, number};
+use super::track::report_listed_twice;
 use crate::draft::{Draft, InstanceDraft, Located};
 use crate::problem_kind::ProblemKind;
 use crate::text::{Position, Word};
 
 /// Longest interface label in bytes (`IFNAMSIZ` without its NUL).
-//=> MAX_LABEL_LEN
-const LONGEST_LABEL: usize = 15;
+const MAX_LABEL_LEN: usize = 15;
 
 /// Parses an entry of `virtual_ipaddress`. It must have the instance's family and must not be a duplicate.
-pub(super) fn listed(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn listed(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let parsed = of_instance(draft, line)?;
     let address = parsed.prefix.address();
     if !draft.accepts(parsed.prefix.family()) {
@@ -29,7 +28,7 @@ pub(super) fn listed(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set 
         && !listed.excluded.contains(&key(&parsed))
         && listed.on_interfaces.insert(key(&parsed));
     if !new {
-        return stands_already(draft, address, line);
+        return report_duplicate(draft, address, line);
     }
     draft.addresses.push(Located::new(parsed, line.position()));
     Ok(())
@@ -37,12 +36,12 @@ pub(super) fn listed(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set 
 
 /// Parses an entry of `virtual_ipaddress_excluded`. It may have either family, but must be unique on its
 /// interface.
-pub(super) fn excluded(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn excluded(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let parsed = of_instance(draft, line)?;
     let listed = draft.listed();
     let new = !listed.on_interfaces.contains(&key(&parsed)) && listed.excluded.insert(key(&parsed));
     if !new {
-        return stands_already(draft, parsed.prefix.address(), line);
+        return report_duplicate(draft, parsed.prefix.address(), line);
     }
     draft.excluded.push(Located::new(parsed, line.position()));
     Ok(())
@@ -56,7 +55,7 @@ fn of_instance(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Result<Vir
 }
 
 /// Parses an entry of `static_ipaddress`. Without `dev`, it goes on `default_interface`.
-pub(super) fn static_address(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn static_address(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
     const DEFAULT: &str = "eth0";
     let Parsed { mut address, track_group, .. } = parse(line, Kind::Static)?;
     if let Some(name) = track_group {
@@ -73,7 +72,7 @@ pub(super) fn static_address(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set 
         address.dev = Some(name);
     }
     let group = track_group.map(|name| Located::new(name.to_string(), name.position));
-    draft.statics.follow(group, address.dev.as_ref());
+    draft.statics.add_to_track_group(group, address.dev.as_ref());
     draft.statics.addresses.push(address);
     Ok(())
 }
@@ -91,15 +90,13 @@ fn key(address: &VirtualAddress) -> (IpAddr, Option<IfName>) {
 
 /// Reports a duplicate address. The first occurrence is shown too if it is among the first 1000 entries of
 /// its list.
-//=> report_duplicate
-fn stands_already(draft: &InstanceDraft, address: IpAddr, line: &mut Line<'_, '_>) -> Set {
-    //=> MAX_SEARCHED
-    const LOOKED_AT: usize = 1_000;
+fn report_duplicate(draft: &InstanceDraft, address: IpAddr, line: &mut Line<'_, '_>) -> LineResult {
+    const MAX_SEARCHED: usize = 1_000;
     let lists = [&draft.addresses, &draft.excluded].into_iter();
-    let mut known = lists.flat_map(|list| list.iter().take(LOOKED_AT));
+    let mut known = lists.flat_map(|list| list.iter().take(MAX_SEARCHED));
     let first = known.find(|known| known.value.prefix.address() == address).map(|known| known.position);
     if let Some(word) = line.all().first() {
-        twice("address", word, first, line);
+        report_listed_twice("address", word, first, line);
     }
     Ok(())
 }
@@ -126,7 +123,7 @@ fn parse<'l>(line: &mut Line<'l, '_>, kind: Kind) -> Result<Parsed<'l>, Rejected
             "dev" => {
                 let word = value("an interface after `dev`")?;
                 if address.dev.is_some() {
-                    return Err(Rejected { position: option.position, problem: again("dev") });
+                    return Err(Rejected { position: option.position, problem: repeated("dev") });
                 }
                 address.dev = Some(line.interface(word)?);
             }
@@ -147,7 +144,7 @@ fn parse<'l>(line: &mut Line<'l, '_>, kind: Kind) -> Result<Parsed<'l>, Rejected
             "track_group" if kind == Kind::Static => {
                 let name = value("a name after `track_group`")?;
                 if track_group.replace(name).is_some() {
-                    return Err(Rejected { position: option.position, problem: again("track_group") });
+                    return Err(Rejected { position: option.position, problem: repeated("track_group") });
                 }
             }
             "use_vmac" if kind == Kind::Virtual => vmac = Some(option.position),
@@ -163,8 +160,7 @@ fn parse<'l>(line: &mut Line<'l, '_>, kind: Kind) -> Result<Parsed<'l>, Rejected
     Ok(Parsed { address, track_group, vmac })
 }
 
-//=> repeated
-fn again(keyword: &str) -> ProblemKind {
+fn repeated(keyword: &str) -> ProblemKind {
     ProblemKind::Repeated { keyword: keyword.to_owned() }
 }
 
@@ -177,11 +173,11 @@ pub(super) fn prefix(word: &Word, line: &mut Line<'_, '_>) -> Result<(Prefix, bo
     let address: IpAddr =
         text.parse().map_err(|_| expected(word, "an IP address, with or without /prefix"))?;
     let Some(length) = length else { return Ok((Prefix::host(address), false)) };
-    let made = super::number::whole(length)
+    let made = super::number::integer(length)
         .and_then(|length| u8::try_from(length).ok())
         .and_then(|length| Prefix::new(address, length));
     let prefix = made.unwrap_or_else(|| {
-        let (host, begun) = (Prefix::host(address), begun_length(address, length));
+        let (host, begun) = (Prefix::host(address), leading_length(address, length));
         let want = format!("a prefix length of 0 to {}", host.length());
         let instead = if begun.is_some() { "what stands before is used" } else { "the full length is used" };
         let problem = ProblemKind::Expected { want, found: length.to_owned(), instead };
@@ -193,9 +189,8 @@ pub(super) fn prefix(word: &Word, line: &mut Line<'_, '_>) -> Result<(Prefix, bo
 
 /// Parses a prefix length with trailing garbage, such as `24,`, as keepalived does. A length of 0 is rejected
 /// as unintended.
-//=> leading_length
-fn begun_length(address: IpAddr, text: &str) -> Option<Prefix> {
-    let length = super::number::begun(text).filter(|length| *length > 0)?;
+fn leading_length(address: IpAddr, text: &str) -> Option<Prefix> {
+    let length = super::number::leading_integer(text).filter(|length| *length > 0)?;
     Prefix::new(address, u8::try_from(length).ok()?)
 }
 
@@ -206,7 +201,7 @@ fn scope(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) {
         "link" => Some(253),
         "host" => Some(254),
         "nowhere" => Some(255),
-        other => super::number::whole(other).and_then(|number| u8::try_from(number).ok()),
+        other => super::number::integer(other).and_then(|number| u8::try_from(number).ok()),
     };
     let Some(scope) = known else {
         return line.reject(expected(word, "global, site, link, host, nowhere or 0 to 255"));
@@ -220,8 +215,8 @@ fn scope(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) {
     address.scope = scope;
 }
 
-fn label(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) -> Set {
-    if word.len() > LONGEST_LABEL || word.is_empty() {
+fn label(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) -> LineResult {
+    if word.len() > MAX_LABEL_LEN || word.is_empty() {
         return Err(expected(word, "a label of 1 to 15 characters"));
     }
     if address.prefix.family() == Family::V6 {
@@ -232,9 +227,14 @@ fn label(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) -> 
     Ok(())
 }
 
-fn peer(address: &mut VirtualAddress, word: &Word, prefix_given: bool, line: &mut Line<'_, '_>) -> Set {
+fn peer(
+    address: &mut VirtualAddress,
+    word: &Word,
+    prefix_given: bool,
+    line: &mut Line<'_, '_>,
+) -> LineResult {
     if address.peer.is_some() {
-        return Err(Rejected { position: word.position, problem: again("peer") });
+        return Err(Rejected { position: word.position, problem: repeated("peer") });
     }
     let peer: IpAddr = word.parse().map_err(|_| expected(word, "the peer's IP address, without /prefix"))?;
     if Family::of(peer) != address.prefix.family() {
@@ -259,7 +259,7 @@ fn lifetime(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) 
     }
 }
 
-fn set_broadcast(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) -> Set {
+fn set_broadcast(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) -> LineResult {
     let IpAddr::V4(own) = address.prefix.address() else {
         return Err(expected(word, "no broadcast address with IPv6"));
     };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use vrrpd_model::config::{HmacKey, HmacMode};
 use vrrpd_model::units::any_bytes::{bytes_of, path_of};
 
-use super::line::{Line, Rejected, Set, expected, number};
+use super::line::{Line, LineResult, Rejected, expected, number};
 use super::table::{Keyword, Table};
 use crate::draft::{HmacDraft, InstanceDraft};
 use crate::problem_kind::ProblemKind;
@@ -56,7 +56,7 @@ fn one_of<'l>(line: &Line<'l, '_>, words: &[&str]) -> Result<&'l str, Rejected> 
 }
 
 /// Parses a `key` line. The secret must never appear in a problem.
-fn key(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+fn key(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let [id, word, ..] = line.arguments() else { return Err(line.missing("an id and a secret")) };
     let id_place = id.position;
     let (number, position): (u8, Position) = (number(id, 1, 255)?, word.position);
@@ -90,7 +90,7 @@ enum KeyError {
 /// Reads a key file as keepalived does. A relative path starts at the configuration file that names it, and the text
 /// ends at a NUL byte.
 fn read_key_file(path: &str, position: Position, line: &mut Line<'_, '_>) -> Result<Vec<u8>, KeyError> {
-    let named_in = line.context.lines.spot(position).map(|spot| spot.file);
+    let named_in = line.context.lines.location(position).map(|spot| spot.file);
     let directory = named_in.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
     let resolved = directory.join(path_of(path));
     let mut file = line.context.host.secret(&resolved);

@@ -7,10 +7,10 @@ use std::time::Duration;
 use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::{Family, IfName, Weight};
 
-use super::line::{Line, Rejected, Set, expected, number, plain_address};
+use super::line::{Line, LineResult, Rejected, expected, number, plain_address};
 use super::number::decimal;
 use super::table::{Keyword, Table};
-use crate::context::{Context, KnownBfd, KnownScript};
+use crate::context::{Context, KnownBfd, TrackDefaults};
 use crate::draft::{Draft, Located, Seen};
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
@@ -132,7 +132,7 @@ impl BfdDraft {
     fn known(&self) -> KnownBfd {
         let both = self.for_vrrp == self.for_checkers;
         KnownBfd {
-            weight: KnownScript { weight: self.weight, reverse: self.reverse },
+            weight: TrackDefaults { weight: self.weight, reverse: self.reverse },
             for_vrrp: both || self.for_vrrp,
             for_checkers: both || self.for_checkers,
         }
@@ -188,7 +188,7 @@ fn same_family(one: IpAddr, two: IpAddr) -> bool {
     Family::of(one) == Family::of(two)
 }
 
-fn neighbor(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> Set {
+fn neighbor(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.neighbor_given = true;
     draft.neighbor = None;
     draft.interface = None;
@@ -206,7 +206,7 @@ fn neighbor(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn ttl(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> Set {
+fn ttl(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.ttl = NonZeroU8::new(line.number(1, 255)?);
     Ok(())
 }
@@ -225,7 +225,7 @@ fn milliseconds(line: &mut Line<'_, '_>, low: i64) -> Result<Duration, Rejected>
     Ok(Duration::from_nanos(read.micros.unsigned_abs()))
 }
 
-fn weight(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> Set {
+fn weight(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> LineResult {
     let value: i16 = number(line.first()?, -253, 253)?;
     draft.weight = Weight::new(value).unwrap_or_default();
     draft.reverse |= line.reverse()?;

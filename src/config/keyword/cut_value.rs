@@ -52,7 +52,7 @@ fn has_unquoted_comment(word: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::tests::{VALID, on_small_host};
+    use crate::tests::{VALID, on_fake_host};
 
     const FILE: &str = "
 vrrp_service fs {
@@ -75,7 +75,7 @@ vrrp_takeover VI_1 {
 
     /// The names in the warnings about cut values. No problem may show the text `s3c`.
     fn warned(text: &str) -> Vec<String> {
-        let (reading, printed) = on_small_host(&(VALID.replace("@@", "") + text));
+        let (reading, printed) = on_fake_host(&(VALID.replace("@@", "") + text));
         assert!(!format!("{:?}", reading.problems).contains("s3c"), "{:?}", reading.problems);
         assert_eq!(reading.exit_status(), 0, "{printed}");
         assert!(reading.problems.iter().all(|problem| problem.code == "cut-value"), "{printed}");
@@ -105,7 +105,7 @@ vrrp_takeover VI_1 {
     #[test]
     fn the_parameters_of_a_fence_agent_are_checked() {
         let text = FILE.replace("    lease {", "fence node1 {\nparams {\npassword s3c!ret\n}\n}\nlease {");
-        let (_, printed) = on_small_host(&(VALID.replace("@@", "") + &text));
+        let (_, printed) = on_fake_host(&(VALID.replace("@@", "") + &text));
         assert!(
             printed.contains("warning: the value of `password`") && !printed.contains("s3c"),
             "{printed}"

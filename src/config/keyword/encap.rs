@@ -12,14 +12,11 @@ use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 
 /// Largest MPLS label.
-//=> MAX_LABEL
-const LABEL: i128 = 1_048_575;
+const MAX_LABEL: i128 = 1_048_575;
 /// Maximum number of MPLS labels on a route.
-//=> MAX_LABELS
-const MOST_LABELS: usize = 16;
+const MAX_LABELS: usize = 16;
 /// Number of 16-bit groups in an ILA locator.
-//=> LOCATOR_GROUPS
-const LOCATOR: usize = 4;
+const LOCATOR_GROUPS: usize = 4;
 
 /// Parses `encap TYPE ...`, up to the first word that is not one of its options.
 pub(super) fn encap(words: &mut Words<'_>, line: &Line<'_, '_>) -> Result<Encap, Rejected> {
@@ -79,18 +76,18 @@ fn end(word: &Word, family: Family) -> Result<IpAddr, Rejected> {
 
 fn labels(word: &Word) -> Result<Vec<u32>, Rejected> {
     let label = |text: &str| {
-        let label = c_number(text).filter(|label| (0..=LABEL).contains(label))?;
+        let label = c_number(text).filter(|label| (0..=MAX_LABEL).contains(label))?;
         u32::try_from(label).ok()
     };
     let labels: Option<Vec<u32>> = word.split('/').map(label).collect();
-    let fits = labels.filter(|labels| labels.len() <= MOST_LABELS);
+    let fits = labels.filter(|labels| labels.len() <= MAX_LABELS);
     fits.ok_or_else(|| expected(word, "MPLS labels of 0 to 1048575, with / between them"))
 }
 
 fn locator(word: &Word) -> Result<u64, Rejected> {
     let group = |text: &str| u16::from_str_radix(text, 16).ok().filter(|_| !text.is_empty());
     let groups: Option<Vec<u16>> = word.split(':').map(group).collect();
-    let groups = groups.filter(|groups| groups.len() == LOCATOR);
+    let groups = groups.filter(|groups| groups.len() == LOCATOR_GROUPS);
     let groups =
         groups.ok_or_else(|| expected(word, "four groups of hexadecimal digits with : between them"))?;
     Ok(groups.iter().fold(0, |locator, group| locator << 16 | u64::from(*group)))

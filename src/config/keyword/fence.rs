@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use vrrpd_model::config::FenceAction;
 
-use super::line::{Line, Set, expected};
+use super::line::{Line, LineResult, expected};
 use super::table::{Keyword, Table};
 use super::vrrp_service::{param, read};
 use crate::context::Context;
@@ -17,7 +17,7 @@ type Row = Keyword<FenceDraft>;
 pub(super) static FENCE: Table<FenceDraft> = Table::new(
     "vrrp_takeover/fence",
     &[
-        Row::words("agent", "fence_<type>|<path>", agent).bare_is_error().first(),
+        Row::words("agent", "fence_<type>|<path>", agent).bare_is_error().non_repeatable(),
         Row::words("action", "reboot|off", |d, l| {
             l.at_most(1)?;
             d.action = match &**l.first()? {
@@ -28,26 +28,23 @@ pub(super) static FENCE: Table<FenceDraft> = Table::new(
             Ok(())
         })
         .bare_is_error()
-        .first(),
-        Row::entries("params", "{ <name> <value> ... }", |d, l| param(&mut d.params, l)).first(),
+        .non_repeatable(),
+        Row::entries("params", "{ <name> <value> ... }", |d, l| param(&mut d.params, l)).non_repeatable(),
         Row::words("timeout", "<seconds>", |d, l| {
             // From five seconds, which is the least that an agent needs, to one hour, in microseconds.
-            //=> MIN_MICROS
-            const LEAST: i64 = 5_000_000;
-            //=> MAX_MICROS
-            const LONGEST: i64 = 3_600_000_000;
+            const MIN_MICROS: i64 = 5_000_000;
+            const MAX_MICROS: i64 = 3_600_000_000;
             l.at_most(1)?;
-            d.timeout = l.seconds(3, LEAST, LONGEST)?;
+            d.timeout = l.seconds(3, MIN_MICROS, MAX_MICROS)?;
             Ok(())
         })
         .bare_is_error()
-        .first(),
+        .non_repeatable(),
     ],
 );
 
 /// Default `timeout` of a fence attempt.
-//=> DEFAULT_TIMEOUT
-pub(super) const USUAL: Duration = Duration::from_secs(60);
+pub(super) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Parses a `fence` block.
 pub(super) fn open(takeover: &mut TakeoverDraft, statement: &Statement, context: &mut Context<'_>) {
@@ -56,12 +53,12 @@ pub(super) fn open(takeover: &mut TakeoverDraft, statement: &Statement, context:
         agent: None,
         action: FenceAction::default(),
         params: Vec::new(),
-        timeout: USUAL,
+        timeout: DEFAULT_TIMEOUT,
     };
     read(&FENCE, &mut takeover.fences, new, |known| &known.name, statement, context);
 }
 
-fn agent(draft: &mut FenceDraft, line: &mut Line<'_, '_>) -> Set {
+fn agent(draft: &mut FenceDraft, line: &mut Line<'_, '_>) -> LineResult {
     line.at_most(1)?;
     let word = line.first()?;
     let is_name = word.starts_with("fence_") && !word.contains('/');

@@ -5,9 +5,9 @@ use std::time::Duration;
 use vrrpd_model::config::GarpGroup;
 use vrrpd_model::units::IfName;
 
-use super::line::{Line, Rejected, Set, expected};
+use super::line::{Line, LineResult, Rejected, expected};
 use super::table::{Keyword, Table};
-use super::track::twice;
+use super::track::report_listed_twice;
 use crate::context::Context;
 use crate::problem_kind::ProblemKind;
 use crate::text::Word;
@@ -16,8 +16,7 @@ use crate::tree::Statement;
 type Row = Keyword<GarpGroupDraft>;
 
 /// Maximum `garp_interval` and `gna_interval` in microseconds.
-//=> MAX_MICROS
-const LONGEST: i64 = 4_294_967_295;
+const MAX_MICROS: i64 = 4_294_967_295;
 
 /// The keywords of the `garp_group` block.
 pub(super) static GARP_GROUP: Table<GarpGroupDraft> = Table::new(
@@ -35,7 +34,7 @@ pub(super) static GARP_GROUP: Table<GarpGroupDraft> = Table::new(
         Row::entries("interfaces", "{ <interface> ... }", |g, l| {
             l.all().iter().try_for_each(|word| interface(g, word, l))
         })
-        .when_opened(interfaces_wanted),
+        .when_opened(warn_if_empty),
     ],
 );
 
@@ -43,32 +42,30 @@ pub(super) static GARP_GROUP: Table<GarpGroupDraft> = Table::new(
 #[derive(Debug, Default)]
 pub(super) struct GarpGroupDraft {
     /// `garp_interval` or `gna_interval` is present.
-    //=> has_interval
-    pub(super) limits: bool,
+    pub(super) has_interval: bool,
     /// The settings parsed so far.
     pub(super) group: GarpGroup,
 }
 
 fn interval(draft: &mut GarpGroupDraft, line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
-    let gap = line.seconds(6, 0, LONGEST)?;
-    draft.limits = true;
+    let gap = line.seconds(6, 0, MAX_MICROS)?;
+    draft.has_interval = true;
     Ok(gap)
 }
 
-fn interface(draft: &mut GarpGroupDraft, word: &Word, line: &mut Line<'_, '_>) -> Set {
+fn interface(draft: &mut GarpGroupDraft, word: &Word, line: &mut Line<'_, '_>) -> LineResult {
     let name = IfName::new(word).ok_or_else(|| expected(word, "an interface name of 1 to 15 characters"))?;
     line.context.check_interface(&name, word.position);
     let first = *line.context.defined.grouped_interfaces.entry(name.clone()).or_insert(word.position);
     if first != word.position {
-        twice("interface", word, Some(first), line);
+        report_listed_twice("interface", word, Some(first), line);
     } else {
         draft.group.interfaces.push(name);
     }
     Ok(())
 }
 
-//=> warn_if_empty
-fn interfaces_wanted(_: &mut GarpGroupDraft, statement: &Statement, context: &mut Context<'_>) {
+fn warn_if_empty(_: &mut GarpGroupDraft, statement: &Statement, context: &mut Context<'_>) {
     if statement.block.as_ref().is_none_or(|block| block.statements.is_empty()) {
         let (keyword, what) = ("interfaces", "is empty".to_owned());
         context.problems.add(statement.position(), ProblemKind::Doubtful { keyword, what });

@@ -14,8 +14,7 @@ pub(super) struct NameList {
     /// Names that are defined even without the file.
     builtin: &'static [(&'static str, u32)],
     /// Largest valid number. If it is `u32::MAX`, larger numbers wrap silently.
-    //=> max
-    most: i128,
+    max: i128,
     /// Description of the valid values, for error messages.
     want: &'static str,
 }
@@ -23,14 +22,14 @@ pub(super) struct NameList {
 pub(super) const TABLES: NameList = NameList {
     file: "rt_tables",
     builtin: &[("unspec", 0), ("default", 253), ("main", 254), ("local", 255)],
-    most: U32,
+    max: U32,
     want: "a routing table by number or name",
 };
 
 pub(super) const SCOPES: NameList = NameList {
     file: "rt_scopes",
     builtin: &[("global", 0), ("site", 200), ("link", 253), ("host", 254), ("nowhere", 255)],
-    most: 255,
+    max: 255,
     want: "a scope by name or 0 to 255",
 };
 
@@ -54,18 +53,18 @@ pub(super) const PROTOCOLS: NameList = NameList {
         ("keepalived", Route::KEEPALIVED as u32),
         ("babel", 42),
     ],
-    most: 255,
+    max: 255,
     want: "a routing protocol by name or 0 to 255",
 };
 
 pub(super) const TOS: NameList =
-    NameList { file: "rt_dsfield", builtin: &[], most: 255, want: "a TOS by name or 0 to 255" };
+    NameList { file: "rt_dsfield", builtin: &[], max: 255, want: "a TOS by name or 0 to 255" };
 
 pub(super) const REALMS: NameList =
-    NameList { file: "rt_realms", builtin: &[], most: 255, want: "[from/]to, realms by name or 0 to 255" };
+    NameList { file: "rt_realms", builtin: &[], max: 255, want: "[from/]to, realms by name or 0 to 255" };
 
 pub(super) const GROUPS: NameList =
-    NameList { file: "group", builtin: &[("default", 0)], most: U32, want: "an interface group" };
+    NameList { file: "group", builtin: &[("default", 0)], max: U32, want: "an interface group" };
 
 const U32: i128 = u32::MAX as i128;
 
@@ -95,8 +94,8 @@ fn find(text: &str, list: &NameList, line: &Line<'_, '_>) -> Option<u32> {
         return Some(*number);
     }
     match c_number(text) {
-        Some(number) if list.most == U32 => wrapped(number, list),
-        Some(number) if (0..=list.most).contains(&number) => u32::try_from(number).ok(),
+        Some(number) if list.max == U32 => wrapped(number, list),
+        Some(number) if (0..=list.max).contains(&number) => u32::try_from(number).ok(),
         Some(_) => None,
         None => line.context.number_of(list.file, text),
     }
@@ -129,8 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> numbers_accept_c_prefixes
-    fn numbers_take_c_s_prefixes() {
+    fn numbers_accept_c_prefixes() {
         let cases = [
             ("16", Some(16)),
             ("0x10", Some(16)),

@@ -7,8 +7,8 @@ use std::time::Duration;
 use vrrpd_model::config::{Account, Command};
 use vrrpd_model::units::IfName;
 
-use super::number::{begun, decimal, whole};
-use super::script::{Lexed, command, for_a_shell};
+use super::number::{decimal, integer, leading_integer};
+use super::script::{Lexed, command, find_shell_syntax};
 use crate::context::Context;
 use crate::draft::Located;
 use crate::problem_kind::ProblemKind;
@@ -23,8 +23,7 @@ pub(super) struct Rejected {
 }
 
 /// The result of parsing one line into a draft.
-//=> LineResult
-pub(super) type Set = Result<(), Rejected>;
+pub(super) type LineResult = Result<(), Rejected>;
 
 /// A statement or block entry that is being parsed.
 pub(super) struct Line<'l, 'c> {
@@ -92,7 +91,7 @@ impl<'l, 'c> Line<'l, 'c> {
     }
 
     /// Rejects the line if it has more than `count` arguments.
-    pub(super) fn at_most(&self, count: usize) -> Set {
+    pub(super) fn at_most(&self, count: usize) -> LineResult {
         match self.arguments().get(count) {
             Some(word) => Err(self.surplus(word)),
             None => Ok(()),
@@ -107,12 +106,11 @@ impl<'l, 'c> Line<'l, 'c> {
     /// Parses the first argument as an integer in `low..=high`. As in keepalived, `3;` yields 3 and the
     /// trailing text is reported.
     pub(super) fn number<T: TryFrom<i64>>(&mut self, low: i64, high: i64) -> Result<T, Rejected> {
-        self.begun(self.first()?, low, high)
+        self.leading_number(self.first()?, low, high)
     }
 
-    //=> leading_number
-    fn begun<T: TryFrom<i64>>(&mut self, word: &Word, low: i64, high: i64) -> Result<T, Rejected> {
-        let value = begun(word).filter(|value| (low..=high).contains(value));
+    fn leading_number<T: TryFrom<i64>>(&mut self, word: &Word, low: i64, high: i64) -> Result<T, Rejected> {
+        let value = leading_integer(word).filter(|value| (low..=high).contains(value));
         let Some(value) = value.and_then(|value| T::try_from(value).ok()) else {
             return number(word, low, high);
         };
@@ -129,7 +127,7 @@ impl<'l, 'c> Line<'l, 'c> {
     /// Like [`Self::number`], but reports 0 and replaces it with 1, as keepalived does.
     pub(super) fn number_from_one(&mut self, high: i64) -> Result<u32, Rejected> {
         let word = self.first()?;
-        let value: u32 = self.begun(word, 0, high)?;
+        let value: u32 = self.leading_number(word, 0, high)?;
         if value == 0 {
             self.adjusted(word.position, "is at least 1, which is used instead of 0");
         }
@@ -213,7 +211,7 @@ impl<'l, 'c> Line<'l, 'c> {
     /// unambiguously shell syntax.
     pub(super) fn warn_of_shell_syntax(&mut self, keyword: &'static str) -> bool {
         let rest = &self.statement.rest;
-        let Some(syntax) = for_a_shell(rest) else { return false };
+        let Some(syntax) = find_shell_syntax(rest) else { return false };
         self.report(rest.position, ProblemKind::Remark { keyword, what: syntax.remark() });
         syntax.sure
     }
@@ -262,7 +260,7 @@ pub(super) fn expected(word: &Word, want: impl Into<String>) -> Rejected {
 /// Parses an integer in `low..=high`.
 pub(super) fn number<T: TryFrom<i64>>(word: &Word, low: i64, high: i64) -> Result<T, Rejected> {
     let value =
-        whole(word).filter(|value| (low..=high).contains(value)).and_then(|value| T::try_from(value).ok());
+        integer(word).filter(|value| (low..=high).contains(value)).and_then(|value| T::try_from(value).ok());
     value.ok_or_else(|| expected(word, format!("{low} to {high}")))
 }
 

@@ -39,7 +39,7 @@ mod vrrp_script;
 mod vrrp_service;
 mod words;
 
-pub(super) use self::root::{apply, home, shapes};
+pub(super) use self::root::{apply, block_of_keyword, shapes};
 pub use self::table::{Listed, Status};
 
 /// Lists all keywords of all blocks, for documentation and tests.

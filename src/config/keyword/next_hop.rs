@@ -5,7 +5,7 @@ use vrrpd_model::units::Family;
 
 use super::encap::encap;
 use super::iproute::realms;
-use super::line::{Line, Rejected, Set, expected, number};
+use super::line::{Line, LineResult, Rejected, expected, number};
 use super::route_family::RouteFamily;
 use super::words::Words;
 use crate::text::Word;
@@ -18,7 +18,7 @@ pub(super) fn next_hops(
     first: &Word,
     words: &mut Words<'_>,
     line: &mut Line<'_, '_>,
-) -> Set {
+) -> LineResult {
     let mut hop = Some(first);
     while hop.is_some() {
         match next_hop(family, words, line) {
@@ -56,7 +56,7 @@ fn next_hop(
             "encap" => hop.encap = Some(encap(words, line)?),
             "realms" => {
                 let value = words.value(word)?;
-                family.is_of(Family::V4, word)?;
+                family.require(Family::V4, word)?;
                 hop.realms = Some(realms(value, line)?);
             }
             _ => return Err(expected(word, "no `as`, which is not supported")),

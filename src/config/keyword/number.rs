@@ -4,8 +4,7 @@
 use crate::text::is_blank;
 
 /// Parses an integer. Returns `None` if the word is not one or overflows.
-//=> integer
-pub(super) fn whole(word: &str) -> Option<i64> {
+pub(super) fn integer(word: &str) -> Option<i64> {
     let word = word.trim_start_matches(is_blank);
     let digits = word.strip_prefix(['+', '-']).unwrap_or(word);
     let plain = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
@@ -13,12 +12,11 @@ pub(super) fn whole(word: &str) -> Option<i64> {
 }
 
 /// Parses the integer at the start of a word. Returns `None` unless other text follows it.
-//=> leading_integer
-pub(super) fn begun(word: &str) -> Option<i64> {
+pub(super) fn leading_integer(word: &str) -> Option<i64> {
     let start = word.len() - word.trim_start_matches(is_blank).trim_start_matches(['+', '-']).len();
     let digits = word.get(start..)?.bytes().take_while(u8::is_ascii_digit).count();
     let (number, rest) = word.split_at_checked(start + digits)?;
-    (digits > 0 && !rest.is_empty()).then(|| whole(number)).flatten()
+    (digits > 0 && !rest.is_empty()).then(|| integer(number)).flatten()
 }
 
 /// A parsed decimal fraction.
@@ -73,7 +71,7 @@ mod tests {
             ("99999999999999999999", None),
         ];
         for (word, want) in cases {
-            assert_eq!(whole(word), want, "{word:?}");
+            assert_eq!(integer(word), want, "{word:?}");
         }
     }
 

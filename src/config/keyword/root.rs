@@ -9,7 +9,7 @@ use super::bfd_instance::{self, BFD_INSTANCE};
 use super::block_name::only_name;
 use super::garp_group::{GARP_GROUP, GarpGroupDraft};
 use super::global_defs::GLOBAL_DEFS;
-use super::line::{Line, Rejected, Set};
+use super::line::{Line, LineResult, Rejected};
 use super::sync_group::VRRP_SYNC_GROUP;
 use super::table::{Keyword, Table};
 use super::takeover::{self, VRRP_TAKEOVER};
@@ -21,7 +21,7 @@ use super::vrrp_instance::{AUTHENTICATION, VRRP_INSTANCE};
 use super::vrrp_script::{ScriptDraft, VRRP_SCRIPT};
 use super::vrrp_service::{self, VRRP_SERVICE};
 use super::{address, cut_value, route, rule};
-use crate::context::{Context, KnownScript};
+use crate::context::{Context, TrackDefaults};
 use crate::draft::{Draft, InstanceDraft, Located, MembersDraft, Seen, SyncGroupDraft, TrackGroupDraft};
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
@@ -45,16 +45,16 @@ pub(super) static ROOT: Table<Draft> = Table::new(
             Ok(())
         })
         .bare_is_error()
-        .first(),
+        .non_repeatable(),
         Row::flag("use_pid_dir", |d| d.global.model.use_pid_dir = true),
-        Row::words("net_namespace", "<name>", net_namespace).bare_is_error().first(),
+        Row::words("net_namespace", "<name>", net_namespace).bare_is_error().non_repeatable(),
         Row::words("net_namespace_ipvs", "[<name>]", |d, l| {
             let name = l.arguments().first().map_or(String::new(), |word| word.to_string());
             d.global.model.place.net_namespace_ipvs = Some(name);
             Ok(())
         })
-        .bare_is_fine()
-        .first(),
+        .bare_is_allowed()
+        .non_repeatable(),
         // Only needed for ipsets on kernels before 3.13. vrrpd uses nftables.
         Row::flag("namespace_with_ipsets", |_| {}),
         Row::flag("linkbeat_use_polling", |d| d.linkbeat_polling = true),
@@ -62,9 +62,10 @@ pub(super) static ROOT: Table<Draft> = Table::new(
         Row::entries("interface_up_down_delays", "{ <interface> <down> [<up>] ... }", up_down_delay),
         Row::opens("garp_group", "{ ... }", &GARP_GROUP, garp_group),
         Row::opens("SSL", "{ ... }", &SSL, ssl),
-        Row::opens("track_file", "<name> { ... }", &TRACK_FILE, track_file).bare_ends(),
-        Row::opens("vrrp_track_file", "<name> { ... }", &TRACK_FILE, track_file).bare_ends(),
-        Row::opens("vrrp_track_process", "<name> { ... }", &VRRP_TRACK_PROCESS, track_process).bare_ends(),
+        Row::opens("track_file", "<name> { ... }", &TRACK_FILE, track_file).bare_is_fatal(),
+        Row::opens("vrrp_track_file", "<name> { ... }", &TRACK_FILE, track_file).bare_is_fatal(),
+        Row::opens("vrrp_track_process", "<name> { ... }", &VRRP_TRACK_PROCESS, track_process)
+            .bare_is_fatal(),
         Row::opens("vrrp_sync_group", "<name> { ... }", &VRRP_SYNC_GROUP, sync_group).bare_is_error(),
         Row::opens("track_group", "<name> { ... }", &TRACK_GROUP, track_group).bare_is_error(),
         Row::entries(
@@ -87,14 +88,14 @@ pub(super) static ROOT: Table<Draft> = Table::new(
             vrrp_takeover,
         )
         .bare_is_error(),
-        Row::opens_entries("virtual_server_group", "<name> { ... }", virtual_server::group).bare_ends(),
+        Row::opens_entries("virtual_server_group", "<name> { ... }", virtual_server::group).bare_is_fatal(),
         Row::opens(
             "virtual_server",
             "<address> [<port>]|fwmark <n>|group <name> { ... }",
             &VIRTUAL_SERVER,
             virtual_server::open,
         )
-        .bare_ends(),
+        .bare_is_fatal(),
     ],
 );
 
@@ -104,17 +105,16 @@ pub(crate) fn shapes() -> &'static dyn Shapes {
 }
 
 /// Returns the block in which a keyword is valid, for reporting a misplaced keyword.
-//=> block_of_keyword
-pub(crate) fn home(word: &str) -> Option<&'static str> {
+pub(crate) fn block_of_keyword(word: &str) -> Option<&'static str> {
     let tables: [(bool, &str); 5] = [
-        (VRRP_INSTANCE.knows(word), "vrrp_instance"),
-        (GLOBAL_DEFS.knows(word), "global_defs"),
-        (VRRP_SCRIPT.knows(word), "vrrp_script"),
-        (AUTHENTICATION.knows(word), "authentication"),
-        (ROOT.knows(word), "the file's root level"),
+        (VRRP_INSTANCE.contains(word), "vrrp_instance"),
+        (GLOBAL_DEFS.contains(word), "global_defs"),
+        (VRRP_SCRIPT.contains(word), "vrrp_script"),
+        (AUTHENTICATION.contains(word), "authentication"),
+        (ROOT.contains(word), "the file's root level"),
     ];
     let found = tables.into_iter().find(|(knows, _)| *knows).map(|(_, block)| block);
-    found.or_else(|| virtual_server::home(word))
+    found.or_else(|| virtual_server::block_of_keyword(word))
 }
 
 /// Fills a draft from the tree: first `global_defs` and `net_namespace`, then the other blocks in file order.
@@ -153,14 +153,14 @@ fn block(statement: &Statement, draft: &mut Draft, seen: &mut Seen, context: &mu
 }
 
 /// Parses `net_namespace`. All interfaces are looked up in that namespace, wherever the keyword appears.
-fn net_namespace(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
+fn net_namespace(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
     let name = line.first()?;
     draft.global.model.place.net_namespace = Some(name.to_string());
     let usable = !name.is_empty() && !name.contains('/');
     // `-s` takes precedence, and a failure to enter its namespace has been reported.
-    let elsewhere = line.context.elsewhere;
+    let elsewhere = line.context.namespace_unavailable;
     if !elsewhere && (!usable || !line.context.host.enter(name)) {
-        line.context.elsewhere = true;
+        line.context.namespace_unavailable = true;
         let what = format!("names `{}`, which cannot be entered; interfaces are not looked up", &**name);
         line.report(name.position, ProblemKind::Remark { keyword: "net_namespace", what });
     }
@@ -197,7 +197,7 @@ fn vrrp_script(draft: &mut Draft, statement: &Statement, context: &mut Context<'
             .add(statement.position(), ProblemKind::Adjusted { keyword: "vrrp_script", what });
     }
     let Some(script) = script.finish(name.to_string()) else { return };
-    context.scripts.entry(name.to_string()).or_insert_with(|| KnownScript::of(&script));
+    context.scripts.entry(name.to_string()).or_insert_with(|| TrackDefaults::of(&script));
     draft.scripts.push(Located::new(script, statement.position()));
 }
 
@@ -209,7 +209,7 @@ fn vrrp_instance(draft: &mut Draft, statement: &Statement, context: &mut Context
     }
     let mut instance = InstanceDraft::new(name);
     VRRP_INSTANCE.apply(statement.children(), &mut instance, &mut Seen::new(), context);
-    instance.block_ends();
+    instance.finish_block();
     draft.instances.push(instance);
 }
 
@@ -281,7 +281,7 @@ fn track_process(draft: &mut Draft, statement: &Statement, context: &mut Context
 fn garp_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let mut group = GarpGroupDraft::default();
     GARP_GROUP.apply(statement.children(), &mut group, &mut Seen::new(), context);
-    if group.limits {
+    if group.has_interval {
         draft.garp_groups.push(group.group);
     } else {
         let what = "has neither `garp_interval` nor `gna_interval` and is left out".to_owned();
@@ -295,8 +295,8 @@ fn redefined(kind: &'static str, name: Located<String>, first: Position, context
 }
 
 /// Parses an entry of `linkbeat_interfaces`: `IF [MII|ETHTOOL|IOCTL]`.
-fn linkbeat(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
-    let name = link_that_exists(line)?;
+fn linkbeat(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
+    let name = existing_interface(line)?;
     let method = match line.arguments().first() {
         None => Linkbeat::Any,
         Some(word) => match &**word {
@@ -313,8 +313,8 @@ fn linkbeat(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
 }
 
 /// Parses an entry of `interface_up_down_delays`: `IF DOWN [UP]`.
-fn up_down_delay(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
-    let name = link_that_exists(line)?;
+fn up_down_delay(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
+    let name = existing_interface(line)?;
     if line.arguments().is_empty() {
         let what = "has no delay for this interface; the line is left out".to_owned();
         line.report(line.position(), ProblemKind::Remark { keyword: line.keyword, what });
@@ -331,8 +331,7 @@ fn up_down_delay(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
 }
 
 /// Parses the interface name that starts an entry. A missing interface drops the entry but is not fatal.
-//=> existing_interface
-fn link_that_exists(line: &mut Line<'_, '_>) -> Result<IfName, Rejected> {
+fn existing_interface(line: &mut Line<'_, '_>) -> Result<IfName, Rejected> {
     let first = line.all().first().ok_or_else(|| line.missing("an interface"))?;
     let there = |name: &IfName| line.context.accepts_interface(name, first.position);
     let problem = ProblemKind::NoInterface { name: first.to_string(), ends: false };

@@ -8,10 +8,10 @@ use vrrpd_model::units::{Family, IfName};
 
 use super::encap::encap;
 use super::iproute::{PROTOCOLS, SCOPES, TABLES, TOS, c_number, named, named_byte, realms};
-use super::line::{Line, Rejected, Set, address, expected, number};
+use super::line::{Line, LineResult, Rejected, address, expected, number};
 use super::next_hop::next_hops;
 use super::route_family::{RouteFamily, mixed};
-use super::route_metric::{metric, whole};
+use super::route_metric::{metric, parse_u32};
 use super::words::Words;
 use crate::draft::{Draft, InstanceDraft, Located};
 use crate::problem_kind::ProblemKind;
@@ -27,8 +27,7 @@ struct RouteLine {
     family: RouteFamily,
     destination: bool,
     /// The destination is `default` or a synonym, whose family depends on the other options.
-    //=> is_default
-    everywhere: bool,
+    is_default: bool,
     /// The gateway after `or`, the deprecated syntax for a second next hop.
     second_gateway: Option<IpAddr>,
     /// Position of a `protocol` value other than keepalived's.
@@ -37,16 +36,16 @@ struct RouteLine {
 }
 
 /// Parses an entry of `virtual_routes`.
-pub(super) fn virtual_route(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn virtual_route(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let (route, _) = route(line, false)?;
     draft.routes.push(route);
     Ok(())
 }
 
 /// Parses an entry of `static_routes`, which may name a `track_group`.
-pub(super) fn static_route(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn static_route(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
     let (route, group) = route(line, true)?;
-    draft.statics.follow(group, route.dev.as_ref());
+    draft.statics.add_to_track_group(group, route.dev.as_ref());
     draft.statics.routes.push(route);
     Ok(())
 }
@@ -56,7 +55,7 @@ fn route(line: &mut Line<'_, '_>, of_static: bool) -> Result<(Route, Option<Loca
         model: Route::plain(DEFAULT4),
         family: RouteFamily::default(),
         destination: false,
-        everywhere: false,
+        is_default: false,
         second_gateway: None,
         foreign_protocol: None,
         track_group: None,
@@ -83,7 +82,7 @@ impl RouteLine {
         if !self.destination {
             return Err(line.missing("a destination"));
         }
-        if self.everywhere && self.family.known() == Some(Family::V6) {
+        if self.is_default && self.family.known() == Some(Family::V6) {
             self.model.destination = DEFAULT6;
         }
         if let Some(position) = self.foreign_protocol.filter(|_| !self.model.no_track) {
@@ -103,10 +102,10 @@ impl RouteLine {
         }
     }
 
-    fn option(&mut self, word: &Word, words: &mut Words<'_>, line: &mut Line<'_, '_>) -> Set {
+    fn option(&mut self, word: &Word, words: &mut Words<'_>, line: &mut Line<'_, '_>) -> LineResult {
         match &**word {
             "inet" | "inet6" => {
-                self.family.is_of(if &**word == "inet" { Family::V4 } else { Family::V6 }, word)?;
+                self.family.require(if &**word == "inet" { Family::V4 } else { Family::V6 }, word)?;
                 // keepalived skips the following word.
                 words.next();
             }
@@ -117,7 +116,7 @@ impl RouteLine {
             "src" => {
                 let source = words.value(word)?;
                 self.model.source = Some(address(source)?);
-                self.family.is_of(Family::of(address(source)?), source)?;
+                self.family.require(Family::of(address(source)?), source)?;
             }
             "as" => {
                 if &**words.value(word)? == "to" {
@@ -144,7 +143,7 @@ impl RouteLine {
                 let own = self.model.protocol == Route::KEEPALIVED;
                 self.foreign_protocol = (!own).then_some(value.position);
             }
-            "metric" | "priority" | "preference" => self.model.metric = Some(whole(words.value(word)?)?),
+            "metric" | "priority" | "preference" => self.model.metric = Some(parse_u32(words.value(word)?)?),
             "onlink" => self.model.onlink = true,
             "add" => self.model.placing = Placing::Add,
             "append" => self.model.placing = Placing::Append,
@@ -152,17 +151,17 @@ impl RouteLine {
             "no_track" => self.model.no_track = true,
             "encap" => self.model.encap = Some(encap(words, line)?),
             "expires" => {
-                self.model.expires = Some(whole(words.value(word)?)?);
-                self.family.is_of(Family::V6, word)?;
+                self.model.expires = Some(parse_u32(words.value(word)?)?);
+                self.family.require(Family::V6, word)?;
             }
             "realms" => {
                 let value = words.value(word)?;
-                self.family.is_of(Family::V4, word)?;
+                self.family.require(Family::V4, word)?;
                 self.model.realms = Some(realms(value, line)?);
             }
             "pref" => {
                 let value = words.value(word)?;
-                self.family.is_of(Family::V6, word)?;
+                self.family.require(Family::V6, word)?;
                 self.model.preference = Some(preference(value)?);
             }
             "ttl-propagate" => self.ttl_propagate(words.value(word)?, line),
@@ -172,7 +171,7 @@ impl RouteLine {
     }
 
     /// Parses a metric, a route type with its destination, or a plain destination.
-    fn other(&mut self, word: &Word, words: &mut Words<'_>, line: &mut Line<'_, '_>) -> Set {
+    fn other(&mut self, word: &Word, words: &mut Words<'_>, line: &mut Line<'_, '_>) -> LineResult {
         if let Some(set) = metric(&mut self.model, word, words, line) {
             return set;
         }
@@ -183,28 +182,28 @@ impl RouteLine {
     }
 
     /// Parses the destination. `default` and its synonyms must precede any option that has a family.
-    fn destination(&mut self, word: &Word, line: &mut Line<'_, '_>) -> Set {
+    fn destination(&mut self, word: &Word, line: &mut Line<'_, '_>) -> LineResult {
         match (&**word, self.family.known()) {
             ("default" | "any" | "all", Some(_)) => return Err(mixed(word)),
-            ("default" | "any" | "all", None) => self.everywhere = true,
+            ("default" | "any" | "all", None) => self.is_default = true,
             ("default6", _) => {
-                self.family.is_of(Family::V6, word)?;
-                self.everywhere = true;
+                self.family.require(Family::V6, word)?;
+                self.is_default = true;
                 let what = "of `default6` is an old spelling of `::/0`".to_owned();
                 line.report(word.position, ProblemKind::Remark { keyword: line.keyword, what });
             }
             _ => {
                 let (prefix, _) = super::address::prefix(word, line)?;
-                self.family.is_of(prefix.family(), word)?;
+                self.family.require(prefix.family(), word)?;
                 self.model.destination = prefix;
-                self.everywhere = false;
+                self.is_default = false;
             }
         }
         self.destination = true;
         Ok(())
     }
 
-    fn second_gateway(&mut self, word: &Word, words: &mut Words<'_>, line: &mut Line<'_, '_>) -> Set {
+    fn second_gateway(&mut self, word: &Word, words: &mut Words<'_>, line: &mut Line<'_, '_>) -> LineResult {
         let problem = ProblemKind::Deprecated { keyword: "or", what: "write `nexthop`" };
         line.report(word.position, problem);
         let value = words.value(word)?;
@@ -215,17 +214,17 @@ impl RouteLine {
             });
         }
         self.second_gateway = Some(address(value)?);
-        self.family.is_of(Family::of(address(value)?), value)
+        self.family.require(Family::of(address(value)?), value)
     }
 
     /// Parses the source prefix of `from`, which only IPv6 supports.
-    fn source(&mut self, word: &Word, line: &mut Line<'_, '_>) -> Set {
+    fn source(&mut self, word: &Word, line: &mut Line<'_, '_>) -> LineResult {
         let (prefix, _) = super::address::prefix(word, line)?;
         if prefix.family() == Family::V4 {
             return Err(expected(word, "an IPv6 source prefix"));
         }
         self.model.from = Some(prefix);
-        self.family.is_of(Family::V6, word)
+        self.family.require(Family::V6, word)
     }
 
     fn ttl_propagate(&mut self, word: &Word, line: &mut Line<'_, '_>) {
@@ -282,7 +281,7 @@ pub(super) fn track_group(
     word: &Word,
     words: &mut Words<'_>,
     line: &Line<'_, '_>,
-) -> Set {
+) -> LineResult {
     if known.is_some() {
         let problem = ProblemKind::Repeated { keyword: "track_group".to_owned() };
         return Err(Rejected { position: word.position, problem });

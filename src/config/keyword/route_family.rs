@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use vrrpd_model::units::Family;
 
-use super::line::{Rejected, Set, address, expected};
+use super::line::{LineResult, Rejected, address, expected};
 use super::words::Words;
 use crate::text::Word;
 
@@ -18,8 +18,7 @@ impl RouteFamily {
     }
 
     /// Sets the route's family, or rejects `word` if the route already has the other one.
-    //=> require
-    pub(super) fn is_of(&mut self, family: Family, word: &Word) -> Set {
+    pub(super) fn require(&mut self, family: Family, word: &Word) -> LineResult {
         if *self.0.get_or_insert(family) == family { Ok(()) } else { Err(mixed(word)) }
     }
 
@@ -33,10 +32,10 @@ impl RouteFamily {
         };
         if let Some(family) = family {
             value = words.value(value)?;
-            self.is_of(family, value)?;
+            self.require(family, value)?;
         }
         let gateway = address(value)?;
-        self.is_of(Family::of(gateway), value)?;
+        self.require(Family::of(gateway), value)?;
         Ok(gateway)
     }
 }

@@ -2,7 +2,7 @@
 
 use vrrpd_model::config::{CongestionControl, MetricValue, Route, RouteMetric};
 
-use super::line::{Line, Rejected, Set, expected, number};
+use super::line::{Line, LineResult, Rejected, expected, number};
 use super::number::decimal;
 use super::words::Words;
 use crate::text::Word;
@@ -15,10 +15,10 @@ pub(super) fn metric(
     word: &Word,
     words: &mut Words<'_>,
     line: &mut Line<'_, '_>,
-) -> Option<Set> {
-    if let Some(kind) = whole_kind(word) {
+) -> Option<LineResult> {
+    if let Some(kind) = integer_kind(word) {
         return Some(
-            lockable(word, words).and_then(|(value, locked)| keep(route, kind, whole(value)?, locked)),
+            lockable(word, words).and_then(|(value, locked)| keep(route, kind, parse_u32(value)?, locked)),
         );
     }
     if let Some((kind, per_ms)) = time_kind(word) {
@@ -37,8 +37,7 @@ pub(super) fn metric(
 }
 
 /// Looks up the integer metrics that support `lock`.
-//=> integer_kind
-fn whole_kind(word: &str) -> Option<RouteMetric> {
+fn integer_kind(word: &str) -> Option<RouteMetric> {
     Some(match word {
         "mtu" => RouteMetric::Mtu,
         "advmss" => RouteMetric::AdvMss,
@@ -73,7 +72,7 @@ fn plain_kind(word: &str) -> Option<(RouteMetric, i64)> {
     })
 }
 
-fn plain(route: &mut Route, kind: RouteMetric, word: &Word, max: i64, line: &mut Line<'_, '_>) -> Set {
+fn plain(route: &mut Route, kind: RouteMetric, word: &Word, max: i64, line: &mut Line<'_, '_>) -> LineResult {
     match kind {
         RouteMetric::Features if &**word == "ecn" => keep(route, kind, RouteMetric::ECN, false),
         RouteMetric::Features => {
@@ -85,15 +84,14 @@ fn plain(route: &mut Route, kind: RouteMetric, word: &Word, max: i64, line: &mut
 }
 
 /// Stores a metric. The last value applies, but a `lock` on any occurrence is kept.
-fn keep(route: &mut Route, kind: RouteMetric, value: u32, locked: bool) -> Set {
+fn keep(route: &mut Route, kind: RouteMetric, value: u32, locked: bool) -> LineResult {
     let before = route.metrics.get(&kind).is_some_and(|before| before.locked);
     route.metrics.insert(kind, MetricValue { value, locked: locked || before });
     Ok(())
 }
 
 /// Parses a `u32`.
-//=> parse_u32
-pub(super) fn whole(word: &Word) -> Result<u32, Rejected> {
+pub(super) fn parse_u32(word: &Word) -> Result<u32, Rejected> {
     number(word, 0, U32)
 }
 
@@ -106,10 +104,8 @@ fn lockable<'l>(word: &Word, words: &mut Words<'l>) -> Result<(&'l Word, bool), 
 /// Parses a time into the kernel's units, `per_ms` of which make a millisecond. A number without a suffix is
 /// already in those units.
 fn time(word: &Word, per_ms: u32, line: &mut Line<'_, '_>) -> Result<u32, Rejected> {
-    //=> MIN_MICROS
-    const SHORTEST: i64 = 200_000;
-    //=> MAX_MICROS
-    const LONGEST: i64 = 120_000_000;
+    const MIN_MICROS: i64 = 200_000;
+    const MAX_MICROS: i64 = 120_000_000;
     let want = "0.2 to 120 seconds";
     let lower = word.to_ascii_lowercase();
     let units = [("ms", 1000, 3), ("secs", 1, 3), ("sec", 1, 3), ("s", 1, 3)];
@@ -118,14 +114,14 @@ fn time(word: &Word, per_ms: u32, line: &mut Line<'_, '_>) -> Result<u32, Reject
     let (digits, parts, places) = with_unit.unwrap_or((&lower, 1000 * i64::from(per_ms), 0));
     let read = decimal(digits, places).ok_or_else(|| expected(word, want))?;
     let micros = read.micros / parts;
-    if micros > LONGEST {
+    if micros > MAX_MICROS {
         return Err(expected(word, want));
     }
     if read.rounded {
         line.adjusted(word.position, format!("take {places} decimal places here; the value is rounded"));
     }
-    if micros < SHORTEST {
+    if micros < MIN_MICROS {
         line.adjusted(word.position, format!("have {want} here; 0.2 seconds are used"));
     }
-    u32::try_from(micros.max(SHORTEST) * i64::from(per_ms) / 1000).map_err(|_| expected(word, want))
+    u32::try_from(micros.max(MIN_MICROS) * i64::from(per_ms) / 1000).map_err(|_| expected(word, want))
 }

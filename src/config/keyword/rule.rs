@@ -4,7 +4,7 @@ use vrrpd_model::config::{Prefix, Realms, Route, Rule, RuleAction};
 use vrrpd_model::units::{Family, IfName};
 
 use super::iproute::{GROUPS, TABLES, TOS, c_number, named, named_byte, realms};
-use super::line::{Line, Rejected, Set, expected, number};
+use super::line::{Line, LineResult, Rejected, expected, number};
 use super::route::{track_group, without_interface};
 use super::words::Words;
 use crate::draft::{Draft, InstanceDraft, Located};
@@ -35,8 +35,7 @@ struct RuleLine {
     suppress_prefix_length: Option<u32>,
     suppress_group: Option<u32>,
     /// Position of a `suppress_*` or `realms` option, which requires a table lookup.
-    //=> table_option
-    of_table: Option<Position>,
+    table_option: Option<Position>,
     protocol: Option<Located<u8>>,
     no_track: bool,
     track_group: Option<Located<String>>,
@@ -46,16 +45,16 @@ struct RuleLine {
 type Mark = (Option<u32>, Option<u32>);
 
 /// Parses an entry of `virtual_rules`.
-pub(super) fn virtual_rule(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn virtual_rule(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let (rule, _) = rule(line, false)?;
     draft.rules.push(rule);
     Ok(())
 }
 
 /// Parses an entry of `static_rules`, which may name a `track_group`.
-pub(super) fn static_rule(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn static_rule(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
     let (rule, group) = rule(line, true)?;
-    draft.statics.follow(group, rule.incoming.as_ref());
+    draft.statics.add_to_track_group(group, rule.incoming.as_ref());
     draft.statics.rules.push(rule);
     Ok(())
 }
@@ -73,10 +72,10 @@ fn rule(line: &mut Line<'_, '_>, of_static: bool) -> Result<(Rule, Option<Locate
 }
 
 impl RuleLine {
-    fn option(&mut self, word: &Word, words: &mut Words<'_>, line: &mut Line<'_, '_>) -> Set {
+    fn option(&mut self, word: &Word, words: &mut Words<'_>, line: &mut Line<'_, '_>) -> LineResult {
         match &**word {
             "inet" | "inet6" => {
-                self.is_of(if &**word == "inet" { Family::V4 } else { Family::V6 }, word)?;
+                self.require_family(if &**word == "inet" { Family::V4 } else { Family::V6 }, word)?;
                 // keepalived skips the following word.
                 words.next();
             }
@@ -88,17 +87,17 @@ impl RuleLine {
             "fwmark" => self.mark = fwmark(words.value(word)?)?,
             "realms" => {
                 let value = words.value(word)?;
-                self.is_of(Family::V4, word)?;
+                self.require_family(Family::V4, word)?;
                 self.realms = Some(realms(value, line)?);
-                self.of_table = Some(word.position);
+                self.table_option = Some(word.position);
             }
             "suppress_prefixlength" | "sup_pl" => {
                 self.suppress_prefix_length = Some(number(words.value(word)?, 0, i64::from(i32::MAX))?);
-                self.of_table = Some(word.position);
+                self.table_option = Some(word.position);
             }
             "suppress_ifgroup" | "sup_group" => {
                 self.suppress_group = Some(named(words.value(word)?, &GROUPS, line)?);
-                self.of_table = Some(word.position);
+                self.table_option = Some(word.position);
             }
             "dev" | "iif" => self.incoming = Some(line.interface(words.value(word)?)?),
             "oif" => self.outgoing = Some(line.interface(words.value(word)?)?),
@@ -129,7 +128,7 @@ impl RuleLine {
     }
 
     /// Parses the rule's action.
-    fn action(&mut self, word: &Word, words: &mut Words<'_>, line: &Line<'_, '_>) -> Set {
+    fn action(&mut self, word: &Word, words: &mut Words<'_>, line: &Line<'_, '_>) -> LineResult {
         let action = match &**word {
             "table" | "lookup" => {
                 let value = words.value(word)?;
@@ -166,12 +165,11 @@ impl RuleLine {
             };
         }
         let (prefix, _) = super::address::prefix(word, line)?;
-        self.is_of(prefix.family(), word)?;
+        self.require_family(prefix.family(), word)?;
         Ok(Some(prefix))
     }
 
-    //=> require_family
-    fn is_of(&mut self, family: Family, word: &Word) -> Set {
+    fn require_family(&mut self, family: Family, word: &Word) -> LineResult {
         if *self.family.get_or_insert(family) == family {
             return Ok(());
         }
@@ -181,7 +179,7 @@ impl RuleLine {
     fn finish(self, line: &mut Line<'_, '_>) -> Result<(Rule, Option<Located<String>>), Rejected> {
         let Some(action) = self.action else { return Err(line.missing("an action")) };
         let looks_up = matches!(action, RuleAction::Table(_) | RuleAction::L3mdev);
-        if let Some(position) = self.of_table.filter(|_| !looks_up) {
+        if let Some(position) = self.table_option.filter(|_| !looks_up) {
             let what = "take `suppress_*` and `realms` with a table only; the line is left out".to_owned();
             return Err(Rejected {
                 position,

@@ -15,19 +15,18 @@ pub(super) enum Lexed<T> {
 
 /// Parses `SCRIPT [USER [GROUP]]`. Yields `None` if there is no script.
 pub(super) fn command(rest: &str) -> Lexed<Option<Command>> {
-    let Lexed::Words(words) = cut(rest, false) else { return Lexed::OpenQuote };
+    let Lexed::Words(words) = split(rest, false) else { return Lexed::OpenQuote };
     let mut words = words.into_iter();
     let Some(line) = words.next() else { return Lexed::Words(None) };
-    let Lexed::Words(argv) = cut(&line, true) else { return Lexed::OpenQuote };
+    let Lexed::Words(argv) = split(&line, true) else { return Lexed::OpenQuote };
     let account = words.next().map(|user| Account { user, group: words.next() });
     let some = argv.first().is_some_and(|program| !program.is_empty());
     Lexed::Words(some.then_some(Command { argv, account }))
 }
 
 /// Finds shell syntax in the command of `SCRIPT [USER [GROUP]]`, which no shell interprets.
-//=> find_shell_syntax
-pub(super) fn for_a_shell(rest: &str) -> Option<ShellSyntax> {
-    match cut(rest, false) {
+pub(super) fn find_shell_syntax(rest: &str) -> Option<ShellSyntax> {
+    match split(rest, false) {
         Lexed::Words(words) => shell_syntax(words.first()?),
         Lexed::OpenQuote => None,
     }
@@ -35,13 +34,12 @@ pub(super) fn for_a_shell(rest: &str) -> Option<ShellSyntax> {
 
 /// Splits text into words, interpreting C escape sequences.
 pub(super) fn words(text: &str) -> Lexed<Vec<String>> {
-    cut(text, true)
+    split(text, true)
 }
 
 /// Splits text at whitespace outside single or double quotes. With `escapes`, C escape sequences are
 /// interpreted.
-//=> split
-fn cut(text: &str, escapes: bool) -> Lexed<Vec<String>> {
+fn split(text: &str, escapes: bool) -> Lexed<Vec<String>> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
     let mut quote = None;

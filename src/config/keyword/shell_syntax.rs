@@ -104,8 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> shell_operators_are_found_unless_quoted
-    fn what_a_shell_would_act_on_is_found_and_what_quotes_protect_is_not() {
+    fn shell_operators_are_found_unless_quoted() {
         let cases: &[(&str, Option<(&str, bool)>)] = &[
             ("/usr/sbin/ip addr |/usr/bin/grep 192.0.2.1", Some(("|", true))),
             ("/usr/sbin/ip addr | grep x", Some(("|", true))),

@@ -2,7 +2,7 @@
 
 use super::table::{Keyword, Table};
 use super::track;
-use super::track_group::{members, members_wanted};
+use super::track_group::{members, warn_if_no_members};
 use crate::draft::SyncGroupDraft;
 use crate::problem_kind::ProblemKind;
 
@@ -13,8 +13,8 @@ pub(super) static VRRP_SYNC_GROUP: Table<SyncGroupDraft> = Table::new(
     "vrrp_sync_group",
     &[
         Row::entries("group", "{ <vrrp_instance> ... }", |d, l| members(&mut d.members, l))
-            .first()
-            .when_opened(members_wanted),
+            .non_repeatable()
+            .when_opened(warn_if_no_members),
         Row::entries("track_interface", "{ <interface> [weight <n> [reverse]] ... }", |d, l| {
             track::interface(&mut d.tracks.interfaces, l)
         }),
@@ -44,6 +44,6 @@ pub(super) static VRRP_SYNC_GROUP: Table<SyncGroupDraft> = Table::new(
             l.report(l.position(), ProblemKind::Deprecated { keyword: "global_tracking", what });
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
     ],
 );

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use vrrpd_model::config::Command;
 use vrrpd_model::text::nearest;
 
-use super::line::{Line, Set};
+use super::line::{Line, LineResult};
 use crate::context::Context;
 use crate::draft::{Located, Seen};
 use crate::problem_kind::ProblemKind;
@@ -44,28 +44,25 @@ pub struct Listed {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Bare {
     /// The keyword is valid without arguments.
-    //=> Allowed
-    Fine,
+    Allowed,
     /// The line is reported and ignored.
     Error,
     /// The error is fatal: keepalived exits with status 2.
-    //=> Fatal
-    Ends,
+    Fatal,
 }
 
 /// The syntax of a keyword's arguments, with the function that stores them in the draft `D`.
-//=> Syntax
-pub(super) enum Takes<D: 'static> {
+pub(super) enum Syntax<D: 'static> {
     /// No arguments. Any that are given are ignored.
     Flag(fn(&mut D)),
     /// An optional boolean, which defaults to true.
     Bool(fn(&mut D, bool)),
     /// Arguments that the function parses itself.
-    Words(fn(&mut D, &mut Line<'_, '_>) -> Set),
+    Words(fn(&mut D, &mut Line<'_, '_>) -> LineResult),
     /// A command line with user and group.
     Script(fn(&mut D, Option<Box<Located<Command>>>)),
     /// A block whose lines are entries.
-    Entries(fn(&mut D, &mut Line<'_, '_>) -> Set),
+    Entries(fn(&mut D, &mut Line<'_, '_>) -> LineResult),
     /// A block of keywords that fill the same draft.
     Block(&'static Table<D>),
     /// A block of keywords with its own draft. The function parses the whole statement.
@@ -79,7 +76,7 @@ pub(super) struct Keyword<D: 'static> {
     pub(super) name: &'static str,
     usage: &'static str,
     status: Status,
-    takes: Takes<D>,
+    takes: Syntax<D>,
     bare: Bare,
     /// The keyword must not be repeated. If it is, the first occurrence applies.
     once: bool,
@@ -88,42 +85,42 @@ pub(super) struct Keyword<D: 'static> {
 }
 
 impl<D> Keyword<D> {
-    const fn new(name: &'static str, usage: &'static str, takes: Takes<D>, bare: Bare) -> Self {
+    const fn new(name: &'static str, usage: &'static str, takes: Syntax<D>, bare: Bare) -> Self {
         Self { name, usage, status: Status::Effective, takes, bare, once: false, opened: None }
     }
 
     pub(super) const fn flag(name: &'static str, set: fn(&mut D)) -> Self {
-        Self::new(name, "", Takes::Flag(set), Bare::Fine)
+        Self::new(name, "", Syntax::Flag(set), Bare::Allowed)
     }
 
     pub(super) const fn boolean(name: &'static str, set: fn(&mut D, bool)) -> Self {
-        Self::new(name, "[<bool>]", Takes::Bool(set), Bare::Fine)
+        Self::new(name, "[<bool>]", Syntax::Bool(set), Bare::Allowed)
     }
 
     /// Declares a keyword with arguments. By default, missing arguments are fatal.
     pub(super) const fn words(
         name: &'static str,
         usage: &'static str,
-        set: fn(&mut D, &mut Line<'_, '_>) -> Set,
+        set: fn(&mut D, &mut Line<'_, '_>) -> LineResult,
     ) -> Self {
-        Self::new(name, usage, Takes::Words(set), Bare::Ends)
+        Self::new(name, usage, Syntax::Words(set), Bare::Fatal)
     }
 
     /// Declares a non-repeatable keyword that takes a script. By default, a missing script is fatal.
     pub(super) const fn script(name: &'static str, set: fn(&mut D, Option<Box<Located<Command>>>)) -> Self {
-        Self::new(name, "<script> [<user> [<group>]]", Takes::Script(set), Bare::Ends).first()
+        Self::new(name, "<script> [<user> [<group>]]", Syntax::Script(set), Bare::Fatal).non_repeatable()
     }
 
     pub(super) const fn entries(
         name: &'static str,
         usage: &'static str,
-        set: fn(&mut D, &mut Line<'_, '_>) -> Set,
+        set: fn(&mut D, &mut Line<'_, '_>) -> LineResult,
     ) -> Self {
-        Self::new(name, usage, Takes::Entries(set), Bare::Fine)
+        Self::new(name, usage, Syntax::Entries(set), Bare::Allowed)
     }
 
     pub(super) const fn block(name: &'static str, table: &'static Table<D>) -> Self {
-        Self::new(name, "{ ... }", Takes::Block(table), Bare::Fine)
+        Self::new(name, "{ ... }", Syntax::Block(table), Bare::Allowed)
     }
 
     pub(super) const fn opens(
@@ -132,7 +129,7 @@ impl<D> Keyword<D> {
         shapes: &'static dyn Shapes,
         open: fn(&mut D, &Statement, &mut Context<'_>),
     ) -> Self {
-        Self::new(name, usage, Takes::Opens(shapes, open), Bare::Fine)
+        Self::new(name, usage, Syntax::Opens(shapes, open), Bare::Allowed)
     }
 
     pub(super) const fn opens_entries(
@@ -140,7 +137,7 @@ impl<D> Keyword<D> {
         usage: &'static str,
         open: fn(&mut D, &Statement, &mut Context<'_>),
     ) -> Self {
-        Self::new(name, usage, Takes::OpensEntries(open), Bare::Fine)
+        Self::new(name, usage, Syntax::OpensEntries(open), Bare::Allowed)
     }
 
     /// Makes missing arguments a non-fatal error.
@@ -150,22 +147,19 @@ impl<D> Keyword<D> {
     }
 
     /// Allows the keyword without arguments.
-    //=> bare_is_allowed
-    pub(super) const fn bare_is_fine(mut self) -> Self {
-        self.bare = Bare::Fine;
+    pub(super) const fn bare_is_allowed(mut self) -> Self {
+        self.bare = Bare::Allowed;
         self
     }
 
     /// Makes missing arguments a fatal error.
-    //=> bare_is_fatal
-    pub(super) const fn bare_ends(mut self) -> Self {
-        self.bare = Bare::Ends;
+    pub(super) const fn bare_is_fatal(mut self) -> Self {
+        self.bare = Bare::Fatal;
         self
     }
 
     /// Makes repeating the keyword an error.
-    //=> non_repeatable
-    pub(super) const fn first(mut self) -> Self {
+    pub(super) const fn non_repeatable(mut self) -> Self {
         self.once = true;
         self
     }
@@ -192,11 +186,11 @@ impl<D> Keyword<D> {
 
     fn shape(&self) -> Shape {
         match &self.takes {
-            Takes::Flag(_) | Takes::Bool(_) | Takes::Words(_) => Shape::Line,
-            Takes::Script(_) => Shape::Script,
-            Takes::Entries(_) | Takes::OpensEntries(_) => Shape::Entries,
-            Takes::Block(table) => Shape::Block(*table),
-            Takes::Opens(shapes, _) => Shape::Block(*shapes),
+            Syntax::Flag(_) | Syntax::Bool(_) | Syntax::Words(_) => Shape::Line,
+            Syntax::Script(_) => Shape::Script,
+            Syntax::Entries(_) | Syntax::OpensEntries(_) => Shape::Entries,
+            Syntax::Block(table) => Shape::Block(*table),
+            Syntax::Opens(shapes, _) => Shape::Block(*shapes),
         }
     }
 }
@@ -210,8 +204,7 @@ pub(super) struct Table<D: 'static> {
     shared: &'static [&'static [Keyword<D>]],
     /// Whether the block as a whole is implemented.
     status: Status,
-    //=> reuse_test
-    alike: Option<fn(&[Statement]) -> bool>,
+    reuse_test: Option<fn(&[Statement]) -> bool>,
     /// All rows, indexed by the length of their names.
     by_length: OnceLock<Vec<Vec<&'static Keyword<D>>>>,
 }
@@ -219,14 +212,13 @@ pub(super) struct Table<D: 'static> {
 impl<D> Table<D> {
     pub(super) const fn new(block: &'static str, keywords: &'static [Keyword<D>]) -> Self {
         let by_length = OnceLock::new();
-        Self { block, keywords, shared: &[], status: Status::Effective, alike: None, by_length }
+        Self { block, keywords, shared: &[], status: Status::Effective, reuse_test: None, by_length }
     }
 
     /// Enables caching of identical block bodies for which `are` returns true. The block's parser must handle
     /// a `SharedBody`.
-    //=> reuse_test
-    pub(super) const fn alike(mut self, are: fn(&[Statement]) -> bool) -> Self {
-        self.alike = Some(are);
+    pub(super) const fn reuse_test(mut self, are: fn(&[Statement]) -> bool) -> Self {
+        self.reuse_test = Some(are);
         self
     }
 
@@ -259,8 +251,7 @@ impl<D> Table<D> {
         by_length.get(name.len())?.iter().copied().find(has_name)
     }
 
-    //=> contains
-    pub(super) fn knows(&self, name: &str) -> bool {
+    pub(super) fn contains(&self, name: &str) -> bool {
         self.find(name).is_some()
     }
 
@@ -282,8 +273,7 @@ impl<D> Table<D> {
     }
 
     /// Returns the block's name for messages.
-    //=> display_name
-    fn called(&self) -> &'static str {
+    fn display_name(&self) -> &'static str {
         if self.block == "/" { "the file's root level" } else { self.block }
     }
 
@@ -313,7 +303,7 @@ impl<D> Table<D> {
             return;
         }
         let Some(row) = self.find(word) else {
-            return context.problems.add(statement.position(), self.unknown(word, context.home));
+            return context.problems.add(statement.position(), self.unknown(word, context.block_of_keyword));
         };
         if row.once {
             let position = statement.position();
@@ -327,7 +317,7 @@ impl<D> Table<D> {
     }
 
     fn unknown(&self, word: &str, home: fn(&str) -> Option<&'static str>) -> ProblemKind {
-        let block = self.called();
+        let block = self.display_name();
         if let Some(right) = home(word).filter(|right| *right != block) {
             return ProblemKind::Misplaced { word: word.to_owned(), block, right };
         }
@@ -353,28 +343,28 @@ impl<D> Table<D> {
         }
         let mut line = Line::new(statement, row.name, context);
         let set = match &row.takes {
-            Takes::Flag(set) => {
+            Syntax::Flag(set) => {
                 set(draft);
                 Ok(())
             }
-            Takes::Bool(set) => line.boolean().map(|value| {
+            Syntax::Bool(set) => line.boolean().map(|value| {
                 line.idle |= !value;
                 set(draft, value);
             }),
-            Takes::Words(set) => set(draft, &mut line),
-            Takes::Script(set) => line.script().map(|command| set(draft, command.map(Box::new))),
-            Takes::Entries(set) => entries(*set, statement, draft, &mut line),
-            Takes::Block(table) => {
+            Syntax::Words(set) => set(draft, &mut line),
+            Syntax::Script(set) => line.script().map(|command| set(draft, command.map(Box::new))),
+            Syntax::Entries(set) => entries(*set, statement, draft, &mut line),
+            Syntax::Block(table) => {
                 table.apply(statement.children(), draft, seen, line.context);
                 Ok(())
             }
-            Takes::Opens(_, open) | Takes::OpensEntries(open) => {
+            Syntax::Opens(_, open) | Syntax::OpensEntries(open) => {
                 open(draft, statement, line.context);
                 Ok(())
             }
         };
         match set {
-            Ok(()) if !line.idle => self.tell_status(row, statement, context),
+            Ok(()) if !line.idle => self.report_status(row, statement, context),
             Ok(()) => {}
             Err(rejected) => context.problems.add(rejected.position, rejected.problem),
         }
@@ -386,19 +376,18 @@ impl<D> Table<D> {
         let what = if row.usage.starts_with('<') { row.usage } else { "a value" };
         let early = matches!(self.block, "/" | "global_defs");
         match row.bare {
-            Bare::Fine => return true,
+            Bare::Allowed => return true,
             Bare::Error => {
                 context.problems.add(statement.position(), ProblemKind::Incomplete { keyword, what })
             }
-            Bare::Ends => {
+            Bare::Fatal => {
                 context.problems.add(statement.position(), ProblemKind::MissingWord { keyword, what, early })
             }
         }
         false
     }
 
-    //=> report_status
-    fn tell_status(&self, row: &'static Keyword<D>, statement: &Statement, context: &mut Context<'_>) {
+    fn report_status(&self, row: &'static Keyword<D>, statement: &Statement, context: &mut Context<'_>) {
         let keyword = row.name;
         let problem = match row.status {
             Status::Effective => return,
@@ -411,11 +400,11 @@ impl<D> Table<D> {
 
 /// Parses each line of a block as one entry. An invalid entry does not affect the others.
 fn entries<D>(
-    set: fn(&mut D, &mut Line<'_, '_>) -> Set,
+    set: fn(&mut D, &mut Line<'_, '_>) -> LineResult,
     statement: &Statement,
     draft: &mut D,
     line: &mut Line<'_, '_>,
-) -> Set {
+) -> LineResult {
     if let Some(surplus) = statement.words.get(1) {
         let problem =
             ProblemKind::SurplusWord { keyword: statement.keyword().to_owned(), word: surplus.to_string() };
@@ -439,7 +428,7 @@ impl<D> Shapes for Table<D> {
         self.find(keyword).map(Keyword::shape)
     }
 
-    fn are_alike(&self) -> Option<fn(&[Statement]) -> bool> {
-        self.alike
+    fn reuse_test(&self) -> Option<fn(&[Statement]) -> bool> {
+        self.reuse_test
     }
 }

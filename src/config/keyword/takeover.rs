@@ -3,11 +3,11 @@
 use vrrpd_model::config::{HostPort, LeaseStore, StoreLoss};
 
 use super::fence::{self, FENCE};
-use super::line::{Line, Rejected, Set, expected, number};
+use super::line::{Line, LineResult, Rejected, expected, number};
 use super::table::{Keyword, Table};
 use super::vrrp_service::read;
 use crate::context::Context;
-use crate::draft::{Draft, LeaseDraft, Listed, Located, TakeoverDraft};
+use crate::draft::{Draft, LeaseDraft, Located, ServiceEntry, TakeoverDraft};
 use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 use crate::tree::Statement;
@@ -18,9 +18,9 @@ type Row = Keyword<TakeoverDraft>;
 pub(super) static VRRP_TAKEOVER: Table<TakeoverDraft> = Table::new(
     "vrrp_takeover",
     &[
-        Row::entries("services", "{ <vrrp_service>|address ... }", services).first(),
-        Row::words("fail_limit", "<number> <seconds>", fail_limit).bare_is_error().first(),
-        Row::block("lease", &LEASE).first().when_opened(|d, statement, _| {
+        Row::entries("services", "{ <vrrp_service>|address ... }", services).non_repeatable(),
+        Row::words("fail_limit", "<number> <seconds>", fail_limit).bare_is_error().non_repeatable(),
+        Row::block("lease", &LEASE).non_repeatable().when_opened(|d, statement, _| {
             d.lease = Some(Located::new(LeaseDraft::default(), statement.position()));
         }),
         Row::opens("fence", "<node> { ... }", &FENCE, fence::open).bare_is_error(),
@@ -33,12 +33,12 @@ pub(super) static LEASE: Table<TakeoverDraft> = Table::new(
     &[
         Row::words("etcd", "http[s]://<host>:<port> ...", |d, line| {
             // An invalid endpoint is reported here, so do not also report a missing `etcd`.
-            lease(d).knows_store = true;
+            lease(d).has_etcd = true;
             line.arguments().iter().try_for_each(|word| add_endpoint(lease(d), word))
         })
         .bare_is_error(),
         Row::words("on_store_loss", "release|keep|vrrp", |d, line| {
-            lease(d).knows_loss = true;
+            lease(d).has_on_store_loss = true;
             line.at_most(1)?;
             lease(d).on_loss = match &**line.first()? {
                 "release" => StoreLoss::Release,
@@ -49,7 +49,7 @@ pub(super) static LEASE: Table<TakeoverDraft> = Table::new(
             Ok(())
         })
         .bare_is_error()
-        .first(),
+        .non_repeatable(),
         Row::words("ttl", "<seconds>", |d, line| {
             line.at_most(1)?;
             let word = line.first()?;
@@ -57,13 +57,19 @@ pub(super) static LEASE: Table<TakeoverDraft> = Table::new(
             Ok(())
         })
         .bare_is_error()
-        .first(),
-        Row::words("ca_file", "<path>", |d, line| one(&mut lease(d).tls.ca, line)).bare_is_error().first(),
-        Row::words("cert_file", "<path>", |d, line| one(&mut lease(d).tls.certificate, line))
+        .non_repeatable(),
+        Row::words("ca_file", "<path>", |d, line| single_argument(&mut lease(d).tls.ca, line))
             .bare_is_error()
-            .first(),
-        Row::words("key_file", "<path>", |d, line| one(&mut lease(d).tls.key, line)).bare_is_error().first(),
-        Row::words("user", "<name>", |d, line| one(&mut lease(d).user, line)).bare_is_error().first(),
+            .non_repeatable(),
+        Row::words("cert_file", "<path>", |d, line| single_argument(&mut lease(d).tls.certificate, line))
+            .bare_is_error()
+            .non_repeatable(),
+        Row::words("key_file", "<path>", |d, line| single_argument(&mut lease(d).tls.key, line))
+            .bare_is_error()
+            .non_repeatable(),
+        Row::words("user", "<name>", |d, line| single_argument(&mut lease(d).user, line))
+            .bare_is_error()
+            .non_repeatable(),
         Row::words("password_file", "<path>", |d, line| {
             line.at_most(1)?;
             let word = line.first()?;
@@ -71,7 +77,7 @@ pub(super) static LEASE: Table<TakeoverDraft> = Table::new(
             Ok(())
         })
         .bare_is_error()
-        .first(),
+        .non_repeatable(),
     ],
 );
 
@@ -79,15 +85,14 @@ fn lease(draft: &mut TakeoverDraft) -> &mut LeaseDraft {
     &mut draft.lease.get_or_insert_with(|| Located::new(LeaseDraft::default(), draft.name.position)).value
 }
 
-//=> single_argument
-fn one(position: &mut Option<String>, line: &Line<'_, '_>) -> Set {
+fn single_argument(position: &mut Option<String>, line: &Line<'_, '_>) -> LineResult {
     line.at_most(1)?;
     *position = Some(line.first()?.to_string());
     Ok(())
 }
 
 /// Adds one URL of an `etcd` line. Host names are not resolved here, so that reading a configuration never needs DNS.
-fn add_endpoint(lease: &mut LeaseDraft, word: &Word) -> Set {
+fn add_endpoint(lease: &mut LeaseDraft, word: &Word) -> LineResult {
     let invalid = || expected(word, "https://HOST:PORT or http://HOST:PORT, as https://10.0.0.11:2379");
     let (scheme, authority) = word.split_once("://").ok_or_else(invalid)?;
     if !matches!(scheme, "http" | "https") {
@@ -123,9 +128,13 @@ pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Conte
 }
 
 /// Parses a line of `services`, on which each word is one entry.
-fn services(draft: &mut TakeoverDraft, line: &mut Line<'_, '_>) -> Set {
+fn services(draft: &mut TakeoverDraft, line: &mut Line<'_, '_>) -> LineResult {
     for word in line.all() {
-        let listed = if &**word == "address" { Listed::Address } else { Listed::Service(word.to_string()) };
+        let listed = if &**word == "address" {
+            ServiceEntry::Address
+        } else {
+            ServiceEntry::Service(word.to_string())
+        };
         if draft.services.iter().any(|known| known.value == listed) {
             let problem = ProblemKind::ListedTwice { kind: "vrrp_service", name: word.to_string() };
             return Err(Rejected { position: word.position, problem });
@@ -135,13 +144,11 @@ fn services(draft: &mut TakeoverDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn fail_limit(draft: &mut TakeoverDraft, line: &mut Line<'_, '_>) -> Set {
-    //=> MAX_MICROS
-    const LONGEST: i64 = 86_400_000_000;
-    //=> MAX_FAILURES
-    const MOST: i64 = 1_000;
+fn fail_limit(draft: &mut TakeoverDraft, line: &mut Line<'_, '_>) -> LineResult {
+    const MAX_MICROS: i64 = 86_400_000_000;
+    const MAX_FAILURES: i64 = 1_000;
     line.at_most(2)?;
     let [count, seconds] = line.arguments() else { return Err(line.missing("a number and seconds")) };
-    draft.fail_limit = (number(count, 1, MOST)?, line.seconds_of(seconds, 0, 1_000_000, LONGEST)?);
+    draft.fail_limit = (number(count, 1, MAX_FAILURES)?, line.seconds_of(seconds, 0, 1_000_000, MAX_MICROS)?);
     Ok(())
 }

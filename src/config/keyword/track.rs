@@ -5,16 +5,15 @@ use vrrpd_model::config::{TrackInterface, TrackScript, Tracked};
 use vrrpd_model::text::nearest;
 use vrrpd_model::units::{IfName, Weight};
 
-use super::line::{Line, Rejected, Set, expected};
-use super::number::whole;
-use crate::context::KnownScript;
+use super::line::{Line, LineResult, Rejected, expected};
+use super::number::integer;
+use crate::context::TrackDefaults;
 use crate::draft::Located;
 use crate::problem_kind::ProblemKind;
 use crate::text::{Position, Word};
 
 /// Largest weight that does not overflow a priority.
-//=> MAX_WEIGHT
-const MOST: i16 = 253;
+const MAX_WEIGHT: i16 = 253;
 
 /// The options after the name of a tracked object.
 struct Options {
@@ -24,16 +23,16 @@ struct Options {
 }
 
 /// Parses a `track_interface` entry: `IF [weight N [reverse]]`.
-pub(super) fn interface(known: &mut Vec<Located<TrackInterface>>, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn interface(known: &mut Vec<Located<TrackInterface>>, line: &mut Line<'_, '_>) -> LineResult {
     let first = line.all().first().ok_or_else(|| line.missing("an interface"))?;
     let name =
         IfName::new(first).ok_or_else(|| expected(first, "an interface name of 1 to 15 characters"))?;
     line.context.check_interface(&name, first.position);
     if let Some(known) = known.iter().find(|known| known.value.name == name) {
-        twice("interface", first, Some(known.position), line);
+        report_listed_twice("interface", first, Some(known.position), line);
         return Ok(());
     }
-    let options = options(line, &["reverse"], MOST)?;
+    let options = options(line, &["reverse"], MAX_WEIGHT)?;
     let weight = options.weight.unwrap_or_default();
     let reverse = options.reverse.unwrap_or(false);
     known.push(Located::new(TrackInterface { name, weight, reverse }, first.position));
@@ -42,14 +41,14 @@ pub(super) fn interface(known: &mut Vec<Located<TrackInterface>>, line: &mut Lin
 
 /// Parses a `track_script` entry: `SCRIPT [weight N [reverse|noreverse]]`. The script must already be
 /// defined.
-pub(super) fn script(known: &mut Vec<Located<TrackScript>>, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn script(known: &mut Vec<Located<TrackScript>>, line: &mut Line<'_, '_>) -> LineResult {
     let first = line.all().first().ok_or_else(|| line.missing("a script"))?;
     let script = defined("vrrp_script", first, &line.context.scripts)?;
     if let Some(known) = known.iter().find(|known| known.value.name == **first) {
-        twice("script", first, Some(known.position), line);
+        report_listed_twice("script", first, Some(known.position), line);
         return Ok(());
     }
-    let options = options(line, &["reverse", "noreverse"], MOST)?;
+    let options = options(line, &["reverse", "noreverse"], MAX_WEIGHT)?;
     let name = first.to_string();
     let weight = options.weight.unwrap_or(script.weight);
     let reverse = options.reverse.unwrap_or(script.reverse);
@@ -58,41 +57,41 @@ pub(super) fn script(known: &mut Vec<Located<TrackScript>>, line: &mut Line<'_, 
 }
 
 /// Parses a `track_file` entry: `FILE [weight N [reverse|noreverse]]`. The file must already be defined.
-pub(super) fn file(known: &mut Vec<Located<Tracked>>, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn file(known: &mut Vec<Located<Tracked>>, line: &mut Line<'_, '_>) -> LineResult {
     let first = line.all().first().ok_or_else(|| line.missing("a file"))?;
     let file = defined("track_file", first, &line.context.defined.files)?;
-    other(known, "file", first, file, MOST + 1, line)
+    other(known, "file", first, file, MAX_WEIGHT + 1, line)
 }
 
 /// Parses a `track_process` entry: `PROCESS [weight N [reverse|noreverse]]`. The process must already be
 /// defined.
-pub(super) fn process(known: &mut Vec<Located<Tracked>>, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn process(known: &mut Vec<Located<Tracked>>, line: &mut Line<'_, '_>) -> LineResult {
     let first = line.all().first().ok_or_else(|| line.missing("a process"))?;
     let process = defined("vrrp_track_process", first, &line.context.defined.processes)?;
-    other(known, "process", first, process, MOST + 1, line)
+    other(known, "process", first, process, MAX_WEIGHT + 1, line)
 }
 
 /// Parses a `track_bfd` entry: `BFD [weight N [reverse|noreverse]]`. The session must already be defined.
-pub(super) fn bfd(known: &mut Vec<Located<Tracked>>, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn bfd(known: &mut Vec<Located<Tracked>>, line: &mut Line<'_, '_>) -> LineResult {
     let first = line.all().first().ok_or_else(|| line.missing("a bfd_instance"))?;
     let all = &line.context.defined.bfd_instances;
     let Some(bfd) = all.get(&**first).filter(|bfd| bfd.for_vrrp) else {
         let ours = all.iter().filter(|(_, bfd)| bfd.for_vrrp).map(|(name, _)| name.as_str());
         return Err(undefined("bfd_instance", first, ours));
     };
-    other(known, "bfd_instance", first, bfd.weight, MOST, line)
+    other(known, "bfd_instance", first, bfd.weight, MAX_WEIGHT, line)
 }
 
 fn other(
     known: &mut Vec<Located<Tracked>>,
     kind: &'static str,
     first: &Word,
-    defined: KnownScript,
+    defined: TrackDefaults,
     max: i16,
     line: &mut Line<'_, '_>,
-) -> Set {
+) -> LineResult {
     if let Some(known) = known.iter().find(|known| known.value.name == **first) {
-        twice(kind, first, Some(known.position), line);
+        report_listed_twice(kind, first, Some(known.position), line);
         return Ok(());
     }
     let options = options(line, &["reverse", "noreverse"], max)?;
@@ -106,8 +105,8 @@ fn other(
 fn defined(
     kind: &'static str,
     name: &Word,
-    known: &FxHashMap<String, KnownScript>,
-) -> Result<KnownScript, Rejected> {
+    known: &FxHashMap<String, TrackDefaults>,
+) -> Result<TrackDefaults, Rejected> {
     known.get(&**name).copied().ok_or_else(|| undefined(kind, name, known.keys().map(String::as_str)))
 }
 
@@ -118,8 +117,12 @@ fn undefined<'n>(kind: &'static str, name: &Word, known: impl Iterator<Item = &'
 }
 
 /// Reports a duplicate entry, with the position of the first one if it is known.
-//=> report_listed_twice
-pub(super) fn twice(kind: &'static str, word: &Word, first: Option<Position>, line: &mut Line<'_, '_>) {
+pub(super) fn report_listed_twice(
+    kind: &'static str,
+    word: &Word,
+    first: Option<Position>,
+    line: &mut Line<'_, '_>,
+) {
     let problem = ProblemKind::ListedTwice { kind, name: word.to_string() };
     line.context.problems.add_related(word.position, problem, first.map(|first| (first, "this one counts")));
 }
@@ -148,9 +151,9 @@ fn options(line: &mut Line<'_, '_>, senses: &[&str], max: i16) -> Result<Options
 /// otherwise reduced to 253 with a warning.
 fn weight(word: &Word, max: i16, line: &mut Line<'_, '_>) -> Option<Weight> {
     let tolerates_254 = line.keyword != "track_bfd";
-    let highest = if tolerates_254 { MOST + 1 } else { MOST };
+    let highest = if tolerates_254 { MAX_WEIGHT + 1 } else { MAX_WEIGHT };
     let value =
-        whole(word).and_then(|value| i16::try_from(value).ok()).filter(|value| value.abs() <= highest);
+        integer(word).and_then(|value| i16::try_from(value).ok()).filter(|value| value.abs() <= highest);
     let Some(value) = value else {
         line.reject(expected(word, "a weight of -253 to 253"));
         return None;

@@ -7,33 +7,31 @@ use vrrpd_model::config::{InitialContent, TrackFile};
 use vrrpd_model::units::Weight;
 use vrrpd_model::units::any_bytes::{path_of, text_of};
 
-use super::line::{Line, Set, expected};
-use super::number::whole;
+use super::line::{Line, LineResult, expected};
+use super::number::integer;
 use super::table::{Keyword, Table};
-use crate::context::{Context, KnownScript};
+use crate::context::{Context, TrackDefaults};
 use crate::problem_kind::ProblemKind;
 use crate::text::{Position, Word};
 
 type Row = Keyword<FileDraft>;
 
 /// Maximum weight, and the largest useful number in a tracked file.
-//=> MAX_WEIGHT
-const MOST: i64 = 254;
+const MAX_WEIGHT: i64 = 254;
 
 /// The keywords of the `track_file` block.
 pub(super) static TRACK_FILE: Table<FileDraft> = Table::new(
     "track_file",
     &[
-        Row::words("file", "<path>", file).bare_is_error().first(),
-        Row::words("weight", "<-254..254> [reverse]", |d, l| weight(&mut d.weight, DEFAULT, l))
+        Row::words("file", "<path>", file).bare_is_error().non_repeatable(),
+        Row::words("weight", "<-254..254> [reverse]", |d, l| weight(&mut d.weight, DEFAULT_WEIGHT, l))
             .bare_is_error(),
-        Row::words("init_file", "[<number>] [overwrite]", init_file).bare_is_fine(),
+        Row::words("init_file", "[<number>] [overwrite]", init_file).bare_is_allowed(),
     ],
 );
 
 /// Default weight of a tracked file.
-//=> DEFAULT_WEIGHT
-const DEFAULT: i64 = 1;
+const DEFAULT_WEIGHT: i64 = 1;
 
 /// A `track_file` block that is being parsed.
 #[derive(Debug, Default)]
@@ -51,10 +49,10 @@ pub(super) struct WeightDraft {
 }
 
 impl WeightDraft {
-    pub(super) fn finish(&self, default: i64) -> KnownScript {
-        let value = self.value.unwrap_or(default).clamp(-MOST, MOST);
+    pub(super) fn finish(&self, default: i64) -> TrackDefaults {
+        let value = self.value.unwrap_or(default).clamp(-MAX_WEIGHT, MAX_WEIGHT);
         let weight = i16::try_from(value).ok().and_then(Weight::new).unwrap_or_default();
-        KnownScript { weight, reverse: self.reverse }
+        TrackDefaults { weight, reverse: self.reverse }
     }
 }
 
@@ -65,7 +63,7 @@ impl FileDraft {
         self,
         name: &str,
         context: &Context<'_>,
-    ) -> Result<(TrackFile, KnownScript), (Option<Position>, String)> {
+    ) -> Result<(TrackFile, TrackDefaults), (Option<Position>, String)> {
         let Some((path, position)) = self.path else {
             return Err((None, "has no `file` and is left out".to_owned()));
         };
@@ -82,8 +80,8 @@ impl FileDraft {
                 let whole = std::path::absolute(path_of(&path)).ok().filter(|_| context.host.is_real());
                 let whole = whole.map(|path| text_of(path.into_os_string().into_vec()));
                 let path = whole.unwrap_or_else(|| path.clone());
-                let known = self.weight.finish(DEFAULT);
-                let KnownScript { weight, reverse } = known;
+                let known = self.weight.finish(DEFAULT_WEIGHT);
+                let TrackDefaults { weight, reverse } = known;
                 let file = TrackFile { name: name.to_owned(), weight, reverse, path, initial: self.initial };
                 Ok((file, known))
             }
@@ -95,14 +93,14 @@ impl FileDraft {
     }
 }
 
-fn file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> Set {
+fn file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     draft.path = Some((word.to_string(), word.position));
     Ok(())
 }
 
 /// Parses `weight N [reverse]`. Repeating it is an error unless the earlier value was the default.
-pub(super) fn weight(weight: &mut WeightDraft, default: i64, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn weight(weight: &mut WeightDraft, default: i64, line: &mut Line<'_, '_>) -> LineResult {
     if weight.value.is_some_and(|value| value != default) {
         let problem = ProblemKind::Repeated { keyword: "weight".to_owned() };
         return Err(super::line::Rejected { position: line.position(), problem });
@@ -120,19 +118,19 @@ pub(super) fn weight(weight: &mut WeightDraft, default: i64, line: &mut Line<'_,
 }
 
 fn checked(word: &Word) -> Result<i64, super::line::Rejected> {
-    super::line::number(word, -MOST, MOST)
+    super::line::number(word, -MAX_WEIGHT, MAX_WEIGHT)
 }
 
 /// Parses `init_file`. Each argument is a number or `overwrite`.
-fn init_file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> Set {
+fn init_file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> LineResult {
     let overwrite = line.arguments().iter().any(|word| &**word == "overwrite");
     let mut initial = InitialContent { value: 0, overwrite };
     for word in line.arguments().iter().filter(|word| &***word != "overwrite") {
-        let Some(value) = whole(word).and_then(|value| i32::try_from(value).ok()) else {
+        let Some(value) = integer(word).and_then(|value| i32::try_from(value).ok()) else {
             return Err(expected(word, "a number or overwrite"));
         };
         initial.value = value;
-        if i64::from(value).abs() > MOST {
+        if i64::from(value).abs() > MAX_WEIGHT {
             line.adjusted(word.position, format!("is {value}, beyond what moves a priority"));
         }
     }

@@ -2,7 +2,7 @@
 
 use vrrpd_model::text::nearest;
 
-use super::line::{Line, Rejected, Set};
+use super::line::{Line, LineResult, Rejected};
 use super::table::{Keyword, Table};
 use crate::context::Context;
 use crate::draft::{Located, MembersDraft};
@@ -15,18 +15,19 @@ type Row = Keyword<MembersDraft>;
 /// The keywords of the `track_group` block.
 pub(super) static TRACK_GROUP: Table<MembersDraft> = Table::new(
     "track_group",
-    &[Row::entries("group", "{ <vrrp_instance> ... }", members).first().when_opened(members_wanted)],
+    &[Row::entries("group", "{ <vrrp_instance> ... }", members)
+        .non_repeatable()
+        .when_opened(warn_if_no_members)],
 );
 
 /// Parses a line of `group`, which may have any number of instance names.
-pub(super) fn members(draft: &mut MembersDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn members(draft: &mut MembersDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.names.extend(line.all().iter().map(|word| Located::new(word.to_string(), word.position)));
     Ok(())
 }
 
 /// Warns about an empty `group` block.
-//=> warn_if_no_members
-pub(super) fn members_wanted<D>(_: &mut D, statement: &Statement, context: &mut Context<'_>) {
+pub(super) fn warn_if_no_members<D>(_: &mut D, statement: &Statement, context: &mut Context<'_>) {
     if statement.block.as_ref().is_none_or(|block| block.statements.is_empty()) {
         let (keyword, what) = ("group", "is empty".to_owned());
         context.problems.add(statement.position(), ProblemKind::Doubtful { keyword, what });
@@ -34,7 +35,7 @@ pub(super) fn members_wanted<D>(_: &mut D, statement: &Statement, context: &mut 
 }
 
 /// Rejects the name of a track group that is not yet defined.
-pub(super) fn defined(name: &Word, line: &Line<'_, '_>) -> Set {
+pub(super) fn defined(name: &Word, line: &Line<'_, '_>) -> LineResult {
     let known = &line.context.defined.track_groups;
     if known.contains_key(&**name) {
         return Ok(());

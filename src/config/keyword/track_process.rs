@@ -4,28 +4,26 @@ use std::time::Duration;
 
 use vrrpd_model::config::{ParameterMatch, TrackProcess};
 
-use super::line::{Line, Rejected, Set, expected, number};
+use super::line::{Line, LineResult, Rejected, expected, number};
 use super::table::{Keyword, Table};
 use super::track_file::{WeightDraft, weight};
-use crate::context::KnownScript;
+use crate::context::TrackDefaults;
 use crate::text::Word;
 
 type Row = Keyword<ProcessDraft>;
 
 /// Maximum of `quorum` and `quorum_max`.
-//=> MAX_QUORUM
-const MOST: i64 = 65_535;
+const MAX_QUORUM: i64 = 65_535;
 /// Default weight of a tracked process.
-//=> DEFAULT_WEIGHT
-const DEFAULT: i64 = 0;
+const DEFAULT_WEIGHT: i64 = 0;
 
 /// The keywords of the `vrrp_track_process` block.
 pub(super) static VRRP_TRACK_PROCESS: Table<ProcessDraft> = Table::new(
     "vrrp_track_process",
     &[
-        Row::words("process", "<program> [<parameter> ...]", process).first(),
-        Row::words("param_match", "[initial|partial]", param_match).bare_is_fine(),
-        Row::words("weight", "<-254..254> [reverse]", |d, l| weight(&mut d.weight, DEFAULT, l))
+        Row::words("process", "<program> [<parameter> ...]", process).non_repeatable(),
+        Row::words("param_match", "[initial|partial]", param_match).bare_is_allowed(),
+        Row::words("weight", "<-254..254> [reverse]", |d, l| weight(&mut d.weight, DEFAULT_WEIGHT, l))
             .bare_is_error(),
         Row::words("quorum", "<1-65535>", quorum),
         Row::words("quorum_max", "<0-65535>", quorum_max),
@@ -58,24 +56,22 @@ pub(super) struct ProcessDraft {
     fork_delay: Duration,
     weight: WeightDraft,
     /// `quorum`; default 1.
-    //=> quorum
-    least: Option<i64>,
+    quorum: Option<i64>,
     /// `quorum_max`; default no limit.
-    //=> quorum_max
-    most: Option<i64>,
+    quorum_max: Option<i64>,
 }
 
 impl ProcessDraft {
     /// Returns the block and the defaults for entries that track it, or `None` if `process` is missing.
-    pub(super) fn finish(self, name: &str) -> Option<(TrackProcess, KnownScript)> {
-        let known = self.weight.finish(DEFAULT);
+    pub(super) fn finish(self, name: &str) -> Option<(TrackProcess, TrackDefaults)> {
+        let known = self.weight.finish(DEFAULT_WEIGHT);
         let mut words = self.command.into_iter();
         let process = words.next()?;
         let parameters: Vec<String> = words.collect();
         let exact = (!parameters.is_empty()).then_some(ParameterMatch::Exact);
         let parameter_match = self.parameter_match.or(exact);
         let count = |number: i64| u32::try_from(number).unwrap_or(u32::MAX);
-        let none_may_run = self.most == Some(0);
+        let none_may_run = self.quorum_max == Some(0);
         let block = TrackProcess {
             name: name.to_owned(),
             weight: known.weight,
@@ -84,8 +80,8 @@ impl ProcessDraft {
             parameters,
             parameter_match,
             full_command: self.full_command || parameter_match.is_some(),
-            quorum: if none_may_run { 0 } else { count(self.least.unwrap_or(1)) },
-            quorum_max: self.most.map(count),
+            quorum: if none_may_run { 0 } else { count(self.quorum.unwrap_or(1)) },
+            quorum_max: self.quorum_max.map(count),
             terminate_delay: self.terminate_delay,
             fork_delay: self.fork_delay,
         };
@@ -93,13 +89,13 @@ impl ProcessDraft {
     }
 }
 
-fn process(draft: &mut ProcessDraft, line: &mut Line<'_, '_>) -> Set {
+fn process(draft: &mut ProcessDraft, line: &mut Line<'_, '_>) -> LineResult {
     line.first()?;
     draft.command = line.arguments().iter().map(|word| word.to_string()).collect();
     Ok(())
 }
 
-fn param_match(draft: &mut ProcessDraft, line: &mut Line<'_, '_>) -> Set {
+fn param_match(draft: &mut ProcessDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.parameter_match = Some(match line.arguments().first() {
         None => ParameterMatch::Exact,
         Some(word) if &**word == "initial" => ParameterMatch::Initial,
@@ -109,25 +105,25 @@ fn param_match(draft: &mut ProcessDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn quorum(draft: &mut ProcessDraft, line: &mut Line<'_, '_>) -> Set {
+fn quorum(draft: &mut ProcessDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
-    let least = number(word, 1, MOST)?;
-    fits(least, draft.most, word)?;
-    draft.least = Some(least);
+    let least = number(word, 1, MAX_QUORUM)?;
+    fits(least, draft.quorum_max, word)?;
+    draft.quorum = Some(least);
     Ok(())
 }
 
-fn quorum_max(draft: &mut ProcessDraft, line: &mut Line<'_, '_>) -> Set {
+fn quorum_max(draft: &mut ProcessDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
-    let most = number(word, 0, MOST)?;
-    fits(draft.least.unwrap_or(1), Some(most), word)?;
-    draft.most = Some(most);
+    let most = number(word, 0, MAX_QUORUM)?;
+    fits(draft.quorum.unwrap_or(1), Some(most), word)?;
+    draft.quorum_max = Some(most);
     Ok(())
 }
 
 /// Checks that `quorum` does not exceed `quorum_max`. `quorum_max 0` with a quorum of 1 is allowed, and means
 /// that none may run.
-fn fits(least: i64, most: Option<i64>, word: &Word) -> Set {
+fn fits(least: i64, most: Option<i64>, word: &Word) -> LineResult {
     match most {
         Some(most) if least > most && (least, most) != (1, 0) => {
             Err(expected(word, "a `quorum` that is not above `quorum_max`"))

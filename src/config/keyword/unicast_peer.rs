@@ -3,12 +3,12 @@
 use vrrpd_model::config::UnicastPeer;
 use vrrpd_model::units::Family;
 
-use super::line::{Line, Rejected, Set, expected, number, plain_address};
+use super::line::{Line, LineResult, Rejected, expected, number, plain_address};
 use crate::draft::InstanceDraft;
 use crate::problem_kind::ProblemKind;
 
 /// Parses `ADDR [min_ttl N] [max_ttl N]`.
-pub(super) fn peer(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn peer(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let words = line.all();
     let first = words.first().ok_or_else(|| line.missing("an address"))?;
     let address = plain_address(first)?;
@@ -31,7 +31,7 @@ pub(super) fn peer(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn options(peer: &mut UnicastPeer, draft: &mut InstanceDraft, line: &Line<'_, '_>) -> Set {
+fn options(peer: &mut UnicastPeer, draft: &mut InstanceDraft, line: &Line<'_, '_>) -> LineResult {
     for pair in line.arguments().chunks(2) {
         let Some(name) = pair.first() else { continue };
         let limit = match &**name {

@@ -7,14 +7,14 @@ use vrrpd_model::config::{ExtraAnnouncements, IpvlanMode, Prefix};
 use vrrpd_model::units::IfName;
 
 use super::iproute::{GROUPS, named};
-use super::line::{Line, Rejected, Set, expected, number};
+use super::line::{Line, LineResult, Rejected, expected, number};
 use super::words::Words;
 use crate::draft::{InstanceDraft, Located};
 use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 
 /// Parses `use_vmac [[name] IFNAME] [MAC] [group GROUP] [netlink_notify_msg]`.
-pub(super) fn use_vmac(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn use_vmac(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.vmac = Some(line.position());
     let (mut name, mut mac) = (false, false);
     let mut words = Words::new(line.arguments());
@@ -22,22 +22,22 @@ pub(super) fn use_vmac(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Se
         match &**word {
             // Not needed: the kernel sends notifications for both the VMAC and its parent.
             "netlink_notify_msg" => {}
-            "group" => draft.own_words().group = Some(named(words.value(word)?, &GROUPS, line)?),
-            "name" => draft.own_words().name = Some(interface(words.value(word)?, &mut name, line)?),
+            "group" => draft.own_options().group = Some(named(words.value(word)?, &GROUPS, line)?),
+            "name" => draft.own_options().name = Some(interface(words.value(word)?, &mut name, line)?),
             text if text.contains(':') => {
                 once(word, &mut mac)?;
-                draft.own_words().mac =
+                draft.own_options().mac =
                     Some(bytes(text).ok_or_else(|| expected(word, "a unicast Ethernet address"))?);
                 draft.vmac_mac = Some(word.position);
             }
-            _ => draft.own_words().name = Some(interface(word, &mut name, line)?),
+            _ => draft.own_options().name = Some(interface(word, &mut name, line)?),
         }
     }
     Ok(())
 }
 
 /// Parses `use_ipvlan [[name] IFNAME] [ADDR[/MASK]] [group GROUP] [bridge|private|vepa]`.
-pub(super) fn use_ipvlan(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn use_ipvlan(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.vmac = Some(line.position());
     draft.ipvlan = Some(Located::new(false, line.position()));
     let (mut name, mut mode, mut address) = (false, false, false);
@@ -47,23 +47,23 @@ pub(super) fn use_ipvlan(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> 
             ("bridge", _) => once(word, &mut mode)?,
             ("private", _) => {
                 once(word, &mut mode)?;
-                draft.own_words().mode = IpvlanMode::Private;
+                draft.own_options().mode = IpvlanMode::Private;
             }
             ("vepa", _) => {
                 once(word, &mut mode)?;
-                draft.own_words().mode = IpvlanMode::Vepa;
+                draft.own_options().mode = IpvlanMode::Vepa;
             }
-            ("group", _) => draft.own_words().group = Some(named(words.value(word)?, &GROUPS, line)?),
-            ("name", _) => draft.own_words().name = Some(interface(words.value(word)?, &mut name, line)?),
+            ("group", _) => draft.own_options().group = Some(named(words.value(word)?, &GROUPS, line)?),
+            ("name", _) => draft.own_options().name = Some(interface(words.value(word)?, &mut name, line)?),
             (_, Some(prefix)) => {
                 once(word, &mut address)?;
                 if !draft.accepts(prefix.family()) {
                     return Err(expected(word, "an address of the instance's family"));
                 }
-                draft.own_words().address = Some(prefix);
+                draft.own_options().address = Some(prefix);
                 draft.ipvlan = Some(Located::new(true, line.position()));
             }
-            (_, None) => draft.own_words().name = Some(interface(word, &mut name, line)?),
+            (_, None) => draft.own_options().name = Some(interface(word, &mut name, line)?),
         }
     }
     Ok(())
@@ -89,7 +89,7 @@ fn prefix(word: &str) -> Option<Prefix> {
     }
 }
 
-fn once(word: &Word, seen: &mut bool) -> Set {
+fn once(word: &Word, seen: &mut bool) -> LineResult {
     if std::mem::replace(seen, true) {
         return Err(Rejected {
             position: word.position,

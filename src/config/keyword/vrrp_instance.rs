@@ -7,7 +7,7 @@ use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_model::units::{Family, IfName, Priority, Version, Vrid};
 
 use super::auth_hmac::AUTH_HMAC;
-use super::line::{Line, Set, expected, number, plain_address};
+use super::line::{Line, LineResult, expected, number, plain_address};
 use super::table::{Keyword, Table};
 use super::{address, route, rule, track, unicast_peer, vmac};
 use crate::draft::{AuthType, HmacDraft, InstanceDraft, Located};
@@ -17,8 +17,7 @@ type Row = Keyword<InstanceDraft>;
 
 const U32: i64 = 4_294_967_295;
 /// Maximum announcement delay in seconds.
-//=> MAX_DELAY_SECS
-const LONG: i64 = 4294;
+const MAX_DELAY_SECS: i64 = 4294;
 
 /// The keywords of the `vrrp_instance` block.
 pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
@@ -41,7 +40,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             Ok(())
         }),
         Row::words("version", "2|3", version),
-        Row::words("native_ipv6", "", native_ipv6).bare_is_fine(),
+        Row::words("native_ipv6", "", native_ipv6).bare_is_allowed(),
         Row::words("advert_int", "<seconds>", |d, l| {
             let interval = l.seconds(6, 10_000, 255_000_000)?;
             d.advert_int = Some(Located::new(interval, l.position()));
@@ -56,7 +55,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             d.nopreempt = Some(l.position());
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         Row::words("preempt_delay", "<seconds>", |d, l| {
             d.preempt_delay = None;
             let delay = l.seconds(6, 0, 1_000_000_000)?;
@@ -69,15 +68,15 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             d.owner_ignore_adverts = Some(Located::new(l.boolean()?, l.position()));
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         // Even "no" enables this, because keepalived only checks the argument's syntax.
         Row::words("skip_check_adv_addr", "[<bool>]", |d, l| {
             l.boolean()?;
             d.skip_check_adv_addr = true;
             Ok(())
         })
-        .bare_is_fine(),
-        Row::words("timer_expired_backup", "[<1-254>]", |d, l| timer_expired(d, l)).bare_is_fine(),
+        .bare_is_allowed(),
+        Row::words("timer_expired_backup", "[<1-254>]", |d, l| timer_expired(d, l)).bare_is_allowed(),
         Row::words("thread_timer_expired", "[<1-254>]", |d, l| {
             let what = "write `timer_expired_backup`";
             l.report(l.position(), ProblemKind::Deprecated { keyword: "thread_timer_expired", what });
@@ -89,7 +88,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             d.strict = Some(Located::new(value, l.position()));
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         // Where adverts come from and go to.
         Row::words("mcast_src_ip", "<address>", source),
         Row::words("unicast_src_ip", "<address>", |d, l| {
@@ -112,14 +111,14 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             d.unicast_fault_no_peer = true;
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         Row::words("check_unicast_src", "", |d, l| {
             d.unicast.get_or_insert(l.position());
             d.check_unicast_src = true;
             Ok(())
         })
-        .bare_is_fine(),
-        Row::words("old_unicast_checksum", "[never]", old_unicast_checksum).bare_is_fine(),
+        .bare_is_allowed(),
+        Row::words("old_unicast_checksum", "[never]", old_unicast_checksum).bare_is_allowed(),
         Row::boolean("v3_checksum_as_v2", |d, yes| d.v3_checksum_as_v2 = Some(yes)),
         Row::words("kernel_rx_buf_size", "<bytes>", |d, l| {
             l.at_most(1)?;
@@ -138,32 +137,32 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             d.no_virtual_ipaddress = Some(l.position());
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         Row::words("promote_secondaries", "", |d, l| {
             d.promote_secondaries = Some(l.position());
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         Row::entries(
             "virtual_routes",
             "{ <prefix> [via <address>] [dev <interface>] ... }",
             route::virtual_route,
         ),
         Row::entries("virtual_rules", "{ [from <prefix>] [table <table>] ... }", rule::virtual_rule),
-        Row::words("accept", "", |d, l| accept(d, l, true)).bare_is_fine(),
-        Row::words("no_accept", "", |d, l| accept(d, l, false)).bare_is_fine(),
+        Row::words("accept", "", |d, l| accept(d, l, true)).bare_is_allowed(),
+        Row::words("no_accept", "", |d, l| accept(d, l, false)).bare_is_allowed(),
         // VMAC, ipvlan and VRF.
-        Row::words("use_vmac", "[[name] <interface>] [<mac>] ...", vmac::use_vmac).bare_is_fine(),
+        Row::words("use_vmac", "[[name] <interface>] [<mac>] ...", vmac::use_vmac).bare_is_allowed(),
         Row::flag("use_vmac_addr", |d| d.use_vmac_addr = true),
         Row::words("vmac_xmit_base", "", |d, l| {
             d.vmac_xmit_base = Some(l.position());
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         Row::words("use_ipvlan", "[[name] <interface>] [<address>] ...", vmac::use_ipvlan)
-            .bare_is_fine()
-            .first(),
-        Row::words("vrf", "<interface>", vrf).first(),
+            .bare_is_allowed()
+            .non_repeatable(),
+        Row::words("vrf", "<interface>", vrf).non_repeatable(),
         // Tracking.
         Row::flag("dont_track_primary", |d| d.dont_track_primary = true),
         Row::entries("track_interface", "{ <interface> [weight <n> [reverse]] ... }", |d, l| {
@@ -187,7 +186,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             l.report(l.position(), ProblemKind::Deprecated { keyword: "linkbeat_use_polling", what });
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         // Notification.
         Row::script("notify", |d, script| d.notify.every = script),
         Row::script("notify_master", |d, script| d.notify.master = script),
@@ -198,7 +197,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             d.notify.reports_deleted = true;
             d.notify.deleted = script;
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         Row::script("notify_master_rx_lower_pri", |d, script| d.notify.master_rx_lower_pri = script),
         // A vrrpd extension, as in `global_defs`.
         Row::script("notify_alert", |d, script| d.notify.alert = script),
@@ -206,7 +205,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         Row::boolean("notify_priority_changes", |d, yes| d.notify.priority_changes = Some(yes)),
         // Announcements.
         Row::words("garp_master_delay", "<seconds>", |d, l| {
-            d.garp.delay = Some(l.number(0, LONG)?);
+            d.garp.delay = Some(l.number(0, MAX_DELAY_SECS)?);
             Ok(())
         }),
         Row::words("garp_master_repeat", "<number>", |d, l| {
@@ -223,7 +222,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             Ok(())
         }),
         Row::words("garp_lower_prio_delay", "<seconds>", |d, l| {
-            d.garp.lower_prio_delay = Some(l.number(0, LONG)?);
+            d.garp.lower_prio_delay = Some(l.number(0, MAX_DELAY_SECS)?);
             Ok(())
         }),
         Row::words("garp_lower_prio_repeat", "<number>", |d, l| {
@@ -246,7 +245,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             d.sync_interface = name.map(|name| Box::new(Located::new(name, l.position())));
             Ok(())
         })
-        .first(),
+        .non_repeatable(),
     ],
 );
 
@@ -256,12 +255,12 @@ pub(super) static AUTHENTICATION: Table<InstanceDraft> = Table::new(
     &[Row::words("auth_type", "PASS|AH", auth_type), Row::words("auth_pass", "<1-8 characters>", auth_pass)],
 );
 
-fn accept(draft: &mut InstanceDraft, line: &mut Line<'_, '_>, accepts: bool) -> Set {
+fn accept(draft: &mut InstanceDraft, line: &mut Line<'_, '_>, accepts: bool) -> LineResult {
     draft.accept = Some(Located::new(accepts, line.position()));
     Ok(())
 }
 
-fn interface(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+fn interface(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let name = IfName::new(word).ok_or_else(|| expected(word, "an interface name of 1 to 15 characters"))?;
     line.context.check_interface(&name, word.position);
@@ -272,7 +271,7 @@ fn interface(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn state(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+fn state(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let master = draft.state.as_ref().is_some_and(|state| state.value == InitialState::Master);
     match &**word {
@@ -288,7 +287,7 @@ fn state(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn version(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+fn version(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let version = if line.number::<u8>(2, 3)? == 2 { Version::V2 } else { Version::V3 };
     let implied = (draft.family == Some(Family::V6)).then_some(Version::V3);
@@ -305,26 +304,25 @@ fn version(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn native_ipv6(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+fn native_ipv6(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     if !draft.accepts(Family::V6) {
         line.adjusted(line.position(), "comes after IPv4 addresses and is left out");
     }
     Ok(())
 }
 
-fn timer_expired(draft: &mut InstanceDraft, line: &Line<'_, '_>) -> Set {
-    //=> MAX_BACKUP_PRIORITY
-    const BEST_BUT_THE_OWNER: u8 = 254;
+fn timer_expired(draft: &mut InstanceDraft, line: &Line<'_, '_>) -> LineResult {
+    const MAX_BACKUP_PRIORITY: u8 = 254;
     let position = line.position();
     let best = match line.arguments().first() {
-        Some(word) => number(word, 1, i64::from(BEST_BUT_THE_OWNER))?,
-        None => BEST_BUT_THE_OWNER,
+        Some(word) => number(word, 1, i64::from(MAX_BACKUP_PRIORITY))?,
+        None => MAX_BACKUP_PRIORITY,
     };
     draft.timer_expired_backup = Priority::new(best).map(|best| Located::new(best, position));
     Ok(())
 }
 
-fn source(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+fn source(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let source = plain_address(word)?;
     if !draft.accepts(Family::of(source)) {
@@ -334,7 +332,7 @@ fn source(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn mcast_dst_ip(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+fn mcast_dst_ip(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let group = plain_address(word)?;
     let link_local = |group: Ipv6Addr| group.is_multicast() && group.segments()[0] & 0xf == 2;
@@ -352,7 +350,7 @@ fn mcast_dst_ip(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn old_unicast_checksum(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+fn old_unicast_checksum(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.unicast.get_or_insert(line.position());
     match line.arguments().first() {
         Some(word) if &**word == "never" => draft.old_unicast_checksum = Some(false),
@@ -362,7 +360,7 @@ fn old_unicast_checksum(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> S
     Ok(())
 }
 
-fn vrf(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+fn vrf(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let name = line.interface(word)?;
     if line.context.host.link(&name).is_some_and(|link| link.loopback) {
@@ -377,12 +375,12 @@ fn vrf(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn extra_interval(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+fn extra_interval(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.garp.extra = Some(vmac::extra(line, 0)?);
     Ok(())
 }
 
-fn auth_type(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+fn auth_type(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let kind = match &**word {
         "PASS" => AuthType::Pass,
@@ -393,7 +391,7 @@ fn auth_type(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn auth_pass(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
+fn auth_pass(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     const MAX_LEN: usize = 8;
     let word = line.first()?;
     let secret = bytes_of(word);

@@ -6,8 +6,8 @@ use std::time::Duration;
 use vrrpd_model::config::{Account, Command, Test, VrrpScript};
 use vrrpd_model::units::Weight;
 
-use super::line::{Line, Rejected, Set, expected};
-use super::number::whole;
+use super::line::{Line, LineResult, Rejected, expected};
+use super::number::integer;
 use super::script::{Lexed, command};
 use super::table::{Keyword, Table};
 use crate::problem_kind::ProblemKind;
@@ -17,17 +17,15 @@ use crate::text::{Position, Word};
 type Row = Keyword<ScriptDraft>;
 
 /// Largest weight that does not overflow a priority.
-//=> MAX_WEIGHT
-const MOST_WEIGHT: i64 = 253;
+const MAX_WEIGHT: i64 = 253;
 /// Maximum `interval` and `timeout` in microseconds.
-//=> MAX_MICROS
-const LONGEST: i64 = 4_294_000_000;
+const MAX_MICROS: i64 = 4_294_000_000;
 
 /// The keywords of the `vrrp_script` block.
 pub(super) static VRRP_SCRIPT: Table<ScriptDraft> = Table::new(
     "vrrp_script",
     &[
-        Row::words("script", "<command>", script).bare_is_fine(),
+        Row::words("script", "<command>", script).bare_is_allowed(),
         Row::words("interval", "<seconds>", |d, l| {
             d.interval = Some(period(l)?);
             Ok(())
@@ -121,7 +119,7 @@ impl ScriptDraft {
 }
 
 /// Parses `script`. The command is one word, so unquoted arguments are dropped.
-fn script(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> Set {
+fn script(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> LineResult {
     let rest = line.rest();
     let Lexed::Words(made) = command(rest) else {
         return Err(expected(rest, "a script with its quotes closed"));
@@ -147,12 +145,11 @@ fn script(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> Set {
 }
 
 fn period(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
-    //=> FALLBACK
-    const LEAST: Duration = Duration::from_secs(1);
-    let period = line.seconds(3, 0, LONGEST)?;
+    const FALLBACK: Duration = Duration::from_secs(1);
+    let period = line.seconds(3, 0, MAX_MICROS)?;
     if period.is_zero() {
         line.adjusted(line.first()?.position, "is more than 0; 1 second is used");
-        return Ok(LEAST);
+        return Ok(FALLBACK);
     }
     Ok(period)
 }
@@ -163,7 +160,7 @@ fn count(line: &Line<'_, '_>) -> Result<NonZeroU32, Rejected> {
     Ok(NonZeroU32::new(value).unwrap_or(NonZeroU32::MIN))
 }
 
-fn weight(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> Set {
+fn weight(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     draft.weight = checked_weight(word, line)?;
     draft.reverse = false;
@@ -173,8 +170,8 @@ fn weight(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> Set {
 
 /// Parses a weight and clamps it to the valid range. keepalived uses an out-of-range weight unchanged.
 fn checked_weight(word: &Word, line: &mut Line<'_, '_>) -> Result<Weight, Rejected> {
-    let value = whole(word).ok_or_else(|| expected(word, "-253 to 253"))?;
-    let limited = value.clamp(-MOST_WEIGHT, MOST_WEIGHT);
+    let value = integer(word).ok_or_else(|| expected(word, "-253 to 253"))?;
+    let limited = value.clamp(-MAX_WEIGHT, MAX_WEIGHT);
     if limited != value {
         let what = format!("goes from -253 to 253; {limited} is used instead of {value}");
         line.report(word.position, ProblemKind::Adjusted { keyword: "weight", what });
@@ -182,7 +179,7 @@ fn checked_weight(word: &Word, line: &mut Line<'_, '_>) -> Result<Weight, Reject
     Ok(i16::try_from(limited).ok().and_then(Weight::new).unwrap_or_default())
 }
 
-fn user(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> Set {
+fn user(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> LineResult {
     let user = line.first()?.position;
     match line.account("the script is") {
         Ok(account) => draft.account = Some(account),

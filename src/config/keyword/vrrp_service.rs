@@ -5,7 +5,7 @@ use std::time::Duration;
 use vrrpd_model::config::{Agent, OnFail};
 
 use super::block_name::only_name;
-use super::line::{Line, Rejected, Set, expected};
+use super::line::{Line, LineResult, Rejected, expected};
 use super::table::{Keyword, Table};
 use crate::context::Context;
 use crate::draft::{Draft, Located, Seen, ServiceDraft};
@@ -15,44 +15,45 @@ use crate::tree::Statement;
 type Row = Keyword<ServiceDraft>;
 
 /// Maximum timeout and interval in microseconds: one day.
-//=> MAX_MICROS
-const LONGEST: i64 = 86_400_000_000;
+const MAX_MICROS: i64 = 86_400_000_000;
 
 /// The keywords of the `vrrp_service` block.
 pub(super) static VRRP_SERVICE: Table<ServiceDraft> = Table::new(
     "vrrp_service",
     &[
-        Row::words("agent", "ocf:<provider>:<type>|systemd:<unit>|<path>", agent).bare_is_error().first(),
-        Row::entries("params", "{ <name> <value> ... }", |d, l| param(&mut d.params, l)).first(),
+        Row::words("agent", "ocf:<provider>:<type>|systemd:<unit>|<path>", agent)
+            .bare_is_error()
+            .non_repeatable(),
+        Row::entries("params", "{ <name> <value> ... }", |d, l| param(&mut d.params, l)).non_repeatable(),
         Row::words("start_timeout", "<seconds>", |d, l| {
-            d.start_timeout = Some(limit(l)?);
+            d.start_timeout = Some(timeout(l)?);
             Ok(())
         })
         .bare_is_error()
-        .first(),
+        .non_repeatable(),
         Row::words("stop_timeout", "<seconds>", |d, l| {
-            d.stop_timeout = Some(limit(l)?);
+            d.stop_timeout = Some(timeout(l)?);
             Ok(())
         })
         .bare_is_error()
-        .first(),
+        .non_repeatable(),
         Row::words("interval", "<seconds>", |d, l| {
             l.at_most(1)?;
-            let interval = l.seconds(3, 0, LONGEST)?;
-            if !interval.is_zero() && interval < SHORTEST {
+            let interval = l.seconds(3, 0, MAX_MICROS)?;
+            if !interval.is_zero() && interval < MIN_INTERVAL {
                 return Err(expected(l.first()?, "0, or 0.1 seconds and more"));
             }
             d.interval = Some(interval);
             Ok(())
         })
         .bare_is_error()
-        .first(),
+        .non_repeatable(),
         Row::words("timeout", "<seconds>", |d, l| {
-            d.timeout = Some(limit(l)?);
+            d.timeout = Some(timeout(l)?);
             Ok(())
         })
         .bare_is_error()
-        .first(),
+        .non_repeatable(),
         Row::words("on_fail", "failover|retry", |d, l| {
             l.at_most(1)?;
             d.on_fail = match &**l.first()? {
@@ -63,13 +64,12 @@ pub(super) static VRRP_SERVICE: Table<ServiceDraft> = Table::new(
             Ok(())
         })
         .bare_is_error()
-        .first(),
+        .non_repeatable(),
     ],
 );
 
 /// Minimum monitor interval. Each monitor starts a process, so a shorter one is not useful.
-//=> MIN_INTERVAL
-const SHORTEST: Duration = Duration::from_millis(100);
+const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Parses a `vrrp_service` block.
 pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
@@ -108,15 +108,13 @@ fn refuse(kind: &'static str, statement: &Statement, context: &mut Context<'_>) 
     context.problems.add(statement.position(), ProblemKind::Takeover { kind, name, what, suggestion: None });
 }
 
-//=> timeout
-fn limit(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
-    //=> MIN_MICROS
-    const LEAST: i64 = 1_000_000;
+fn timeout(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
+    const MIN_MICROS: i64 = 1_000_000;
     line.at_most(1)?;
-    line.seconds(3, LEAST, LONGEST)
+    line.seconds(3, MIN_MICROS, MAX_MICROS)
 }
 
-fn agent(draft: &mut ServiceDraft, line: &mut Line<'_, '_>) -> Set {
+fn agent(draft: &mut ServiceDraft, line: &mut Line<'_, '_>) -> LineResult {
     line.at_most(1)?;
     let word = line.first()?;
     let is_name = |name: &str| {
@@ -131,7 +129,7 @@ fn agent(draft: &mut ServiceDraft, line: &mut Line<'_, '_>) -> Set {
             _ => None,
         },
         Some(("systemd", unit)) if is_name(unit) => {
-            let is_whole = unit.rsplit_once('.').is_some_and(|(_, kind)| KINDS.contains(&kind));
+            let is_whole = unit.rsplit_once('.').is_some_and(|(_, kind)| UNIT_TYPES.contains(&kind));
             Some(Agent::Systemd(if is_whole { unit.to_owned() } else { format!("{unit}.service") }))
         }
         _ if word.starts_with('/') => Some(Agent::Program(word.to_string())),
@@ -143,11 +141,10 @@ fn agent(draft: &mut ServiceDraft, line: &mut Line<'_, '_>) -> Set {
 }
 
 /// The systemd unit types that can be started and stopped.
-//=> UNIT_TYPES
-const KINDS: [&str; 7] = ["service", "mount", "target", "socket", "timer", "path", "swap"];
+const UNIT_TYPES: [&str; 7] = ["service", "mount", "target", "socket", "timer", "path", "swap"];
 
 /// Parses an entry of `params`. Parameter names must be unique.
-pub(super) fn param(params: &mut Vec<Located<(String, String)>>, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn param(params: &mut Vec<Located<(String, String)>>, line: &mut Line<'_, '_>) -> LineResult {
     let [name, rest @ ..] = line.all() else { return Err(line.missing("a name and a value")) };
     let [value] = rest else {
         let want = "a name and one value, quoted when it has blanks";

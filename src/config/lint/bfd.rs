@@ -7,8 +7,7 @@ use vrrpd_model::config::Model;
 use super::Finding;
 
 /// Detection times below this need real-time scheduling, because a busy host can delay a process that long.
-//=> MIN_SAFE_DETECTION
-const SHORT: Duration = Duration::from_millis(50);
+const MIN_SAFE_DETECTION: Duration = Duration::from_millis(50);
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     if model.global.process.bfd.rt_priority.is_some() {
@@ -16,7 +15,7 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     }
     for session in &model.bfd_instances {
         let detection = session.min_tx * u32::from(session.multiplier.get());
-        if detection < SHORT {
+        if detection < MIN_SAFE_DETECTION {
             let text = format!(
                 "the neighbour misses this node after {} ms, which a busy machine does not keep without `bfd_rt_priority`",
                 detection.as_millis()

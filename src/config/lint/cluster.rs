@@ -8,7 +8,7 @@ use vrrpd_model::config::{Model, Preemption, Transport, VrrpInstance};
 use vrrpd_model::units::master_down;
 use vrrpd_model::units::{Family, Vrid};
 
-use super::instances::{Reach, reach};
+use super::instances::{PriorityRange, priority_range};
 use super::scripts::seconds;
 use super::{Finding, Member};
 
@@ -28,12 +28,10 @@ struct Router<'m> {
 
 /// Maps the node and name of an instance to its sync group, for groups in which no node can be MASTER of all
 /// members.
-//=> SplitGroups
-type Torn<'m> = HashMap<(usize, &'m str), &'m str>;
+type SplitGroups<'m> = HashMap<(usize, &'m str), &'m str>;
 
 /// Checks that the nodes' configurations are consistent, assuming that they share one LAN.
-//=> lint_cluster
-pub fn judge(nodes: &[Member<'_>]) -> Cluster {
+pub fn lint_cluster(nodes: &[Member<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
     let mut by_number: BTreeMap<(Vrid, bool), Vec<Router<'_>>> = BTreeMap::new();
     for (node, member) in nodes.iter().enumerate() {
@@ -52,9 +50,9 @@ pub fn judge(nodes: &[Member<'_>]) -> Cluster {
         let first = first.map(|(node, _)| *node).collect::<BTreeSet<_>>();
         best.extend(router.members.iter().map(|(node, one)| ((*node, one.name.as_str()), first.clone())));
     }
-    let split = cluster.torn_groups(nodes, &best);
+    let split = cluster.split_groups(nodes, &best);
     for routers in by_number.values() {
-        cluster.shared_number(nodes, routers);
+        cluster.shared_vrid(nodes, routers);
         routers.iter().for_each(|router| cluster.router(nodes, router, &split));
     }
     for (node, member) in nodes.iter().enumerate() {
@@ -103,8 +101,7 @@ impl Cluster {
     }
 
     /// Reports distinct multicast virtual routers that use the same VRID.
-    //=> shared_vrid
-    fn shared_number(&mut self, nodes: &[Member<'_>], routers: &[Router<'_>]) {
+    fn shared_vrid(&mut self, nodes: &[Member<'_>], routers: &[Router<'_>]) {
         let multicast = |router: &&Router<'_>| {
             router.members.iter().any(|(_, one)| matches!(one.transport, Transport::Multicast { .. }))
         };
@@ -124,7 +121,7 @@ impl Cluster {
         }
     }
 
-    fn router(&mut self, nodes: &[Member<'_>], router: &Router<'_>, split: &Torn<'_>) {
+    fn router(&mut self, nodes: &[Member<'_>], router: &Router<'_>, split: &SplitGroups<'_>) {
         let Some(((first, one), others)) = router.members.split_first() else { return };
         let named = nodes[*first].name;
         for (node, other) in others {
@@ -183,7 +180,7 @@ impl Cluster {
     }
 
     /// Determines the expected MASTER and its backups, and checks that weights can cause a failover.
-    fn order(&mut self, nodes: &[Member<'_>], router: &Router<'_>, split: &Torn<'_>) {
+    fn order(&mut self, nodes: &[Member<'_>], router: &Router<'_>, split: &SplitGroups<'_>) {
         let mut ranks: Vec<&(usize, &VrrpInstance)> = router.members.iter().collect();
         // On equal priority the higher address wins, if all source addresses are configured.
         let are_known = ranks.iter().all(|(_, one)| one.source.is_some());
@@ -200,8 +197,10 @@ impl Cluster {
                 self.add(*other, Some(after), "equal-priority", "priority", text);
             }
         }
-        if let (Some(Reach { least, keyword, .. }), Some((next, second))) = (reach(best), others.first()) {
-            let most = reach(second).map_or(second.priority.get(), |reach| reach.most);
+        if let (Some(PriorityRange { min: least, keyword, .. }), Some((next, second))) =
+            (priority_range(best), others.first())
+        {
+            let most = priority_range(second).map_or(second.priority.get(), |reach| reach.max);
             if least > most {
                 let text = format!(
                     "whatever fails, the priority stays at {least} or above, and {} has {most} at most: it does not take over",
@@ -264,13 +263,12 @@ impl Cluster {
 
     /// Finds sync groups in which no node has the highest priority for all members. `best` maps each instance
     /// of each node to the nodes with the highest priority.
-    //=> split_groups
-    fn torn_groups<'m>(
+    fn split_groups<'m>(
         &mut self,
         nodes: &[Member<'m>],
         best: &HashMap<(usize, &str), BTreeSet<usize>>,
-    ) -> Torn<'m> {
-        let mut split = Torn::new();
+    ) -> SplitGroups<'m> {
+        let mut split = SplitGroups::new();
         for (node, member) in nodes.iter().enumerate() {
             for group in &member.model.sync_groups {
                 let claims = |name: &&String| {

@@ -11,8 +11,7 @@ use super::Finding;
 use super::scripts::seconds;
 
 /// Advert intervals below this need real-time scheduling.
-//=> MIN_SAFE_INTERVAL
-const SHORT: Duration = Duration::from_millis(50);
+const MIN_SAFE_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     let mut owners: FxHashMap<IpAddr, &str> = FxHashMap::default();
@@ -27,7 +26,7 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             add("strict-drops-packets", "strict_mode", text.to_owned());
         }
         let interval = instance.advert_interval.duration();
-        if interval < SHORT && model.global.process.rt_priority.is_none() {
+        if interval < MIN_SAFE_INTERVAL && model.global.process.rt_priority.is_none() {
             let text = format!(
                 "a busy machine does not keep an interval of {} without `vrrp_rt_priority`",
                 seconds(interval)
@@ -49,7 +48,7 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
 }
 
 fn weights(instance: &VrrpInstance, add: &mut impl FnMut(&'static str, &'static str, String)) {
-    let Some(Reach { least, most, keyword }) = reach(instance) else { return };
+    let Some(PriorityRange { min: least, max: most, keyword }) = priority_range(instance) else { return };
     if instance.preemption == Preemption::Never {
         let text = "with `nopreempt` no node claims because of a weight: the address stays where the service is dead";
         return add("nopreempt-with-weight", keyword, text.to_owned());
@@ -67,21 +66,17 @@ fn weights(instance: &VrrpInstance, add: &mut impl FnMut(&'static str, &'static 
 }
 
 /// The range of effective priorities that an instance's weights allow.
-//=> PriorityRange
-pub(super) struct Reach {
+pub(super) struct PriorityRange {
     /// The priority when every check fails.
-    //=> min
-    pub(super) least: u8,
+    pub(super) min: u8,
     /// The priority when every check passes.
-    //=> max
-    pub(super) most: u8,
+    pub(super) max: u8,
     /// The keyword of the first weighted tracking block.
     pub(super) keyword: &'static str,
 }
 
 /// Returns the priority range of an instance, or `None` if it has no weights.
-//=> priority_range
-pub(super) fn reach(instance: &VrrpInstance) -> Option<Reach> {
+pub(super) fn priority_range(instance: &VrrpInstance) -> Option<PriorityRange> {
     let scripts = instance.track_scripts.iter().map(|one| (one.weight, one.reverse, "track_script"));
     let interfaces = instance.track_interfaces.iter().map(|one| (one.weight, one.reverse, "track_interface"));
     let processes = instance.track_processes.iter().map(|one| (one.weight, one.reverse, "track_process"));
@@ -98,5 +93,5 @@ pub(super) fn reach(instance: &VrrpInstance) -> Option<Reach> {
     let with = |sum: i64| Priority::clamped(i64::from(instance.priority.get()) + sum).get();
     let least = with(weights.iter().map(|(weight, _)| (*weight).min(0)).sum());
     let most = with(weights.iter().map(|(weight, _)| (*weight).max(0)).sum());
-    Some(Reach { least, most, keyword })
+    Some(PriorityRange { min: least, max: most, keyword })
 }

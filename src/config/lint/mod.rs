@@ -16,7 +16,7 @@ mod takeovers;
 mod tests;
 
 pub use catalog::{ALL, Lint};
-pub use cluster::judge;
+pub use cluster::lint_cluster;
 pub use finding::Finding;
 pub use member::Member;
 pub use problem_codes::READING;

@@ -10,8 +10,7 @@ use super::Finding;
 /// A script is too slow if detecting a failure takes more than this many failover times.
 const TOO_SLOW: u32 = 10;
 /// Detection times up to this are always acceptable.
-//=> ACCEPTABLE_DETECTION
-const QUICK: Duration = Duration::from_secs(30);
+const ACCEPTABLE_DETECTION: Duration = Duration::from_secs(30);
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     for script in &model.scripts {
@@ -30,8 +29,8 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
         let uses_it =
             |instance: &&VrrpInstance| instance.track_scripts.iter().any(|one| one.name == script.name);
         let instances = model.instances.iter().map(|instance| &**instance).filter(uses_it);
-        let Some(takeover) = instances.map(takeover).min() else { continue };
-        if noticed > QUICK && noticed > takeover * TOO_SLOW {
+        let Some(takeover) = instances.map(failover_time).min() else { continue };
+        if noticed > ACCEPTABLE_DETECTION && noticed > takeover * TOO_SLOW {
             let text = format!(
                 "a failure counts after {}, beside a takeover of {}",
                 seconds(noticed),
@@ -44,11 +43,10 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
 
 /// Returns the keyword that contributes most to the script's detection time.
 fn slowest_part(script: &VrrpScript) -> &'static str {
-    if script.interval >= QUICK { "interval" } else { "fall" }
+    if script.interval >= ACCEPTABLE_DETECTION { "interval" } else { "fall" }
 }
 
-//=> failover_time
-fn takeover(instance: &VrrpInstance) -> Duration {
+fn failover_time(instance: &VrrpInstance) -> Duration {
     master_down(instance.priority, instance.advert_interval, instance.down_timer_adverts)
 }
 

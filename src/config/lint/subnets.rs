@@ -9,14 +9,14 @@ use vrrpd_model::units::{Family, IfName};
 use super::Finding;
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
-    let known = known(model);
+    let known = permanent_addresses(model);
     for instance in &model.instances {
         let Some(home) = &instance.interface else { continue };
         let mut global = instance.all_addresses().filter(|address| !is_link_local(address.prefix.address()));
         let lost = global.find_map(|address| {
             let device = address.dev.as_ref().unwrap_or(home);
             let known = known.get(&(device, address.prefix.family()))?;
-            let is_there = known.iter().any(|own| reaches(*own, address.prefix));
+            let is_there = known.iter().any(|own| share_subnet(*own, address.prefix));
             known.first().filter(|_| !is_there).map(|own| (address.prefix, device, *own))
         });
         if let Some((prefix, device, own)) = lost {
@@ -36,8 +36,7 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
 
 /// Returns the node's permanent addresses by interface and family. Those without a known prefix length become
 /// host prefixes.
-//=> permanent_addresses
-fn known(model: &Model) -> HashMap<(&IfName, Family), Vec<Prefix>> {
+fn permanent_addresses(model: &Model) -> HashMap<(&IfName, Family), Vec<Prefix>> {
     let sources = model
         .instances
         .iter()
@@ -61,8 +60,7 @@ fn is_link_local(address: IpAddr) -> bool {
 
 /// Whether either prefix contains the other's address. Two host prefixes give no information and are
 /// accepted.
-//=> share_subnet
-fn reaches(own: Prefix, other: Prefix) -> bool {
+fn share_subnet(own: Prefix, other: Prefix) -> bool {
     let is_host = |prefix: Prefix| prefix == Prefix::host(prefix.address());
     let covers = |one: Prefix, address: IpAddr| {
         Prefix::new(address, one.length()).is_some_and(|same| same.subnet() == one.subnet())

@@ -16,8 +16,7 @@ fn instance(name: &str, vrid: u8, lines: &str) -> String {
 }
 
 #[test]
-//=> no_example_triggers_a_lint
-fn no_example_has_a_bad_habit() {
+fn no_example_triggers_a_lint() {
     let directory = std::path::Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).join("examples");
     let files = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let files: Vec<_> = files.filter(|file| file.extension().is_some_and(|end| end == "conf")).collect();
@@ -51,7 +50,7 @@ fn a_node_that_does_not_share_the_lease_is_named() {
         ([leased("a"), leased("b")], Some(1)),
     ] {
         let models = files.each_ref().map(|file| model(file));
-        let findings = judge(&models.each_ref().map(|model| Member { name: "node", model })).findings;
+        let findings = lint_cluster(&models.each_ref().map(|model| Member { name: "node", model })).findings;
         let nodes = findings.iter().filter(|(_, found)| found.code == "lease-differs").map(|(node, _)| *node);
         assert_eq!(Vec::from_iter(nodes), expected.as_slice(), "{files:?}");
     }
@@ -227,7 +226,7 @@ fn nodes_that_do_not_fit_are_named_with_what_differs() {
         let ours = if *code == "equal-priority" { "priority 100" } else { ours };
         let models = [model(&first), model(&other.replace(ours, theirs))];
         let nodes = [Member { name: "a", model: &models[0] }, Member { name: "b", model: &models[1] }];
-        let cluster = judge(&nodes);
+        let cluster = lint_cluster(&nodes);
         let codes: BTreeSet<&str> = cluster.findings.iter().map(|(_, found)| found.code).collect();
         // A node that shares no virtual router is also reported as alone and as having different groups.
         let is_expected = |found: &&str| {
@@ -243,8 +242,7 @@ fn nodes_that_do_not_fit_are_named_with_what_differs() {
 }
 
 #[test]
-//=> the_master_and_its_backups_are_listed
-fn who_serves_and_who_follows_is_told() {
+fn the_master_and_its_backups_are_listed() {
     let node = |priority: u8| {
         model(
             &(CHECK.to_owned()
@@ -256,7 +254,8 @@ fn who_serves_and_who_follows_is_told() {
         )
     };
     let models = [node(100), node(150)];
-    let cluster = judge(&[Member { name: "a", model: &models[0] }, Member { name: "b", model: &models[1] }]);
+    let cluster =
+        lint_cluster(&[Member { name: "a", model: &models[0] }, Member { name: "b", model: &models[1] }]);
     assert_eq!(
         cluster.roles,
         ["web (virtual router 51): b serves with priority 150, then a (100) after 3.61 s"]
@@ -268,8 +267,7 @@ fn who_serves_and_who_follows_is_told() {
 }
 
 #[test]
-//=> a_group_with_split_priorities_has_no_master
-fn a_group_that_each_node_takes_from_the_other_is_served_by_nobody() {
+fn a_group_with_split_priorities_has_no_master() {
     let node = |web: u8, mail: u8, more: &str| {
         let group = "vrrp_sync_group g {\n group {\n web\n mail\n }\n}\n".to_owned();
         let vip = |last| format!("virtual_ipaddress {{\n 10.0.0.{last}/24\n }}\n {more}");
@@ -277,7 +275,7 @@ fn a_group_that_each_node_takes_from_the_other_is_served_by_nobody() {
         model(&(group + &web + &instance("mail", 52, &format!("priority {mail}\n {}", vip(2)))))
     };
     let found = |a: Model, b: Model| {
-        let cluster = judge(&[Member { name: "a", model: &a }, Member { name: "b", model: &b }]);
+        let cluster = lint_cluster(&[Member { name: "a", model: &a }, Member { name: "b", model: &b }]);
         let never_master = cluster.findings.iter().any(|(_, found)| found.code == "never-master");
         let all = |role: &String| role.ends_with("no node can keep it, see never-master of its group `g`");
         assert!(cluster.roles.len() == 2 && cluster.roles.iter().all(|role| all(role) == never_master));
@@ -298,8 +296,7 @@ fn a_group_that_each_node_takes_from_the_other_is_served_by_nobody() {
 /// Uses the samples in Debian's keepalived package. Two of them really have virtual servers whose address no
 /// instance holds.
 #[test]
-//=> keepalived_samples_trigger_only_the_expected_lints
-fn the_samples_of_keepalived_have_no_other_bad_habit() {
+fn keepalived_samples_trigger_only_the_expected_lints() {
     let mut found = Vec::new();
     for entry in fs::read_dir("/usr/share/doc/keepalived/samples").into_iter().flatten() {
         let path = entry.unwrap().path();
@@ -316,8 +313,7 @@ fn the_samples_of_keepalived_have_no_other_bad_habit() {
 
 /// Checks that each example produces its code. The listed codes need a host, other files or too much text.
 #[test]
-//=> each_problem_code_is_explained_with_a_working_example
-fn the_codes_of_the_reader_are_explained_by_what_it_finds() {
+fn each_problem_code_is_explained_with_a_working_example() {
     let described = [
         "exposed-secret",
         "include-loop",

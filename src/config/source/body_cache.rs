@@ -9,8 +9,7 @@ use super::plain;
 use crate::text::{Lines, Origin, Text, offset};
 
 /// Number of recent block bodies that a new block is compared with.
-//=> CACHE_SIZE
-const KEPT: usize = 4;
+const CACHE_SIZE: usize = 4;
 
 /// A cache of the most recently seen block bodies.
 #[derive(Debug, Default)]
@@ -54,7 +53,7 @@ impl BodyCache {
     ) -> u32 {
         let mut consumed = 0;
         let mut opened: Option<Opened> = None;
-        while nesting.in_block_without_rulings() && consumed < max_lines {
+        while nesting.in_ordinary_block() && consumed < max_lines {
             let Some(line) = plain::line(file.text.as_bytes(), file.position) else { break };
             consumed += 1;
             file.position = line.next;
@@ -99,7 +98,7 @@ impl BodyCache {
                     }
                     let text = file.text.slice(from.start as usize..line.next);
                     let height = file.number - from.number;
-                    self.bodies.truncate(KEPT - 1);
+                    self.bodies.truncate(CACHE_SIZE - 1);
                     self.bodies.insert(0, Body { text, number, from, height, lines: first + 1..here + 1 });
                 }
                 _ => {}

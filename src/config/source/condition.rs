@@ -4,13 +4,11 @@
 use crate::text::is_blank;
 
 /// The condition ID that always matches in vrrpd.
-//=> VRRPD_ID
-const OURS: &str = "vrrpd";
+const VRRPD_ID: &str = "vrrpd";
 
 /// The result of evaluating a line's condition.
 #[derive(Debug, PartialEq, Eq)]
-//=> Evaluation
-pub(super) enum Judged {
+pub(super) enum Evaluation {
     /// The line has no condition or a true one. Its content starts at this byte.
     Kept(usize),
     /// The condition is false, or nothing follows it.
@@ -18,26 +16,24 @@ pub(super) enum Judged {
 }
 
 /// Evaluates the condition at the start of `line`. A line has at most one.
-//=> evaluate
-pub(super) fn judge(line: &str, config_id: &str) -> Judged {
+pub(super) fn evaluate(line: &str, config_id: &str) -> Evaluation {
     let start = line.len() - line.trim_start_matches(is_blank).len();
-    let Some(condition) = line[start..].strip_prefix('@') else { return Judged::Kept(start) };
+    let Some(condition) = line[start..].strip_prefix('@') else { return Evaluation::Kept(start) };
     let (negated, id) = match condition.strip_prefix('^') {
         Some(id) => (true, id),
         None => (false, condition),
     };
     let word = id.split(is_blank).next().unwrap_or_default();
     let rest = &id[word.len()..];
-    let matches_id = word == config_id || word == OURS;
+    let matches_id = word == config_id || word == VRRPD_ID;
     if matches_id == negated || rest.trim_matches(is_blank).is_empty() {
-        return Judged::Dropped;
+        return Evaluation::Dropped;
     }
-    Judged::Kept(line.len() - rest.trim_start_matches(is_blank).len())
+    Evaluation::Kept(line.len() - rest.trim_start_matches(is_blank).len())
 }
 
 /// Returns `line` without its condition, whether that is true or not.
-//=> strip
-pub(super) fn behind(line: &str) -> &str {
+pub(super) fn strip(line: &str) -> &str {
     let line = line.trim_start_matches(is_blank);
     if !line.starts_with('@') {
         return line;
@@ -46,8 +42,7 @@ pub(super) fn behind(line: &str) -> &str {
 }
 
 /// Returns the ID of the condition at the start of a line or of a definition's value.
-//=> id_of
-pub(super) fn ids(line: &str) -> Option<&str> {
+pub(super) fn id_of(line: &str) -> Option<&str> {
     let line = line.trim_start_matches(is_blank);
     let value =
         if line.starts_with('$') { line.split_once('=')?.1.trim_start_matches(is_blank) } else { line };
@@ -57,25 +52,25 @@ pub(super) fn ids(line: &str) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Judged, judge};
+    use super::{Evaluation, evaluate};
 
     #[test]
     fn the_whole_id_must_match() {
         let cases = [
-            ("  priority 1", Judged::Kept(2)),
-            ("@node1 priority 1", Judged::Kept(7)),
-            ("  @node1 \t x", Judged::Kept(11)),
-            ("@node x", Judged::Dropped),
-            ("@^node1 x", Judged::Dropped),
-            ("@^node2 x", Judged::Kept(8)),
-            ("@ x", Judged::Dropped),
-            ("@^ x", Judged::Kept(3)),
-            ("@node1", Judged::Dropped),
-            ("@vrrpd x", Judged::Kept(7)),
-            ("@^vrrpd x", Judged::Dropped),
+            ("  priority 1", Evaluation::Kept(2)),
+            ("@node1 priority 1", Evaluation::Kept(7)),
+            ("  @node1 \t x", Evaluation::Kept(11)),
+            ("@node x", Evaluation::Dropped),
+            ("@^node1 x", Evaluation::Dropped),
+            ("@^node2 x", Evaluation::Kept(8)),
+            ("@ x", Evaluation::Dropped),
+            ("@^ x", Evaluation::Kept(3)),
+            ("@node1", Evaluation::Dropped),
+            ("@vrrpd x", Evaluation::Kept(7)),
+            ("@^vrrpd x", Evaluation::Dropped),
         ];
         for (line, want) in cases {
-            assert_eq!(judge(line, "node1"), want, "{line}");
+            assert_eq!(evaluate(line, "node1"), want, "{line}");
         }
     }
 }

@@ -13,29 +13,25 @@ use crate::text::{Segment, is_blank, offset};
 
 /// Maximum number of substitutions on one line, including nested ones. Only a recursive definition needs
 /// more.
-//=> MAX_STEPS
-const MOST_STEPS: usize = 1_000;
+const MAX_STEPS: usize = 1_000;
 
 /// Every definition read so far.
 #[derive(Debug, Default)]
 pub(super) struct Definitions {
     /// The lines of each value.
     values: HashMap<Rc<str>, Rc<[Rc<str>]>>,
-    //=> rng
-    dice: Dice,
+    rng: Rng,
 }
 
 /// The random number generator for `$_RANDOM`.
 #[derive(Debug, Default)]
-//=> Rng
-struct Dice {
+struct Rng {
     /// The generator's state after `random_seed`, which makes the numbers reproducible.
     state: Cell<Option<u64>>,
 }
 
-impl Dice {
-    //=> next
-    fn throw(&self) -> u64 {
+impl Rng {
+    fn next(&self) -> u64 {
         let Some(state) = self.state.get() else { return RandomState::new().build_hasher().finish() };
         // splitmix64
         let next = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -47,8 +43,7 @@ impl Dice {
 }
 
 /// The values of the built-in definitions.
-//=> Builtins
-pub(super) struct Surroundings<'a> {
+pub(super) struct Builtins<'a> {
     /// Value of `$_PWD`: the directory of the current file.
     pub(super) directory: &'a str,
     /// Value of `$_INSTANCE`: the configuration ID.
@@ -57,8 +52,7 @@ pub(super) struct Surroundings<'a> {
 
 /// An error while substituting definitions.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-//=> SubstitutionError
-pub(super) enum Trouble {
+pub(super) enum SubstitutionError {
     #[error("the line grows beyond {MAX_LINE_BYTES} characters by substitution")]
     TooLong,
     #[error("the value of `${0}` leads back to itself")]
@@ -84,8 +78,7 @@ pub(super) struct Substituted {
     pub(super) segments: Vec<Segment>,
     /// The remaining lines of a multi-line value, to be read as separate lines.
     pub(super) further: Vec<Rc<str>>,
-    //=> errors
-    pub(super) trouble: Vec<(u32, Trouble)>,
+    pub(super) errors: Vec<(u32, SubstitutionError)>,
     /// Number of references that were looked up.
     pub(super) steps: u32,
 }
@@ -145,7 +138,7 @@ impl Definitions {
 
     /// Applies `random_seed`, which makes all later values of `$_RANDOM` reproducible.
     pub(super) fn seed(&mut self, seed: u32) {
-        self.dice.state.set(Some(seed.into()));
+        self.rng.state.set(Some(seed.into()));
     }
 
     /// Returns the value of `name` if it is a single line.
@@ -157,12 +150,12 @@ impl Definitions {
     }
 
     /// Expands a reference at the start of a line if it yields a condition, as in `$MAIN priority 240`.
-    pub(super) fn condition(&self, line: &str, builtins: &Surroundings<'_>) -> Option<NamedCondition> {
+    pub(super) fn condition(&self, line: &str, builtins: &Builtins<'_>) -> Option<NamedCondition> {
         let start = line.len() - line.trim_start_matches(is_blank).len();
         let found = reference(line, start).filter(|found| found.start == start)?;
         self.leads_to_condition(found.name).then_some(())?;
         let done = self.substitute(line.get(start..found.end)?, 0, builtins);
-        done.trouble.is_empty().then_some(NamedCondition {
+        done.errors.is_empty().then_some(NamedCondition {
             text: done.text,
             end: found.end,
             further: done.further,
@@ -171,11 +164,10 @@ impl Definitions {
 
     /// Whether the value of `name` starts with `@`, directly or through nested references.
     fn leads_to_condition(&self, name: &str) -> bool {
-        //=> MAX_INDIRECTIONS
-        const MOST_NAMES: usize = 16;
+        const MAX_INDIRECTIONS: usize = 16;
         let first = |name: &str| self.values.get(name).and_then(|lines| lines.first());
         let mut line = first(name);
-        for _ in 0..MOST_NAMES {
+        for _ in 0..MAX_INDIRECTIONS {
             let Some(text) = line.filter(|text| !text.starts_with('@')) else { break };
             line = reference(text, 0).filter(|found| found.start == 0).and_then(|found| first(found.name));
         }
@@ -183,20 +175,20 @@ impl Definitions {
     }
 
     /// Replaces every reference in `line`, which begins at byte `from` of its physical line.
-    pub(super) fn substitute(&self, line: &str, from: u32, builtins: &Surroundings<'_>) -> Substituted {
+    pub(super) fn substitute(&self, line: &str, from: u32, builtins: &Builtins<'_>) -> Substituted {
         let mut done = Substituted {
             text: line.to_owned(),
             segments: vec![Segment { at: 0, from, copied: true }],
             further: Vec::new(),
-            trouble: Vec::new(),
+            errors: Vec::new(),
             steps: 0,
         };
         let (mut at, mut last) = (0, String::new());
-        for _ in 0..MOST_STEPS {
+        for _ in 0..MAX_STEPS {
             let Some(found) = reference(&done.text, at) else { return done };
             done.steps += 1;
             let (start, end) = (found.start, found.end);
-            let Some(lines) = self.value(&found, &done.text, builtins, &mut done.trouble) else {
+            let Some(lines) = self.value(&found, &done.text, builtins, &mut done.errors) else {
                 at = start + 1;
                 continue;
             };
@@ -214,14 +206,17 @@ impl Definitions {
             at = start;
         }
         let start = done.segments.first().map_or(0, |segment| segment.at);
-        let why = if self.is_endless(&last) { Trouble::Endless(last.into()) } else { Trouble::TooLong };
-        done.trouble.push((start, why));
+        let why = if self.is_recursive(&last) {
+            SubstitutionError::Endless(last.into())
+        } else {
+            SubstitutionError::TooLong
+        };
+        done.errors.push((start, why));
         done
     }
 
     /// Whether the definition of `name` refers to itself, directly or indirectly.
-    //=> is_recursive
-    fn is_endless(&self, name: &str) -> bool {
+    fn is_recursive(&self, name: &str) -> bool {
         let (mut seen, mut next) = (HashSet::new(), vec![name]);
         while let Some(one) = next.pop() {
             for line in self.values.get(one).into_iter().flat_map(|lines| lines.iter()) {
@@ -241,23 +236,23 @@ impl Definitions {
         &self,
         found: &Reference<'_>,
         text: &str,
-        builtins: &Surroundings<'_>,
-        trouble: &mut Vec<(u32, Trouble)>,
+        builtins: &Builtins<'_>,
+        trouble: &mut Vec<(u32, SubstitutionError)>,
     ) -> Option<Rc<[Rc<str>]>> {
         if let Some(lines) = self.values.get(found.name).filter(|_| found.parameters.is_empty()) {
             let last = text[found.end..].trim_matches(is_blank).is_empty();
             return (lines.len() == 1 || last).then(|| Rc::clone(lines));
         }
-        let value = builtin(found, builtins, &self.dice, |what| trouble.push((offset(found.start), what)))?;
+        let value = builtin(found, builtins, &self.rng, |what| trouble.push((offset(found.start), what)))?;
         Some([Rc::from(value)].into())
     }
 }
 
 fn builtin(
     found: &Reference<'_>,
-    builtins: &Surroundings<'_>,
-    dice: &Dice,
-    mut trouble: impl FnMut(Trouble),
+    builtins: &Builtins<'_>,
+    dice: &Rng,
+    mut trouble: impl FnMut(SubstitutionError),
 ) -> Option<String> {
     let plain = found.parameters.is_empty();
     match found.name {
@@ -268,7 +263,7 @@ fn builtin(
         "_RANDOM" => Some(random(&found.parameters, dice, trouble).to_string()),
         "_ENV" => {
             let [name] = found.parameters[..] else {
-                trouble(Trouble::Parameters("{_ENV}", "one name"));
+                trouble(SubstitutionError::Parameters("{_ENV}", "one name"));
                 return None;
             };
             Some(std::env::var_os(name).map(|value| any_bytes::text_of(value.into_vec())).unwrap_or_default())
@@ -278,18 +273,18 @@ fn builtin(
 }
 
 /// Returns a random integer between the two bounds, which default to 0 and 32767.
-fn random(parameters: &[&str], dice: &Dice, mut trouble: impl FnMut(Trouble)) -> u64 {
+fn random(parameters: &[&str], dice: &Rng, mut trouble: impl FnMut(SubstitutionError)) -> u64 {
     let numbers: Vec<Option<u64>> =
         parameters.iter().map(|word| word.parse::<u32>().ok().map(u64::from)).collect();
     let low = numbers.first().copied().flatten().unwrap_or(0);
     let high = numbers.get(1).copied().flatten().unwrap_or(32_767.max(low));
     if numbers.len() > 2 || numbers.contains(&None) || low > high {
-        trouble(Trouble::Parameters("{_RANDOM}", "at most two numbers, the smaller first"));
+        trouble(SubstitutionError::Parameters("{_RANDOM}", "at most two numbers, the smaller first"));
     }
     if low >= high {
         return low;
     }
-    low + dice.throw() % (high - low + 1)
+    low + dice.next() % (high - low + 1)
 }
 
 /// Updates the source map after `start..end` of the text has been replaced by `length` bytes.
@@ -324,7 +319,7 @@ mod tests {
         for (name, lines) in definitions {
             all.set(name, lines.iter().map(|line| Rc::from(*line)).collect());
         }
-        let done = all.substitute(line, 0, &Surroundings { directory: "/etc", config_id: "node1" });
+        let done = all.substitute(line, 0, &Builtins { directory: "/etc", config_id: "node1" });
         (done.text, done.further.iter().map(|line| line.to_string()).collect())
     }
 
@@ -359,10 +354,10 @@ mod tests {
         for value in ["${A}", "${A}${A}", "x${A}"] {
             let mut all = Definitions::default();
             all.set("A", vec![value.into()]);
-            let done = all.substitute("${A}", 0, &Surroundings { directory: "", config_id: "" });
+            let done = all.substitute("${A}", 0, &Builtins { directory: "", config_id: "" });
             assert_eq!(
-                done.trouble.last().map(|(_, why)| why.clone()),
-                Some(Trouble::Endless("A".into())),
+                done.errors.last().map(|(_, why)| why.clone()),
+                Some(SubstitutionError::Endless("A".into())),
                 "{value}"
             );
         }
@@ -370,7 +365,7 @@ mod tests {
 
     #[test]
     fn random_numbers_keep_their_bounds() {
-        let dice = Dice::default();
+        let dice = Rng::default();
         for _ in 0..100 {
             assert!((7..=9).contains(&random(&["7", "9"], &dice, |_| panic!("unexpected error"))));
         }
@@ -386,7 +381,7 @@ mod tests {
         let read = |seed| {
             let mut all = Definitions::default();
             all.seed(seed);
-            let builtins = Surroundings { directory: "", config_id: "" };
+            let builtins = Builtins { directory: "", config_id: "" };
             all.substitute("$_RANDOM $_RANDOM ${_RANDOM 5 500000}", 0, &builtins).text
         };
         assert_eq!(read(7), read(7));
@@ -395,8 +390,7 @@ mod tests {
     }
 
     #[test]
-    //=> definitions_are_distinguished_from_references
-    fn definitions_are_told_from_uses() {
+    fn definitions_are_distinguished_from_references() {
         assert_eq!(definition("$X=a b"), Some(("X", "a b")));
         assert_eq!(definition("$_x1=  v"), Some(("_x1", "v")));
         assert_eq!(definition("$X ="), None);

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::condition::ids;
+use super::condition::id_of;
 use super::nesting::Nesting;
 use super::{Files, Strictness, Unreadable};
 use crate::incremental::KnownBlocks;
@@ -13,8 +13,7 @@ use crate::text::{Token, tokens};
 
 /// Maximum number of configuration IDs to try. A file with more is assumed to have the same blocks for all of
 /// them.
-//=> MAX_IDS
-const MOST_IDS: usize = 32;
+const MAX_IDS: usize = 32;
 /// A configuration ID that matches no condition.
 const UNMATCHED_ID: &str = "\u{1}";
 const NAME: &str = "file";
@@ -33,8 +32,7 @@ pub enum Unbalanced {
 
 /// The nesting context of a physical line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-//=> LineNesting
-pub(super) struct Place {
+pub(super) struct LineNesting {
     /// Number of enclosing blocks.
     pub(super) depth: usize,
     /// Whether `\#` is a literal character here instead of starting a comment.
@@ -44,10 +42,9 @@ pub(super) struct Place {
 }
 
 /// A [`Files`] source with a single file, in which includes match nothing.
-//=> SingleFile
-struct Alone<'b>(&'b [u8]);
+struct SingleFile<'b>(&'b [u8]);
 
-impl Files for Alone<'_> {
+impl Files for SingleFile<'_> {
     fn read(&self, path: &Path, _left: u64) -> Result<Vec<u8>, Unreadable> {
         if path == Path::new(NAME) { Ok(self.0.to_vec()) } else { Err(Unreadable::Missing) }
     }
@@ -63,18 +60,17 @@ impl Files for Alone<'_> {
 ///
 /// # Errors
 /// The braces are unbalanced for every configuration ID.
-//=> nesting_of_lines
-pub(super) fn places(text: &str, bytes: &[u8]) -> Result<Vec<Place>, Unbalanced> {
+pub(super) fn nesting_of_lines(text: &str, bytes: &[u8]) -> Result<Vec<LineNesting>, Unbalanced> {
     let mut named: Vec<&str> = Vec::new();
-    for id in text.lines().filter_map(ids) {
-        if !named.contains(&id) && named.len() < MOST_IDS {
+    for id in text.lines().filter_map(id_of) {
+        if !named.contains(&id) && named.len() < MAX_IDS {
             named.push(id);
         }
     }
     let height = text.split('\n').count();
-    let (mut places, mut first_error): (Option<Vec<Place>>, _) = (None, None);
+    let (mut places, mut first_error): (Option<Vec<LineNesting>>, _) = (None, None);
     for id in named.into_iter().chain([UNMATCHED_ID]) {
-        match seen_by(id, bytes, height) {
+        match nesting_for_id(id, bytes, height) {
             Ok(seen) => match &mut places {
                 None => places = Some(seen),
                 Some(places) => {
@@ -90,8 +86,7 @@ pub(super) fn places(text: &str, bytes: &[u8]) -> Result<Vec<Place>, Unbalanced>
 }
 
 /// Returns the nesting context of every physical line under the configuration ID `id`.
-//=> nesting_for_id
-fn seen_by(id: &str, bytes: &[u8], height: usize) -> Result<Vec<Place>, Unbalanced> {
+fn nesting_for_id(id: &str, bytes: &[u8], height: usize) -> Result<Vec<LineNesting>, Unbalanced> {
     let request = Request {
         file: Path::new(NAME),
         config_id: id,
@@ -101,22 +96,22 @@ fn seen_by(id: &str, bytes: &[u8], height: usize) -> Result<Vec<Place>, Unbalanc
         namespace: None,
     };
     let mut problems = Problems::default();
-    let lines = super::read(&request, &Alone(bytes), KnownBlocks::default(), &mut problems);
-    if problems.read_in_part() {
+    let lines = super::read(&request, &SingleFile(bytes), KnownBlocks::default(), &mut problems);
+    if problems.is_incomplete() {
         return Err(Unbalanced::Endless);
     }
-    let mut places: Vec<Place> = Vec::with_capacity(height);
+    let mut places: Vec<LineNesting> = Vec::with_capacity(height);
     let (mut nesting, mut open) = (Nesting::default(), Vec::new());
     let is_read = |index: &u32| lines.live(*index).is_some();
     for index in (0..).take_while(is_read) {
         let Some(line) = lines.live(index).flatten() else { continue };
         let number = lines.number(index);
-        let here = Place { depth: open.len(), escapes: nesting.in_global_defs(), is_live: false };
+        let here = LineNesting { depth: open.len(), escapes: nesting.in_global_defs(), is_live: false };
         let is_first = places.len() < number as usize;
         places.resize(places.len().max(number as usize), here);
         if let Some(context) = places.last_mut().filter(|_| is_first) {
             let closing = tokens(&line).take_while(|(_, token)| *token == Token::Close).count();
-            *context = Place { depth: open.len().saturating_sub(closing), is_live: true, ..here };
+            *context = LineNesting { depth: open.len().saturating_sub(closing), is_live: true, ..here };
         }
         for (_, token) in tokens(&line) {
             match token {
@@ -130,7 +125,7 @@ fn seen_by(id: &str, bytes: &[u8], height: usize) -> Result<Vec<Place>, Unbalanc
     match open.last() {
         Some(number) => Err(Unbalanced::Open(*number)),
         None => {
-            places.resize(height.max(places.len()), Place::default());
+            places.resize(height.max(places.len()), LineNesting::default());
             Ok(places)
         }
     }

@@ -9,11 +9,9 @@ use vrrpd_model::units::any_bytes;
 /// The end-of-file marker (Ctrl-Z) that old DOS and Windows editors append.
 const END_OF_TEXT: u8 = 0x1a;
 /// Number of bytes examined to detect UTF-16 without a byte-order mark.
-//=> DETECTION_BYTES
-const LOOKED_AT: usize = 4096;
+const DETECTION_BYTES: usize = 4096;
 /// Minimum number of characters for detecting UTF-16 without a byte-order mark. Shorter input is ambiguous.
-//=> MIN_DETECTION_CHARS
-const LEAST: usize = 16;
+const MIN_DETECTION_CHARS: usize = 16;
 
 /// The decoded text of a file.
 #[derive(Debug)]
@@ -37,7 +35,7 @@ pub(super) fn decode(mut bytes: Vec<u8>) -> Decoded {
     if text.as_bytes().last() == Some(&END_OF_TEXT) {
         text.pop();
     }
-    end_lines(text)
+    normalize_line_endings(text)
 }
 
 /// Returns the password in a file with these bytes, without a byte-order mark and without the line ending.
@@ -50,8 +48,7 @@ pub fn decode_password(bytes: Vec<u8>) -> Option<String> {
 
 /// Converts CR line endings if the file has no line feed at all. Otherwise a lone CR is whitespace, as in
 /// keepalived, and is reported because the text after it may end up in a comment.
-//=> normalize_line_endings
-fn end_lines(text: String) -> Decoded {
+fn normalize_line_endings(text: String) -> Decoded {
     if !text.contains('\n') {
         return Decoded { text: text.replace('\r', "\n"), lone_return: None };
     }
@@ -83,10 +80,10 @@ impl Wide {
             [0xfe, 0xff, ..] => return Some(Self::Utf16 { little: false, mark: true }),
             _ => {}
         }
-        let (pairs, _) = bytes.get(..LOOKED_AT).unwrap_or(bytes).as_chunks::<2>();
+        let (pairs, _) = bytes.get(..DETECTION_BYTES).unwrap_or(bytes).as_chunks::<2>();
         let zeros = |index: usize| pairs.iter().filter(|pair| pair[index] == 0).count();
         match (zeros(0), zeros(1)) {
-            _ if pairs.len() < LEAST => None,
+            _ if pairs.len() < MIN_DETECTION_CHARS => None,
             (0, low) if low * 4 > pairs.len() * 3 => Some(Self::Utf16 { little: true, mark: false }),
             (high, 0) if high * 4 > pairs.len() * 3 => Some(Self::Utf16 { little: false, mark: false }),
             _ => None,
@@ -137,8 +134,7 @@ mod tests {
     }
 
     #[test]
-    //=> all_encodings_decode_to_the_same_text
-    fn a_file_says_the_same_in_each_form_that_editors_save() {
+    fn all_encodings_decode_to_the_same_text() {
         let utf32: Vec<u8> =
             "\u{feff}".chars().chain(CLEAN.chars()).flat_map(|c| u32::from(c).to_le_bytes()).collect();
         let forms = [
@@ -172,8 +168,7 @@ mod tests {
     }
 
     #[test]
-    //=> binary_data_is_not_mistaken_for_utf16
-    fn what_is_no_text_is_not_taken_for_a_wide_one() {
+    fn binary_data_is_not_mistaken_for_utf16() {
         for bytes in [&b""[..], b"\0\0\0\0", b"a\0", b"\xff", b"\xff\xfea", b"priority 1\x0050\n"] {
             let _ = decode(bytes.to_vec());
         }

@@ -36,10 +36,10 @@ pub(crate) struct Disk;
 
 impl Files for Disk {
     fn read(&self, path: &Path, left: u64) -> Result<Vec<u8>, Unreadable> {
-        read(path, left, judge)
+        read(path, left, check_metadata)
     }
     fn read_executable(&self, path: &Path, left: u64) -> Result<Vec<u8>, Unreadable> {
-        read(path, left, judge_ignoring_mode)
+        read(path, left, check_metadata_ignoring_mode)
     }
     fn matching(&self, pattern: &str) -> Result<Vec<PathBuf>, Unreadable> {
         // An invalid pattern matches nothing.
@@ -71,10 +71,8 @@ pub fn read_file(path: &Path) -> Result<Vec<u8>, Unreadable> {
 const MAX_FILE_BYTES: u64 = 64 << 20;
 /// Attempts at reading a file that is being modified. With the pause between them, a writer has one second to
 /// finish.
-//=> MAX_ATTEMPTS
-const TRIES: usize = 20;
-//=> RETRY_DELAY
-const PAUSE: Duration = Duration::from_millis(50);
+const MAX_ATTEMPTS: usize = 20;
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Why a configuration file cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -83,8 +81,7 @@ pub enum Unreadable {
     Missing,
     /// The path cannot be resolved, for example because of a symbolic link loop.
     #[error("{0}")]
-    //=> Unresolvable
-    Nowhere(io::Error),
+    Unresolvable(io::Error),
     /// The file exists, but reading it failed.
     #[error("{0}")]
     Failed(io::Error),
@@ -110,7 +107,9 @@ impl Unreadable {
     /// keepalived skips missing and special files, and existing configurations rely on that.
     pub(crate) const fn loses_text(&self) -> bool {
         match self {
-            Self::Missing | Self::Nowhere(_) | Self::Directory | Self::NotRegular | Self::Executable => false,
+            Self::Missing | Self::Unresolvable(_) | Self::Directory | Self::NotRegular | Self::Executable => {
+                false
+            }
             Self::Failed(_) | Self::TooLarge(_) | Self::TooMuch(_) | Self::TooMany(_) | Self::Changing => {
                 true
             }
@@ -122,7 +121,7 @@ impl From<io::Error> for Unreadable {
     fn from(error: io::Error) -> Self {
         match error.raw_os_error() {
             Some(libc::ENOENT) => Self::Missing,
-            Some(libc::ELOOP | libc::ENOTDIR | libc::ENAMETOOLONG) => Self::Nowhere(error),
+            Some(libc::ELOOP | libc::ENOTDIR | libc::ENAMETOOLONG) => Self::Unresolvable(error),
             _ => Self::Failed(error),
         }
     }
@@ -134,7 +133,7 @@ fn read(
     left: u64,
     accept: fn(&Metadata) -> Result<(), Unreadable>,
 ) -> Result<Vec<u8>, Unreadable> {
-    for _ in 0..TRIES {
+    for _ in 0..MAX_ATTEMPTS {
         accept(&std::fs::metadata(path)?)?;
         let mut file: File =
             OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK | libc::O_CLOEXEC).open(path)?;
@@ -153,7 +152,7 @@ fn read(
         if is_whole(&before, &file.metadata()?, read) {
             return Ok(bytes);
         }
-        std::thread::sleep(PAUSE);
+        std::thread::sleep(RETRY_DELAY);
     }
     Err(Unreadable::Changing)
 }
@@ -164,16 +163,14 @@ fn is_whole(before: &Metadata, after: &Metadata, read: u64) -> bool {
     written(before) == written(after) && read >= after.len()
 }
 
-//=> check_metadata
-fn judge(file: &Metadata) -> Result<(), Unreadable> {
+fn check_metadata(file: &Metadata) -> Result<(), Unreadable> {
     if file.is_file() && file.permissions().mode() & 0o111 != 0 {
         return Err(Unreadable::Executable);
     }
-    judge_ignoring_mode(file)
+    check_metadata_ignoring_mode(file)
 }
 
-//=> check_metadata_ignoring_mode
-fn judge_ignoring_mode(file: &Metadata) -> Result<(), Unreadable> {
+fn check_metadata_ignoring_mode(file: &Metadata) -> Result<(), Unreadable> {
     if file.is_dir() {
         return Err(Unreadable::Directory);
     }

@@ -5,7 +5,7 @@
 
 use vrrpd_model::units::any_bytes::bytes_of;
 
-use super::depth::{Place, Unbalanced, places};
+use super::depth::{LineNesting, Unbalanced, nesting_of_lines};
 use super::limits::KEEPALIVED_MAX_LINE;
 use super::{comment, condition, definition, encoding, lookalike};
 use crate::text::is_blank;
@@ -49,7 +49,7 @@ impl Row<'_> {
 /// The braces are unbalanced.
 pub fn format(bytes: Vec<u8>) -> Result<Vec<u8>, Unbalanced> {
     let (text, _) = lookalike::replace(encoding::decode(bytes).text);
-    let places = places(&text, &bytes_of(&text))?;
+    let places = nesting_of_lines(&text, &bytes_of(&text))?;
     let mut rows: Vec<Row<'_>> = Vec::with_capacity(places.len());
     let mut continues = false;
     for (line, context) in text.split('\n').zip(places) {
@@ -76,10 +76,10 @@ pub fn format(bytes: Vec<u8>) -> Result<Vec<u8>, Unbalanced> {
 }
 
 fn defines(code: &str) -> bool {
-    definition::definition(condition::behind(code)).is_some()
+    definition::definition(condition::strip(code)).is_some()
 }
 
-fn row<'t>(line: &'t str, code: &str, context: Place, above: Option<&Row<'_>>) -> Row<'t> {
+fn row<'t>(line: &'t str, code: &str, context: LineNesting, above: Option<&Row<'_>>) -> Row<'t> {
     let (indent, rest) = (context.depth * INDENT, &line[code.len()..]);
     let text = rest.trim_start_matches(is_blank);
     let old_indent = width(0, &line[..line.len() - line.trim_start_matches(is_blank).len()]);
@@ -104,7 +104,7 @@ fn width(from: usize, text: &str) -> usize {
 /// Collapses whitespace outside quotes to one space. Text from the first `$` or `\` on is kept because its
 /// quoting is unknown, and includes are kept because file names may contain spaces.
 fn spaced(code: &str) -> String {
-    if condition::behind(code).starts_with("include") {
+    if condition::strip(code).starts_with("include") {
         return code.to_owned();
     }
     let mut spaced = String::with_capacity(code.len() + 1);
@@ -133,7 +133,7 @@ fn spaced(code: &str) -> String {
         && !words.is_empty()
         && !words.ends_with([' ', '{'])
         // In the ID of a condition, a brace is an ordinary character.
-        && !condition::behind(words).is_empty()
+        && !condition::strip(words).is_empty()
     {
         let end = words.len();
         spaced.insert(end, ' ');

@@ -23,7 +23,7 @@ pub(super) fn replace(text: String) -> (String, Vec<Lookalike>) {
     if text.is_ascii() {
         return (text, Vec::new());
     }
-    let mut scanner = Look { found: Vec::new(), bytes: None };
+    let mut scanner = Scanner { found: Vec::new(), bytes: None };
     let mut start = 0;
     for line in text.split_inclusive('\n') {
         if !line.is_ascii() {
@@ -37,14 +37,13 @@ pub(super) fn replace(text: String) -> (String, Vec<Lookalike>) {
 }
 
 /// The state of scanning one file for lookalike characters.
-//=> Scanner
-struct Look {
+struct Scanner {
     found: Vec<Lookalike>,
     /// The modified text, from the first replacement on.
     bytes: Option<Vec<u8>>,
 }
 
-impl Look {
+impl Scanner {
     /// Scans the line that starts at byte `start` of `text`.
     fn line(&mut self, text: &str, start: usize, line: &str) {
         // A definition may contain a secret, which cannot be recognized there.
@@ -177,8 +176,7 @@ mod tests {
     }
 
     #[test]
-    //=> lookalike_whitespace_is_replaced_and_reported_once
-    fn what_looks_like_a_blank_is_one_and_is_named_once() {
+    fn lookalike_whitespace_is_replaced_and_reported_once() {
         for (character, name) in [
             ('\u{a0}', "a no-break space (U+00A0)"),
             ('\u{200b}', "a zero-width space (U+200B)"),
@@ -197,8 +195,7 @@ mod tests {
     }
 
     #[test]
-    //=> comments_strings_and_names_are_unchanged
-    fn text_stays_text() {
+    fn comments_strings_and_names_are_unchanged() {
         for line in [
             "# a\u{a0}comment",
             "router_id \"a\u{a0}b\"",
@@ -225,8 +222,7 @@ mod tests {
     }
 
     #[test]
-    //=> a_typographic_quote_is_reported
-    fn a_quote_that_is_none_is_named() {
+    fn a_typographic_quote_is_reported() {
         let (text, found) = replaced("notify “/x/y a”\nrouter_id Bob’s");
         assert_eq!(text, "notify “/x/y a”\nrouter_id Bob’s");
         assert_eq!(found, ["a typographic quote (U+201C) quotes nothing; only `\"` does"]);

@@ -6,8 +6,7 @@ use crate::text::{Token, tokens};
 
 /// A keyword that affects the preprocessing of later lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> Directive
-pub(super) enum Ruling {
+pub(super) enum Directive {
     /// A valid `include_check`.
     Includes(Strictness),
     /// A valid `random_seed`.
@@ -35,8 +34,7 @@ impl Nesting {
 
     /// Whether the next line is inside a block other than `global_defs`, where no keyword affects
     /// preprocessing.
-    //=> in_ordinary_block
-    pub(super) fn in_block_without_rulings(&self) -> bool {
+    pub(super) fn in_ordinary_block(&self) -> bool {
         self.depth > 0 && !self.global_defs
     }
 
@@ -47,8 +45,8 @@ impl Nesting {
     }
 
     /// Updates the nesting for one line. Returns the line's preprocessor directive, if any.
-    pub(super) fn read(&mut self, line: &str, strictness: Strictness) -> Option<Ruling> {
-        if self.in_block_without_rulings() && !line.contains(['{', '}']) {
+    pub(super) fn read(&mut self, line: &str, strictness: Strictness) -> Option<Directive> {
+        if self.in_ordinary_block() && !line.contains(['{', '}']) {
             return None;
         }
         let mut words: Vec<&str> = Vec::new();
@@ -70,7 +68,7 @@ impl Nesting {
         self.statement(&words, strictness).or(changed)
     }
 
-    fn statement(&mut self, words: &[&str], strictness: Strictness) -> Option<Ruling> {
+    fn statement(&mut self, words: &[&str], strictness: Strictness) -> Option<Directive> {
         let (keyword, rest) = words.split_first()?;
         if self.depth == 0 {
             self.global_defs = *keyword == "global_defs";
@@ -80,8 +78,8 @@ impl Nesting {
             return None;
         }
         match *keyword {
-            "include_check" => strictness.checked(rest.iter().copied()).ok().map(Ruling::Includes),
-            "random_seed" => rest.first()?.parse().ok().map(Ruling::Seed),
+            "include_check" => strictness.checked(rest.iter().copied()).ok().map(Directive::Includes),
+            "random_seed" => rest.first()?.parse().ok().map(Directive::Seed),
             _ => None,
         }
     }

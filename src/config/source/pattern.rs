@@ -8,13 +8,11 @@ use vrrpd_model::units::any_bytes;
 use super::file::{Files, Unreadable};
 
 /// Maximum number of `{a,b}` alternatives in one pattern.
-//=> MAX_ALTERNATIVES
-pub(super) const MOST: usize = 4096;
+pub(super) const MAX_ALTERNATIVES: usize = 4096;
 
 /// The files that match one alternative of an include pattern.
 #[derive(Debug)]
-//=> Matches
-pub(super) struct Found {
+pub(super) struct Matches {
     /// The alternative after brace expansion, for messages.
     pub(super) pattern: String,
     /// Whether the pattern contains `*`, `?` or `[`.
@@ -26,15 +24,15 @@ pub(super) struct Found {
 
 /// Expands `pattern` relative to `directory`, with one result per `{a,b}` alternative. Returns `None` if
 /// there are more than [`MAX_ALTERNATIVES`].
-pub(super) fn find(pattern: &str, directory: &Path, files: &dyn Files) -> Option<Vec<Found>> {
+pub(super) fn find(pattern: &str, directory: &Path, files: &dyn Files) -> Option<Vec<Matches>> {
     let alternatives = alternatives(pattern)?;
     Some(alternatives.into_iter().map(|pattern| expand(pattern, directory, files)).collect())
 }
 
-fn expand(pattern: String, directory: &Path, files: &dyn Files) -> Found {
+fn expand(pattern: String, directory: &Path, files: &dyn Files) -> Matches {
     if !pattern.contains(['*', '?', '[']) {
         let paths = vec![directory.join(any_bytes::path_of(&pattern))];
-        return Found { pattern, wildcard: false, paths: Ok(paths) };
+        return Matches { pattern, wildcard: false, paths: Ok(paths) };
     }
     let whole = if pattern.starts_with('/') || directory.as_os_str().is_empty() {
         pattern.clone()
@@ -42,7 +40,7 @@ fn expand(pattern: String, directory: &Path, files: &dyn Files) -> Found {
         format!("{}/{pattern}", Pattern::escape(&directory.to_string_lossy()))
     };
     let paths = files.matching(&whole);
-    Found { pattern, wildcard: true, paths }
+    Matches { pattern, wildcard: true, paths }
 }
 
 /// Expands braces, including nested ones: `a{b,c}d` gives `abd` and `acd`. An unmatched brace is literal.
@@ -50,7 +48,7 @@ fn alternatives(pattern: &str) -> Option<Vec<String>> {
     let mut done = Vec::new();
     let mut todo = vec![pattern.to_owned()];
     while let Some(next) = todo.pop() {
-        if done.len() + todo.len() >= MOST {
+        if done.len() + todo.len() >= MAX_ALTERNATIVES {
             return None;
         }
         match first_group(&next) {

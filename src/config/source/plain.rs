@@ -6,8 +6,7 @@ use memchr::memchr;
 use super::limits::KEEPALIVED_MAX_LINE;
 
 /// Lines that start with one of these keywords never take the fast path.
-//=> SLOW_PATH_KEYWORDS
-const BEGINNINGS: [&[u8]; 3] = [b"include", b"global_defs", b"net_namespace"];
+const SLOW_PATH_KEYWORDS: [&[u8]; 3] = [b"include", b"global_defs", b"net_namespace"];
 
 /// Lookup table of the bytes that require full preprocessing: comments, quotes, conditions, definitions,
 /// loops, braces, NUL, vertical tab and non-ASCII.
@@ -50,7 +49,7 @@ pub(super) fn line(file: &[u8], from: usize) -> Option<PlainLine> {
         words => (None, words),
     };
     let is_special = words.iter().fold(false, |special, byte| special | SPECIAL[usize::from(*byte)]);
-    let begins = || BEGINNINGS.iter().any(|word| words.starts_with(word));
+    let begins = || SLOW_PATH_KEYWORDS.iter().any(|word| words.starts_with(word));
     if is_special || length > KEEPALIVED_MAX_LINE || matches!(words, [b'i' | b'g' | b'n', ..]) && begins() {
         return None;
     }

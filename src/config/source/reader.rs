@@ -9,8 +9,8 @@ use std::sync::Arc;
 use vrrpd_model::units::any_bytes::{self, bytes_of};
 
 use super::body_cache::BodyCache;
-use super::condition::Judged;
-use super::definition::{Definitions, Surroundings};
+use super::condition::Evaluation;
+use super::definition::{Builtins, Definitions};
 use super::file::{Files, Unreadable};
 use super::include::Strictness;
 use super::input::{Input, OpenFile};
@@ -18,7 +18,7 @@ use super::limits::{
     KEEPALIVED_MAX_LINE, LINE_OVERHEAD, MAX_BYTES, MAX_FRAMES, MAX_INCLUDE_DEPTH, MAX_LINE_BYTES, MAX_LINES,
     MAX_REFERENCES,
 };
-use super::nesting::{Nesting, Ruling};
+use super::nesting::{Directive, Nesting};
 use super::sequence::Loop;
 use super::virtual_server::{BlockStart, ServerBlocks};
 use super::{comment, condition, definition, encoding, include, lookalike, pattern, sequence};
@@ -228,7 +228,7 @@ impl Reader<'_> {
         }
         match sequence::parse(&input.text, &self.definitions) {
             None => self.substitute(input),
-            Some(Err(bad @ sequence::Bad::TooManyRounds)) => {
+            Some(Err(bad @ sequence::LoopError::TooManyRounds)) => {
                 self.give_up(&input, ProblemKind::Endless { why: bad.to_string() });
             }
             Some(Err(bad)) => self.report(&input, ProblemKind::BadLoop { why: bad.to_string() }),
@@ -244,15 +244,15 @@ impl Reader<'_> {
     fn apply_condition(&mut self, input: Input) -> Option<Input> {
         let named = if input.text.trim_start_matches(is_blank).starts_with('$') {
             let directory = self.directory_text();
-            let builtins = Surroundings { directory: &directory, config_id: self.config_id };
+            let builtins = Builtins { directory: &directory, config_id: self.config_id };
             self.definitions.condition(&input.text, &builtins)
         } else {
             None
         };
         let Some(named) = named else {
-            return match condition::judge(&input.text, self.config_id) {
-                Judged::Kept(start) => Some(input.skip(start)),
-                Judged::Dropped => None,
+            return match condition::evaluate(&input.text, self.config_id) {
+                Evaluation::Kept(start) => Some(input.skip(start)),
+                Evaluation::Dropped => None,
             };
         };
         if !named.further.is_empty() {
@@ -261,10 +261,10 @@ impl Reader<'_> {
         }
         let length = named.text.len();
         let line = named.text + input.text.get(named.end..).unwrap_or_default();
-        match condition::judge(&line, self.config_id) {
-            Judged::Dropped => None,
-            Judged::Kept(start) if start >= length => Some(input.skip(named.end + start - length)),
-            Judged::Kept(start) => {
+        match condition::evaluate(&line, self.config_id) {
+            Evaluation::Dropped => None,
+            Evaluation::Kept(start) if start >= length => Some(input.skip(named.end + start - length)),
+            Evaluation::Kept(start) => {
                 let text = line.get(start..).unwrap_or_default().to_owned().into();
                 Some(Input { text, copied: false, ..input })
             }
@@ -276,7 +276,7 @@ impl Reader<'_> {
         let physical = input.copied && input.from == 0;
         if let Some(at) = comment::open_quote(&input.text).filter(|_| physical) {
             self.problems.add(self.lines.next(), ProblemKind::UnclosedQuote);
-            self.lines.push_nothing(input.origin, offset(at));
+            self.lines.push_hidden(input.origin, offset(at));
         }
     }
 
@@ -325,7 +325,7 @@ impl Reader<'_> {
             return self.emit(input, None);
         }
         let directory = self.directory_text();
-        let builtins = Surroundings { directory: &directory, config_id: self.config_id };
+        let builtins = Builtins { directory: &directory, config_id: self.config_id };
         let done = self.definitions.substitute(&input.text, input.from, &builtins);
         self.references = self.references.saturating_add(done.steps);
         if self.references > MAX_REFERENCES {
@@ -335,14 +335,18 @@ impl Reader<'_> {
         if self.bytes > MAX_BYTES {
             return self.give_up(&input, ProblemKind::TooMuchText { most: MAX_BYTES });
         }
-        for (_, trouble) in &done.trouble {
+        for (_, trouble) in &done.errors {
             let why = trouble.to_string();
             match trouble {
-                definition::Trouble::TooLong => return self.give_up(&input, ProblemKind::Endless { why }),
-                definition::Trouble::Endless(_) => {
+                definition::SubstitutionError::TooLong => {
+                    return self.give_up(&input, ProblemKind::Endless { why });
+                }
+                definition::SubstitutionError::Endless(_) => {
                     return self.report(&input, ProblemKind::EndlessDefinition { why });
                 }
-                definition::Trouble::Parameters(..) => self.report(&input, ProblemKind::Substitution { why }),
+                definition::SubstitutionError::Parameters(..) => {
+                    self.report(&input, ProblemKind::Substitution { why })
+                }
             }
         }
         let segments = if input.copied { done.segments } else { vec![input.segment()] };
@@ -364,13 +368,13 @@ impl Reader<'_> {
             include::parse(input.text.trim_start_matches(is_blank), self.strictness)
         {
             let (position, pattern) = (self.lines.next(), pattern.to_owned());
-            self.lines.push_nothing(input.origin, input.from);
+            self.lines.push_hidden(input.origin, input.from);
             self.server_blocks.abandon();
             return self.include(position, strictness, &pattern);
         }
         match self.nesting.read(&input.text, self.strictness) {
-            Some(Ruling::Includes(strictness)) => self.strictness = strictness,
-            Some(Ruling::Seed(seed)) => self.definitions.seed(seed),
+            Some(Directive::Includes(strictness)) => self.strictness = strictness,
+            Some(Directive::Seed(seed)) => self.definitions.seed(seed),
             None => {}
         }
         match segments {
@@ -420,7 +424,7 @@ impl Reader<'_> {
     /// Reports a problem with a line that is not passed to the parser.
     fn report(&mut self, input: &Input, problem: ProblemKind) {
         self.problems.add(self.lines.next(), problem);
-        self.lines.push_nothing(input.origin, input.from);
+        self.lines.push_hidden(input.origin, input.from);
     }
 
     fn report_file(&mut self, path: &Path, problem: ProblemKind) {
@@ -436,7 +440,10 @@ impl Reader<'_> {
         }
         let directory = self.directory().to_owned();
         let Some(alternatives) = pattern::find(pattern, &directory, self.files) else {
-            return self.abort_include(position, ProblemKind::TooManyAlternatives { most: pattern::MOST });
+            return self.abort_include(
+                position,
+                ProblemKind::TooManyAlternatives { most: pattern::MAX_ALTERNATIVES },
+            );
         };
         let several = alternatives.len() > 1;
         let mut opened = Vec::new();
@@ -535,7 +542,7 @@ impl Reader<'_> {
         let start = before.rfind('\n').map_or(0, |newline| newline + 1);
         let number = offset(before.bytes().filter(|byte| *byte == b'\n').count()) + 1;
         self.problems.add(self.lines.next(), problem);
-        self.lines.push_nothing(Origin { file, number, start: offset(start) }, offset(at - start));
+        self.lines.push_hidden(Origin { file, number, start: offset(start) }, offset(at - start));
     }
 
     /// Whether the file is being read already.

@@ -24,8 +24,7 @@ enum Rounds {
 
 /// Why a `~SEQ` or `~LST` loop is malformed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-//=> LoopError
-pub(super) enum Bad {
+pub(super) enum LoopError {
     #[error("its `)` is missing")]
     Unclosed,
     #[error("it names no variable")]
@@ -46,11 +45,11 @@ pub(super) enum Bad {
 
 /// Parses a loop at the start of `line`, and returns it with the offset of the text to repeat. Returns `None`
 /// if the line starts with no loop.
-pub(super) fn parse(line: &str, definitions: &Definitions) -> Option<Result<(Loop, usize), Bad>> {
+pub(super) fn parse(line: &str, definitions: &Definitions) -> Option<Result<(Loop, usize), LoopError>> {
     let (kind, rest) = [("~SEQx(", Kind::Hexadecimal), ("~SEQ(", Kind::Decimal), ("~LST(", Kind::List)]
         .into_iter()
         .find_map(|(start, kind)| line.strip_prefix(start).map(|rest| (kind, rest)))?;
-    let Some(close) = rest.find(')') else { return Some(Err(Bad::Unclosed)) };
+    let Some(close) = rest.find(')') else { return Some(Err(LoopError::Unclosed)) };
     let text = rest[close + 1..].trim_start_matches(is_blank);
     let arguments = &rest[..close];
     let made = match kind {
@@ -68,29 +67,29 @@ enum Kind {
     List,
 }
 
-fn numbers(arguments: &str, definitions: &Definitions, hexadecimal: bool) -> Result<Loop, Bad> {
+fn numbers(arguments: &str, definitions: &Definitions, hexadecimal: bool) -> Result<Loop, LoopError> {
     let mut words = arguments.split(',').map(|word| word.trim_matches(is_blank));
     let name = variable(words.next().unwrap_or_default())?;
     let numbers = words
         .map(|word| number(resolved(word, definitions)))
         .collect::<Option<Vec<i64>>>()
-        .ok_or(Bad::Number)?;
+        .ok_or(LoopError::Number)?;
     let (start, step, end) = match numbers[..] {
         [end] if end < 0 => (-1, -1, end),
         [end] => (1, if end < 1 { -1 } else { 1 }, end),
         [start, end] => (start, if end < start { -1 } else { 1 }, end),
         [start, step, end] => (start, step, end),
-        _ => return Err(Bad::Count),
+        _ => return Err(LoopError::Count),
     };
     if hexadecimal && (start < 0 || end < 0) {
-        return Err(Bad::Number);
+        return Err(LoopError::Number);
     }
     if step == 0 || (end - start).signum() == -step.signum() {
-        return Err(Bad::Step);
+        return Err(LoopError::Step);
     }
     let left = (end - start).unsigned_abs() / step.unsigned_abs() + 1;
     if left > MAX_ROUNDS {
-        return Err(Bad::TooManyRounds);
+        return Err(LoopError::TooManyRounds);
     }
     Ok(Loop { names: vec![name], rounds: Rounds::Numbers { next: start, step, left, hexadecimal } })
 }
@@ -118,13 +117,13 @@ fn resolved<'a>(word: &'a str, definitions: &'a Definitions) -> &'a str {
     name.and_then(|name| definitions.single(name)).map_or(word, |value| value.trim_matches(is_blank))
 }
 
-fn variable(word: &str) -> Result<String, Bad> {
+fn variable(word: &str) -> Result<String, LoopError> {
     let fits = word.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
         && word.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
-    if fits { Ok(word.to_owned()) } else { Err(Bad::NoVariable) }
+    if fits { Ok(word.to_owned()) } else { Err(LoopError::NoVariable) }
 }
 
-fn list(arguments: &str, definitions: &Definitions) -> Result<Loop, Bad> {
+fn list(arguments: &str, definitions: &Definitions) -> Result<Loop, LoopError> {
     let mut items = items(arguments).into_iter();
     let names =
         members(items.next().unwrap_or_default()).into_iter().map(variable).collect::<Result<Vec<_>, _>>()?;
@@ -133,14 +132,14 @@ fn list(arguments: &str, definitions: &Definitions) -> Result<Loop, Bad> {
             let mut values: Vec<String> =
                 members(item).into_iter().map(|word| resolved(word, definitions).to_owned()).collect();
             if values.len() > names.len() {
-                return Err(Bad::TooManyValues);
+                return Err(LoopError::TooManyValues);
             }
             values.resize(names.len(), String::new());
             Ok(values)
         })
         .collect::<Result<VecDeque<_>, _>>()?;
     if rounds.is_empty() {
-        return Err(Bad::NoValue);
+        return Err(LoopError::NoValue);
     }
     Ok(Loop { names, rounds: Rounds::Values(rounds) })
 }
@@ -194,7 +193,7 @@ impl Iterator for Loop {
 mod tests {
     use super::*;
 
-    fn values(line: &str) -> Result<Vec<String>, Bad> {
+    fn values(line: &str) -> Result<Vec<String>, LoopError> {
         let mut definitions = Definitions::default();
         definitions.set("N", vec!["3".into()]);
         definitions.set("L", vec!["x,y".into()]);
@@ -229,19 +228,18 @@ mod tests {
     }
 
     #[test]
-    //=> malformed_loops_are_rejected
-    fn a_loop_that_cannot_be_is_refused() {
+    fn malformed_loops_are_rejected() {
         let cases = [
-            ("~SEQ(i,1,0,3) x", Bad::Step),
-            ("~SEQ(i,1,-1,3) x", Bad::Step),
-            ("~SEQ(i,1,2,3,4) x", Bad::Count),
-            ("~SEQ(i,a) x", Bad::Number),
-            ("~SEQ(i,3 x", Bad::Unclosed),
-            ("~SEQ(,3) x", Bad::NoVariable),
-            ("~SEQx(i,-3) x", Bad::Number),
-            ("~SEQ(i,2000000000) x", Bad::TooManyRounds),
-            ("~LST({i,j},{a,b,c}) x", Bad::TooManyValues),
-            ("~LST(i) x", Bad::NoValue),
+            ("~SEQ(i,1,0,3) x", LoopError::Step),
+            ("~SEQ(i,1,-1,3) x", LoopError::Step),
+            ("~SEQ(i,1,2,3,4) x", LoopError::Count),
+            ("~SEQ(i,a) x", LoopError::Number),
+            ("~SEQ(i,3 x", LoopError::Unclosed),
+            ("~SEQ(,3) x", LoopError::NoVariable),
+            ("~SEQx(i,-3) x", LoopError::Number),
+            ("~SEQ(i,2000000000) x", LoopError::TooManyRounds),
+            ("~LST({i,j},{a,b,c}) x", LoopError::TooManyValues),
+            ("~LST(i) x", LoopError::NoValue),
         ];
         for (line, want) in cases {
             assert_eq!(values(line), Err(want), "{line}");

@@ -65,7 +65,7 @@ impl<'k> ServerBlocks<'k> {
         }
         file.position = end;
         file.number += skipped;
-        lines.leave_out(index);
+        lines.skip_unchanged(index);
         Some(skipped)
     }
 

@@ -20,8 +20,7 @@ pub(crate) struct Segment {
 
 /// A source location as shown to users: file, line and column.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> Location
-pub(crate) struct Spot {
+pub(crate) struct Location {
     pub(crate) file: Arc<Path>,
     /// Line number, from 1.
     pub(crate) line: u32,
@@ -84,11 +83,9 @@ struct Line {
 #[derive(Debug)]
 enum Special {
     /// The line has its own text, as after substitution.
-    //=> Substituted
-    Made { text: Text, segments: Box<[Segment]> },
+    Substituted { text: Text, segments: Box<[Segment]> },
     /// The line is hidden from the parser and only serves as the position of a problem.
-    //=> Hidden
-    Nothing,
+    Hidden,
 }
 
 /// A file that was read.
@@ -159,7 +156,7 @@ impl Lines {
         let position = self.next();
         // If there are too many files, attribute the position to the first one.
         let file = self.file(path.into(), String::new().into()).unwrap_or_default();
-        self.push_nothing(Origin { file, number: 0, start: 0 }, 0);
+        self.push_hidden(Origin { file, number: 0, start: 0 }, 0);
         position
     }
 
@@ -222,8 +219,7 @@ impl Lines {
 
     /// Records that the block opened by the last line is skipped, because it equals the block at this index
     /// of the previous configuration.
-    //=> skip_unchanged
-    pub(crate) fn leave_out(&mut self, index: u32) {
+    pub(crate) fn skip_unchanged(&mut self, index: u32) {
         self.unchanged.push((self.next().line - 1, index));
     }
 
@@ -235,13 +231,12 @@ impl Lines {
     /// Appends a substituted line. `segments` must be sorted by `at` and start at 0.
     pub(crate) fn push_substituted(&mut self, text: Text, origin: Origin, segments: Box<[Segment]>) {
         self.note_global_defs(&text);
-        self.push_special(Special::Made { text, segments }, origin.line(origin.start));
+        self.push_special(Special::Substituted { text, segments }, origin.line(origin.start));
     }
 
     /// Appends a line that is hidden from the parser, as the position of a problem at byte `from`.
-    //=> push_hidden
-    pub(crate) fn push_nothing(&mut self, origin: Origin, from: u32) {
-        self.push_special(Special::Nothing, origin.line(origin.start.saturating_add(from)));
+    pub(crate) fn push_hidden(&mut self, origin: Origin, from: u32) {
+        self.push_special(Special::Hidden, origin.line(origin.start.saturating_add(from)));
     }
 
     fn push_special(&mut self, special: Special, line: Line) {
@@ -268,8 +263,8 @@ impl Lines {
     pub(crate) fn live(&self, index: u32) -> Option<Option<Text>> {
         let line = self.lines.get(index as usize)?;
         Some(match self.special(index) {
-            Some(Special::Made { text, .. }) => Some(text.clone()),
-            Some(Special::Nothing) => None,
+            Some(Special::Substituted { text, .. }) => Some(text.clone()),
+            Some(Special::Hidden) => None,
             None => self.files.get(usize::from(line.file)).map(|file| {
                 let start = line.start as usize;
                 file.text.slice(start..start + usize::from(line.length))
@@ -316,8 +311,8 @@ impl Lines {
         let begin = before.rfind('\n').map_or(0, |newline| newline + 1);
         let end = behind.find('\n').map_or(file.text.len(), |newline| before.len() + newline);
         let byte = match self.special(position.line) {
-            Some(Special::Made { segments, .. }) => physical(segments, position.offset) as usize,
-            Some(Special::Nothing) | None => before.len() - begin + position.offset as usize,
+            Some(Special::Substituted { segments, .. }) => physical(segments, position.offset) as usize,
+            Some(Special::Hidden) | None => before.len() - begin + position.offset as usize,
         };
         let text = file.text.get(begin..end).unwrap_or_default();
         let byte = if text.is_char_boundary(byte) { byte } else { text.len() };
@@ -339,11 +334,10 @@ impl Lines {
     }
 
     /// Maps a position to its file, line and column.
-    //=> location
-    pub(crate) fn spot(&self, position: Position) -> Option<Spot> {
+    pub(crate) fn location(&self, position: Position) -> Option<Location> {
         let physical = self.physical(position)?;
         let column = offset(physical.before().chars().count()) + 1;
-        Some(Spot { file: Arc::clone(physical.file), line: physical.number, column })
+        Some(Location { file: Arc::clone(physical.file), line: physical.number, column })
     }
 }
 

@@ -4,14 +4,13 @@ use std::collections::VecDeque;
 
 use rustc_hash::FxHashMap;
 
-use super::statement::{Alike, Block, Shape, Shapes, Statement};
+use super::statement::{Block, Shape, Shapes, SharedBody, Statement};
 use crate::problem::Problems;
 use crate::problem_kind::ProblemKind;
 use crate::text::{Lines, Position, RepeatedBlock, Text, Token, Word, tokens};
 
 /// Maximum nesting depth of blocks. No keyword needs more than four levels.
-//=> MAX_DEPTH
-const DEEPEST: usize = 64;
+const MAX_DEPTH: usize = 64;
 
 /// An iterator that parses lines into top-level statements.
 ///
@@ -37,11 +36,9 @@ pub(crate) struct Tree<'l> {
     /// The entries of [`Lines::unchanged`] from the next line on.
     unchanged: &'l [(u32, u32)],
     /// A block that was skipped as unchanged is no longer at the top level.
-    //=> needs_full_read
-    is_lost: bool,
+    needs_full_read: bool,
     /// The IDs of block bodies that parsed without problems, each with its block's indentation.
-    //=> reusable_bodies
-    alike: FxHashMap<u32, usize>,
+    reusable_bodies: FxHashMap<u32, usize>,
 }
 
 /// Yields the top-level statements.
@@ -79,11 +76,11 @@ struct Frame {
     indent: Option<usize>,
     /// Number of enclosing blocks.
     depth: usize,
-    alike: Option<Alike>,
+    alike: Option<SharedBody>,
     unchanged: Option<u32>,
     /// The block's body ID and the problem count at its start. The body becomes reusable if the count does
     /// not change.
-    candidate: Option<(Alike, usize)>,
+    candidate: Option<(SharedBody, usize)>,
 }
 
 #[derive(Clone, Copy)]
@@ -105,17 +102,20 @@ impl<'l> Tree<'l> {
     /// Creates a parser for `lines` with the top-level keywords `root`.
     pub(crate) fn new(lines: &'l Lines, root: &'static dyn Shapes) -> Self {
         let (blocks, unchanged) = (lines.blocks(), lines.unchanged());
-        Self { blocks, unchanged, ..Self::some(lines, (0, u32::MAX), root) }
+        Self { blocks, unchanged, ..Self::for_range(lines, (0, u32::MAX), root) }
     }
 
     /// Parses one occurrence of a shared block body. It has no problems, because the first occurrence had none.
-    pub(crate) fn parse_body(lines: &'l Lines, body: Alike, shapes: &'static dyn Shapes) -> Vec<Statement> {
-        Self::some(lines, body.lines, shapes).collect()
+    pub(crate) fn parse_body(
+        lines: &'l Lines,
+        body: SharedBody,
+        shapes: &'static dyn Shapes,
+    ) -> Vec<Statement> {
+        Self::for_range(lines, body.lines, shapes).collect()
     }
 
     /// Creates a parser for the half-open range of lines from `next` to `end`.
-    //=> for_range
-    fn some(lines: &'l Lines, (next, end): (u32, u32), root: &'static dyn Shapes) -> Self {
+    fn for_range(lines: &'l Lines, (next, end): (u32, u32), root: &'static dyn Shapes) -> Self {
         Self {
             lines,
             next,
@@ -128,8 +128,8 @@ impl<'l> Tree<'l> {
             misplaced: None,
             blocks: &[],
             unchanged: &[],
-            is_lost: false,
-            alike: FxHashMap::default(),
+            needs_full_read: false,
+            reusable_bodies: FxHashMap::default(),
         }
     }
 
@@ -144,11 +144,11 @@ impl<'l> Tree<'l> {
             let opened = self.open.last_mut().filter(|frame| frame.statement.position().line == here);
             let Some(frame) = opened.filter(|_| block.first == here) else { continue };
             let (Inside::Keywords(shapes), Some(indent)) = (frame.inside, frame.indent) else { return };
-            if shapes.are_alike().is_none() {
+            if shapes.reuse_test().is_none() {
                 return;
             }
-            let alike = Alike { text: block.text, lines: (here + 1, block.last) };
-            if self.alike.get(&block.text) == Some(&indent) {
+            let alike = SharedBody { text: block.text, lines: (here + 1, block.last) };
+            if self.reusable_bodies.get(&block.text) == Some(&indent) {
                 frame.alike = Some(alike);
                 self.leave();
                 self.next = block.last;
@@ -168,20 +168,18 @@ impl<'l> Tree<'l> {
         self.unchanged = rest;
         match &mut self.open[..] {
             [frame] if frame.statement.position().line == *line => frame.unchanged = Some(*index),
-            _ => self.is_lost = true,
+            _ => self.needs_full_read = true,
         }
         self.leave();
     }
 
     /// Whether a block was skipped as unchanged although it must be parsed, which requires a full read.
-    //=> needs_full_read
-    pub(crate) fn is_lost(&self) -> bool {
-        self.is_lost
+    pub(crate) fn needs_full_read(&self) -> bool {
+        self.needs_full_read
     }
 
     /// Marks the body of the block that ends here as reusable, if it ends where expected and had no problems.
-    //=> note_reusable_body
-    fn note_alike(&mut self, here: Position) {
+    fn note_reusable_body(&mut self, here: Position) {
         let Some(frame) = self.open.last_mut() else { return };
         let (Some((alike, problems)), Inside::Keywords(shapes), Some(indent)) =
             (frame.candidate, frame.inside, frame.indent)
@@ -190,9 +188,9 @@ impl<'l> Tree<'l> {
         };
         let is_clean =
             alike.lines.1 == here.line && problems == self.problems.count() && self.misplaced.is_none();
-        if is_clean && shapes.are_alike().is_some_and(|are| are(&frame.statements)) {
+        if is_clean && shapes.reuse_test().is_some_and(|are| are(&frame.statements)) {
             frame.alike = Some(alike);
-            self.alike.insert(alike.text, indent);
+            self.reusable_bodies.insert(alike.text, indent);
         }
     }
 
@@ -222,7 +220,7 @@ impl<'l> Tree<'l> {
                 }
                 Token::Close => {
                     self.statement(std::mem::take(&mut words), line, at);
-                    self.settle();
+                    self.finish_statement();
                     self.close_brace(here);
                 }
             }
@@ -238,7 +236,7 @@ impl<'l> Tree<'l> {
     /// Starts a statement from the words before a brace or the end of the line.
     fn statement(&mut self, words: Vec<Word>, line: &Text, end: usize) {
         let Some(first) = words.first() else { return };
-        self.settle();
+        self.finish_statement();
         let after = match words.get(1) {
             Some(word) => word.position.offset as usize,
             // An unclosed quote yields no word, but its text still belongs to the command line.
@@ -254,8 +252,7 @@ impl<'l> Tree<'l> {
     }
 
     /// Completes the pending statement, which is not followed by `{`.
-    //=> finish_statement
-    fn settle(&mut self) {
+    fn finish_statement(&mut self) {
         let Some(last) = self.last.take() else { return };
         match self.shape(last.keyword()) {
             Some(shape @ (Shape::Entries | Shape::Block(_))) => {
@@ -283,7 +280,7 @@ impl<'l> Tree<'l> {
             Some(Shape::Line | Shape::Script) => {
                 let keyword = last.keyword().to_owned();
                 self.problems.add(here, ProblemKind::UnexpectedOpen { keyword: Some(keyword) });
-                let unfilled = self.unfilled(here, line);
+                let unfilled = self.unrendered_placeholder(here, line);
                 if let Some(statement) = unfilled {
                     self.push(statement);
                 }
@@ -302,8 +299,7 @@ impl<'l> Tree<'l> {
 
     /// Mimics keepalived on an unrendered template such as `priority ${priority}`: the word in braces becomes
     /// a statement that lacks its argument.
-    //=> unrendered_placeholder
-    fn unfilled(&self, brace: Position, line: &Text) -> Option<Statement> {
+    fn unrendered_placeholder(&self, brace: Position, line: &Text) -> Option<Statement> {
         let inner = brace.offset as usize + 1;
         let mut tokens = tokens(line.get(inner..)?);
         let (Some((at, Token::Word(word))), Some((_, Token::Close))) = (tokens.next(), tokens.next()) else {
@@ -322,7 +318,7 @@ impl<'l> Tree<'l> {
     /// any blocks.
     fn recover(&mut self, statement: &Statement, shape: Option<Shape>) -> bool {
         let keyword = statement.keyword();
-        let bounded = (1..=DEEPEST).contains(&self.open.len());
+        let bounded = (1..=MAX_DEPTH).contains(&self.open.len());
         if !bounded || shape.is_some_and(|shape| !matches!(shape, Shape::Line)) {
             return false;
         }
@@ -347,8 +343,8 @@ impl<'l> Tree<'l> {
 
     fn enter(&mut self, statement: Statement, inside: Inside, expected: bool, indent: Option<usize>) {
         let depth = self.open.len();
-        if depth == DEEPEST {
-            self.problems.add(statement.position(), ProblemKind::NestedTooDeep { most: DEEPEST });
+        if depth == MAX_DEPTH {
+            self.problems.add(statement.position(), ProblemKind::NestedTooDeep { most: MAX_DEPTH });
         }
         // Eight statements are enough for most blocks, and a large file has many blocks.
         let (statements, alike, unchanged, candidate) = (Vec::with_capacity(8), None, None, None);
@@ -378,7 +374,7 @@ impl<'l> Tree<'l> {
             let (keyword, position) = (frame.statement.keyword().to_owned(), frame.statement.position());
             self.misplaced = Some(Opened { keyword, position, depth: frame.depth });
         }
-        self.note_alike(here);
+        self.note_reusable_body(here);
         self.leave();
         if self.open.is_empty() {
             self.misplaced = None;
@@ -389,13 +385,13 @@ impl<'l> Tree<'l> {
     fn leave(&mut self) {
         let Some(frame) = self.open.pop() else { return };
         let Frame { mut statement, statements, expected, alike, unchanged, .. } = frame;
-        statement.block = Some(Block { statements, expected, alike, unchanged });
+        statement.block = Some(Block { statements, expected, shared_body: alike, unchanged });
         self.push(statement);
     }
 
     fn push(&mut self, statement: Statement) {
         match self.open.last_mut() {
-            Some(frame) if frame.depth < DEEPEST => frame.statements.push(statement),
+            Some(frame) if frame.depth < MAX_DEPTH => frame.statements.push(statement),
             Some(_) => {}
             None => self.done.push_back(statement),
         }
@@ -417,7 +413,7 @@ impl<'l> Tree<'l> {
     }
 
     fn finish(&mut self) {
-        self.settle();
+        self.finish_statement();
         if !self.open.is_empty() {
             self.unclosed(0, None);
         }

@@ -37,8 +37,7 @@ pub(crate) struct Block {
     /// Whether the statement's keyword takes a block. If not, the brace has been reported.
     pub(crate) expected: bool,
     /// Set if the block's body is shared with other blocks.
-    //=> shared_body
-    pub(crate) alike: Option<Alike>,
+    pub(crate) shared_body: Option<SharedBody>,
     /// The block's index in the previous configuration, if its text is unchanged. `statements` is then empty.
     pub(crate) unchanged: Option<u32>,
 }
@@ -46,8 +45,7 @@ pub(crate) struct Block {
 /// A block body that several blocks share, so that its parsed result can be cached. Only the first such block
 /// has its statements.
 #[derive(Clone, Copy, Debug)]
-//=> SharedBody
-pub(crate) struct Alike {
+pub(crate) struct SharedBody {
     /// ID of the body. Identical bodies have the same ID.
     pub(crate) text: u32,
     /// The half-open range of the body's logical lines.
@@ -73,8 +71,7 @@ pub(crate) trait Shapes: Sync {
     fn shape(&self, keyword: &str) -> Option<Shape>;
     /// For a block type that supports [`SharedBody`], returns a test of whether a body means the same in
     /// every context.
-    //=> reuse_test
-    fn are_alike(&self) -> Option<fn(&[Statement]) -> bool> {
+    fn reuse_test(&self) -> Option<fn(&[Statement]) -> bool> {
         None
     }
 }

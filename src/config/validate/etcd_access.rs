@@ -42,7 +42,8 @@ pub(super) fn complete(
         }
     }
     for (keyword, path, kind) in files {
-        let why = path.as_ref().and_then(|path| Some((path, context.host.no_pem(Path::new(path), kind)?)));
+        let why =
+            path.as_ref().and_then(|path| Some((path, context.host.pem_problem(Path::new(path), kind)?)));
         if let Some((path, why)) = why {
             let what = format!("has a `lease` whose `{keyword}` names `{path}`, which {why}");
             report(lease, &what, None, context);

@@ -81,7 +81,7 @@ fn node(draft: FenceDraft, context: &mut Context<'_>) -> Option<FenceNode> {
         report_block("fence", &node.name, position, &what, near, context);
         return None;
     }
-    let advice = match context.host.fence_advice(&program) {
+    let advice = match context.host.fence_metadata(&program) {
         Ok(Some(advice)) => advice,
         // Offline validation cannot run the agent.
         Ok(None) => return Some(node),

@@ -2,15 +2,14 @@
 
 use vrrpd_model::config::TimedCommand;
 
-use super::scripts::{DEFAULT_USER, is_tried, program};
+use super::scripts::{DEFAULT_USER, check_program, keepalived_tries};
 use crate::context::Context;
 use crate::draft::{GlobalDraft, GlobalScript, Located};
 use crate::problem_kind::ProblemKind;
 
 /// Which kinds of block the configuration contains. This determines whether keepalived checks a FIFO script.
 #[derive(Clone, Copy, Debug)]
-//=> ConfiguredBlocks
-pub(super) struct Held {
+pub(super) struct ConfiguredBlocks {
     pub(super) instances: bool,
     pub(super) virtual_servers: bool,
 }
@@ -36,8 +35,7 @@ impl Runner {
 }
 
 /// Reports and removes scripts that cannot run. Warns once if scripts run without `enable_script_security`.
-//=> validate
-pub(super) fn judge(global: &mut GlobalDraft, blocks: Held, context: &mut Context<'_>) {
+pub(super) fn validate(global: &mut GlobalDraft, blocks: ConfiguredBlocks, context: &mut Context<'_>) {
     if let Some(Located { value: problem, position }) = &global.unknown_script_user {
         context.problems.add(*position, problem.clone());
     }
@@ -56,17 +54,17 @@ pub(super) fn judge(global: &mut GlobalDraft, blocks: Held, context: &mut Contex
             }
             continue;
         }
-        let tried = match program(&script.command.value, global.model.script_security, context) {
+        let tried = match check_program(&script.command.value, global.model.script_security, context) {
             Ok(()) => true,
             Err((path, why)) => {
                 removed.push(script.keyword);
                 let problem = ProblemKind::Script { path, why: why.to_string(), noted: true };
                 context.problems.add(position, problem);
                 // keepalived still tries to start such a script.
-                is_tried(&Some(why))
+                keepalived_tries(&Some(why))
             }
         };
-        if tried && looked_at(script, blocks, context) {
+        if tried && keepalived_checks(script, blocks, context) {
             used.get_or_insert(position);
         }
     }
@@ -89,8 +87,7 @@ pub(super) fn judge(global: &mut GlobalDraft, blocks: Held, context: &mut Contex
 }
 
 /// Whether keepalived gets as far as checking the script's permissions.
-//=> keepalived_checks
-fn looked_at(script: &GlobalScript, blocks: Held, context: &Context<'_>) -> bool {
+fn keepalived_checks(script: &GlobalScript, blocks: ConfiguredBlocks, context: &Context<'_>) -> bool {
     match Runner::of(script) {
         Runner::Daemon => true,
         Runner::Readers { instances, virtual_servers } => {

@@ -20,7 +20,7 @@ pub(super) fn delays(
     for Located { value: mut delay, position } in delays {
         let name = delay.name.clone();
         for instance in instances.iter().filter(|one| one.interface.as_ref() == Some(&name)) {
-            if fit(&mut delay, instance) {
+            if cap_delay(&mut delay, instance) {
                 remark(position, &instance.name, context);
             }
         }
@@ -30,8 +30,7 @@ pub(super) fn delays(
 }
 
 /// Caps the delay so that it ends before a backup would take over. Returns whether it was shortened.
-//=> cap_delay
-fn fit(delay: &mut UpDownDelay, instance: &VrrpInstance) -> bool {
+fn cap_delay(delay: &mut UpDownDelay, instance: &VrrpInstance) -> bool {
     let interval = instance.advert_interval.duration();
     let silent = interval * u32::from(instance.down_timer_adverts.saturating_sub(1));
     if delay.down <= silent && (delay.up <= silent || delay.up != delay.down) {

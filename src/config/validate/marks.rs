@@ -8,8 +8,7 @@ use vrrpd_model::config::{Given, VirtualServer, VirtualServerGroup};
 use crate::draft::GlobalDraft;
 
 /// Assigns one mark per group and protocol, in file order. Groups with `fwmark` entries get none.
-//=> assign
-pub(super) fn give(global: &mut GlobalDraft, servers: &[&VirtualServer], groups: &[VirtualServerGroup]) {
+pub(super) fn assign(global: &mut GlobalDraft, servers: &[&VirtualServer], groups: &[VirtualServerGroup]) {
     let marks = &mut global.model.balancing.marks;
     if marks.table.is_none() {
         return;

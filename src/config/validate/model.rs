@@ -5,8 +5,8 @@ use std::sync::Arc;
 use rustc_hash::FxHashSet;
 use vrrpd_model::config::{AnnounceLimits, DynamicInterfaces, Model, VrrpInstance};
 
-use super::global_scripts::Held;
-use super::shrinking_drain::FromTheEnd;
+use super::global_scripts::ConfiguredBlocks;
+use super::shrinking_drain::ShrinkingDrain;
 use super::{
     conflict, fifos, global_scripts, instance, links, marks, scripts, statics, sync_daemon, sync_group,
     takeover, tls_client, virtual_server,
@@ -22,8 +22,9 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let Draft { mut global, scripts, mut instances, sync_groups, track_groups, statics, .. } = draft;
     let (bfd_instances, virtual_server_groups, virtual_servers) =
         (draft.bfd_instances, draft.virtual_server_groups, draft.virtual_servers);
-    let held = Held { instances: !instances.is_empty(), virtual_servers: !virtual_servers.is_empty() };
-    global_scripts::judge(&mut global, held, context);
+    let held =
+        ConfiguredBlocks { instances: !instances.is_empty(), virtual_servers: !virtual_servers.is_empty() };
+    global_scripts::validate(&mut global, held, context);
     // Resolve groups first, so that the notify scripts of dropped groups are not checked.
     let mut sync_groups = sync_group::resolve(sync_groups, &mut instances, context);
     let notify = instances.iter_mut().map(|instance| &mut instance.notify);
@@ -33,13 +34,13 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     global.model.snmp.mail_alerts = mails;
     global.model.mail.checkers = global.model.mail.checkers.or(global.notify.smtp_alert_given);
     global.model.fifos = fifos::complete(&mut global, context);
-    static_groups(&track_groups, &instances, context);
+    check_track_groups(&track_groups, &instances, context);
     let names: FxHashSet<&str> = scripts.iter().map(|script| script.name.as_str()).collect();
     let mut done = Vec::with_capacity(instances.len());
     let mut positions = Vec::with_capacity(instances.len());
-    let sync_interfaces = sync_daemon::of_instances(&mut instances);
+    let sync_interfaces = sync_daemon::take_from_instances(&mut instances);
     let (all_polled, mut polled) = (draft.linkbeat_polling, Vec::new());
-    for mut draft in FromTheEnd(instances) {
+    for mut draft in ShrinkingDrain(instances) {
         draft.tracks.scripts.retain(|tracked| names.contains(tracked.value.name.as_str()));
         let position = draft.name.position;
         let interface = draft.interface.as_ref().map(|interface| interface.value.clone());
@@ -52,7 +53,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     done.reverse();
     positions.reverse();
     instance::name_all(&mut done, context);
-    let mut done = conflicts(done, &positions, &global, context);
+    let mut done = remove_conflicts(done, &positions, &global, context);
     sync_daemon::complete(&mut global, sync_interfaces, done.iter().map(|instance| &**instance), context);
     let statics = statics::complete(statics, &track_groups, &mut done);
     let sync_groups = sync_group::complete(sync_groups, &mut done, &names, &global, context);
@@ -62,9 +63,9 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let (track_files, track_processes) = (draft.track_files, draft.track_processes);
     let virtual_servers = virtual_server::complete(virtual_servers, &virtual_server_groups, &global, context);
     let parsed: Vec<_> = virtual_servers.iter().filter_map(|server| server.value.parsed()).collect();
-    tls_client::judge(draft.ssl, &global.model.balancing.tls, &parsed, context);
+    tls_client::validate(draft.ssl, &global.model.balancing.tls, &parsed, context);
     let virtual_server_groups: Vec<_> = virtual_server_groups.into_iter().map(|group| group.value).collect();
-    marks::give(&mut global, &parsed, &virtual_server_groups);
+    marks::assign(&mut global, &parsed, &virtual_server_groups);
     let announce_limits = AnnounceLimits { alone: global.announce_gaps, groups: draft.garp_groups };
     let base = Model {
         global: global.model,
@@ -88,8 +89,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
 
 /// Reports instances whose VRID conflicts with an earlier one. This is fatal, except with `allow_if_changes`,
 /// where keepalived holds them in FAULT and vrrpd omits them.
-//=> remove_conflicts
-fn conflicts(
+fn remove_conflicts(
     instances: Vec<Arc<VrrpInstance>>,
     positions: &[Position],
     global: &GlobalDraft,
@@ -119,8 +119,7 @@ fn conflicts(
 }
 
 /// Warns about `track_group` members that are not instances. keepalived only logs them.
-//=> check_track_groups
-fn static_groups(groups: &[TrackGroupDraft], instances: &[InstanceDraft], context: &mut Context<'_>) {
+fn check_track_groups(groups: &[TrackGroupDraft], instances: &[InstanceDraft], context: &mut Context<'_>) {
     if groups.is_empty() {
         return;
     }

@@ -22,14 +22,14 @@ pub(super) fn complete(
     let (mut used, has_instances) = (None, !notify.is_empty());
     let mut kept = Vec::with_capacity(scripts.len());
     for Located { value: mut script, position } in scripts {
-        let result = runs(&script, position, global, context);
-        if matches!(script.test, Test::Run(_)) && result.as_ref().map_or_else(is_tried, |()| true) {
+        let result = check_script(&script, position, global, context);
+        if matches!(script.test, Test::Run(_)) && result.as_ref().map_or_else(keepalived_tries, |()| true) {
             used.get_or_insert(position);
         }
         if result.is_err() {
             continue;
         }
-        script.unproven |= left_out_by_keepalived(&script, position, global, context);
+        script.unproven |= warn_if_disabled_by_keepalived(&script, position, global, context);
         kept.push(script);
     }
     let mut reported_no_user = false;
@@ -45,15 +45,13 @@ pub(super) fn complete(
 }
 
 /// Whether keepalived still tries to run a script with this problem and only fails at run time.
-//=> keepalived_tries
-pub(super) fn is_tried(why: &Option<BadProgram>) -> bool {
+pub(super) fn keepalived_tries(why: &Option<BadProgram>) -> bool {
     matches!(why, Some(BadProgram::NotExecutable | BadProgram::NotAFile))
 }
 
 /// Checks that a track script can run and reports why not. The error holds the problem with its program, if
 /// that is the cause.
-//=> check_script
-fn runs(
+fn check_script(
     script: &VrrpScript,
     position: Position,
     global: &GlobalDraft,
@@ -64,13 +62,13 @@ fn runs(
         Test::Run(command) => command,
     };
     let secure = global.model.script_security;
-    if nobody_runs(command, global, context) {
+    if lacks_user(command, global, context) {
         let what =
             format!("`{}` has no user to run as and is left out: name one in `script_user`", script.name);
         context.problems.add(position, ProblemKind::Adjusted { keyword: "vrrp_script", what });
         return Err(None);
     }
-    program(command, secure, context).map_err(|(path, why)| {
+    check_program(command, secure, context).map_err(|(path, why)| {
         let noted = why == BadProgram::NotExecutable;
         context.problems.add(position, ProblemKind::Script { path, why: why.to_string(), noted });
         Some(why)
@@ -80,8 +78,7 @@ fn runs(
 /// Whether keepalived would disable this script; warns if so. Such a script runs for the first time after a
 /// migration, and if it always failed no node would become MASTER. Its failures are therefore ignored until
 /// its first success.
-//=> warn_if_disabled_by_keepalived
-fn left_out_by_keepalived(
+fn warn_if_disabled_by_keepalived(
     script: &VrrpScript,
     position: Position,
     global: &GlobalDraft,
@@ -103,11 +100,10 @@ pub(super) fn disabled_by_keepalived(
     let default = context.host.account(DEFAULT_USER, None).then_some(DEFAULT_USER);
     let named = command.account.as_ref().or(global.model.script_user.as_ref());
     let user = named.map(|account| account.user.as_str()).or(default);
-    context.host.left_out(command.argv.first()?, user)
+    context.host.keepalived_rejection(command.argv.first()?, user)
 }
 
-//=> check_program
-pub(super) fn program(
+pub(super) fn check_program(
     command: &Command,
     secure: bool,
     context: &Context<'_>,
@@ -126,9 +122,9 @@ fn check_notify_script(
 ) -> Option<Position> {
     let Located { value: command, position } = slot.as_deref()?;
     let (position, mut tried) = (*position, false);
-    let problem = match program(command, global.model.script_security, context) {
+    let problem = match check_program(command, global.model.script_security, context) {
         // A missing user takes precedence over a missing program.
-        _ if nobody_runs(command, global, context) => {
+        _ if lacks_user(command, global, context) => {
             let what = "hooks have no user to run as and are left out: name one in `script_user`".to_owned();
             // keepalived reports this only once.
             (!std::mem::replace(reported_no_user, true))
@@ -137,7 +133,7 @@ fn check_notify_script(
         Ok(()) => return Some(position),
         Err((path, why)) => {
             let problem = ProblemKind::Script { path, why: why.to_string(), noted: true };
-            tried = is_tried(&Some(why));
+            tried = keepalived_tries(&Some(why));
             Some(problem)
         }
     };
@@ -150,8 +146,7 @@ fn check_notify_script(
 
 /// Whether the command has no account to run as. Scripts never fall back to root under
 /// `enable_script_security`, or when `script_user` does not exist.
-//=> lacks_user
-pub(super) fn nobody_runs(command: &Command, global: &GlobalDraft, context: &Context<'_>) -> bool {
+pub(super) fn lacks_user(command: &Command, global: &GlobalDraft, context: &Context<'_>) -> bool {
     let no_default_user = || {
         let unnamed = global.model.script_security && global.model.script_user.is_none();
         unnamed && !context.host.account(DEFAULT_USER, None)

@@ -5,10 +5,9 @@ const STEP: usize = 512;
 
 /// An iterator that pops from a `Vec` and shrinks it as it goes, so that the results can reuse the memory.
 /// Keeping all drafts next to the model would raise peak memory by half.
-//=> ShrinkingDrain
-pub(super) struct FromTheEnd<T>(pub(super) Vec<T>);
+pub(super) struct ShrinkingDrain<T>(pub(super) Vec<T>);
 
-impl<T> Iterator for FromTheEnd<T> {
+impl<T> Iterator for ShrinkingDrain<T> {
     type Item = T;
 
     fn next(&mut self) -> Option<T> {
@@ -25,9 +24,8 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> yields_all_elements_and_releases_memory
-    fn everything_is_taken_and_its_room_given_back() {
-        let mut list = FromTheEnd((0..10 * STEP).collect());
+    fn yields_all_elements_and_releases_memory() {
+        let mut list = ShrinkingDrain((0..10 * STEP).collect());
         for want in (0..10 * STEP).rev() {
             assert_eq!(list.next(), Some(want));
             assert!(list.0.capacity() <= want + STEP, "{} for {want}", list.0.capacity());

@@ -13,20 +13,19 @@ pub(super) fn complete(
     groups: &[TrackGroupDraft],
     instances: &mut [Arc<VrrpInstance>],
 ) -> Statics {
-    for (name, dev) in &draft.followed {
+    for (name, dev) in &draft.tracked_interfaces {
         let members =
             groups.iter().filter(|group| group.name == *name).flat_map(|group| &group.members.names);
         for member in members {
             let named = instances.iter_mut().filter(|instance| instance.name == member.value);
-            named.for_each(|instance| need(Arc::make_mut(instance), dev));
+            named.for_each(|instance| require_interface(Arc::make_mut(instance), dev));
         }
     }
     Statics { addresses: draft.addresses, routes: draft.routes, rules: draft.rules }
 }
 
 /// Makes the instance enter FAULT while `dev` is down, unless it already does.
-//=> require_interface
-fn need(instance: &mut VrrpInstance, dev: &IfName) {
+fn require_interface(instance: &mut VrrpInstance, dev: &IfName) {
     let needs =
         |tracked: &TrackInterface| tracked.name == *dev && tracked.weight.is_fault() && !tracked.reverse;
     let own = instance.interface.as_ref() == Some(dev) && !instance.dont_track_primary;

@@ -8,8 +8,7 @@ use crate::draft::{GlobalDraft, InstanceDraft, Located};
 use crate::problem_kind::ProblemKind;
 
 /// Takes the `lvs_sync_daemon_interface` settings out of the instances, each with its instance name.
-//=> take_from_instances
-pub(super) fn of_instances(instances: &mut [InstanceDraft]) -> Vec<(String, Located<IfName>)> {
+pub(super) fn take_from_instances(instances: &mut [InstanceDraft]) -> Vec<(String, Located<IfName>)> {
     let of = |instance: &mut InstanceDraft| {
         let interface = *instance.sync_interface.take()?;
         Some((instance.name.value.clone(), interface))
@@ -75,8 +74,7 @@ mod tests {
     }
 
     #[test]
-    //=> the_sync_id_defaults_to_the_vrid_of_the_instance
-    fn an_instance_decides_about_the_synchronisation_and_gives_it_its_vrid() {
+    fn the_sync_id_defaults_to_the_vrid_of_the_instance() {
         let on = |interface: &str, instance: Option<&str>, id| SyncDaemon {
             instance: instance.map(str::to_owned),
             id,

@@ -115,16 +115,16 @@ pub(super) fn complete(
         let members = group.members.names.iter().filter_map(|name| by_name.get(&name.value).copied());
         let members: Vec<usize> = members.collect();
         if members.iter().any(|member| instances[*member].priority.is_owner()) {
-            weights(&mut group, context);
+            clear_weights(&mut group, context);
         }
         group.tracks.scripts.retain(|tracked| scripts.contains(tracked.value.name.as_str()));
         for member in &members {
-            interfaces(&group, &instances[*member], context);
+            check_duplicate_interfaces(&group, &instances[*member], context);
         }
         let notify = notification::complete(take(&mut group.notify), global);
-        let group = group.as_said(Arc::new(notify));
+        let group = group.take_group(Arc::new(notify));
         for member in members {
-            share(&group, Arc::make_mut(&mut instances[member]));
+            inherit_tracking(&group, Arc::make_mut(&mut instances[member]));
         }
         done.push(group);
     }
@@ -132,8 +132,7 @@ pub(super) fn complete(
 }
 
 /// Resets all tracking weights of a group to 0, as required when a member has priority 255.
-//=> clear_weights
-fn weights(group: &mut SyncGroupDraft, context: &mut Context<'_>) {
+fn clear_weights(group: &mut SyncGroupDraft, context: &mut Context<'_>) {
     let tracks = &mut group.tracks;
     let interfaces = tracks.interfaces.iter_mut().map(|t| (t.position, &mut t.value.weight));
     let scripts = tracks.scripts.iter_mut().map(|t| (t.position, &mut t.value.weight));
@@ -151,8 +150,7 @@ fn weights(group: &mut SyncGroupDraft, context: &mut Context<'_>) {
 }
 
 /// Reports interfaces that both the group and the member track.
-//=> check_duplicate_interfaces
-fn interfaces(group: &SyncGroupDraft, member: &VrrpInstance, context: &mut Context<'_>) {
+fn check_duplicate_interfaces(group: &SyncGroupDraft, member: &VrrpInstance, context: &mut Context<'_>) {
     for tracked in &group.tracks.interfaces {
         let name = &tracked.value.name;
         let own = member.interface.as_ref() == Some(name) && !member.dont_track_primary;
@@ -165,8 +163,7 @@ fn interfaces(group: &SyncGroupDraft, member: &VrrpInstance, context: &mut Conte
 
 /// Adds the group's tracking to a member. If both track an object the group's weight applies, except that an
 /// interface whose failure puts the member in FAULT keeps that effect.
-//=> inherit_tracking
-fn share(group: &SyncGroup, member: &mut VrrpInstance) {
+fn inherit_tracking(group: &SyncGroup, member: &mut VrrpInstance) {
     for tracked in &group.track_interfaces {
         let own = member.interface.as_ref() == Some(&tracked.name) && !member.dont_track_primary;
         let known = member.track_interfaces.iter().position(|known| known.name == tracked.name);
@@ -178,16 +175,15 @@ fn share(group: &SyncGroup, member: &mut VrrpInstance) {
         }
     }
     let named = |one: &TrackScript, other: &TrackScript| one.name == other.name;
-    replace(&mut member.track_scripts, &group.track_scripts, named);
+    merge(&mut member.track_scripts, &group.track_scripts, named);
     let named = |one: &Tracked, other: &Tracked| one.name == other.name;
-    replace(&mut member.track_files, &group.track_files, named);
-    replace(&mut member.track_processes, &group.track_processes, named);
-    replace(&mut member.track_bfds, &group.track_bfds, named);
+    merge(&mut member.track_files, &group.track_files, named);
+    merge(&mut member.track_processes, &group.track_processes, named);
+    merge(&mut member.track_bfds, &group.track_bfds, named);
 }
 
 /// Merges `ours` into `list`, replacing the entries that match.
-//=> merge
-fn replace<T: Clone>(list: &mut Vec<T>, ours: &[T], is_same: impl Fn(&T, &T) -> bool) {
+fn merge<T: Clone>(list: &mut Vec<T>, ours: &[T], is_same: impl Fn(&T, &T) -> bool) {
     for entry in ours {
         match list.iter().position(|known| is_same(known, entry)) {
             Some(at) => list[at] = entry.clone(),

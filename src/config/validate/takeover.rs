@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd_host::Advice;
+use vrrpd_host::AgentMetadata;
 use vrrpd_model::config::{Agent, LeaseStore, StoreLoss, SyncGroup, VrrpInstance, VrrpService, VrrpTakeover};
 use vrrpd_model::text::nearest;
 
@@ -13,14 +13,13 @@ use super::agent::check_program;
 use super::takeover_problem::{report, report_block};
 use super::{etcd_access, fence};
 use crate::context::Context;
-use crate::draft::{LeaseDraft, Listed, Located, ServiceDraft, TakeoverDraft};
+use crate::draft::{LeaseDraft, Located, ServiceDraft, ServiceEntry, TakeoverDraft};
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
 
 /// Default timeout of an agent action and default monitor interval, if neither the configuration nor the
 /// agent sets one.
-//=> DEFAULT_DURATION
-const USUAL: Duration = Duration::from_secs(20);
+const DEFAULT_DURATION: Duration = Duration::from_secs(20);
 
 /// Parameters that every OCF agent accepts without listing them in its meta-data.
 const COMMON_PARAMS: [&str; 4] = ["OCF_CHECK_LEVEL", "trace_ra", "trace_file", "trace_dir"];
@@ -47,7 +46,7 @@ pub(super) fn complete(
     for TakeoverDraft { name, services, fail_limit: (fail_limit, fail_time), lease, fences } in takeovers {
         let members = members(&name, instances, groups, context);
         let lease = lease.map(|lease| self::lease(&name, lease, context));
-        let has = [lease.is_some(), services.iter().any(|listed| listed.value != Listed::Address)];
+        let has = [lease.is_some(), services.iter().any(|listed| listed.value != ServiceEntry::Address)];
         if !fences.is_empty() && lease.as_ref().is_some_and(|lease| lease.on_loss == StoreLoss::Vrrp) {
             let what =
                 "has a `fence` with `on_store_loss vrrp`, which lets a node hold the VIPs without the lease";
@@ -57,10 +56,10 @@ pub(super) fn complete(
         if services.is_empty() && lease.is_none() {
             report(&name, "lists no `services`", None, context);
         }
-        let address = services.iter().position(|listed| listed.value == Listed::Address);
+        let address = services.iter().position(|listed| listed.value == ServiceEntry::Address);
         let (mut above, mut below) = (Vec::new(), Vec::new());
         for (at, Located { value, position }) in services.into_iter().enumerate() {
-            let Listed::Service(listed) = value else { continue };
+            let ServiceEntry::Service(listed) = value else { continue };
             if let Some((_, service)) = free.remove(&listed) {
                 let list = if address.is_some_and(|address| at < address) { &mut above } else { &mut below };
                 list.extend(service.map(Arc::new));
@@ -122,12 +121,13 @@ fn members(
 
 /// Validates a `lease` block, which prevents two nodes from holding the VIPs at once.
 fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Context<'_>) -> Arc<LeaseStore> {
-    //=> DEFAULT_TTL
-    const USUAL_TTL: u32 = 6;
+    const DEFAULT_TTL: u32 = 6;
     let position = draft.position;
     let here = Located::new(name.value.clone(), position);
     let access = etcd_access::complete(&here, &draft.value, context);
-    let LeaseDraft { knows_store, servers, hosts, knows_loss, on_loss, ttl, .. } = draft.value;
+    let LeaseDraft {
+        has_etcd: knows_store, servers, hosts, has_on_store_loss: knows_loss, on_loss, ttl, ..
+    } = draft.value;
     if !knows_store {
         report(&here, "has a `lease` without `etcd`, which says where", None, context);
     }
@@ -136,7 +136,7 @@ fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Conte
                     `keep` or `vrrp`";
         report(&here, what, None, context);
     }
-    if let Some(short) = ttl.as_ref().filter(|ttl| ttl.value < USUAL_TTL) {
+    if let Some(short) = ttl.as_ref().filter(|ttl| ttl.value < DEFAULT_TTL) {
         let what = "is short: while etcd elects a leader the addresses are given up".to_owned();
         context.problems.add(short.position, ProblemKind::Remark { keyword: "ttl", what });
     }
@@ -151,7 +151,7 @@ fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Conte
         let what = what.to_owned();
         context.problems.add(position, ProblemKind::Remark { keyword: "etcd", what });
     }
-    let ttl = Duration::from_secs(ttl.map_or(USUAL_TTL, |ttl| ttl.value).into());
+    let ttl = Duration::from_secs(ttl.map_or(DEFAULT_TTL, |ttl| ttl.value).into());
     Arc::new(LeaseStore { servers, hosts, ttl, on_loss, access })
 }
 
@@ -167,7 +167,7 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
     if let (Agent::Systemd(_), Some(param)) = (&agent, draft.params.first()) {
         wrong(param.position, "has `params`, which no unit of systemd takes", None);
     }
-    let advice = match advice(&agent, context) {
+    let advice = match query_agent(&agent, context) {
         Ok(advice) => advice,
         Err((why, near)) => {
             report_block("vrrp_service", &name.value, position, &why, near, context);
@@ -183,7 +183,7 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
             }
         }
     }
-    if let Some(tool) = advice.calls {
+    if let Some(tool) = advice.pacemaker_tool {
         let what = format!("calls `{tool}`, which fails without Pacemaker: try whether it starts and stops");
         context.problems.add(position, ProblemKind::Remark { keyword: "agent", what });
     }
@@ -217,17 +217,16 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
         name: draft.name.value,
         agent,
         params: draft.params.into_iter().map(|param| param.value).collect(),
-        start_timeout: draft.start_timeout.or(advice.start).unwrap_or(USUAL),
-        stop_timeout: draft.stop_timeout.or(advice.stop).unwrap_or(USUAL),
-        timeout: draft.timeout.or(advice.monitor).unwrap_or(USUAL),
-        interval: draft.interval.or(advice.interval).unwrap_or(USUAL),
+        start_timeout: draft.start_timeout.or(advice.start).unwrap_or(DEFAULT_DURATION),
+        stop_timeout: draft.stop_timeout.or(advice.stop).unwrap_or(DEFAULT_DURATION),
+        timeout: draft.timeout.or(advice.monitor).unwrap_or(DEFAULT_DURATION),
+        interval: draft.interval.or(advice.interval).unwrap_or(DEFAULT_DURATION),
         on_fail: draft.on_fail,
     })
 }
 
 /// Queries the agent's meta-data. The error has a description and an optional suggestion.
-//=> query_agent
-fn advice(agent: &Agent, context: &Context<'_>) -> Result<Advice, (String, Option<String>)> {
+fn query_agent(agent: &Agent, context: &Context<'_>) -> Result<AgentMetadata, (String, Option<String>)> {
     let program = agent.program();
     check_program(&program, context, |near| match agent {
         Agent::Ocf { provider, .. } => format!("ocf:{provider}:{near}"),
@@ -240,7 +239,7 @@ fn advice(agent: &Agent, context: &Context<'_>) -> Result<Advice, (String, Optio
             let template = template.map(|((name, _), (_, kind))| format!("{name}@.{kind}"));
             let is_it = |one: &String| one == unit || Some(one) == template.as_ref();
             match known.filter(|known| !known.iter().any(is_it)) {
-                None => Ok(Advice::default()),
+                None => Ok(AgentMetadata::default()),
                 Some(known) => {
                     let near = nearest(unit, known.iter().map(String::as_str));
                     let near = near.map(|near| format!("systemd:{near}"));
@@ -249,7 +248,7 @@ fn advice(agent: &Agent, context: &Context<'_>) -> Result<Advice, (String, Optio
             }
         }
         Agent::Ocf { .. } | Agent::Program(_) => {
-            context.host.advice(&program).map_err(|why| (format!("has an agent that {why}"), None))
+            context.host.agent_metadata(&program).map_err(|why| (format!("has an agent that {why}"), None))
         }
     }
 }

@@ -10,8 +10,7 @@ use crate::problem_kind::ProblemKind;
 use crate::text::Position;
 
 /// Reports unusable TLS files. They are checked only if an `SSL_GET` needs them.
-//=> validate
-pub(super) fn judge(
+pub(super) fn validate(
     position: Option<Position>,
     tls: &TlsClient,
     servers: &[&VirtualServer],
@@ -26,7 +25,7 @@ pub(super) fn judge(
         ("key", &tls.key, "PRIVATE KEY"),
     ] {
         let Some(path) = path else { continue };
-        if let Some(why) = context.host.no_pem(Path::new(path), kind) {
+        if let Some(why) = context.host.pem_problem(Path::new(path), kind) {
             let what = format!("`{keyword}` names `{path}`, which {why}");
             context.problems.add(position, ProblemKind::TlsFile(what));
         }
@@ -40,8 +39,7 @@ mod tests {
     use crate::{Level, Request, read};
 
     #[test]
-    //=> tls_files_are_checked_only_when_needed
-    fn files_of_tls_are_looked_at_when_something_needs_them() {
+    fn tls_files_are_checked_only_when_needed() {
         let directory = tempfile::tempdir().unwrap();
         let path = |name: &str| directory.path().join(name).display().to_string();
         fs::write(path("cert"), "of a friend\n-----BEGIN CERTIFICATE-----\nMII\n-----END CERTIFICATE-----\n")

@@ -8,7 +8,7 @@ use vrrpd_model::config::virtual_server::{
 };
 use vrrpd_model::config::{Command, VirtualServer, VirtualServerGroup};
 
-use super::scripts::{self, is_tried};
+use super::scripts::{self, keepalived_tries};
 use crate::context::Context;
 use crate::draft::{GlobalDraft, Located, ServerDraft};
 use crate::incremental::ServerUpdate;
@@ -31,12 +31,14 @@ pub(super) fn complete(
             continue;
         }
         let mut positions = std::mem::take(&mut draft.commands);
-        let Some(mut server) = (Block { draft, entries: &[], context }).run(groups) else { continue };
+        let Some(mut server) = (ServerValidator { draft, entries: &[], context }).run(groups) else {
+            continue;
+        };
         let mut missing = Vec::new();
         let mut usable = FxHashMap::default();
         for command in server.commands() {
             let position = positions.next(&command.argv).unwrap_or(position);
-            let (is_tried, runs) = script(command, position, global, context);
+            let (is_tried, runs) = check_command(command, position, global, context);
             used = used.or(is_tried.then_some(position));
             if runs {
                 usable.entry(command.clone()).or_insert(position);
@@ -44,7 +46,7 @@ pub(super) fn complete(
                 missing.push((command.clone(), position));
             }
         }
-        leave_out(&mut server, &missing, context);
+        remove_checks(&mut server, &missing, context);
         mark_unproven(&mut server, usable, global, context);
         done.push(Located::new(ServerUpdate::Parsed(Box::new(server), None), position));
     }
@@ -56,8 +58,7 @@ pub(super) fn complete(
 
 /// Removes the health checks that would run one of `commands`, so that only the other checks apply. Checks
 /// with `alpha` stay: in keepalived such a real server never gets traffic, because the check never passes.
-//=> remove_checks
-fn leave_out(server: &mut VirtualServer, commands: &[(Command, Position)], context: &mut Context<'_>) {
+fn remove_checks(server: &mut VirtualServer, commands: &[(Command, Position)], context: &mut Context<'_>) {
     if commands.is_empty() {
         return;
     }
@@ -106,14 +107,13 @@ fn mark_unproven(
 
 /// Reports why a command cannot run. Returns whether keepalived would try to run it, and whether vrrpd runs
 /// it.
-//=> check_command
-fn script(
+fn check_command(
     command: &Command,
     position: Position,
     global: &GlobalDraft,
     context: &mut Context<'_>,
 ) -> (bool, bool) {
-    if scripts::nobody_runs(command, global, context) {
+    if scripts::lacks_user(command, global, context) {
         let what = "has scripts without a user to run as: name one in `script_user`".to_owned();
         context.problems.add(position, ProblemKind::Adjusted { keyword: "virtual_server", what });
         return (false, false);
@@ -122,35 +122,34 @@ fn script(
     let account = command.account.as_ref().or(global.model.script_user.as_ref());
     let account = account.map(|account| (account.user.as_str(), account.group.as_deref()));
     let name = command.argv.first().map_or("", String::as_str);
-    let runs = scripts::program(command, secure, context);
+    let runs = scripts::check_program(command, secure, context);
     let allowed = || context.host.may_run(account, name, secure).map_err(|why| (name.to_owned(), why));
     let Err((path, why)) = runs.and_then(|()| allowed()) else { return (true, true) };
     context.problems.add(position, ProblemKind::Script { path, why: why.to_string(), noted: true });
-    (is_tried(&Some(why)), false)
+    (keepalived_tries(&Some(why)), false)
 }
 
 /// The state of validating one `virtual_server` block.
-//=> ServerValidator
-struct Block<'b, 'c> {
+struct ServerValidator<'b, 'c> {
     draft: ServerDraft,
     /// The entries of the virtual server's group, if it has one.
     entries: &'b [GroupEntry],
     context: &'b mut Context<'c>,
 }
 
-impl<'b> Block<'b, '_> {
+impl<'b> ServerValidator<'b, '_> {
     fn run(mut self, groups: &'b [Located<VirtualServerGroup>]) -> Option<VirtualServer> {
         if !self.group(groups) {
             return None;
         }
         self.marks();
         self.service();
-        self.unique();
-        self.methods();
+        self.remove_duplicates();
+        self.resolve_forwarding();
         self.sorry_server();
         self.quorum();
         self.ports();
-        self.aimless();
+        self.check_missing_ports();
         let ServerDraft { server, sorry, real_servers, .. } = self.draft;
         let real_servers = real_servers.into_iter().map(|real| real.value).collect();
         Some(VirtualServer { sorry_server: sorry.map(|sorry| sorry.value), real_servers, ..server })
@@ -231,8 +230,7 @@ impl<'b> Block<'b, '_> {
         }
     }
 
-    //=> remove_duplicates
-    fn unique(&mut self) {
+    fn remove_duplicates(&mut self) {
         let mut known = FxHashSet::default();
         let again = |real: &mut Located<RealServer>| !known.insert((real.value.address, real.value.port));
         let surplus: Vec<_> = self.draft.real_servers.extract_if(.., again).collect();
@@ -242,8 +240,7 @@ impl<'b> Block<'b, '_> {
         }
     }
 
-    //=> resolve_forwarding
-    fn methods(&mut self) {
+    fn resolve_forwarding(&mut self) {
         let sorry = self.draft.sorry.as_ref();
         let open = sorry.is_some_and(|sorry| sorry.value.forwarding.is_none())
             || self.draft.real_servers.iter().any(|real| real.value.forwarding.is_none());
@@ -347,8 +344,7 @@ impl<'b> Block<'b, '_> {
     }
 
     /// Warns about real servers whose health checks have no port and can therefore never pass.
-    //=> check_missing_ports
-    fn aimless(&mut self) {
+    fn check_missing_ports(&mut self) {
         let service = match self.draft.server.service {
             Service::Address { port, .. } => port,
             Service::Fwmark(_) | Service::Group(_) => 0,

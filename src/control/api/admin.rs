@@ -2,16 +2,15 @@
 
 use chrono::DateTime;
 use serde::{Deserialize, Serialize};
-use vrrpd_proto::engine::{InstanceStatus, Remark};
-use vrrpd_proto::vrrp::Duty;
+use vrrpd_proto::engine::{CommandInfo, InstanceStatus};
+use vrrpd_proto::vrrp::AdminState;
 
 use super::timestamp::Timestamp;
 
 /// An administrative state set by an operator: maintenance, the hold after a switchover, or an unmanaged
 /// service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> AdminStatus
-pub struct Standing {
+pub struct AdminStatus {
     /// When the operator set the state.
     pub since: Timestamp,
     /// The user who set the state.
@@ -25,8 +24,8 @@ pub struct Standing {
     pub until_boot: bool,
 }
 
-impl From<&Remark> for Standing {
-    fn from(Remark { at, by, reason, until, until_boot }: &Remark) -> Self {
+impl From<&CommandInfo> for AdminStatus {
+    fn from(CommandInfo { at, by, reason, until, until_boot }: &CommandInfo) -> Self {
         Self {
             since: time(*at),
             by: by.clone(),
@@ -37,13 +36,13 @@ impl From<&Remark> for Standing {
     }
 }
 
-impl Standing {
+impl AdminStatus {
     /// Returns the instance's administrative state if it is of the kind `duty`.
-    pub(crate) fn of(status: &InstanceStatus, duty: Duty) -> Option<Box<Self>> {
+    pub(crate) fn of(status: &InstanceStatus, duty: AdminState) -> Option<Box<Self>> {
         let ordered = status.ordered.as_ref().filter(|ordered| ordered.duty == duty)?;
         let mut standing = Self::from(&*ordered.remark);
         // A hold always ends with a reboot.
-        standing.until_boot |= duty == Duty::Hold;
+        standing.until_boot |= duty == AdminState::Hold;
         Some(Box::new(standing))
     }
 }

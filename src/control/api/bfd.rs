@@ -20,8 +20,7 @@ pub struct BfdProblem<Time = Instant> {
 }
 
 impl BfdProblem {
-    //=> with_timestamp
-    pub(crate) fn shown_at(&self, at: Timestamp) -> BfdProblem<Timestamp> {
+    pub(crate) fn with_timestamp(&self, at: Timestamp) -> BfdProblem<Timestamp> {
         let Self { session, reason, detail, .. } = self.clone();
         BfdProblem { session, reason, detail, at }
     }

@@ -5,13 +5,12 @@ use serde_json::{Map, Value};
 use vrrpd_proto::engine::ServiceAction;
 
 use super::invalid::InvalidCommand;
-use super::real_server_command::ServerWish;
+use super::real_server_command::RealServerCommand;
 
 /// An operator command. It is sent as `POST /v1/NAME`, with its fields as the JSON body.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-//=> ControlCommand
-pub enum Order {
+pub enum ControlCommand {
     /// Reload the configuration. The reply is sent when it has been applied or rejected.
     Reload {},
     /// Switch to the installed binary. The reply is sent when the new binary is running or has failed.
@@ -26,7 +25,7 @@ pub enum Order {
         all: bool,
     },
     /// Drain a real server, override its weight, or remove the override.
-    Server(ServerWish),
+    Server(RealServerCommand),
     /// Clean up, restart, unmanage or manage a service.
     Service {
         /// Name of the `vrrp_service` block.
@@ -94,20 +93,17 @@ pub enum Order {
 pub const MAX_COMMAND_SECONDS: u32 = 366 * 86_400;
 /// Limit on the names in one command. The VRRP process searches all instances for each name, which must not
 /// delay adverts.
-//=> MAX_NAMES
-const NAMES: usize = 1000;
+const MAX_NAMES: usize = 1000;
 /// Limit on the length of a maintenance reason, in bytes.
-//=> MAX_REASON_LEN
-const REASON: usize = 1024;
+const MAX_REASON_LEN: usize = 1024;
 
-impl Order {
+impl ControlCommand {
     /// Returns the command if its fields are within their limits and consistent with each other.
-    //=> validate
-    pub fn check(self) -> Result<Self, InvalidCommand> {
+    pub fn validate(self) -> Result<Self, InvalidCommand> {
         let (names, all) = match &self {
             Self::Reload {} | Self::Upgrade {} => return Ok(self),
             Self::Server(wish) => {
-                wish.check()?;
+                wish.validate()?;
                 return Ok(self);
             }
             Self::Service { action, lasts: Some(_), .. } if *action != ServiceAction::Unmanage => {
@@ -128,8 +124,8 @@ impl Order {
                 return Err(InvalidCommand::BackWithOptions);
             }
             Self::Switchover { names, all, .. } => (names, *all),
-            Self::Maintenance { reason, .. } if reason.len() > REASON => {
-                return Err(InvalidCommand::ReasonTooLong(REASON));
+            Self::Maintenance { reason, .. } if reason.len() > MAX_REASON_LEN => {
+                return Err(InvalidCommand::ReasonTooLong(MAX_REASON_LEN));
             }
             Self::Maintenance { on: false, reason, lasts, until_boot, release, force, .. }
                 if !reason.is_empty() || lasts.is_some() || *until_boot || *release || *force =>
@@ -143,15 +139,14 @@ impl Order {
         };
         match (names.is_empty(), all) {
             (true, false) => Err(InvalidCommand::NoInstance),
-            _ if names.len() > NAMES => Err(InvalidCommand::TooManyNames(NAMES)),
+            _ if names.len() > MAX_NAMES => Err(InvalidCommand::TooManyNames(MAX_NAMES)),
             (false, true) => Err(InvalidCommand::NamesAndAll),
             _ => Ok(self),
         }
     }
 
     /// Whether the command may have to wait for another node to take over.
-    //=> waits_for_peer
-    pub fn takes_its_time(&self) -> bool {
+    pub fn waits_for_peer(&self) -> bool {
         matches!(
             self,
             Self::Switchover { back: false, .. } | Self::Maintenance { on: true, force: false, .. }
@@ -159,16 +154,14 @@ impl Order {
     }
 
     /// Returns the path and body of the HTTP request for this command.
-    //=> to_request
-    pub fn request(&self) -> (String, String) {
+    pub fn to_request(&self) -> (String, String) {
         let Ok(Value::Object(whole)) = serde_json::to_value(self) else { return Default::default() };
         let parts = whole.into_iter().next().unwrap_or_default();
         (format!("/v1/{}", parts.0), parts.1.to_string())
     }
 
     /// Parses and validates a request. `name` is the part of the path after `/v1/`.
-    //=> from_request
-    pub fn of_request(name: &str, body: &[u8]) -> Result<Self, InvalidCommand> {
+    pub fn from_request(name: &str, body: &[u8]) -> Result<Self, InvalidCommand> {
         let malformed = |error: serde_json::Error| {
             InvalidCommand::Malformed(error.to_string().replace("unknown variant", "unknown order"))
         };
@@ -176,7 +169,7 @@ impl Order {
         let fields: Value = serde_json::from_slice(body).map_err(malformed)?;
         let whole = Map::from_iter([(name.to_owned(), fields)]);
         let order: Self = serde_json::from_value(Value::Object(whole)).map_err(malformed)?;
-        order.check()
+        order.validate()
     }
 }
 
@@ -203,7 +196,7 @@ mod tests {
             ("reload", "{"),
             ("explode", "{}"),
         ] {
-            assert!(Order::of_request(name, body.as_bytes()).is_err(), "{name} {body}");
+            assert!(ControlCommand::from_request(name, body.as_bytes()).is_err(), "{name} {body}");
         }
     }
 }

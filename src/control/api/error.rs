@@ -6,15 +6,13 @@ use serde::{Deserialize, Serialize};
 
 /// The JSON body of an error response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> ErrorBody
-pub struct Refusal {
-    pub error: Fault,
+pub struct ErrorBody {
+    pub error: ApiError,
 }
 
 /// An error returned by the HTTP API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> ApiError
-pub struct Fault {
+pub struct ApiError {
     /// A stable error code for programs.
     pub code: String,
     /// The explanation for the operator.
@@ -24,7 +22,7 @@ pub struct Fault {
     pub did_you_mean: Option<String>,
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for ApiError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)?;
         match &self.did_you_mean {

@@ -8,11 +8,10 @@ pub enum Outcome {
     /// The command succeeded, with this message.
     Done(String),
     /// The command was attempted and failed. The message describes the resulting state.
-    //=> Failed
-    NotDone(String),
+    Failed(String),
     /// The command was rejected, and nothing was changed.
     Refused {
-        why: Refused,
+        why: RefusalReason,
         /// The explanation for the operator.
         message: String,
         /// A similar name, if the command had an unknown one.
@@ -22,8 +21,7 @@ pub enum Outcome {
 
 /// Why a command was rejected without being attempted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> RefusalReason
-pub enum Refused {
+pub enum RefusalReason {
     /// The request is invalid.
     Malformed,
     /// The user lacks permission.
@@ -33,8 +31,7 @@ pub enum Refused {
     /// Another command is in progress.
     Busy,
     /// The process that would execute the command does not respond.
-    //=> Unavailable
-    Unanswered,
+    Unavailable,
 }
 
 /// The JSON reply to a command that was attempted.
@@ -47,7 +44,7 @@ pub struct Report {
 
 impl Outcome {
     /// Creates a rejection without a suggested name.
-    pub fn refused(why: Refused, message: impl Into<String>) -> Self {
+    pub fn refused(why: RefusalReason, message: impl Into<String>) -> Self {
         Self::Refused { why, message: message.into(), did_you_mean: None }
     }
 }

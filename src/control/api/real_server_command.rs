@@ -5,19 +5,17 @@ use serde::{Deserialize, Serialize};
 use super::invalid::InvalidCommand;
 
 /// Limit on the length of a reason, in bytes. The reason appears in every line that shows the override.
-//=> MAX_REASON_LEN
-const LONGEST_REASON: usize = 200;
+const MAX_REASON_LEN: usize = 200;
 
 /// A command that sets or removes the override of one real server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-//=> RealServerCommand
-pub struct ServerWish {
+pub struct RealServerCommand {
     /// Name of the virtual server: `10.0.0.100:80/tcp`, `fwmark:3` or `group:NAME`.
     pub virtual_server: String,
     /// Address and port of the real server, such as `10.0.0.5:80`.
     pub real_server: String,
-    pub task: ServerDuty,
+    pub task: RealServerAction,
     /// Seconds after which the override expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<u32>,
@@ -29,8 +27,7 @@ pub struct ServerWish {
 /// What `vrrpd server` does to a real server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-//=> RealServerAction
-pub enum ServerDuty {
+pub enum RealServerAction {
     /// Send no new connections to the real server. Existing connections continue.
     Drain,
     /// Remove the override, so that the configuration and health checks apply again.
@@ -40,25 +37,23 @@ pub enum ServerDuty {
 }
 
 /// The highest weight that IPVS accepts.
-//=> MAX_WEIGHT
-const MOST_WEIGHT: u32 = 65_535;
+const MAX_WEIGHT: u32 = 65_535;
 
-impl ServerWish {
+impl RealServerCommand {
     /// Checks the limits that do not depend on which server is named.
-    //=> validate
-    pub(crate) fn check(&self) -> Result<(), InvalidCommand> {
-        if matches!(self.task, ServerDuty::Weight(weight) if weight > MOST_WEIGHT) {
-            return Err(InvalidCommand::WeightTooHigh(MOST_WEIGHT));
+    pub(crate) fn validate(&self) -> Result<(), InvalidCommand> {
+        if matches!(self.task, RealServerAction::Weight(weight) if weight > MAX_WEIGHT) {
+            return Err(InvalidCommand::WeightTooHigh(MAX_WEIGHT));
         }
-        if self.task == ServerDuty::Ready && self.seconds.is_some() {
+        if self.task == RealServerAction::Ready && self.seconds.is_some() {
             return Err(InvalidCommand::ReadyWithDuration);
         }
         if self.seconds == Some(0) {
             return Err(InvalidCommand::ZeroDuration);
         }
-        let is_line = |reason: &String| reason.len() <= LONGEST_REASON && !reason.contains(char::is_control);
+        let is_line = |reason: &String| reason.len() <= MAX_REASON_LEN && !reason.contains(char::is_control);
         if !self.reason.as_ref().is_none_or(is_line) {
-            return Err(InvalidCommand::ReasonNotOneLine(LONGEST_REASON));
+            return Err(InvalidCommand::ReasonNotOneLine(MAX_REASON_LEN));
         }
         Ok(())
     }

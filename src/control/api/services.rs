@@ -4,11 +4,11 @@
 use serde::{Deserialize, Serialize};
 use vrrpd_model::text::visible;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::engine::{Remark, TakeoverStatus};
+use vrrpd_proto::engine::{CommandInfo, TakeoverStatus};
 use vrrpd_proto::takeover::services as takeover;
 use vrrpd_proto::takeover::services::{FailureCause, ServiceState, ServiceStatus};
 
-use super::admin::Standing;
+use super::admin::AdminStatus;
 use super::timestamp::Timestamp;
 
 /// Every state of a service.
@@ -57,7 +57,7 @@ pub struct Service {
     /// When a failed stop, or a service with `on_fail retry`, is attempted again.
     pub retry_at: Option<Timestamp>,
     /// Set while an operator has suspended the monitoring of the service.
-    pub unmanaged: Option<Standing>,
+    pub unmanaged: Option<AdminStatus>,
 }
 
 /// A failed agent call. Control characters in the agent's text are escaped.
@@ -108,7 +108,11 @@ impl Takeover {
 }
 
 impl Service {
-    fn of(status: &ServiceStatus, unmanaged: Option<&Remark>, time: impl Fn(Instant) -> Timestamp) -> Self {
+    fn of(
+        status: &ServiceStatus,
+        unmanaged: Option<&CommandInfo>,
+        time: impl Fn(Instant) -> Timestamp,
+    ) -> Self {
         Self {
             name: status.name.clone(),
             state: service_state_name(status.state).to_owned(),
@@ -116,7 +120,7 @@ impl Service {
             failure_count: status.failure_count,
             last_failure: status.last_failure.as_ref().map(|failure| Failure::of(failure, time(failure.at))),
             retry_at: status.retry_at.map(&time),
-            unmanaged: unmanaged.map(Standing::from),
+            unmanaged: unmanaged.map(AdminStatus::from),
         }
     }
 

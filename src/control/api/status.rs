@@ -7,12 +7,12 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 use vrrpd_proto::engine::Tracked;
 
-use super::admin::Standing;
+use super::admin::AdminStatus;
 use super::bfd::BfdProblem;
 use super::change::Change;
 use super::services::Takeover;
 use super::timestamp::Timestamp;
-use super::virtual_servers::{VirtualServer, WhyServer};
+use super::virtual_servers::{ServerExplanation, VirtualServer};
 
 /// The reply to `vrrpd status`: a node with its instances and virtual servers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -81,10 +81,10 @@ pub struct Instance {
     /// Set after a switchover: the instance leaves its VIPs to the other node until that node stops
     /// advertising or resigns.
     #[serde(default)]
-    pub hold: Option<Box<Standing>>,
+    pub hold: Option<Box<AdminStatus>>,
     /// Set in maintenance: the instance does not become MASTER, even if no other node does.
     #[serde(default)]
-    pub maintenance: Option<Box<Standing>>,
+    pub maintenance: Option<Box<AdminStatus>>,
     /// Conflicts with other hosts, such as split brain.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conflicts: Vec<Conflict>,
@@ -105,10 +105,10 @@ pub struct Instance {
     pub store_fault: Option<Box<NoLease>>,
     /// The node that must be fenced before services can start here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub waits_for_fence: Option<Box<FenceRemark>>,
+    pub waits_for_fence: Option<Box<FenceStatus>>,
     /// Why other nodes may be unable to fence this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fence_fault: Option<Box<FenceRemark>>,
+    pub fence_fault: Option<Box<FenceStatus>>,
     /// Whether notify scripts of the instance are queued or running.
     #[serde(default)]
     pub has_hooks: bool,
@@ -141,8 +141,7 @@ pub struct NoLease {
 
 /// A pending or failed fencing operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> FenceProblem
-pub struct FenceRemark {
+pub struct FenceStatus {
     /// Name of the node to be fenced.
     pub node: String,
     /// A description for the operator.
@@ -199,8 +198,7 @@ pub struct Weight {
 
 /// The reply to `vrrpd why` for an instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-//=> InstanceExplanation
-pub struct Why {
+pub struct InstanceExplanation {
     /// Version of the JSON schema.
     pub schema: u8,
     /// The current status.
@@ -215,12 +213,11 @@ pub struct Why {
 /// The reply to `vrrpd why`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
-//=> Explanation
-pub enum Explained {
+pub enum Explanation {
     /// The name refers to a VRRP instance.
-    Instance(Why),
+    Instance(InstanceExplanation),
     /// The name refers to a virtual server.
-    Server(WhyServer),
+    Server(ServerExplanation),
 }
 
 /// Iterates over the distinct takeovers of `instances`.

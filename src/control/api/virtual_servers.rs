@@ -72,15 +72,14 @@ pub struct RealServer {
     pub forwarding: String,
     /// The override set with `vrrpd server`, if any.
     #[serde(default)]
-    pub order: Option<Ordered>,
+    pub order: Option<ServerOverride>,
     /// The health checks in configuration order.
     pub checks: Vec<CheckResult>,
 }
 
 /// An operator's override of a real server, set with `vrrpd server`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> ServerOverride
-pub struct Ordered {
+pub struct ServerOverride {
     /// The action, such as `drain` or `weight 5`.
     pub order: String,
     /// The user who set the override.
@@ -118,8 +117,7 @@ pub struct CheckResult {
 
 /// The reply to `vrrpd why` for a virtual server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> ServerExplanation
-pub struct WhyServer {
+pub struct ServerExplanation {
     /// Version of the JSON schema.
     pub schema: u8,
     /// The current status.

@@ -2,8 +2,7 @@
 
 /// A condition that `vrrpd wait` can wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> WaitCondition
-pub enum Awaited {
+pub enum WaitCondition {
     /// The instance is in the VRRP state with this name.
     State(&'static str),
     /// This node is MASTER, or receives adverts from a MASTER.
@@ -12,14 +11,12 @@ pub enum Awaited {
     Settled,
 }
 
-impl Awaited {
+impl WaitCondition {
     /// The names of all conditions.
-    //=> NAMES
-    pub const WORDS: [&'static str; 5] = ["master", "backup", "fault", "served", "settled"];
+    pub const NAMES: [&'static str; 5] = ["master", "backup", "fault", "served", "settled"];
 
-    //=> from_name
-    pub(crate) fn named(word: &str) -> Option<Self> {
-        match Self::WORDS.into_iter().find(|known| *known == word)? {
+    pub(crate) fn from_name(word: &str) -> Option<Self> {
+        match Self::NAMES.into_iter().find(|known| *known == word)? {
             "served" => Some(Self::Served),
             "settled" => Some(Self::Settled),
             state => Some(Self::State(state)),

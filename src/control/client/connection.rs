@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 
-use crate::api::{Fault, Refusal};
+use crate::api::{ApiError, ErrorBody};
 
 /// Timeout for each read and write, in addition to the time that the request asks the daemon to wait.
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
@@ -20,7 +20,7 @@ pub enum ClientError {
     Io(#[from] io::Error),
     /// The daemon rejected the request with this HTTP status.
     #[error("{1}")]
-    Rejected(u16, Fault),
+    Rejected(u16, ApiError),
 }
 
 /// A parsed reply from the daemon.
@@ -79,7 +79,7 @@ impl Response {
         let (status, json) = self.into_text()?;
         match serde_json::from_str(&json) {
             Ok(value) => Ok(Reply { status, json, value }),
-            Err(error) => Err(match serde_json::from_str::<Refusal>(&json) {
+            Err(error) => Err(match serde_json::from_str::<ErrorBody>(&json) {
                 Ok(body) => ClientError::Rejected(status, body.error),
                 Err(_) => ClientError::Io(error.into()),
             }),
@@ -102,7 +102,7 @@ impl Response {
     /// Iterates over the lines of a streamed body, including their newlines, without a read timeout.
     pub(super) fn into_lines(mut self) -> Result<impl Iterator<Item = String>, ClientError> {
         if self.status != 200 {
-            let reply = self.parse::<Refusal>()?;
+            let reply = self.parse::<ErrorBody>()?;
             return Err(ClientError::Rejected(reply.status, reply.value.error));
         }
         self.body.get_ref().set_read_timeout(None)?;

@@ -4,13 +4,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::connection::{ClientError, Reply, get, post};
-use crate::api::{self, Explained, Node, Order, Report};
-use crate::server::encoded;
+use crate::api::{self, ControlCommand, Explanation, Node, Report};
+use crate::server::percent_encode;
 
 /// Returns the status of the whole node, or of the instances, sync groups and virtual servers in `names`.
 pub fn status(socket: &Path, names: &[String]) -> Result<Reply<Node>, ClientError> {
     let fetch = |path: &str| get(socket, path, Duration::ZERO)?.parse::<Node>();
-    let fetch_named = |name: &str| fetch(&format!("/v1/status/{}", encoded(name)));
+    let fetch_named = |name: &str| fetch(&format!("/v1/status/{}", percent_encode(name)));
     let [first, others @ ..] = names else { return fetch("/v1/status") };
     let mut reply = fetch_named(first)?;
     for name in others {
@@ -23,8 +23,8 @@ pub fn status(socket: &Path, names: &[String]) -> Result<Reply<Node>, ClientErro
 }
 
 /// Returns the status and recent state changes of an instance or virtual server.
-pub fn why(socket: &Path, name: &str) -> Result<Reply<Explained>, ClientError> {
-    get(socket, &format!("/v1/why/{}", encoded(name)), Duration::ZERO)?.parse()
+pub fn why(socket: &Path, name: &str) -> Result<Reply<Explanation>, ClientError> {
+    get(socket, &format!("/v1/why/{}", percent_encode(name)), Duration::ZERO)?.parse()
 }
 
 /// Waits until the instance or sync group `name` meets `condition`. The reply has status 200 if it does, and 408 on timeout.
@@ -34,7 +34,7 @@ pub fn wait(
     condition: &str,
     timeout: Duration,
 ) -> Result<Reply<Node>, ClientError> {
-    let path = format!("/v1/wait/{}/{condition}?timeout={}", encoded(name), timeout.as_secs_f64());
+    let path = format!("/v1/wait/{}/{condition}?timeout={}", percent_encode(name), timeout.as_secs_f64());
     get(socket, &path, timeout)?.parse()
 }
 
@@ -44,7 +44,7 @@ pub fn events(socket: &Path) -> Result<impl Iterator<Item = String> + use<>, Cli
 }
 
 /// Sends a command to the command socket and waits for its result.
-pub fn send(socket: &Path, command: &Order) -> Result<Reply<Report>, ClientError> {
-    let (path, body) = command.request();
+pub fn send(socket: &Path, command: &ControlCommand) -> Result<Reply<Report>, ClientError> {
+    let (path, body) = command.to_request();
     post(socket, &path, &body)?.parse()
 }

@@ -24,7 +24,7 @@ pub fn write_metrics(socket: &Path, output: Option<&Path>, out: &mut dyn Write) 
     let (text, written) = match get(socket, "/metrics", Duration::ZERO).and_then(Response::into_text) {
         Ok((200, text)) => (text, Written::Metrics),
         // If the old file stayed, it would report this node as MASTER forever.
-        _ => (metrics::silence(&[MetricNames::Vrrpd, MetricNames::Mehdy]), Written::DaemonDown),
+        _ => (metrics::render_down(&[MetricNames::Vrrpd, MetricNames::Mehdy]), Written::DaemonDown),
     };
     match output {
         Some(file) => replace(file, &text)?,

@@ -14,17 +14,14 @@ use tokio::net::UnixStream;
 use tokio::time::timeout;
 
 use super::dispatch::{DAEMON, INSTANCE};
-use super::message::{self, HEAD, Kind, LONGEST, Message};
+use super::message::{self, HEADER_LEN, Kind, MAX_DECODED_LEN, Message};
 
 /// Address of the system bus if `DBUS_SYSTEM_BUS_ADDRESS` is not set.
-//=> DEFAULT_ADDRESS
-const ADDRESS: &str = "unix:path=/run/dbus/system_bus_socket";
+const DEFAULT_ADDRESS: &str = "unix:path=/run/dbus/system_bus_socket";
 /// Time limit for forwarding the remaining messages of a control process that has exited.
-//=> DRAIN_TIMEOUT
-const LAST_WORDS: Duration = Duration::from_secs(1);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The highest message serial that [`connect`] uses.
-//=> LAST_SETUP_SERIAL
-pub(super) const USED: u32 = 2;
+pub(super) const LAST_SETUP_SERIAL: u32 = 2;
 
 /// Connects to the system bus and requests `name`. The flag is false if another program owns the name; the
 /// request then stays queued.
@@ -32,11 +29,11 @@ pub(super) const USED: u32 = 2;
 /// # Errors
 /// The bus is unreachable, or it rejects the connection or the name.
 pub async fn connect(name: &str) -> io::Result<(UnixStream, bool)> {
-    let address = std::env::var("DBUS_SYSTEM_BUS_ADDRESS").unwrap_or_else(|_| ADDRESS.to_owned());
+    let address = std::env::var("DBUS_SYSTEM_BUS_ADDRESS").unwrap_or_else(|_| DEFAULT_ADDRESS.to_owned());
     let mut failed = io::Error::new(io::ErrorKind::Unsupported, format!("no socket of this host: {address}"));
-    for path in address.split(';').filter_map(socket) {
+    for path in address.split(';').filter_map(socket_path) {
         match UnixStream::connect(path).await {
-            Ok(stream) => return begin(stream, name).await,
+            Ok(stream) => return handshake(stream, name).await,
             Err(error) => failed = error,
         }
     }
@@ -44,8 +41,7 @@ pub async fn connect(name: &str) -> io::Result<(UnixStream, bool)> {
 }
 
 /// Extracts the Unix socket path from a D-Bus address. An abstract socket's path starts with a zero byte.
-//=> socket_path
-fn socket(address: &str) -> Option<String> {
+fn socket_path(address: &str) -> Option<String> {
     let parts = address.strip_prefix("unix:")?.split(',');
     parts.filter_map(|part| part.split_once('=')).find_map(|(key, value)| match key {
         "path" => Some(value.to_owned()),
@@ -54,14 +50,13 @@ fn socket(address: &str) -> Option<String> {
     })
 }
 
-//=> handshake
-async fn begin(mut stream: UnixStream, name: &str) -> io::Result<(UnixStream, bool)> {
+async fn handshake(mut stream: UnixStream, name: &str) -> io::Result<(UnixStream, bool)> {
     let id: String = geteuid().to_string().bytes().map(|byte| format!("{byte:02x}")).collect();
     stream.write_all(format!("\0AUTH EXTERNAL {id}\r\n").as_bytes()).await?;
     let mut answer = Vec::new();
     // The bus sends nothing after this line until it receives BEGIN.
     while !answer.ends_with(b"\n") {
-        if stream.read_buf(&mut answer).await? == 0 || answer.len() > LONGEST {
+        if stream.read_buf(&mut answer).await? == 0 || answer.len() > MAX_DECODED_LEN {
             return Err(io::ErrorKind::ConnectionAborted.into());
         }
     }
@@ -69,21 +64,23 @@ async fn begin(mut stream: UnixStream, name: &str) -> io::Result<(UnixStream, bo
         return Err(io::Error::new(io::ErrorKind::PermissionDenied, "the bus rejected the authentication"));
     }
     stream.write_all(b"BEGIN\r\n").await?;
-    ask(&mut stream, Message { serial: 1, ..Message::to_bus("Hello") }).await?;
-    let request = Message::to_bus("RequestName").with("su", |body| body.string(name).number(0));
-    let owner = ask(&mut stream, Message { serial: USED, ..request }).await?.values().number();
+    call_bus(&mut stream, Message { serial: 1, ..Message::to_bus("Hello") }).await?;
+    let request = Message::to_bus("RequestName").with_body("su", |body| body.string(name).number(0));
+    let owner =
+        call_bus(&mut stream, Message { serial: LAST_SETUP_SERIAL, ..request }).await?.body_reader().number();
     Ok((stream, owner != Some(2)))
 }
 
-//=> call_bus
-async fn ask(stream: &mut UnixStream, call: Message) -> io::Result<Message> {
+async fn call_bus(stream: &mut UnixStream, call: Message) -> io::Result<Message> {
     stream.write_all(&call.encode()).await?;
     loop {
         // Skip signals such as `NameAcquired`, which add nothing to the reply.
-        match next(stream).await? {
-            Some(answer) if answer.answers != call.serial => {}
+        match read_message(stream).await? {
+            Some(answer) if answer.reply_serial != call.serial => {}
             Some(answer) if answer.kind == Kind::Error => {
-                return Err(io::Error::other(answer.values().string().unwrap_or(&answer.error).to_owned()));
+                return Err(io::Error::other(
+                    answer.body_reader().string().unwrap_or(&answer.error).to_owned(),
+                ));
             }
             Some(answer) => return Ok(answer),
             None => {}
@@ -92,13 +89,12 @@ async fn ask(stream: &mut UnixStream, call: Message) -> io::Result<Message> {
 }
 
 /// Reads exactly one message. Returns `None` if the message is too long or cannot be decoded.
-//=> read_message
-pub(super) async fn next(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Option<Message>> {
-    let mut head = [0; HEAD];
+pub(super) async fn read_message(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Option<Message>> {
+    let mut head = [0; HEADER_LEN];
     stream.read_exact(&mut head).await?;
     let length = message::length(&head).ok_or(io::ErrorKind::InvalidData)?;
-    let mut rest = stream.take((length - HEAD) as u64);
-    if length > LONGEST {
+    let mut rest = stream.take((length - HEADER_LEN) as u64);
+    if length > MAX_DECODED_LEN {
         copy(&mut rest, &mut tokio::io::sink()).await?;
         return Ok(None);
     }
@@ -118,8 +114,8 @@ pub async fn relay(mut bus: UnixStream, mut service: UnixStream) {
     let forward = async {
         let mut from_service = BufReader::new(from_service);
         while has_more(&mut from_service).await {
-            let Some(outgoing) = next(&mut from_service).await? else { continue };
-            if may_be_said(&outgoing) {
+            let Some(outgoing) = read_message(&mut from_service).await? else { continue };
+            if is_allowed(&outgoing) {
                 // Re-encode the message, so that the bus cannot parse it differently than the filter did.
                 to_bus.write_all(&outgoing.encode()).await?;
             }
@@ -131,7 +127,7 @@ pub async fn relay(mut bus: UnixStream, mut service: UnixStream) {
     tokio::select! {
         copied = copy(&mut from_bus, &mut to_service) => if copied.is_err() {
             // The control process has exited. Its last signals must still reach the bus.
-            let _ = timeout(LAST_WORDS, forward).await;
+            let _ = timeout(DRAIN_TIMEOUT, forward).await;
         },
         _ = &mut forward => {}
     }
@@ -142,8 +138,7 @@ async fn has_more(from: &mut (impl AsyncBufRead + Unpin)) -> bool {
 }
 
 /// Whether the control process may send this message: replies and keepalived's signals, but no method calls.
-//=> is_allowed
-fn may_be_said(message: &Message) -> bool {
+fn is_allowed(message: &Message) -> bool {
     match message.kind {
         Kind::Return | Kind::Error => true,
         Kind::Signal => message.destination.is_empty() && [DAEMON, INSTANCE].contains(&&*message.interface),
@@ -156,8 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> a_compromised_control_process_cannot_call_other_services
-    fn who_has_taken_over_the_process_can_order_nothing_of_others() {
+    fn a_compromised_control_process_cannot_call_other_services() {
         let ours = Message::signal("/a", DAEMON, "VrrpStarted");
         let asks = Message::to_bus("GetConnectionUnixUser");
         let systemd = "org.freedesktop.systemd1";
@@ -172,26 +166,26 @@ mod tests {
             (Message::to_bus("RequestName"), false),
             (Message::to_bus("BecomeMonitor"), false),
         ] {
-            assert_eq!(may_be_said(&message), allowed, "{message:?}");
+            assert_eq!(is_allowed(&message), allowed, "{message:?}");
         }
     }
 
     #[test]
     fn an_address_may_have_several_sockets() {
         let address = "tcp:host=a;unix:guid=1,path=/run/a;unix:abstract=b";
-        let found: Vec<_> = address.split(';').filter_map(socket).collect();
+        let found: Vec<_> = address.split(';').filter_map(socket_path).collect();
         assert_eq!(found, ["/run/a", "\0b"]);
     }
 
     #[tokio::test(flavor = "current_thread")]
-    //=> oversized_messages_are_skipped
-    async fn what_is_too_long_is_passed_over() {
+    async fn oversized_messages_are_skipped() {
         let (mut ours, mut theirs) = UnixStream::pair().unwrap();
-        let long = Message::signal("/a", DAEMON, "A").with("s", |body| body.string(&"x".repeat(100_000)));
+        let long =
+            Message::signal("/a", DAEMON, "A").with_body("s", |body| body.string(&"x".repeat(100_000)));
         let short = Message::signal("/a", DAEMON, "B");
         let sent = [long.encode(), short.encode()].concat();
         let write = async { theirs.write_all(&sent).await.unwrap() };
-        let read = async { [next(&mut ours).await.unwrap(), next(&mut ours).await.unwrap()] };
+        let read = async { [read_message(&mut ours).await.unwrap(), read_message(&mut ours).await.unwrap()] };
         assert_eq!(tokio::join!(write, read).1, [None, Some(short)]);
     }
 }

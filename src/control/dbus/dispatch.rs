@@ -18,8 +18,7 @@ const PEER: &str = "org.freedesktop.DBus.Peer";
 
 /// A command that a D-Bus client may give. Its only parameter is an instance name, which comes from the configuration.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-//=> BusCommand
-pub enum BusOrder {
+pub enum BusCommand {
     /// `PrintData`: write the `.data` dump files.
     PrintData,
     /// `PrintStats`: write the counters.
@@ -34,13 +33,11 @@ pub enum BusOrder {
 
 /// The result of dispatching a method call.
 #[derive(Debug, PartialEq, Eq)]
-//=> Dispatch
-pub(super) enum Answer {
+pub(super) enum Dispatch {
     /// Send this reply to the caller.
     Reply(Message),
     /// Forward this command to the supervisor.
-    //=> Command
-    Order(BusOrder),
+    Command(BusCommand),
 }
 
 /// Returns keepalived's D-Bus number and name for a VRRP state.
@@ -57,51 +54,54 @@ pub(super) fn state(state: State) -> (u32, &'static str) {
 type Property<'p> = Box<dyn Fn(&mut Writer) -> &mut Writer + 'p>;
 
 /// A method call and the object that it addresses.
-//=> ObjectCall
-struct Asked<'c> {
+struct ObjectCall<'c> {
     call: &'c Message,
     object: &'c Object,
     state_of: &'c dyn Fn(&str) -> State,
 }
 
 /// Dispatches a method call. `state_of` returns the VRRP state of an instance by name.
-pub(super) fn answer(call: &Message, objects: &Objects, state_of: &dyn Fn(&str) -> State) -> Answer {
+pub(super) fn answer(call: &Message, objects: &Objects, state_of: &dyn Fn(&str) -> State) -> Dispatch {
     let object = objects.at(&call.path);
     let reply = match (call.interface.as_str(), call.member.as_str()) {
-        (INTROSPECTABLE, "Introspect") => expecting(call, "", |_| {
-            let text = introspection::document(object, &objects.below(&call.path));
-            Some(Ok(Message::reply(call).with("s", |body| body.string(&text))))
+        (INTROSPECTABLE, "Introspect") => with_arguments(call, "", |_| {
+            let text = introspection::document(object, &objects.children(&call.path));
+            Some(Ok(Message::reply(call).with_body("s", |body| body.string(&text))))
         }),
         (PEER, "Ping") => Message::reply(call),
         (PEER, "GetMachineId") => machine_id(call),
         _ => match object {
-            Some(object) => return Asked { call, object, state_of }.answer(),
+            Some(object) => return ObjectCall { call, object, state_of }.answer(),
             None => unknown(call, &format!("Object does not exist at path “{}”", call.path)),
         },
     };
-    Answer::Reply(reply)
+    Dispatch::Reply(reply)
 }
 
-impl Asked<'_> {
-    fn answer(&self) -> Answer {
+impl ObjectCall<'_> {
+    fn answer(&self) -> Dispatch {
         let call = self.call;
         let command = match (self.object, call.interface.as_str(), call.member.as_str()) {
-            (Object::Daemon, DAEMON, "PrintData") => BusOrder::PrintData,
-            (Object::Daemon, DAEMON, "PrintStats") => BusOrder::PrintStats,
-            (Object::Daemon, DAEMON, "PrintStatsClear") => BusOrder::PrintStatsClear,
-            (Object::Daemon, DAEMON, "ReloadConfig") => BusOrder::Reload,
-            (Object::Instance(name), INSTANCE, "SendGarp") => BusOrder::Announce(name.clone()),
-            (_, PROPERTIES, member) => return Answer::Reply(self.properties(member)),
+            (Object::Daemon, DAEMON, "PrintData") => BusCommand::PrintData,
+            (Object::Daemon, DAEMON, "PrintStats") => BusCommand::PrintStats,
+            (Object::Daemon, DAEMON, "PrintStatsClear") => BusCommand::PrintStatsClear,
+            (Object::Daemon, DAEMON, "ReloadConfig") => BusCommand::Reload,
+            (Object::Instance(name), INSTANCE, "SendGarp") => BusCommand::Announce(name.clone()),
+            (_, PROPERTIES, member) => return Dispatch::Reply(self.properties(member)),
             (_, interface, member) => {
                 let text = if [self.interface(), PEER, INTROSPECTABLE].contains(&interface) {
                     format!("No such method “{member}”")
                 } else {
                     format!("No such interface “{interface}” on object at path {}", call.path)
                 };
-                return Answer::Reply(unknown(call, &text));
+                return Dispatch::Reply(unknown(call, &text));
             }
         };
-        if call.signature.is_empty() { Answer::Order(command) } else { Answer::Reply(mismatch(call, "")) }
+        if call.signature.is_empty() {
+            Dispatch::Command(command)
+        } else {
+            Dispatch::Reply(mismatch(call, ""))
+        }
     }
 
     fn interface(&self) -> &'static str {
@@ -114,18 +114,18 @@ impl Asked<'_> {
     fn properties(&self, member: &str) -> Message {
         let call = self.call;
         match member {
-            "Get" => expecting(call, "ss", |values| {
+            "Get" => with_arguments(call, "ss", |values| {
                 let (interface, name) = (values.string()?, values.string()?);
-                Some(self.is_known(interface).and_then(|()| {
+                Some(self.check_interface(interface).and_then(|()| {
                     let property = self.property(name);
                     let property = property.ok_or_else(|| format!("No such property “{name}”"))?;
-                    Ok(Message::reply(call).with("v", |body| property(body)))
+                    Ok(Message::reply(call).with_body("v", |body| property(body)))
                 }))
             }),
-            "GetAll" => expecting(call, "s", |values| {
+            "GetAll" => with_arguments(call, "s", |values| {
                 let interface = values.string()?;
-                Some(self.is_known(interface).map(|()| {
-                    Message::reply(call).with("a{sv}", |body| {
+                Some(self.check_interface(interface).map(|()| {
+                    Message::reply(call).with_body("a{sv}", |body| {
                         body.array(|entries| {
                             for name in ["Name", "State"] {
                                 if let Some(property) = self.property(name) {
@@ -136,9 +136,9 @@ impl Asked<'_> {
                     })
                 }))
             }),
-            "Set" => expecting(call, "ssv", |values| {
+            "Set" => with_arguments(call, "ssv", |values| {
                 let (interface, name) = (values.string()?, values.string()?);
-                Some(self.is_known(interface).and_then(|()| {
+                Some(self.check_interface(interface).and_then(|()| {
                     let is_there = self.property(name).is_some();
                     Err(if is_there {
                         format!("Property “{name}” is not writable")
@@ -151,8 +151,7 @@ impl Asked<'_> {
         }
     }
 
-    //=> check_interface
-    fn is_known(&self, interface: &str) -> Result<(), String> {
+    fn check_interface(&self, interface: &str) -> Result<(), String> {
         let is_known = interface == self.interface();
         if is_known { Ok(()) } else { Err(format!("No such interface “{interface}”")) }
     }
@@ -172,13 +171,12 @@ impl Asked<'_> {
 
 /// Runs `answer` on the arguments of a call if they have `signature`. A wrong signature or an `Err` becomes
 /// an `InvalidArgs` reply.
-//=> with_arguments
-fn expecting(
+fn with_arguments(
     call: &Message,
     signature: &str,
     answer: impl FnOnce(&mut Reader<'_>) -> Option<Result<Message, String>>,
 ) -> Message {
-    let found = if call.signature == signature { answer(&mut call.values()) } else { None };
+    let found = if call.signature == signature { answer(&mut call.body_reader()) } else { None };
     match found {
         Some(Ok(reply)) => reply,
         Some(Err(text)) => Message::error(call, "InvalidArgs", &text),
@@ -199,7 +197,7 @@ fn unknown(call: &Message, text: &str) -> Message {
 fn machine_id(call: &Message) -> Message {
     let paths = ["/etc/machine-id", "/var/lib/dbus/machine-id"];
     match paths.into_iter().find_map(|file| fs::read_to_string(file).ok()) {
-        Some(id) => Message::reply(call).with("s", |body| body.string(id.trim())),
+        Some(id) => Message::reply(call).with_body("s", |body| body.string(id.trim())),
         None => Message::error(call, "Failed", "this machine has no id"),
     }
 }
@@ -216,15 +214,14 @@ mod tests {
     const WEB: &str = "/org/keepalived/Vrrp1/Instance/none/7/IPv4";
 
     /// Dispatches a method call whose arguments are all strings.
-    //=> dispatch
-    fn say(path: &str, interface: &str, member: &str, values: &[&str]) -> Answer {
+    fn dispatch(path: &str, interface: &str, member: &str, values: &[&str]) -> Dispatch {
         let mut model = Model::default();
         let interval = AdvertInterval::V2(Seconds::new(1).unwrap());
         let plain = VrrpInstance::with_defaults("web", Vrid::new(7).unwrap(), interval);
         model.instances = vec![VrrpInstance { interface: None, ..plain }.into()];
         let description = Description::of(&model, "node");
-        let objects = Objects::of("/org/keepalived/Vrrp1", "none", description.instances.iter());
-        let call = Message::signal(path, interface, member).with(&"s".repeat(values.len()), |body| {
+        let objects = Objects::new("/org/keepalived/Vrrp1", "none", description.instances.iter());
+        let call = Message::signal(path, interface, member).with_body(&"s".repeat(values.len()), |body| {
             values.iter().fold(body, |body, value| body.string(value))
         });
         answer(&call, &objects, &|_| State::Master)
@@ -232,8 +229,7 @@ mod tests {
 
     /// The expected messages were recorded from keepalived 2.4.3.
     #[test]
-    //=> invalid_calls_get_keepalived_s_error_messages
-    fn what_cannot_be_answered_is_refused_in_the_words_of_keepalived() {
+    fn invalid_calls_get_keepalived_s_error_messages() {
         for (path, interface, member, values, error, text) in [
             (VRRP, DAEMON, "Nope", &[][..], "UnknownMethod", "No such method “Nope”"),
             (
@@ -256,11 +252,11 @@ mod tests {
                 "Type of message, “(s)”, does not match expected type “()”",
             ),
         ] {
-            let Answer::Reply(reply) = say(path, interface, member, values) else {
+            let Dispatch::Reply(reply) = dispatch(path, interface, member, values) else {
                 panic!("{member} is a command")
             };
             assert_eq!(reply.error, format!("org.freedesktop.DBus.Error.{error}"), "{member}");
-            assert_eq!(reply.values().string(), Some(text));
+            assert_eq!(reply.body_reader().string(), Some(text));
         }
     }
 
@@ -268,20 +264,22 @@ mod tests {
     fn properties_have_the_types_that_introspection_declares() {
         let document = introspection::document(Some(&Object::Instance("web".to_owned())), &[]);
         for (name, signature) in [("Name", "(s)"), ("State", "(us)")] {
-            let Answer::Reply(reply) = say(WEB, PROPERTIES, "Get", &[INSTANCE, name]) else {
+            let Dispatch::Reply(reply) = dispatch(WEB, PROPERTIES, "Get", &[INSTANCE, name]) else {
                 panic!("reading {name} is not a command")
             };
-            assert_eq!(reply.values().signature(), Some(signature));
+            assert_eq!(reply.body_reader().signature(), Some(signature));
             assert!(document.contains(&format!("<property type=\"{signature}\" name=\"{name}\"")), "{name}");
         }
     }
 
     #[test]
-    //=> methods_map_to_commands_and_state_has_a_number_and_a_name
-    fn an_order_is_what_its_name_says_and_a_state_has_number_and_word() {
-        assert_eq!(say(VRRP, DAEMON, "ReloadConfig", &[]), Answer::Order(BusOrder::Reload));
-        assert_eq!(say(WEB, INSTANCE, "SendGarp", &[]), Answer::Order(BusOrder::Announce("web".to_owned())));
-        let Answer::Reply(reply) = say(WEB, PROPERTIES, "Get", &[INSTANCE, "State"]) else {
+    fn methods_map_to_commands_and_state_has_a_number_and_a_name() {
+        assert_eq!(dispatch(VRRP, DAEMON, "ReloadConfig", &[]), Dispatch::Command(BusCommand::Reload));
+        assert_eq!(
+            dispatch(WEB, INSTANCE, "SendGarp", &[]),
+            Dispatch::Command(BusCommand::Announce("web".to_owned()))
+        );
+        let Dispatch::Reply(reply) = dispatch(WEB, PROPERTIES, "Get", &[INSTANCE, "State"]) else {
             panic!("a property is not a command")
         };
         assert_eq!(reply.signature, "v");

@@ -3,7 +3,7 @@
 use vrrpd_proto::vrrp::State;
 
 use super::dispatch::state;
-use crate::state::{DescribedInstance, Identity};
+use crate::state::{Identity, InstanceDescription};
 
 /// keepalived's status for an instance with `notify_deleted` that a reload removed.
 const DELETED: u32 = 97;
@@ -18,7 +18,7 @@ pub(crate) enum InstanceEvent {
 }
 
 impl InstanceEvent {
-    pub(crate) fn removed(instance: &DescribedInstance) -> Self {
+    pub(crate) fn removed(instance: &InstanceDescription) -> Self {
         let status = if instance.reports_deleted { DELETED } else { state(State::Fault).0 };
         Self::Removed(instance.identity, status)
     }

@@ -4,14 +4,11 @@
 use super::wire::{Reader, Writer};
 
 /// Size limit for a message to be decoded. Calls to this daemon take a few hundred bytes.
-//=> MAX_DECODED_LEN
-pub(super) const LONGEST: usize = 16 * 1024;
+pub(super) const MAX_DECODED_LEN: usize = 16 * 1024;
 /// Maximum message size in the D-Bus specification.
-//=> MAX_PROTOCOL_LEN
-const LONGEST_OF_ALL: usize = 128 << 20;
+const MAX_PROTOCOL_LEN: usize = 128 << 20;
 /// Size of the fixed header, from which the length of a message can be computed.
-//=> HEADER_LEN
-pub(super) const HEAD: usize = 16;
+pub(super) const HEADER_LEN: usize = 16;
 /// The `NO_REPLY_EXPECTED` header flag.
 const NO_REPLY: u8 = 1;
 
@@ -40,8 +37,7 @@ pub(super) struct Message {
     /// The error name, in an error reply.
     pub(super) error: String,
     /// Serial of the call that this message replies to, or 0.
-    //=> reply_serial
-    pub(super) answers: u32,
+    pub(super) reply_serial: u32,
     pub(super) destination: String,
     pub(super) sender: String,
     pub(super) signature: String,
@@ -59,7 +55,7 @@ impl Message {
             interface: String::new(),
             member: String::new(),
             error: String::new(),
-            answers: 0,
+            reply_serial: 0,
             destination: String::new(),
             sender: String::new(),
             signature: String::new(),
@@ -81,19 +77,22 @@ impl Message {
 
     /// Creates an empty reply to `call`.
     pub(super) fn reply(call: &Self) -> Self {
-        Self { answers: call.serial, destination: call.sender.clone(), ..Self::new(Kind::Return) }
+        Self { reply_serial: call.serial, destination: call.sender.clone(), ..Self::new(Kind::Return) }
     }
 
     /// Creates an error reply to `call`.
     pub(super) fn error(call: &Self, name: &str, text: &str) -> Self {
         let reply = Self { kind: Kind::Error, ..Self::reply(call) };
         Self { error: format!("org.freedesktop.DBus.Error.{name}"), ..reply }
-            .with("s", |body| body.string(text))
+            .with_body("s", |body| body.string(text))
     }
 
     /// Sets the message body to what `write` produces, which must match `signature`.
-    //=> with_body
-    pub(super) fn with(mut self, signature: &str, write: impl FnOnce(&mut Writer) -> &mut Writer) -> Self {
+    pub(super) fn with_body(
+        mut self,
+        signature: &str,
+        write: impl FnOnce(&mut Writer) -> &mut Writer,
+    ) -> Self {
         let mut body = Writer::default();
         write(&mut body);
         signature.clone_into(&mut self.signature);
@@ -102,8 +101,7 @@ impl Message {
     }
 
     /// Returns a reader for the message body.
-    //=> body_reader
-    pub(super) fn values(&self) -> Reader<'_> {
+    pub(super) fn body_reader(&self) -> Reader<'_> {
         Reader::new(&self.body, self.is_big_endian)
     }
 
@@ -130,8 +128,8 @@ impl Message {
             for (code, signature, text) in texts.into_iter().filter(|(.., text)| !text.is_empty()) {
                 fields.align(8).byte(code).signature(signature).string(text);
             }
-            if self.answers != 0 {
-                fields.align(8).byte(5).signature("u").number(self.answers);
+            if self.reply_serial != 0 {
+                fields.align(8).byte(5).signature("u").number(self.reply_serial);
             }
             if !self.signature.is_empty() {
                 fields.align(8).byte(8).signature("g").signature(&self.signature);
@@ -151,13 +149,13 @@ impl Message {
         message.is_big_endian = is_big_endian;
         let length = reader.number()? as usize;
         message.serial = reader.number()?;
-        let end = reader.number()? as usize + HEAD;
-        while reader.at() < end {
+        let end = reader.number()? as usize + HEADER_LEN;
+        while reader.position() < end {
             reader.align(8)?;
             let code = reader.byte()?;
             let field = match (code, reader.signature()?) {
                 (5, "u") => {
-                    message.answers = reader.number()?;
+                    message.reply_serial = reader.number()?;
                     continue;
                 }
                 (8, "g") => {
@@ -185,12 +183,12 @@ impl Message {
         }
         reader.align(8)?;
         message.body = reader.take(length)?.to_vec();
-        (reader.at() == bytes.len()).then_some(message)
+        (reader.position() == bytes.len()).then_some(message)
     }
 }
 
 /// Returns the total length of the message with this fixed header, or `None` if the header is invalid.
-pub(super) fn length(head: &[u8; HEAD]) -> Option<usize> {
+pub(super) fn length(head: &[u8; HEADER_LEN]) -> Option<usize> {
     let is_big_endian = match head[0] {
         b'l' => false,
         b'B' => true,
@@ -199,8 +197,8 @@ pub(super) fn length(head: &[u8; HEAD]) -> Option<usize> {
     let mut reader = Reader::new(head, is_big_endian);
     reader.take(4)?;
     let (body, _, fields) = (reader.number()? as usize, reader.number()?, reader.number()? as usize);
-    let length = HEAD.checked_add(fields)?.checked_next_multiple_of(8)?.checked_add(body)?;
-    (length <= LONGEST_OF_ALL).then_some(length)
+    let length = HEADER_LEN.checked_add(fields)?.checked_next_multiple_of(8)?.checked_add(body)?;
+    (length <= MAX_PROTOCOL_LEN).then_some(length)
 }
 
 #[cfg(test)]
@@ -216,12 +214,11 @@ mod tests {
             destination: "org.keepalived.Vrrp1".to_owned(),
             ..Message { kind: Kind::Call, ..Message::signal("/a", "org.freedesktop.DBus.Properties", "Get") }
         }
-        .with("ss", |body| body.string("org.keepalived.Vrrp1.Instance").string("Name"))
+        .with_body("ss", |body| body.string("org.keepalived.Vrrp1.Instance").string("Name"))
     }
 
     #[test]
-    //=> messages_round_trip
-    fn what_is_written_can_be_read() {
+    fn messages_round_trip() {
         let sent = Message { sender: String::new(), ..call() };
         for message in [sent.clone(), Message::to_bus("Hello"), Message::error(&sent, "Failed", "no")] {
             let bytes = message.encode();
@@ -229,7 +226,7 @@ mod tests {
             assert_eq!(Message::decode(&bytes), Some(message));
         }
         let decoded = Message::decode(&sent.encode()).unwrap();
-        let mut values = decoded.values();
+        let mut values = decoded.body_reader();
         assert_eq!(values.string(), Some("org.keepalived.Vrrp1.Instance"));
         assert_eq!((values.string(), values.string()), (Some("Name"), None));
     }
@@ -251,13 +248,12 @@ mod tests {
             b"B\x02\x01\x01\0\0\0\x04\0\0\0\x09\0\0\0\x0f\x05\x01u\0\0\0\0\x03\x08\x01g\0\x01u\0\0\0\0\0\x07";
         assert_eq!(length(bytes.first_chunk().unwrap()), Some(bytes.len()));
         let message = Message::decode(bytes).unwrap();
-        assert_eq!((message.kind, message.answers, message.serial), (Kind::Return, 3, 9));
-        assert_eq!(message.values().number(), Some(7));
+        assert_eq!((message.kind, message.reply_serial, message.serial), (Kind::Return, 3, 9));
+        assert_eq!(message.body_reader().number(), Some(7));
     }
 
     #[test]
-    //=> truncated_or_corrupt_messages_do_not_panic
-    fn no_bytes_of_a_stranger_do_harm() {
+    fn truncated_or_corrupt_messages_do_not_panic() {
         let whole = call().encode();
         for end in 0..whole.len() {
             assert_eq!(Message::decode(&whole[..end]), None, "{end}");

@@ -13,7 +13,7 @@ mod service;
 mod wire;
 
 pub use connect::{connect, relay};
-pub use dispatch::BusOrder;
+pub use dispatch::BusCommand;
 pub(crate) use event::InstanceEvent;
 pub(crate) use path::root;
-pub use service::{BusAsks, serve_bus};
+pub use service::{BusRequest, serve_bus};

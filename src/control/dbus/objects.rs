@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 use vrrpd_model::units::Family;
 
 use super::path::element;
-use crate::state::{DescribedInstance, Identity};
+use crate::state::{Identity, InstanceDescription};
 
 /// What a D-Bus object path refers to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,11 +26,10 @@ pub(super) struct Objects {
 
 impl Objects {
     /// Builds the object tree. `no_interface` is the path element used for instances without an interface.
-    //=> new
-    pub(super) fn of<'i>(
+    pub(super) fn new<'i>(
         root: &str,
         no_interface: &str,
-        instances: impl Iterator<Item = &'i DescribedInstance>,
+        instances: impl Iterator<Item = &'i InstanceDescription>,
     ) -> Self {
         let mut objects = Self { root: root.to_owned(), ..Self::default() };
         objects.by_path.insert(objects.daemon(), Object::Daemon);
@@ -45,7 +44,7 @@ impl Objects {
         objects
     }
 
-    fn path_of(&self, no_interface: &str, instance: &DescribedInstance) -> String {
+    fn path_of(&self, no_interface: &str, instance: &InstanceDescription) -> String {
         let interface = instance.interface.as_deref().unwrap_or(no_interface);
         let family = match instance.family {
             Family::V4 => "IPv4",
@@ -69,8 +68,7 @@ impl Objects {
     }
 
     /// Returns the names of the direct children of `path`.
-    //=> children
-    pub(super) fn below(&self, path: &str) -> Vec<&str> {
+    pub(super) fn children(&self, path: &str) -> Vec<&str> {
         let above = format!("{}/", path.trim_end_matches('/'));
         let paths = self.by_path.range(above.clone()..).map(|(path, _)| path);
         let rests = paths.map_while(|path| path.strip_prefix(&above));
@@ -82,10 +80,9 @@ impl Objects {
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_model::config::Place;
     use vrrpd_model::config::{Model, VrrpInstance};
     use vrrpd_model::units::{AdvertInterval, IfName, Seconds, Vrid};
-
-    use vrrpd_model::config::Place;
 
     use super::*;
     use crate::dbus::root;
@@ -105,7 +102,7 @@ mod tests {
             .into();
         let description = Description::of(&model, "node");
         let place = Place { instance: Some("lr-a".to_owned()), ..Place::default() };
-        let objects = Objects::of(&root(&place), "no-thing", description.instances.iter());
+        let objects = Objects::new(&root(&place), "no-thing", description.instances.iter());
         let instances = description.instances.iter();
         let paths: Vec<_> =
             instances.map(|one| (&*one.name, objects.instance(one.identity).unwrap())).collect();
@@ -125,7 +122,7 @@ mod tests {
             ("/org/keepalived/Vrrp1/lr_a/Instance/eth0/51/IPv4", &[]),
             ("/elsewhere", &[]),
         ] {
-            assert_eq!(objects.below(path), below, "{path}");
+            assert_eq!(objects.children(path), below, "{path}");
         }
     }
 }

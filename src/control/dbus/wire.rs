@@ -60,31 +60,29 @@ impl Writer {
 #[derive(Clone, Debug)]
 pub(super) struct Reader<'b> {
     bytes: &'b [u8],
-    //=> position
-    at: usize,
+    position: usize,
     is_big_endian: bool,
 }
 
 impl<'b> Reader<'b> {
     /// Creates a reader. `bytes` must start at an 8-byte boundary of the message.
     pub(super) fn new(bytes: &'b [u8], is_big_endian: bool) -> Self {
-        Self { bytes, at: 0, is_big_endian }
+        Self { bytes, position: 0, is_big_endian }
     }
 
     /// Returns the number of bytes consumed.
-    //=> position
-    pub(super) fn at(&self) -> usize {
-        self.at
+    pub(super) fn position(&self) -> usize {
+        self.position
     }
 
     pub(super) fn align(&mut self, size: usize) -> Option<()> {
-        let at = self.at.next_multiple_of(size);
-        (at <= self.bytes.len()).then(|| self.at = at)
+        let at = self.position.next_multiple_of(size);
+        (at <= self.bytes.len()).then(|| self.position = at)
     }
 
     pub(super) fn take(&mut self, count: usize) -> Option<&'b [u8]> {
-        let taken = self.bytes.get(self.at..)?.get(..count)?;
-        self.at += count;
+        let taken = self.bytes.get(self.position..)?.get(..count)?;
+        self.position += count;
         Some(taken)
     }
 

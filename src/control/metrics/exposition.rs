@@ -3,8 +3,7 @@
 use std::fmt::{Display, Write};
 
 /// The HTTP content type of the Prometheus text format.
-//=> CONTENT_TYPE
-pub(crate) const KIND: &str = "text/plain; version=0.0.4; charset=utf-8";
+pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// The Prometheus metric type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,8 +16,7 @@ pub(super) enum Kind {
 /// A metrics page under construction.
 #[derive(Debug, Default)]
 pub(super) struct Exposition {
-    //=> into_text
-    text: String,
+    into_text: String,
 }
 
 /// A writer for one metric family. The format requires all samples of a family to be adjacent.
@@ -36,7 +34,7 @@ pub(super) type Labels<'l> = &'l [(&'static str, &'l str)];
 impl Exposition {
     /// Starts a metric family. Its `HELP` and `TYPE` lines are only written if it gets a sample.
     pub(super) fn family(&mut self, name: &'static str, kind: Kind, help: &'static str) -> Family<'_> {
-        Family { text: &mut self.text, name, kind, help, has_begun: false }
+        Family { text: &mut self.into_text, name, kind, help, has_begun: false }
     }
 
     /// Writes a metric family that has one sample and no labels.
@@ -44,20 +42,18 @@ impl Exposition {
         self.family(name, kind, help).sample(&[], value);
     }
 
-    //=> into_text
-    pub(super) fn text(self) -> String {
-        self.text
+    pub(super) fn into_text(self) -> String {
+        self.into_text
     }
 }
 
 impl Family<'_> {
     pub(super) fn sample(&mut self, labels: Labels<'_>, value: impl Display) {
-        self.part("", labels, value);
+        self.sample_with_suffix("", labels, value);
     }
 
     /// Writes a sample whose name has a suffix, such as a histogram's `_bucket`.
-    //=> sample_with_suffix
-    pub(super) fn part(&mut self, suffix: &str, labels: Labels<'_>, value: impl Display) {
+    pub(super) fn sample_with_suffix(&mut self, suffix: &str, labels: Labels<'_>, value: impl Display) {
         let (name, text) = (self.name, &mut *self.text);
         if !std::mem::replace(&mut self.has_begun, true) {
             let kind = match self.kind {
@@ -97,14 +93,13 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> label_values_are_escaped
-    fn values_of_labels_stay_in_their_quotes() {
+    fn label_values_are_escaped() {
         let mut page = Exposition::default();
         let mut family = page.family("x_info", Kind::Gauge, "What it is.");
         family.sample(&[("name", "a\"} 7\nx\\"), ("vrid", "5")], 1);
         family.sample(&[], 0.25);
         let _silent = page.family("y", Kind::Gauge, "Without samples.");
         let expected = "# HELP x_info What it is.\n# TYPE x_info gauge\nx_info{name=\"a\\\"} 7\\nx\\\\\",vrid=\"5\"} 1\nx_info 0.25\n";
-        assert_eq!(page.text(), expected);
+        assert_eq!(page.into_text(), expected);
     }
 }

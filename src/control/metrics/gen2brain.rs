@@ -3,10 +3,10 @@
 use vrrpd_proto::vrrp::Counters;
 
 use super::exposition::{Exposition, Kind};
-use super::series::Known;
+use super::series::InstanceView;
 
 /// Writes all metrics of that exporter except `keepalived_up`.
-pub(super) fn write(out: &mut Exposition, instances: &[Known<'_>]) {
+pub(super) fn write(out: &mut Exposition, instances: &[InstanceView<'_>]) {
     type Getter = fn(&Counters) -> u64;
     let families: [(_, _, Getter); 14] = [
         ("keepalived_vrrp_advert_rcvd", "Adverts received.", |c| c.received),
@@ -30,7 +30,7 @@ pub(super) fn write(out: &mut Exposition, instances: &[Known<'_>]) {
             let (vrid, state) = (described.vrid.to_string(), status.state.to_string());
             let labels = [
                 ("name", described.name.as_str()),
-                ("intf", described.speaks_on()),
+                ("intf", described.advert_interface()),
                 ("vrid", &vrid),
                 ("state", &state),
             ];

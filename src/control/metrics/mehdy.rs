@@ -3,11 +3,16 @@
 use vrrpd_proto::vrrp::{Counters, State};
 
 use super::exposition::{Exposition, Kind};
-use super::series::{Held, Known};
-use crate::state::Board;
+use super::series::{InstanceView, Vip};
+use crate::state::StateCache;
 
 /// Writes all metrics of that exporter except `keepalived_up`.
-pub(super) fn write(out: &mut Exposition, cache: &Board, instances: &[Known<'_>], addresses: &[Held<'_>]) {
+pub(super) fn write(
+    out: &mut Exposition,
+    cache: &StateCache,
+    instances: &[InstanceView<'_>],
+    addresses: &[Vip<'_>],
+) {
     states(out, instances, addresses);
     type Getter = fn(&Counters) -> u64;
     let families: [(_, _, Getter); 14] = [
@@ -39,7 +44,7 @@ pub(super) fn write(out: &mut Exposition, cache: &Board, instances: &[Known<'_>]
     }
     let delay = ("keepalived_gratuitous_arp_delay_total", "Configured delay of gratuitous ARP, in seconds.");
     each(out, delay, instances, |(described, _)| described.garp_delay);
-    let checks = &cache.overall().checks;
+    let checks = &cache.global().checks;
     let mut family =
         out.family("keepalived_script_status", Kind::Gauge, "Whether a check is good (1) or bad (0).");
     checks
@@ -55,14 +60,14 @@ pub(super) fn write(out: &mut Exposition, cache: &Board, instances: &[Known<'_>]
 fn each(
     out: &mut Exposition,
     (name, help): (&'static str, &'static str),
-    instances: &[Known<'_>],
-    value: impl Fn(&Known<'_>) -> u64,
+    instances: &[InstanceView<'_>],
+    value: impl Fn(&InstanceView<'_>) -> u64,
 ) {
     let mut family = out.family(name, Kind::Counter, help);
     for instance in instances {
         let (described, vrid) = (instance.0, instance.0.vrid.to_string());
         family.sample(
-            &[("iname", &described.name), ("intf", described.speaks_on()), ("vrid", &vrid)],
+            &[("iname", &described.name), ("intf", described.advert_interface()), ("vrid", &vrid)],
             value(instance),
         );
     }
@@ -75,7 +80,7 @@ fn as_dumped(address: &str) -> &str {
 }
 
 /// Writes one state sample for each VIP. An instance without VIPs gets one sample with an empty address.
-fn states(out: &mut Exposition, instances: &[Known<'_>], addresses: &[Held<'_>]) {
+fn states(out: &mut Exposition, instances: &[InstanceView<'_>], addresses: &[Vip<'_>]) {
     let number = |state| match state {
         State::Init => 0,
         State::Backup => 1,
@@ -85,7 +90,7 @@ fn states(out: &mut Exposition, instances: &[Known<'_>], addresses: &[Held<'_>])
     let help = "0 for INIT, 1 for BACKUP, 2 for MASTER, 3 for FAULT.";
     for (name, excluded) in [("keepalived_vrrp_state", false), ("keepalived_vrrp_excluded_state", true)] {
         let mut family = out.family(name, Kind::Gauge, help);
-        let mut sample = |(described, status): Known<'_>, interface: &str, address: &str| {
+        let mut sample = |(described, status): InstanceView<'_>, interface: &str, address: &str| {
             let vrid = described.vrid.to_string();
             let labels = [
                 ("iname", described.name.as_str()),
@@ -98,9 +103,10 @@ fn states(out: &mut Exposition, instances: &[Known<'_>], addresses: &[Held<'_>])
         for held in addresses.iter().filter(|held| held.is_excluded == excluded) {
             sample(held.instance, &held.instance.0.device(held.interface), as_dumped(held.address));
         }
-        for instance in instances.iter().filter(|(described, _)| !excluded && described.plain_addresses == 0)
+        for instance in
+            instances.iter().filter(|(described, _)| !excluded && described.advertised_addresses == 0)
         {
-            sample(*instance, instance.0.speaks_on(), "");
+            sample(*instance, instance.0.advert_interface(), "");
         }
     }
 }

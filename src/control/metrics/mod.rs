@@ -11,5 +11,5 @@ mod services;
 mod virtual_servers;
 mod vrrpd;
 
-pub(crate) use exposition::KIND;
-pub(crate) use render::{silence, text};
+pub(crate) use exposition::CONTENT_TYPE;
+pub(crate) use render::{render, render_down};

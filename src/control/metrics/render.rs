@@ -3,20 +3,19 @@
 use vrrpd_model::config::MetricNames;
 
 use super::exposition::{Exposition, Kind};
-use super::series::{Known, addresses};
+use super::series::{InstanceView, addresses};
 use super::{gen2brain, mehdy, services, virtual_servers, vrrpd};
-use crate::state::Board;
+use crate::state::StateCache;
 
 /// Renders all metrics in the given naming schemes.
-//=> render
-pub(crate) fn text(cache: &Board, names: &[MetricNames]) -> String {
+pub(crate) fn render(cache: &StateCache, names: &[MetricNames]) -> String {
     let mut out = Exposition::default();
-    let instances: Vec<Known<'_>> = cache.instances().collect();
+    let instances: Vec<InstanceView<'_>> = cache.instances().collect();
     let (addresses, mut left_out) = addresses(&instances);
     if names.contains(&MetricNames::Vrrpd) {
         vrrpd::write(&mut out, cache, &instances, &addresses);
         services::write(&mut out, cache, &instances);
-        let (servers, error) = cache.virtual_servers();
+        let (servers, error) = cache.virtual_server_statuses();
         left_out += virtual_servers::write(&mut out, &servers, error.as_deref());
         if left_out > 0 {
             let help = "Addresses and real servers that are too many to have series of their own.";
@@ -32,21 +31,20 @@ pub(crate) fn text(cache: &Board, names: &[MetricNames]) -> String {
     if names.contains(&MetricNames::Gen2brain) {
         gen2brain::write(&mut out, &instances);
     }
-    out.text()
+    out.into_text()
 }
 
 /// Renders the metrics for a daemon that does not respond: only the `up` gauges, set to 0, so that no stale
 /// state is exported.
-//=> render_down
-pub(crate) fn silence(names: &[MetricNames]) -> String {
+pub(crate) fn render_down(names: &[MetricNames]) -> String {
     let mut out = Exposition::default();
     if names.contains(&MetricNames::Vrrpd) {
-        out.single("vrrpd_up", Kind::Gauge, vrrpd::UP, 0);
+        out.single("vrrpd_up", Kind::Gauge, vrrpd::UP_HELP, 0);
     }
     if names.iter().any(|names| *names != MetricNames::Vrrpd) {
         out.single("keepalived_up", Kind::Gauge, "Whether the daemon runs.", 0);
     }
-    out.text()
+    out.into_text()
 }
 
 #[cfg(test)]

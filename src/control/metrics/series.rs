@@ -4,29 +4,25 @@ use std::collections::HashSet;
 
 use vrrpd_proto::engine::InstanceStatus;
 
-use crate::state::DescribedInstance;
+use crate::state::InstanceDescription;
 
 /// Limits on the VIPs that get their own series, per instance and in total. The rest are only counted.
-//=> MAX_SERIES_PER_INSTANCE
-const OF_ONE: usize = 32;
-//=> MAX_SERIES
-pub(super) const OF_ALL: usize = 16_384;
+const MAX_SERIES_PER_INSTANCE: usize = 32;
+pub(super) const MAX_SERIES: usize = 16_384;
 
 /// The configuration and current status of one instance.
-//=> InstanceView
-pub(super) type Known<'k> = (&'k DescribedInstance, &'k InstanceStatus);
+pub(super) type InstanceView<'k> = (&'k InstanceDescription, &'k InstanceStatus);
 
 /// A VIP with its interface and its instance.
-//=> Vip
-pub(super) struct Held<'k> {
-    pub(super) instance: Known<'k>,
+pub(super) struct Vip<'k> {
+    pub(super) instance: InstanceView<'k>,
     pub(super) address: &'k str,
     pub(super) interface: &'k str,
     pub(super) is_excluded: bool,
 }
 
 /// Returns the distinct VIPs that get their own series, and the number of VIPs beyond the limits.
-pub(super) fn addresses<'k>(instances: &[Known<'k>]) -> (Vec<Held<'k>>, usize) {
+pub(super) fn addresses<'k>(instances: &[InstanceView<'k>]) -> (Vec<Vip<'k>>, usize) {
     let (mut found, mut left_out) = (Vec::new(), 0);
     for instance in instances {
         let mut seen = HashSet::new();
@@ -35,12 +31,12 @@ pub(super) fn addresses<'k>(instances: &[Known<'k>]) -> (Vec<Held<'k>>, usize) {
             if !seen.insert((address, interface)) {
                 continue;
             }
-            if seen.len() > OF_ONE || found.len() >= OF_ALL {
+            if seen.len() > MAX_SERIES_PER_INSTANCE || found.len() >= MAX_SERIES {
                 left_out += 1;
                 continue;
             }
-            let is_excluded = index >= instance.0.plain_addresses;
-            found.push(Held { instance: *instance, address, interface, is_excluded });
+            let is_excluded = index >= instance.0.advertised_addresses;
+            found.push(Vip { instance: *instance, address, interface, is_excluded });
         }
     }
     (found, left_out)

@@ -6,12 +6,12 @@ use std::fmt::Display;
 use vrrpd_proto::takeover::services::ServiceState;
 
 use super::exposition::{Exposition, Kind};
-use super::series::Known;
+use super::series::InstanceView;
 use crate::api::{SERVICE_STATES, Service, Takeover, service_state_name};
-use crate::state::Board;
+use crate::state::StateCache;
 
 /// Writes the service and takeover metrics. Writes nothing on a node without services.
-pub(super) fn write(out: &mut Exposition, cache: &Board, instances: &[Known<'_>]) {
+pub(super) fn write(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_>]) {
     let mut seen = HashSet::new();
     let statuses = instances.iter().filter_map(|(_, status)| status.takeover.as_deref());
     let takeovers: Vec<Takeover> =

@@ -9,8 +9,8 @@ use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::vrrp::{Counters, Reason, State};
 
 use super::*;
-use crate::metrics::series::OF_ALL;
-use crate::state::{AdvertDelays, Changed, CheckStatus, Daemon, Description, Overall};
+use crate::metrics::series::MAX_SERIES;
+use crate::state::{AdvertDelays, CheckStatus, DaemonStatus, Description, GlobalStatus, InstanceTransition};
 
 const FILE: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\npriority 150\n\
                     virtual_ipaddress {\n10.0.0.100/24\n10.0.0.101 dev eth1\n}\n\
@@ -53,29 +53,29 @@ fn status(state: State) -> InstanceStatus {
     }
 }
 
-fn board() -> Board {
+fn board() -> StateCache {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("k.conf");
     std::fs::write(&file, FILE).unwrap();
     let request = Request::offline(&file);
-    let mut board = Board::default();
+    let mut board = StateCache::default();
     board.set_clock(Duration::from_secs(1_700_000_000));
-    board.describe(Description::of(&read(&request).for_start().unwrap(), "node1"));
-    board.note(vec![
+    board.set_description(Description::of(&read(&request).for_start().unwrap(), "node1"));
+    board.set_statuses(vec![
         ("web".into(), status(State::Master), Vec::new()),
         ("db".into(), status(State::Backup), Vec::new()),
         ("own".into(), status(State::Fault), Vec::new()),
     ]);
-    board.note_daemon(Daemon { workers: 2, configured: at(50), reload: Some((at(60), false)) });
+    board.set_daemon_status(DaemonStatus { workers: 2, configured: at(50), reload: Some((at(60), false)) });
     let mut delays = AdvertDelays::default();
     delays.count(Duration::from_micros(1500), 1);
     let check =
         |name: &str, passes, kills| CheckStatus { name: name.to_owned(), passes, counts: true, kills };
     let checks =
         vec![check("good", Some(true), None), check("bad", Some(false), Some(0)), check("new", None, None)];
-    board.note_overall(Overall { checks, delays, ..Overall::default() });
+    board.set_global_status(GlobalStatus { checks, delays, ..GlobalStatus::default() });
     for (seconds, state) in [(1, State::Backup), (2, State::Master), (3, State::Backup), (4, State::Master)] {
-        board.change(&Changed {
+        board.record_change(&InstanceTransition {
             name: "web".into(),
             identity: None,
             at: at(seconds),
@@ -88,7 +88,7 @@ fn board() -> Board {
 
 #[test]
 fn series_keep_their_names_labels_and_values() {
-    let text = text(&board(), &MetricNames::WORDS.map(|(_, names)| names));
+    let text = render(&board(), &MetricNames::WORDS.map(|(_, names)| names));
     let expected = include_str!("expected.txt").replace("VERSION", env!("CARGO_PKG_VERSION"));
     let difference = text.lines().zip(expected.lines()).find(|(is, was)| is != was);
     assert!(text == expected, "{difference:?} in\n{text}");
@@ -96,9 +96,9 @@ fn series_keep_their_names_labels_and_values() {
 
 #[test]
 fn a_daemon_that_does_not_answer_shows_no_old_state() {
-    assert!(silence(&[MetricNames::Vrrpd]).ends_with("\nvrrpd_up 0\n"));
-    assert!(!silence(&[MetricNames::Vrrpd]).contains("keepalived"));
-    assert!(silence(&[MetricNames::Gen2brain]).ends_with("\nkeepalived_up 0\n"));
+    assert!(render_down(&[MetricNames::Vrrpd]).ends_with("\nvrrpd_up 0\n"));
+    assert!(!render_down(&[MetricNames::Vrrpd]).contains("keepalived"));
+    assert!(render_down(&[MetricNames::Gen2brain]).ends_with("\nkeepalived_up 0\n"));
 }
 
 #[test]
@@ -109,6 +109,6 @@ fn addresses_beyond_the_limit_are_counted() {
     many.addresses = (0..200).map(|last| (format!("10.0.1.{last}/24"), None)).collect();
     let instances = vec![(&many, status); 600];
     let (addresses, left_out) = addresses(&instances);
-    assert_eq!(addresses.len(), OF_ALL);
-    assert_eq!(left_out, 600 * 200 - OF_ALL);
+    assert_eq!(addresses.len(), MAX_SERIES);
+    assert_eq!(left_out, 600 * 200 - MAX_SERIES);
 }

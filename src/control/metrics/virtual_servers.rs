@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use super::exposition::{Exposition, Kind};
-use super::series::OF_ALL;
+use super::series::MAX_SERIES;
 use crate::api::{RealServer, VirtualServer};
 
 /// Writes the metrics of all virtual servers. Returns the number of real servers omitted because of the
@@ -34,7 +34,7 @@ pub(super) fn write(out: &mut Exposition, servers: &[VirtualServer], error: Opti
     let mut seen = HashSet::new();
     let all = servers.iter().flat_map(|server| server.real_servers.iter().map(move |real| (server, real)));
     let all: Vec<_> = all.filter(|(server, real)| seen.insert((&server.name, &real.address))).collect();
-    let shown = &all[..all.len().min(OF_ALL)];
+    let shown = &all[..all.len().min(MAX_SERIES)];
     let up = |real: &RealServer| (real.state != "unchecked").then(|| u32::from(real.state == "up"));
     let weight = |real: &RealServer| Some(real.weight.unwrap_or(0));
     let mut write = |name, help, value: &dyn Fn(&RealServer) -> Option<u32>| {
@@ -62,8 +62,7 @@ mod tests {
     use crate::api::{Quorum, SorryServer};
 
     #[test]
-    //=> lost_quorum_and_a_failed_real_server_are_exported
-    fn a_pool_without_quorum_and_a_real_server_that_is_down_are_told() {
+    fn lost_quorum_and_a_failed_real_server_are_exported() {
         let since = Timestamp(chrono::DateTime::default());
         let real = |address: &str, state: &str, weight| RealServer {
             address: address.to_owned(),
@@ -93,7 +92,7 @@ mod tests {
         };
         let mut out = Exposition::default();
         assert_eq!(write(&mut out, &[server], None), 0);
-        let text = out.text();
+        let text = out.into_text();
         let samples: Vec<&str> = text.lines().filter(|line| !line.starts_with('#')).collect();
         let pool = |name: &str, value| {
             format!("vrrpd_virtual_server_{name}{{virtual_server=\"10.0.0.100:80/tcp\"}} {value}")
@@ -118,6 +117,6 @@ mod tests {
         assert_eq!(samples, expected);
         let mut out = Exposition::default();
         write(&mut out, &[], Some("no ip_vs"));
-        assert!(out.text().ends_with("\nvrrpd_balancing_up 0\n"));
+        assert!(out.into_text().ends_with("\nvrrpd_balancing_up 0\n"));
     }
 }

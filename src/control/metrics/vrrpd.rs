@@ -7,21 +7,25 @@ use std::time::Duration;
 
 use vrrpd_model::units::Family;
 use vrrpd_proto::engine::InstanceStatus;
-use vrrpd_proto::vrrp::{Counters, Duty, State};
+use vrrpd_proto::vrrp::{AdminState, Counters, State};
 
 use super::exposition::{Exposition, Kind};
-use super::series::{Held, Known};
+use super::series::{InstanceView, Vip};
 use crate::api::Timestamp;
-use crate::state::{AdvertDelays, Board, word};
+use crate::state::{AdvertDelays, StateCache, state_name};
 
 const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
 
 /// Help text of `vrrpd_up`.
-//=> UP_HELP
-pub(super) const UP: &str = "Whether the daemon answers; if not, all other metrics are omitted.";
+pub(super) const UP_HELP: &str = "Whether the daemon answers; if not, all other metrics are omitted.";
 
 /// Writes the metrics of the daemon, its instances, sync groups and track scripts.
-pub(super) fn write(out: &mut Exposition, cache: &Board, instances: &[Known<'_>], addresses: &[Held<'_>]) {
+pub(super) fn write(
+    out: &mut Exposition,
+    cache: &StateCache,
+    instances: &[InstanceView<'_>],
+    addresses: &[Vip<'_>],
+) {
     daemon(out, cache);
     states(out, cache, instances);
     served(out, addresses);
@@ -29,16 +33,16 @@ pub(super) fn write(out: &mut Exposition, cache: &Board, instances: &[Known<'_>]
     packets(out, instances);
     groups(out, instances);
     let mut passes = out.family("vrrpd_script_ok", Kind::Gauge, "Whether a check passes.");
-    for check in &cache.overall().checks {
+    for check in &cache.global().checks {
         if let Some(ok) = check.passes {
             passes.sample(&[("script", &check.name)], u8::from(ok));
         }
     }
-    delays(out, &cache.overall().delays);
+    delays(out, &cache.global().delays);
 }
 
-fn daemon(out: &mut Exposition, cache: &Board) {
-    out.single("vrrpd_up", Kind::Gauge, UP, 1);
+fn daemon(out: &mut Exposition, cache: &StateCache) {
+    out.single("vrrpd_up", Kind::Gauge, UP_HELP, 1);
     let version = env!("CARGO_PKG_VERSION");
     out.family("vrrpd_build_info", Kind::Gauge, "Which daemon runs.").sample(&[("version", version)], 1);
     let daemon = cache.daemon();
@@ -61,8 +65,8 @@ fn seconds(time: Duration) -> String {
 fn each<T: Display>(
     out: &mut Exposition,
     (name, kind, help): (&'static str, Kind, &'static str),
-    instances: &[Known<'_>],
-    value: impl Fn(&Known<'_>) -> Option<T>,
+    instances: &[InstanceView<'_>],
+    value: impl Fn(&InstanceView<'_>) -> Option<T>,
 ) {
     let mut family = out.family(name, kind, help);
     for instance_view in instances {
@@ -72,7 +76,7 @@ fn each<T: Display>(
     }
 }
 
-fn states(out: &mut Exposition, cache: &Board, instances: &[Known<'_>]) {
+fn states(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_>]) {
     let mut info = out.family("vrrpd_instance_info", Kind::Gauge, "What an instance is.");
     for (described, _) in instances {
         let labels = [
@@ -90,7 +94,7 @@ fn states(out: &mut Exposition, cache: &Board, instances: &[Known<'_>]) {
     for (described, status) in instances {
         for one in STATES {
             let is_set = u8::from(one == status.state);
-            state.sample(&[("name", &described.name), ("state", word(one))], is_set);
+            state.sample(&[("name", &described.name), ("state", state_name(one))], is_set);
         }
     }
     let since = ("vrrpd_instance_state_timestamp_seconds", Kind::Gauge, "When it entered that state.");
@@ -104,13 +108,15 @@ fn states(out: &mut Exposition, cache: &Board, instances: &[Known<'_>]) {
         ("vrrpd_instance_configured_priority", Kind::Gauge, "The priority of the configuration.");
     each(out, configured, instances, |(described, _)| Some(described.priority));
     let maintenance = ("vrrpd_instance_maintenance", Kind::Gauge, "Whether it is in maintenance.");
-    each(out, maintenance, instances, |(_, status)| Some(u8::from(has(status, Duty::Maintenance))));
+    each(out, maintenance, instances, |(_, status)| {
+        Some(u8::from(has_admin_state(status, AdminState::Maintenance)))
+    });
     let hold = (
         "vrrpd_instance_hold",
         Kind::Gauge,
         "Whether it leaves its addresses to another node since a switchover.",
     );
-    each(out, hold, instances, |(_, status)| Some(u8::from(has(status, Duty::Hold))));
+    each(out, hold, instances, |(_, status)| Some(u8::from(has_admin_state(status, AdminState::Hold))));
     let mut conflict = out.family(
         "vrrpd_instance_conflict",
         Kind::Gauge,
@@ -118,7 +124,7 @@ fn states(out: &mut Exposition, cache: &Board, instances: &[Known<'_>]) {
     );
     for (described, status) in instances {
         for (_, what) in &status.conflicts {
-            conflict.sample(&[("name", &described.name), ("kind", what.word())], 1);
+            conflict.sample(&[("name", &described.name), ("kind", what.code())], 1);
         }
     }
     let mut master = out.family("vrrpd_instance_master_info", Kind::Gauge, "Whom a backup follows.");
@@ -129,12 +135,11 @@ fn states(out: &mut Exposition, cache: &Board, instances: &[Known<'_>]) {
     }
 }
 
-//=> has_admin_state
-fn has(status: &InstanceStatus, duty: Duty) -> bool {
+fn has_admin_state(status: &InstanceStatus, duty: AdminState) -> bool {
     status.ordered.as_ref().is_some_and(|ordered| ordered.duty == duty)
 }
 
-fn served(out: &mut Exposition, addresses: &[Held<'_>]) {
+fn served(out: &mut Exposition, addresses: &[Vip<'_>]) {
     let families: [(_, _, &[State]); 2] = [
         ("vrrpd_address_served", "Whether this node has the address.", &[State::Master]),
         (
@@ -153,7 +158,9 @@ fn served(out: &mut Exposition, addresses: &[Held<'_>]) {
             if seen.insert((&described.name, address)) {
                 // An instance in maintenance, or kept out of the election by its services, takes nothing over.
                 let abstains = status.takeover.as_ref().is_some_and(|takeover| takeover.abstains);
-                let is_set = states.contains(&status.state) && !has(status, Duty::Maintenance) && !abstains;
+                let is_set = states.contains(&status.state)
+                    && !has_admin_state(status, AdminState::Maintenance)
+                    && !abstains;
                 let is_set = u8::from(is_set);
                 family.sample(&[("address", address), ("name", &described.name)], is_set);
             }
@@ -161,7 +168,7 @@ fn served(out: &mut Exposition, addresses: &[Held<'_>]) {
     }
 }
 
-fn transitions(out: &mut Exposition, cache: &Board) {
+fn transitions(out: &mut Exposition, cache: &StateCache) {
     let mut family =
         out.family("vrrpd_transitions_total", Kind::Counter, "Changes of state, by what led to them.");
     for (name, to, reason, count) in cache.transitions() {
@@ -170,8 +177,7 @@ fn transitions(out: &mut Exposition, cache: &Board) {
 }
 
 /// Returns the counters of rejected packets, each with its `reason` label.
-//=> rejections
-fn refused(counters: &Counters) -> [(&'static str, u64); 15] {
+fn rejections(counters: &Counters) -> [(&'static str, u64); 15] {
     [
         ("length", counters.length_errors),
         ("hop_limit", counters.hop_limit_errors),
@@ -191,7 +197,7 @@ fn refused(counters: &Counters) -> [(&'static str, u64); 15] {
     ]
 }
 
-fn packets(out: &mut Exposition, instances: &[Known<'_>]) {
+fn packets(out: &mut Exposition, instances: &[InstanceView<'_>]) {
     type Getter = fn(&Counters) -> u64;
     let families: [(_, _, Getter); 6] = [
         ("vrrpd_adverts_sent_total", "Adverts sent; those for several peers count once.", |c| c.sent),
@@ -201,7 +207,7 @@ fn packets(out: &mut Exposition, instances: &[Known<'_>]) {
         }),
         ("vrrpd_releases_received_total", "Adverts of priority 0 received.", |c| c.release_received),
         ("vrrpd_packets_rejected_total", "Packets that were rejected.", |c| {
-            refused(c).iter().map(|(_, count)| count).sum()
+            rejections(c).iter().map(|(_, count)| count).sum()
         }),
         (
             "vrrpd_address_list_mismatches_total",
@@ -215,7 +221,7 @@ fn packets(out: &mut Exposition, instances: &[Known<'_>]) {
     let help = "Packets that were rejected, by what was wrong with them.";
     let mut family = out.family("vrrpd_packets_rejected_by_reason_total", Kind::Counter, help);
     for (described, status) in instances {
-        for (reason, count) in refused(&status.counters).into_iter().filter(|(_, count)| *count > 0) {
+        for (reason, count) in rejections(&status.counters).into_iter().filter(|(_, count)| *count > 0) {
             family.sample(&[("name", &described.name), ("reason", reason)], count);
         }
     }
@@ -223,14 +229,14 @@ fn packets(out: &mut Exposition, instances: &[Known<'_>]) {
 
 /// Writes the state of each sync group. All members have the same state, so the first one represents the
 /// group.
-fn groups(out: &mut Exposition, instances: &[Known<'_>]) {
+fn groups(out: &mut Exposition, instances: &[InstanceView<'_>]) {
     let help = "1 for the state of a sync group, 0 for others.";
     let mut family = out.family("vrrpd_group_state", Kind::Gauge, help);
     let mut seen = HashSet::new();
     for (described, status) in instances {
         let Some(group) = described.group.as_deref().filter(|group| seen.insert(*group)) else { continue };
         for one in STATES {
-            family.sample(&[("group", group), ("state", word(one))], u8::from(one == status.state));
+            family.sample(&[("group", group), ("state", state_name(one))], u8::from(one == status.state));
         }
     }
 }
@@ -241,10 +247,10 @@ fn delays(out: &mut Exposition, delays: &AdvertDelays) {
     let mut all = 0;
     for (limit, count) in AdvertDelays::LIMITS.iter().map(|limit| limit.as_secs_f64()).zip(delays.counts) {
         all += count;
-        family.part("_bucket", &[("le", &limit.to_string())], all);
+        family.sample_with_suffix("_bucket", &[("le", &limit.to_string())], all);
     }
     all += delays.beyond;
-    family.part("_bucket", &[("le", "+Inf")], all);
-    family.part("_sum", &[], delays.sum.as_secs_f64());
-    family.part("_count", &[], all);
+    family.sample_with_suffix("_bucket", &[("le", "+Inf")], all);
+    family.sample_with_suffix("_sum", &[], delays.sum.as_secs_f64());
+    family.sample_with_suffix("_count", &[], all);
 }

@@ -5,31 +5,27 @@ use tokio::io::AsyncReadExt;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 
-use super::http::{self, Answer, REQUEST};
-use crate::api::{Fault, Order, Outcome, Refusal, Refused, Report, SCHEMA};
+use super::http::{self, REQUEST_TIMEOUT, Response};
+use crate::api::{ApiError, ControlCommand, ErrorBody, Outcome, RefusalReason, Report, SCHEMA};
 
 /// File name of the command socket, which is in the same directory as the read-only socket.
-//=> COMMAND_SOCKET
-pub const STEERING: &str = "steer.sock";
+pub const COMMAND_SOCKET: &str = "steer.sock";
 /// Size limit for a request body, in bytes.
-//=> MAX_BODY_LEN
-const BODY: usize = 65_536;
+const MAX_BODY_LEN: usize = 65_536;
 /// Limit on the number of request headers.
-//=> MAX_HEADERS
-const LINES: usize = 64;
+const MAX_HEADERS: usize = 64;
 
 /// Reads one command from a client.
 ///
 /// # Errors
 /// The request is invalid or too slow. The error is the outcome to send back.
-//=> read_command
-pub async fn hear_order(stream: &mut UnixStream) -> Result<Order, Outcome> {
-    let refused = |message: &str| Outcome::refused(Refused::Malformed, message);
-    match timeout(REQUEST, read(stream)).await {
+pub async fn read_command(stream: &mut UnixStream) -> Result<ControlCommand, Outcome> {
+    let refused = |message: &str| Outcome::refused(RefusalReason::Malformed, message);
+    match timeout(REQUEST_TIMEOUT, read(stream)).await {
         Err(_) => Err(refused("the request took too long")),
         Ok(Err(message)) => Err(refused(message)),
         Ok(Ok((subcommand, body))) => {
-            Order::of_request(&subcommand, &body).map_err(|error| refused(&error.to_string()))
+            ControlCommand::from_request(&subcommand, &body).map_err(|error| refused(&error.to_string()))
         }
     }
 }
@@ -37,8 +33,8 @@ pub async fn hear_order(stream: &mut UnixStream) -> Result<Order, Outcome> {
 /// Reads a POST request, and returns the command name from its path and its body.
 async fn read(stream: &mut UnixStream) -> Result<(String, Vec<u8>), &'static str> {
     const NO_REQUEST: &str = "this is no request of HTTP";
-    let text = http::head(stream).await.map_err(|_| NO_REQUEST)?;
-    let mut lines = [httparse::EMPTY_HEADER; LINES];
+    let text = http::read_head(stream).await.map_err(|_| NO_REQUEST)?;
+    let mut lines = [httparse::EMPTY_HEADER; MAX_HEADERS];
     let mut request = httparse::Request::new(&mut lines);
     let Ok(httparse::Status::Complete(head)) = request.parse(&text) else { return Err(NO_REQUEST) };
     let subcommand = request.path.and_then(|path| path.strip_prefix("/v1/")).unwrap_or_default().to_owned();
@@ -51,7 +47,8 @@ async fn read(stream: &mut UnixStream) -> Result<(String, Vec<u8>), &'static str
     }
     let length =
         header("content-length").map_or(Some(0), |line| str::from_utf8(line.value).ok()?.parse().ok());
-    let length: usize = length.filter(|length| *length <= BODY).ok_or("an order has at most 65536 bytes")?;
+    let length: usize =
+        length.filter(|length| *length <= MAX_BODY_LEN).ok_or("an order has at most 65536 bytes")?;
     let mut body = text.get(head..).unwrap_or_default().to_vec();
     if let Some(missing) = length.checked_sub(body.len()) {
         let mut rest = vec![0; missing];
@@ -63,26 +60,25 @@ async fn read(stream: &mut UnixStream) -> Result<(String, Vec<u8>), &'static str
 }
 
 /// Sends the outcome of a command. Errors are ignored, because the client may have disconnected.
-//=> write_outcome
-pub async fn tell_outcome(stream: &mut UnixStream, outcome: Outcome) {
+pub async fn write_outcome(stream: &mut UnixStream, outcome: Outcome) {
     drop(http::write(stream, &response_for(outcome)).await);
 }
 
-fn response_for(outcome: Outcome) -> Answer {
+fn response_for(outcome: Outcome) -> Response {
     let report = |done, message| http::json(200, &Report { schema: SCHEMA, done, message });
     match outcome {
         Outcome::Done(message) => report(true, message),
-        Outcome::NotDone(message) => report(false, message),
+        Outcome::Failed(message) => report(false, message),
         Outcome::Refused { why, message, did_you_mean } => {
             let (status, code) = match why {
-                Refused::Malformed => (400, "bad_request"),
-                Refused::NotPermitted => (403, "not_permitted"),
-                Refused::UnknownName => (404, "unknown_name"),
-                Refused::Busy => (409, "busy"),
-                Refused::Unanswered => (503, "worker_silent"),
+                RefusalReason::Malformed => (400, "bad_request"),
+                RefusalReason::NotPermitted => (403, "not_permitted"),
+                RefusalReason::UnknownName => (404, "unknown_name"),
+                RefusalReason::Busy => (409, "busy"),
+                RefusalReason::Unavailable => (503, "worker_silent"),
             };
-            let error = Fault { code: code.to_owned(), message, did_you_mean };
-            http::json(status, &Refusal { error })
+            let error = ApiError { code: code.to_owned(), message, did_you_mean };
+            http::json(status, &ErrorBody { error })
         }
     }
 }

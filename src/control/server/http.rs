@@ -9,20 +9,16 @@ use serde::Serialize;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 
-use crate::api::{Fault, Refusal, json_line};
+use crate::api::{ApiError, ErrorBody, json_line};
 
 /// Size limit for the request line and headers, in bytes.
-//=> MAX_HEAD_LEN
-const HEAD: usize = 8192;
+const MAX_HEAD_LEN: usize = 8192;
 /// Limit on the number of request headers.
-//=> MAX_HEADERS
-const LINES: usize = 64;
+const MAX_HEADERS: usize = 64;
 /// Timeout for receiving a complete request.
-//=> REQUEST_TIMEOUT
-pub(crate) const REQUEST: Duration = Duration::from_secs(5);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// A client that accepts no bytes of a response for this long is disconnected.
-//=> WRITE_TIMEOUT
-const PROGRESS: Duration = Duration::from_secs(10);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A parsed HTTP request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,21 +32,21 @@ pub(crate) struct Request {
 
 /// An HTTP response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> Response
-pub(crate) struct Answer {
+pub(crate) struct Response {
     pub(crate) status: u16,
-    //=> content_type
-    pub(crate) kind: &'static str,
+    pub(crate) content_type: &'static str,
     /// Additional header lines, each terminated by CRLF.
-    //=> extra_headers
-    pub(crate) policy: &'static str,
+    pub(crate) extra_headers: &'static str,
     pub(crate) body: String,
 }
 
 /// Reads a request, which must arrive completely `within` the given time. The error is the response to send.
-pub(crate) async fn read(stream: &mut (impl AsyncRead + Unpin), within: Duration) -> Result<Request, Answer> {
-    let refused = |status, message: &str| refusal(status, "bad_request", message);
-    match timeout(within, head(stream)).await {
+pub(crate) async fn read(
+    stream: &mut (impl AsyncRead + Unpin),
+    within: Duration,
+) -> Result<Request, Response> {
+    let refused = |status, message: &str| error_response(status, "bad_request", message);
+    match timeout(within, read_head(stream)).await {
         Err(_) => Err(refused(408, "the request took too long")),
         Ok(Err(error)) if error.kind() == io::ErrorKind::FileTooLarge => {
             Err(refused(431, "the head of a request has at most 8192 bytes"))
@@ -61,11 +57,10 @@ pub(crate) async fn read(stream: &mut (impl AsyncRead + Unpin), within: Duration
 }
 
 /// Reads until the end of the request headers. The result may include the start of the body.
-//=> read_head
-pub(crate) async fn head(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Vec<u8>> {
+pub(crate) async fn read_head(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Vec<u8>> {
     let mut head = Vec::with_capacity(512);
     while !head.windows(4).any(|end| end == b"\r\n\r\n") {
-        if head.len() >= HEAD {
+        if head.len() >= MAX_HEAD_LEN {
             return Err(io::ErrorKind::FileTooLarge.into());
         }
         let mut part = [0; 512];
@@ -78,25 +73,24 @@ pub(crate) async fn head(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Ve
 }
 
 fn parse(head: &[u8]) -> Option<Request> {
-    let mut headers = [httparse::EMPTY_HEADER; LINES];
+    let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
     let mut request = httparse::Request::new(&mut headers);
     if !request.parse(head).ok()?.is_complete() {
         return None;
     }
     let (path, query) = request.path?.split_once('?').unwrap_or((request.path?, ""));
     let path = path.strip_prefix('/')?;
-    let parts = path.split('/').filter(|part| !part.is_empty()).map(decoded).collect::<Option<_>>()?;
+    let parts = path.split('/').filter(|part| !part.is_empty()).map(percent_decode).collect::<Option<_>>()?;
     let pair = |pair: &str| {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-        Some((decoded(name)?, decoded(value)?))
+        Some((percent_decode(name)?, percent_decode(value)?))
     };
     let query = query.split('&').filter(|pair| !pair.is_empty()).map(pair).collect::<Option<_>>()?;
     Some(Request { method: request.method?.to_owned(), path: parts, query })
 }
 
 /// Percent-decodes a path segment or query part. Returns `None` for an invalid escape or invalid UTF-8.
-//=> percent_decode
-fn decoded(part: &str) -> Option<String> {
+fn percent_decode(part: &str) -> Option<String> {
     let mut bytes = Vec::with_capacity(part.len());
     let mut rest = part.as_bytes();
     while let [first, after @ ..] = rest {
@@ -113,8 +107,7 @@ fn decoded(part: &str) -> Option<String> {
 }
 
 /// Percent-encodes a name for use as a path segment.
-//=> percent_encode
-pub(crate) fn encoded(part: &str) -> String {
+pub(crate) fn percent_encode(part: &str) -> String {
     part.bytes().fold(String::with_capacity(part.len()), |mut text, byte| {
         if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~') {
             text.push(byte.into());
@@ -126,27 +119,26 @@ pub(crate) fn encoded(part: &str) -> String {
 }
 
 /// Writes a complete response.
-pub(crate) async fn write(stream: &mut (impl AsyncWrite + Unpin), answer: &Answer) -> io::Result<()> {
+pub(crate) async fn write(stream: &mut (impl AsyncWrite + Unpin), answer: &Response) -> io::Result<()> {
     write_head(stream, answer).await?;
     send(stream, answer.body.as_bytes()).await
 }
 
 /// Writes only the status line and headers, as the response to HEAD.
-pub(crate) async fn write_head(stream: &mut (impl AsyncWrite + Unpin), answer: &Answer) -> io::Result<()> {
-    let head = head_of(answer.status, answer.kind, answer.policy, Some(answer.body.len()));
+pub(crate) async fn write_head(stream: &mut (impl AsyncWrite + Unpin), answer: &Response) -> io::Result<()> {
+    let head = format_head(answer.status, answer.content_type, answer.extra_headers, Some(answer.body.len()));
     send(stream, head.as_bytes()).await
 }
 
 /// Writes the headers of a streamed response, whose body ends when the connection closes.
-//=> start_stream
-pub(crate) async fn begin(stream: &mut (impl AsyncWrite + Unpin), kind: &str) -> io::Result<()> {
-    send(stream, head_of(200, kind, "", None).as_bytes()).await
+pub(crate) async fn start_stream(stream: &mut (impl AsyncWrite + Unpin), kind: &str) -> io::Result<()> {
+    send(stream, format_head(200, kind, "", None).as_bytes()).await
 }
 
 /// Writes all of `bytes`. Fails if the client stops reading for longer than the write timeout.
 pub(crate) async fn send(stream: &mut (impl AsyncWrite + Unpin), mut bytes: &[u8]) -> io::Result<()> {
     while !bytes.is_empty() {
-        match timeout(PROGRESS, stream.write(bytes)).await.map_err(|_| io::ErrorKind::TimedOut)?? {
+        match timeout(WRITE_TIMEOUT, stream.write(bytes)).await.map_err(|_| io::ErrorKind::TimedOut)?? {
             0 => return Err(io::ErrorKind::WriteZero.into()),
             written => bytes = &bytes[written..],
         }
@@ -154,8 +146,7 @@ pub(crate) async fn send(stream: &mut (impl AsyncWrite + Unpin), mut bytes: &[u8
     Ok(())
 }
 
-//=> format_head
-fn head_of(status: u16, kind: &str, policy: &str, length: Option<usize>) -> String {
+fn format_head(status: u16, kind: &str, policy: &str, length: Option<usize>) -> String {
     let phrase = match status {
         200 => "OK",
         400 => "Bad Request",
@@ -173,15 +164,14 @@ fn head_of(status: u16, kind: &str, policy: &str, length: Option<usize>) -> Stri
     )
 }
 
-//=> error_response
-pub(crate) fn refusal(status: u16, code: &str, message: &str) -> Answer {
-    let error = Fault { code: code.to_owned(), message: message.to_owned(), did_you_mean: None };
-    json(status, &Refusal { error })
+pub(crate) fn error_response(status: u16, code: &str, message: &str) -> Response {
+    let error = ApiError { code: code.to_owned(), message: message.to_owned(), did_you_mean: None };
+    json(status, &ErrorBody { error })
 }
 
 /// Creates a response whose body is one line of JSON.
-pub(crate) fn json(status: u16, value: &impl Serialize) -> Answer {
-    Answer { status, kind: "application/json", policy: "", body: json_line(value) }
+pub(crate) fn json(status: u16, value: &impl Serialize) -> Response {
+    Response { status, content_type: "application/json", extra_headers: "", body: json_line(value) }
 }
 
 #[cfg(test)]
@@ -193,10 +183,10 @@ mod tests {
     }
 
     #[test]
-    //=> names_survive_percent_encoding
-    fn names_of_any_letters_find_their_way() {
+    fn names_survive_percent_encoding() {
         for name in ["web", "a b", "ü/%?&=#", "100%"] {
-            let parsed = request(&format!("GET /v1/status/{} HTTP/1.1\r\n\r\n", encoded(name))).unwrap();
+            let parsed =
+                request(&format!("GET /v1/status/{} HTTP/1.1\r\n\r\n", percent_encode(name))).unwrap();
             assert_eq!(parsed.path, ["v1", "status", name]);
         }
         let parsed = request("GET /v1/wait/web/master?timeout=3&x HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
@@ -204,8 +194,7 @@ mod tests {
     }
 
     #[test]
-    //=> malformed_requests_are_rejected
-    fn what_is_no_request_is_none() {
+    fn malformed_requests_are_rejected() {
         for text in
             ["", "GET", "GET / HTTP/9\r\n\r\n", "GET /%zz HTTP/1.1\r\n\r\n", "GET /%ff HTTP/1.1\r\n\r\n"]
         {
@@ -214,8 +203,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "current_thread")]
-    //=> an_incomplete_request_gets_an_error_response
-    async fn who_never_ends_a_request_gets_an_answer_all_the_same() {
+    async fn an_incomplete_request_gets_an_error_response() {
         let status = async |sent: &[u8], ends: bool| {
             let (mut theirs, mut ours) = tokio::io::duplex(1 << 16);
             theirs.write_all(sent).await.unwrap();

@@ -11,24 +11,18 @@ use tokio::time::{Instant, sleep_until};
 use tracing::warn;
 
 /// Limits on concurrent connections: in total, and for each remote host or user other than root.
-//=> MAX_CONNECTIONS
-const CONNECTIONS: usize = 64;
-//=> MAX_PER_PEER
-const OF_ONE: usize = 16;
+const MAX_CONNECTIONS: usize = 64;
+const MAX_PER_PEER: usize = 16;
 /// Limit on connections from the network, which reserves the rest for local clients.
-//=> MAX_REMOTE
-const REMOTE: usize = 32;
+const MAX_REMOTE: usize = 32;
 /// Limit on long-lived `watch` and `wait` connections, which reserves the rest for short requests.
-//=> MAX_LONG_LIVED
-const STAYING: usize = 48;
+const MAX_LONG_LIVED: usize = 48;
 /// Minimum time between warnings about too many connections.
-//=> WARNING_INTERVAL
-const TOLD: Duration = Duration::from_secs(3600);
+const WARNING_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// The origin of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-//=> Peer
-pub(crate) enum Visitor {
+pub(crate) enum Peer {
     /// A local user on the Unix socket, by UID.
     User(u32),
     /// A TCP client, by IP address.
@@ -37,59 +31,53 @@ pub(crate) enum Visitor {
 
 /// Counts the open connections of each peer.
 #[derive(Debug)]
-//=> ConnectionLimits
-pub(crate) struct Visitors {
-    open: RefCell<HashMap<Visitor, usize>>,
+pub(crate) struct ConnectionLimits {
+    open: RefCell<HashMap<Peer, usize>>,
     /// When the last connection closed.
-    //=> idle_since
-    alone_since: Cell<Instant>,
-    //=> became_idle
-    left: Notify,
+    idle_since: Cell<Instant>,
+    became_idle: Notify,
     warned_at: Cell<Option<Instant>>,
     /// Each long-lived connection holds a clone, so the reference count is their number plus one.
-    //=> long_lived
-    staying: Rc<()>,
+    long_lived: Rc<()>,
 }
 
 /// Counts as one open connection until it is dropped.
 #[derive(Debug)]
-//=> Permit
-pub(crate) struct Visit {
-    peer: Visitor,
-    //=> limits
-    visitors: Rc<Visitors>,
+pub(crate) struct Permit {
+    peer: Peer,
+    limits: Rc<ConnectionLimits>,
 }
 
-impl Default for Visitors {
+impl Default for ConnectionLimits {
     fn default() -> Self {
         Self {
             open: RefCell::default(),
-            alone_since: Cell::new(Instant::now()),
-            left: Notify::new(),
+            idle_since: Cell::new(Instant::now()),
+            became_idle: Notify::new(),
             warned_at: Cell::new(None),
-            staying: Rc::default(),
+            long_lived: Rc::default(),
         }
     }
 }
 
-impl Visitors {
+impl ConnectionLimits {
     /// Admits a connection, or returns `None` if that would exceed a limit.
-    pub(crate) fn admit(self: &Rc<Self>, peer: Visitor) -> Option<Visit> {
+    pub(crate) fn admit(self: &Rc<Self>, peer: Peer) -> Option<Permit> {
         let mut open = self.open.borrow_mut();
         let all: usize = open.values().sum();
         let remote =
-            open.iter().filter(|(peer, _)| matches!(peer, Visitor::Host(_))).map(|(_, count)| count).sum();
+            open.iter().filter(|(peer, _)| matches!(peer, Peer::Host(_))).map(|(_, count)| count).sum();
         let own = open.get(&peer).copied().unwrap_or(0);
         let has_room = match peer {
-            Visitor::User(0) => true,
-            Visitor::User(_) => own < OF_ONE,
-            Visitor::Host(_) => own < OF_ONE && REMOTE > remote,
+            Peer::User(0) => true,
+            Peer::User(_) => own < MAX_PER_PEER,
+            Peer::Host(_) => own < MAX_PER_PEER && MAX_REMOTE > remote,
         };
-        if all < CONNECTIONS && has_room {
+        if all < MAX_CONNECTIONS && has_room {
             open.insert(peer, own + 1);
-            return Some(Visit { peer, visitors: self.clone() });
+            return Some(Permit { peer, limits: self.clone() });
         }
-        if self.warned_at.get().is_none_or(|warned_at| warned_at.elapsed() > TOLD) {
+        if self.warned_at.get().is_none_or(|warned_at| warned_at.elapsed() > WARNING_INTERVAL) {
             self.warned_at.set(Some(Instant::now()));
             warn!("more connections than are answered at a time, the last one of {peer:?}");
         }
@@ -98,38 +86,36 @@ impl Visitors {
 
     /// Lets an admitted connection stay open while it holds the returned token. Returns `None` if there are
     /// too many long-lived connections.
-    //=> admit_long_lived
-    pub(crate) fn let_stay(&self) -> Option<Rc<()>> {
-        (Rc::strong_count(&self.staying) <= STAYING).then(|| self.staying.clone())
+    pub(crate) fn admit_long_lived(&self) -> Option<Rc<()>> {
+        (Rc::strong_count(&self.long_lived) <= MAX_LONG_LIVED).then(|| self.long_lived.clone())
     }
 
     /// Waits until there has been no connection for `span`. Cancel-safe.
-    //=> idle_for
-    pub(crate) async fn are_away_for(&self, span: Duration) {
+    pub(crate) async fn idle_for(&self, span: Duration) {
         loop {
             if !self.open.borrow().is_empty() {
-                self.left.notified().await;
+                self.became_idle.notified().await;
                 continue;
             }
-            let since = self.alone_since.get();
+            let since = self.idle_since.get();
             sleep_until(since + span).await;
-            if self.open.borrow().is_empty() && self.alone_since.get() == since {
+            if self.open.borrow().is_empty() && self.idle_since.get() == since {
                 return;
             }
         }
     }
 }
 
-impl Drop for Visit {
+impl Drop for Permit {
     fn drop(&mut self) {
-        let mut open = self.visitors.open.borrow_mut();
+        let mut open = self.limits.open.borrow_mut();
         match open.get_mut(&self.peer) {
             Some(count) if *count > 1 => *count -= 1,
             _ => drop(open.remove(&self.peer)),
         }
         if open.is_empty() {
-            self.visitors.alone_since.set(Instant::now());
-            self.visitors.left.notify_one();
+            self.limits.idle_since.set(Instant::now());
+            self.limits.became_idle.notify_one();
         }
     }
 }
@@ -139,57 +125,53 @@ mod tests {
     use super::*;
 
     #[tokio::test(flavor = "current_thread")]
-    //=> idle_time_starts_when_the_last_connection_closes
-    async fn the_time_alone_begins_when_the_last_one_leaves() {
+    async fn idle_time_starts_when_the_last_connection_closes() {
         const SPAN: Duration = Duration::from_millis(50);
-        let visitors = Rc::new(Visitors::default());
+        let visitors = Rc::new(ConnectionLimits::default());
         let began = Instant::now();
-        visitors.are_away_for(SPAN).await;
+        visitors.idle_for(SPAN).await;
         assert!(began.elapsed() >= SPAN, "there has never been a connection");
-        let permits = [
-            visitors.admit(Visitor::User(7)),
-            visitors.admit(Visitor::User(7)),
-            visitors.admit(Visitor::User(8)),
-        ];
-        let idle = visitors.are_away_for(SPAN);
+        let permits =
+            [visitors.admit(Peer::User(7)), visitors.admit(Peer::User(7)), visitors.admit(Peer::User(8))];
+        let idle = visitors.idle_for(SPAN);
         assert!(tokio::time::timeout(2 * SPAN, idle).await.is_err(), "three connections are open");
         drop(permits);
         let left = Instant::now();
-        visitors.are_away_for(SPAN).await;
+        visitors.idle_for(SPAN).await;
         assert!(left.elapsed() >= SPAN - Duration::from_millis(1));
     }
 
     #[tokio::test(flavor = "current_thread")]
     async fn one_user_leaves_room_for_others_and_root_always_finds_some() {
-        let visitors = Rc::new(Visitors::default());
-        let mut permits: Vec<Visit> = (0..100).filter_map(|_| visitors.admit(Visitor::User(7))).collect();
-        assert_eq!(permits.len(), OF_ONE);
-        permits.extend((0..100).filter_map(|_| visitors.admit(Visitor::User(0))));
-        assert_eq!(permits.len(), CONNECTIONS);
-        assert!(visitors.admit(Visitor::User(8)).is_none());
-        assert!(visitors.admit(Visitor::Host([192, 0, 2, 1].into())).is_none());
+        let visitors = Rc::new(ConnectionLimits::default());
+        let mut permits: Vec<Permit> = (0..100).filter_map(|_| visitors.admit(Peer::User(7))).collect();
+        assert_eq!(permits.len(), MAX_PER_PEER);
+        permits.extend((0..100).filter_map(|_| visitors.admit(Peer::User(0))));
+        assert_eq!(permits.len(), MAX_CONNECTIONS);
+        assert!(visitors.admit(Peer::User(8)).is_none());
+        assert!(visitors.admit(Peer::Host([192, 0, 2, 1].into())).is_none());
         permits.pop();
-        assert!(visitors.admit(Visitor::User(8)).is_some());
+        assert!(visitors.admit(Peer::User(8)).is_some());
     }
 
     #[tokio::test(flavor = "current_thread")]
-    //=> watchers_leave_room_for_short_requests
-    async fn who_watches_leaves_room_for_who_asks_once() {
-        let visitors = Rc::new(Visitors::default());
-        let mut watchers: Vec<_> =
-            (0..1000).filter_map(|_| visitors.admit(Visitor::User(0)).zip(visitors.let_stay())).collect();
-        assert_eq!(watchers.len(), STAYING);
-        assert!(visitors.admit(Visitor::User(0)).is_some());
+    async fn watchers_leave_room_for_short_requests() {
+        let visitors = Rc::new(ConnectionLimits::default());
+        let mut watchers: Vec<_> = (0..1000)
+            .filter_map(|_| visitors.admit(Peer::User(0)).zip(visitors.admit_long_lived()))
+            .collect();
+        assert_eq!(watchers.len(), MAX_LONG_LIVED);
+        assert!(visitors.admit(Peer::User(0)).is_some());
         watchers.pop();
-        assert!(visitors.let_stay().is_some());
+        assert!(visitors.admit_long_lived().is_some());
     }
 
     #[tokio::test(flavor = "current_thread")]
     async fn the_network_leaves_room_for_this_host() {
-        let visitors = Rc::new(Visitors::default());
-        let hosts = (0..=255).flat_map(|host| [Visitor::Host([192, 0, 2, host].into()); 20]);
-        let permits: Vec<Visit> = hosts.filter_map(|host| visitors.admit(host)).collect();
-        assert_eq!(permits.len(), REMOTE);
-        assert!(visitors.admit(Visitor::User(7)).is_some());
+        let visitors = Rc::new(ConnectionLimits::default());
+        let hosts = (0..=255).flat_map(|host| [Peer::Host([192, 0, 2, host].into()); 20]);
+        let permits: Vec<Permit> = hosts.filter_map(|host| visitors.admit(host)).collect();
+        assert_eq!(permits.len(), MAX_REMOTE);
+        assert!(visitors.admit(Peer::User(7)).is_some());
     }
 }

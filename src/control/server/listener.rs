@@ -14,88 +14,85 @@ use tokio::time::{Instant, sleep, timeout};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::MetricNames;
 
-use super::http::{self, Answer};
-use super::limits::{Visit, Visitor};
-use super::routes::{self, Asked, Open};
-use super::service::Service;
-use crate::api::{self, Awaited, Node, Refusal};
-use crate::state::Board;
+use super::http::{self, Response};
+use super::limits::{Peer, Permit};
+use super::routes::{self, PublicRoute, Route};
+use super::service::ControlService;
+use crate::api::{self, ErrorBody, Node, WaitCondition};
+use crate::state::StateCache;
 use crate::{metrics, web};
 
 /// Time limit for a whole exchange with a network client, however slowly it reads. A response can have
 /// several megabytes.
-//=> REMOTE_TIMEOUT
-const WHOLE: Duration = Duration::from_secs(60);
+const REMOTE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Cached status older than this is polled again before a request is answered.
-//=> MAX_STATUS_AGE
-const FRESH: Duration = Duration::from_millis(250);
+const MAX_STATUS_AGE: Duration = Duration::from_millis(250);
 
 /// Accepts and serves connections on the Unix socket forever. Must run in a `LocalSet`.
-pub async fn serve(service: Rc<Service>, listener: UnixListener) {
+pub async fn serve(service: Rc<ControlService>, listener: UnixListener) {
     accept_local(service, listener, None).await;
 }
 
 /// Like [`serve`], but reads requests only from root and from the user of this process. Other users get `refusal`.
-pub async fn serve_privileged(service: Rc<Service>, listener: UnixListener, refusal: String) {
+pub async fn serve_privileged(service: Rc<ControlService>, listener: UnixListener, refusal: String) {
     accept_local(service, listener, Some(refusal)).await;
 }
 
-async fn accept_local(service: Rc<Service>, listener: UnixListener, refusal: Option<String>) {
+async fn accept_local(service: Rc<ControlService>, listener: UnixListener, refusal: Option<String>) {
     loop {
         match listener.accept().await {
             Ok((mut stream, _)) => {
                 let user = stream.peer_cred().map_or(u32::MAX, |peer| peer.uid());
                 if let Some(refusal) = refusal.as_ref().filter(|_| user != 0 && user != geteuid().as_raw()) {
-                    let answer = http::refusal(503, "busy", refusal);
+                    let answer = http::error_response(503, "busy", refusal);
                     spawn_local(async move { http::write(&mut stream, &answer).await });
                     continue;
                 }
                 // Count the connection before spawning its task, so that the process cannot exit as idle in
                 // between.
-                let permit = service.connection_limits().admit(Visitor::User(user));
+                let permit = service.connection_limits().admit(Peer::User(user));
                 let service = service.clone();
                 spawn_local(async move { serve_connection(&service, stream, permit).await });
             }
-            Err(error) => not_accepted(&error).await,
+            Err(error) => handle_accept_error(&error).await,
         }
     }
 }
 
 /// Accepts and serves connections on a `metrics` TCP port forever. Only the public routes are available
 /// there.
-pub async fn serve_remote(service: Rc<Service>, listener: TcpListener) {
+pub async fn serve_remote(service: Rc<ControlService>, listener: TcpListener) {
     loop {
         match listener.accept().await {
             Ok((mut stream, from)) => {
-                let permit = service.connection_limits().admit(Visitor::Host(from.ip()));
+                let permit = service.connection_limits().admit(Peer::Host(from.ip()));
                 let service = service.clone();
                 spawn_local(async move {
                     // An error only means that the client has disconnected.
                     drop(match permit {
-                        Some(_) => timeout(WHOLE, serve_remote_request(&service, &mut stream))
+                        Some(_) => timeout(REMOTE_TIMEOUT, serve_remote_request(&service, &mut stream))
                             .await
                             .unwrap_or(Ok(())),
                         None => http::write(&mut stream, &busy()).await,
                     });
                 });
             }
-            Err(error) => not_accepted(&error).await,
+            Err(error) => handle_accept_error(&error).await,
         }
     }
 }
 
-//=> handle_accept_error
-async fn not_accepted(error: &io::Error) {
+async fn handle_accept_error(error: &io::Error) {
     shortage::report("Cannot accept a status request, retrying", error);
     sleep(Duration::from_secs(1)).await;
 }
 
-fn busy() -> Answer {
-    http::refusal(429, "busy", "too many connections")
+fn busy() -> Response {
+    http::error_response(429, "busy", "too many connections")
 }
 
-async fn serve_connection(service: &Service, mut stream: UnixStream, permit: Option<Visit>) {
+async fn serve_connection(service: &ControlService, mut stream: UnixStream, permit: Option<Permit>) {
     // An error only means that the client has disconnected.
     drop(match permit {
         Some(_) => serve_local_request(service, &mut stream).await,
@@ -103,19 +100,19 @@ async fn serve_connection(service: &Service, mut stream: UnixStream, permit: Opt
     });
 }
 
-async fn serve_local_request(service: &Service, stream: &mut UnixStream) -> io::Result<()> {
-    let request = match http::read(stream, http::REQUEST).await {
+async fn serve_local_request(service: &ControlService, stream: &mut UnixStream) -> io::Result<()> {
+    let request = match http::read(stream, http::REQUEST_TIMEOUT).await {
         Ok(request) => request,
         Err(answer) => return http::write(stream, &answer).await,
     };
     let is_head = request.method == "HEAD";
-    let answer = match routes::asked(&request) {
+    let answer = match routes::route(&request) {
         Err(answer) => answer,
-        Ok(Asked::Events) if !is_head => match service.connection_limits().let_stay() {
+        Ok(Route::Events) if !is_head => match service.connection_limits().admit_long_lived() {
             Some(_slot) => return stream_events(service, stream).await,
             None => busy(),
         },
-        Ok(Asked::Wait(name, condition, limit)) => match service.connection_limits().let_stay() {
+        Ok(Route::Wait(name, condition, limit)) => match service.connection_limits().admit_long_lived() {
             Some(_slot) => {
                 let (mut reader, _) = stream.split();
                 tokio::select! {
@@ -126,22 +123,22 @@ async fn serve_local_request(service: &Service, stream: &mut UnixStream) -> io::
             }
             None => busy(),
         },
-        Ok(Asked::Status(name)) => {
+        Ok(Route::Status(name)) => {
             json_response(service, name.as_deref(), |cache| cache.node(name.as_deref())).await
         }
-        Ok(Asked::Events) => json_response(service, None, |cache| cache.node(None)).await,
-        Ok(Asked::Why(name)) => json_response(service, Some(&name), |cache| cache.explained(&name)).await,
-        Ok(Asked::Open(open)) => public_response(service, open).await,
+        Ok(Route::Events) => json_response(service, None, |cache| cache.node(None)).await,
+        Ok(Route::Why(name)) => json_response(service, Some(&name), |cache| cache.explain(&name)).await,
+        Ok(Route::Public(open)) => public_response(service, open).await,
     };
     if is_head { http::write_head(stream, &answer).await } else { http::write(stream, &answer).await }
 }
 
-async fn serve_remote_request(service: &Service, stream: &mut TcpStream) -> io::Result<()> {
-    let request = match http::read(stream, http::REQUEST).await {
+async fn serve_remote_request(service: &ControlService, stream: &mut TcpStream) -> io::Result<()> {
+    let request = match http::read(stream, http::REQUEST_TIMEOUT).await {
         Ok(request) => request,
         Err(answer) => return http::write(stream, &answer).await,
     };
-    let answer = match routes::asked_remotely(&request) {
+    let answer = match routes::route_public(&request) {
         Ok(open) => public_response(service, open).await,
         Err(answer) => answer,
     };
@@ -151,39 +148,39 @@ async fn serve_remote_request(service: &Service, stream: &mut TcpStream) -> io::
     http::write(stream, &answer).await
 }
 
-async fn public_response(service: &Service, route: Open) -> Answer {
+async fn public_response(service: &ControlService, route: PublicRoute) -> Response {
     match route {
-        Open::Metrics(names) => metrics_response(service, names).await,
-        Open::Page => page_response(service).await,
+        PublicRoute::Metrics(names) => metrics_response(service, names).await,
+        PublicRoute::Page => page_response(service).await,
     }
 }
 
 /// Renders the metrics. Always returns status 200, because Prometheus could not otherwise distinguish a
 /// hung daemon from a stopped one.
-async fn metrics_response(service: &Service, names: Option<Vec<MetricNames>>) -> Answer {
-    let is_fresh = service.knows(Instant::now() - FRESH).await;
-    let cache = service.known();
+async fn metrics_response(service: &ControlService, names: Option<Vec<MetricNames>>) -> Response {
+    let is_fresh = service.refresh(Instant::now() - MAX_STATUS_AGE).await;
+    let cache = service.cache();
     let names = names.as_deref().unwrap_or(cache.metric_names());
-    let body = if is_fresh { metrics::text(&cache, names) } else { metrics::silence(names) };
-    Answer { status: 200, kind: metrics::KIND, policy: "", body }
+    let body = if is_fresh { metrics::render(&cache, names) } else { metrics::render_down(names) };
+    Response { status: 200, content_type: metrics::CONTENT_TYPE, extra_headers: "", body }
 }
 
 /// Renders the status page, which also reports an unresponsive VRRP process.
-async fn page_response(service: &Service) -> Answer {
-    let is_fresh = service.knows(Instant::now() - FRESH).await;
-    let body = web::document(&service.known(), is_fresh, Utc::now());
-    Answer { status: 200, kind: web::KIND, policy: &web::POLICY, body }
+async fn page_response(service: &ControlService) -> Response {
+    let is_fresh = service.refresh(Instant::now() - MAX_STATUS_AGE).await;
+    let body = web::document(&service.cache(), is_fresh, Utc::now());
+    Response { status: 200, content_type: web::CONTENT_TYPE, extra_headers: &web::SECURITY_HEADERS, body }
 }
 
 async fn json_response<T: serde::Serialize>(
-    service: &Service,
+    service: &ControlService,
     name: Option<&str>,
-    build: impl FnOnce(&Board) -> Result<T, Refusal>,
-) -> Answer {
-    if !service.knows_of(name, Instant::now() - FRESH).await {
-        return silent();
+    build: impl FnOnce(&StateCache) -> Result<T, ErrorBody>,
+) -> Response {
+    if !service.refresh_named(name, Instant::now() - MAX_STATUS_AGE).await {
+        return no_response();
     }
-    match build(&service.known()) {
+    match build(&service.cache()) {
         Ok(found) => http::json(200, &found),
         Err(refusal) => http::json(404, &refusal),
     }
@@ -191,10 +188,10 @@ async fn json_response<T: serde::Serialize>(
 
 /// Streams the current status and then one line for each change. A client that falls behind gets the
 /// number of lost changes and the status again.
-async fn stream_events(service: &Service, stream: &mut UnixStream) -> io::Result<()> {
+async fn stream_events(service: &ControlService, stream: &mut UnixStream) -> io::Result<()> {
     let mut changes = service.subscribe();
     let (mut reader, mut writer) = stream.split();
-    http::begin(&mut writer, "application/x-ndjson").await?;
+    http::start_stream(&mut writer, "application/x-ndjson").await?;
     http::send(&mut writer, status_line(service).await.as_bytes()).await?;
     loop {
         let line = tokio::select! {
@@ -211,41 +208,39 @@ async fn stream_events(service: &Service, stream: &mut UnixStream) -> io::Result
     }
 }
 
-async fn status_line(service: &Service) -> String {
+async fn status_line(service: &ControlService) -> String {
     json_response(service, None, |cache| cache.node(None)).await.body
 }
 
-async fn wait(service: &Service, name: &str, condition: Awaited, limit: Duration) -> Answer {
+async fn wait(service: &ControlService, name: &str, condition: WaitCondition, limit: Duration) -> Response {
     let until = Instant::now() + limit;
     let mut changes = service.subscribe();
     loop {
-        if !service.knows_of(Some(name), Instant::now()).await {
-            return silent();
+        if !service.refresh_named(Some(name), Instant::now()).await {
+            return no_response();
         }
-        let node = match service.known().node(Some(name)) {
+        let node = match service.cache().node(Some(name)) {
             Ok(node) => node,
             Err(refusal) => return http::json(404, &refusal),
         };
-        let (satisfied, now) = (holds(&node, condition), Instant::now());
+        let (satisfied, now) = (is_met(&node, condition), Instant::now());
         if satisfied || now >= until {
             return http::json(if satisfied { 200 } else { 408 }, &node);
         }
         // Poll periodically too, because no event is sent when a backup learns of a new master.
-        drop(timeout((until - now).min(FRESH), changes.recv()).await);
+        drop(timeout((until - now).min(MAX_STATUS_AGE), changes.recv()).await);
     }
 }
 
-//=> no_response
-fn silent() -> Answer {
-    http::refusal(503, "worker_silent", "the worker does not answer")
+fn no_response() -> Response {
+    http::error_response(503, "worker_silent", "the worker does not answer")
 }
 
-//=> is_met
-fn holds(node: &Node, condition: Awaited) -> bool {
+fn is_met(node: &Node, condition: WaitCondition) -> bool {
     node.instances.iter().all(|instance| match condition {
-        Awaited::State(state) => instance.state == state,
-        Awaited::Served => instance.master.is_some(),
-        Awaited::Settled => {
+        WaitCondition::State(state) => instance.state == state,
+        WaitCondition::Served => instance.master.is_some(),
+        WaitCondition::Settled => {
             let is_ordinary = instance.hold.is_none() && instance.maintenance.is_none();
             instance.master.is_some() && is_ordinary && !instance.has_hooks
         }

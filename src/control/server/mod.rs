@@ -10,9 +10,9 @@ mod routes;
 mod service;
 mod service_outcome;
 
-pub use commands::{STEERING, hear_order, tell_outcome};
-pub(crate) use http::encoded;
+pub use commands::{COMMAND_SOCKET, read_command, write_outcome};
+pub(crate) use http::percent_encode;
 pub use listener::{serve, serve_privileged, serve_remote};
 pub use outcome::outcome_of;
-pub use queries::Sought;
-pub use service::Service;
+pub use queries::StatusQuery;
+pub use service::ControlService;

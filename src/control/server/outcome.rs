@@ -1,80 +1,85 @@
 //! Turns the VRRP engine's result of an operator command into the message that the operator sees.
 
-use vrrpd_proto::engine::{Abort, Ending, FailedService, Heard, Steered, WayBack};
-use vrrpd_proto::takeover::fence::Confirmed;
+use vrrpd_proto::engine::{Abort, CurrentMaster, FailedService, OperatorReply, TargetOutcome, WayBack};
+use vrrpd_proto::takeover::fence::ConfirmationResult;
 use vrrpd_proto::vrrp::State;
 
 use super::service_outcome;
-use crate::api::{Outcome, Refused};
+use crate::api::{Outcome, RefusalReason};
 
 /// Converts the engine's result to an outcome. A command succeeds only if it succeeded for every instance
 /// that it named.
-pub fn outcome_of(steered: &Steered) -> Outcome {
+pub fn outcome_of(steered: &OperatorReply) -> Outcome {
     match steered {
-        Steered::Unknown(name, suggestion) => Outcome::Refused {
-            why: Refused::UnknownName,
+        OperatorReply::Unknown(name, suggestion) => Outcome::Refused {
+            why: RefusalReason::UnknownName,
             message: format!("no instance or sync group \"{name}\""),
             did_you_mean: suggestion.clone(),
         },
-        Steered::Busy(name) => {
-            Outcome::refused(Refused::Busy, format!("{name}: the order before this one has not ended"))
+        OperatorReply::Busy(name) => {
+            Outcome::refused(RefusalReason::Busy, format!("{name}: the order before this one has not ended"))
         }
-        Steered::Service(answer) => service_outcome::outcome_of(answer),
-        Steered::Ended(endings) => {
+        OperatorReply::Service(answer) => service_outcome::outcome_of(answer),
+        OperatorReply::Ended(endings) => {
             let text: Vec<String> = endings.iter().map(|(name, ending)| sentence(name, ending)).collect();
             let text = if text.is_empty() { "there is nothing to do".to_owned() } else { text.join("\n") };
             if endings.iter().all(|(_, ending)| is_done(ending)) {
                 Outcome::Done(text)
             } else {
-                Outcome::NotDone(text)
+                Outcome::Failed(text)
             }
         }
     }
 }
 
-fn is_done(ending: &Ending) -> bool {
+fn is_done(ending: &TargetOutcome) -> bool {
     match ending {
-        Ending::Announced
-        | Ending::HandedOver(..)
-        | Ending::InMaintenance(_)
-        | Ending::InMaintenanceUnverified(_)
-        | Ending::ForcedOut(_)
-        | Ending::TakesPart(..)
-        | Ending::Fenced(_, Confirmed::Done | Confirmed::Unmarked)
-        | Ending::Serves => true,
-        Ending::Unconfirmed { is_conclusive, .. } => *is_conclusive,
-        Ending::LeftRunning { is_accepted, .. } => *is_accepted,
-        Ending::TooSoon
-        | Ending::Undone(..)
-        | Ending::NotStarted(_)
-        | Ending::Cancelled
-        | Ending::NotMaster(..)
-        | Ending::NobodyCame(..)
-        | Ending::NoStore
-        | Ending::NoGrant(_)
-        | Ending::Unmanaged(_)
-        | Ending::StaysBackup(..)
-        | Ending::Fenced(
+        TargetOutcome::Announced
+        | TargetOutcome::HandedOver(..)
+        | TargetOutcome::InMaintenance(_)
+        | TargetOutcome::InMaintenanceUnverified(_)
+        | TargetOutcome::ForcedOut(_)
+        | TargetOutcome::Rejoined(..)
+        | TargetOutcome::Fenced(_, ConfirmationResult::Done | ConfirmationResult::Unmarked)
+        | TargetOutcome::IsMaster => true,
+        TargetOutcome::Unconfirmed { is_conclusive, .. } => *is_conclusive,
+        TargetOutcome::LeftRunning { is_accepted, .. } => *is_accepted,
+        TargetOutcome::TooSoon
+        | TargetOutcome::Undone(..)
+        | TargetOutcome::NotStarted(_)
+        | TargetOutcome::Cancelled
+        | TargetOutcome::NotMaster(..)
+        | TargetOutcome::NoPeerTookOver(..)
+        | TargetOutcome::NoStore
+        | TargetOutcome::NoGrant(_)
+        | TargetOutcome::Unmanaged(_)
+        | TargetOutcome::StaysBackup(..)
+        | TargetOutcome::Fenced(
             _,
-            Confirmed::Unknown(_) | Confirmed::Serves | Confirmed::Itself | Confirmed::Silence,
+            ConfirmationResult::Unknown(_)
+            | ConfirmationResult::Serves
+            | ConfirmationResult::Itself
+            | ConfirmationResult::Silence,
         )
-        | Ending::NoFence
-        | Ending::Gone => false,
+        | TargetOutcome::NoFence
+        | TargetOutcome::Gone => false,
     }
 }
 
-fn sentence(name: &str, ending: &Ending) -> String {
+fn sentence(name: &str, ending: &TargetOutcome) -> String {
     match ending {
-        Ending::Announced => format!("{name}: its addresses have been announced"),
-        Ending::TooSoon => format!("{name}: its addresses have been announced less than a second ago"),
-        Ending::NotMaster(State::Master, _) => {
+        TargetOutcome::Announced => format!("{name}: its addresses have been announced"),
+        TargetOutcome::TooSoon => format!("{name}: its addresses have been announced less than a second ago"),
+        TargetOutcome::NotMaster(State::Master, _) => {
             format!("{name} listens for another master before it says anything")
         }
-        Ending::NotMaster(state, Some((from, _))) => {
+        TargetOutcome::NotMaster(state, Some((from, _))) => {
             format!("{name} is {state} here; {from} serves it, so run this there")
         }
-        Ending::NotMaster(state, None) => format!("{name} is {state} here, and no other node is heard"),
-        Ending::HandedOver(master, gap, way_back) => {
+        TargetOutcome::NotMaster(state, None) => {
+            format!("{name} is {state} here, and no other node is heard")
+        }
+        TargetOutcome::HandedOver(master, gap, way_back) => {
             let how = if gap.is_zero() {
                 "the address was served throughout".to_owned()
             } else {
@@ -83,7 +88,7 @@ fn sentence(name: &str, ending: &Ending) -> String {
             let peer = node(*master);
             format!("{peer} serves {name}; {how}. {}.", way_back_text(name, &peer, *way_back))
         }
-        Ending::Unconfirmed { peer, is_conclusive, way_back } => {
+        TargetOutcome::Unconfirmed { peer, is_conclusive, way_back } => {
             let meaning = if *is_conclusive {
                 "It has advertised for longer than their timeouts, so a failed start would have shown by now"
             } else {
@@ -95,7 +100,7 @@ fn sentence(name: &str, ending: &Ending) -> String {
                 way_back_text(name, &peer.to_string(), *way_back)
             )
         }
-        Ending::Undone(abort, is_up) => {
+        TargetOutcome::Undone(abort, is_up) => {
             let state = if *is_up {
                 "this node is MASTER, with the VIP and all services"
             } else {
@@ -110,30 +115,30 @@ fn sentence(name: &str, ending: &Ending) -> String {
             };
             format!("{name}: {}. The command was undone: {state}. {advice}.", abort_text(abort))
         }
-        Ending::ForcedOut(abort) => {
+        TargetOutcome::ForcedOut(abort) => {
             format!(
                 "{name} is in maintenance because of --force, but {}; no node is known to hold the VIP",
                 abort_text(abort)
             )
         }
-        Ending::LeftRunning { error, .. } => {
+        TargetOutcome::LeftRunning { error, .. } => {
             format!("{name}: {} and may still be running on this node", stop_error_text(error.as_ref()))
         }
-        Ending::NotStarted(Some(FailedService { service, failure })) => {
+        TargetOutcome::NotStarted(Some(FailedService { service, failure })) => {
             format!(
                 "{name} became MASTER here, but service {service} failed to start ({failure}); check `vrrpd status`"
             )
         }
-        Ending::NotStarted(None) => {
+        TargetOutcome::NotStarted(None) => {
             format!("{name} became MASTER here, but its services have not started; check `vrrpd status`")
         }
-        Ending::Cancelled => {
+        TargetOutcome::Cancelled => {
             format!("{name}: cancelled by a later command before a peer had started the services")
         }
-        Ending::InMaintenanceUnverified(peer) => {
+        TargetOutcome::InMaintenanceUnverified(peer) => {
             format!("{name} is in maintenance; {peer} is MASTER, and `vrrpd status` there shows its services")
         }
-        Ending::NobodyCame(time, was_released) => {
+        TargetOutcome::NoPeerTookOver(time, was_released) => {
             let hint = if *was_released {
                 ""
             } else {
@@ -141,53 +146,55 @@ fn sentence(name: &str, ending: &Ending) -> String {
             };
             format!("{name}: no node took over in {:.1} s; still MASTER{hint}", time.as_secs_f64())
         }
-        Ending::NoGrant(error) => format!(
+        TargetOutcome::NoGrant(error) => format!(
             "{name}: still MASTER, because etcd would not grant the lease to another node: {error}. `vrrpd maintenance on {name} \
              --force` releases the VIP anyway"
         ),
-        Ending::Unmanaged(service) => format!(
+        TargetOutcome::Unmanaged(service) => format!(
             "{name}: still MASTER, because service {service} is unmanaged. Run `vrrpd service {service} manage` first, or add \
              --force to stop it anyway"
         ),
-        Ending::NoStore => format!(
+        TargetOutcome::NoStore => format!(
             "{name}: the store does not answer, and without it no other node takes over; `vrrpd maintenance on {name} --force` \
              gives the address up all the same"
         ),
-        Ending::InMaintenance(Some((from, _))) => format!("{name} is in maintenance; {from} serves it"),
-        Ending::InMaintenance(None) => {
+        TargetOutcome::InMaintenance(Some((from, _))) => {
+            format!("{name} is in maintenance; {from} serves it")
+        }
+        TargetOutcome::InMaintenance(None) => {
             format!("{name} is in maintenance, and no other node has been heard that serves it")
         }
-        Ending::Serves => format!("this node serves {name}"),
-        Ending::TakesPart(ours, true, Some((from, theirs))) if theirs < ours => {
+        TargetOutcome::IsMaster => format!("this node serves {name}"),
+        TargetOutcome::Rejoined(ours, true, Some((from, theirs))) if theirs < ours => {
             format!("{name} takes part again; with priority {ours} it is to take over from {from} ({theirs})")
         }
-        Ending::TakesPart(ours, _, Some((from, theirs))) => format!(
+        TargetOutcome::Rejoined(ours, _, Some((from, theirs))) => format!(
             "{name} takes part again; {from} ({theirs}) goes on to serve it, this node with {ours} stands by"
         ),
-        Ending::TakesPart(_, _, None) => format!("{name} takes part again; no other node is heard"),
-        Ending::StaysBackup(ours, Some((from, theirs))) => format!(
+        TargetOutcome::Rejoined(_, _, None) => format!("{name} takes part again; no other node is heard"),
+        TargetOutcome::StaysBackup(ours, Some((from, theirs))) => format!(
             "{from} still serves {name}, with priority {theirs}, ours is {ours}; `vrrpd switchover {name}` there \
              brings it here"
         ),
-        Ending::StaysBackup(..) => format!("{name} is not MASTER, and no other node is heard"),
-        Ending::Fenced(node, outcome) => match outcome {
-            Confirmed::Done => {
+        TargetOutcome::StaysBackup(..) => format!("{name} is not MASTER, and no other node is heard"),
+        TargetOutcome::Fenced(node, outcome) => match outcome {
+            ConfirmationResult::Done => {
                 format!("{name}: {node} counts as switched off; its services may start elsewhere")
             }
-            Confirmed::Unmarked => format!("{name}: no node is waiting for {node} to be fenced"),
-            Confirmed::Unknown(suggestion) => {
+            ConfirmationResult::Unmarked => format!("{name}: no node is waiting for {node} to be fenced"),
+            ConfirmationResult::Unknown(suggestion) => {
                 let suggestion =
                     suggestion.as_ref().map(|suggestion| format!("; did you mean `{suggestion}`?"));
                 format!("{name}: there is no `fence {node}`{}", suggestion.unwrap_or_default())
             }
-            Confirmed::Serves => format!(
+            ConfirmationResult::Serves => format!(
                 "{name}: the lease of {node} has not ended, so it may not be off. If it is, say so again in a moment"
             ),
-            Confirmed::Itself => format!("{name}: {node} is this node, which is not off"),
-            Confirmed::Silence => format!("{name}: the store does not answer; nothing was changed"),
+            ConfirmationResult::Itself => format!("{name}: {node} is this node, which is not off"),
+            ConfirmationResult::Silence => format!("{name}: the store does not answer; nothing was changed"),
         },
-        Ending::NoFence => "no vrrp_takeover here has a `fence`".to_owned(),
-        Ending::Gone => format!("{name} has left the configuration meanwhile"),
+        TargetOutcome::NoFence => "no vrrp_takeover here has a `fence`".to_owned(),
+        TargetOutcome::Gone => format!("{name} has left the configuration meanwhile"),
     }
 }
 
@@ -228,6 +235,6 @@ fn stop_error_text(error: Option<&FailedService>) -> String {
     }
 }
 
-fn node(master: Heard) -> String {
+fn node(master: CurrentMaster) -> String {
     master.map_or("another node".to_owned(), |(from, _)| from.to_string())
 }

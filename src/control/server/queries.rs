@@ -6,71 +6,62 @@ use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;
 
-use crate::state::Slice;
+use crate::state::StatusBatch;
 
 /// A client's pending query for the status of one instance.
 #[derive(Debug)]
-//=> StatusQuery
-pub struct Sought {
+pub struct StatusQuery {
     /// The index of the instance in the configuration.
-    //=> index
-    pub place: usize,
+    pub index: usize,
     name: String,
-    //=> done
-    tell: oneshot::Sender<()>,
+    done: oneshot::Sender<()>,
 }
 
-impl Sought {
+impl StatusQuery {
     /// Completes the query if `slice` contains its instance. Otherwise a reload has moved the instance, and
     /// the query is dropped.
-    //=> complete
-    pub fn answer(self, slice: &Slice) {
+    pub fn complete(self, slice: &StatusBatch) {
         if slice.instances.iter().any(|(name, ..)| **name == *self.name) {
             // The client may have disconnected.
-            let _ = self.tell.send(());
+            let _ = self.done.send(());
         }
     }
 
     /// Whether the client has stopped waiting.
-    //=> is_cancelled
-    pub fn is_given_up(&self) -> bool {
-        self.tell.is_closed()
+    pub fn is_cancelled(&self) -> bool {
+        self.done.is_closed()
     }
 }
 
 /// The status queries that have not been sent to the VRRP process yet.
 #[derive(Debug, Default)]
-//=> QueryQueue
-pub(crate) struct Seeking {
-    //=> pending
-    new: RefCell<Vec<Sought>>,
-    //=> added
-    came: Notify,
+pub(crate) struct QueryQueue {
+    pending: RefCell<Vec<StatusQuery>>,
+    added: Notify,
 }
 
-impl Seeking {
+impl QueryQueue {
     /// Waits for queries and takes all of them. Cancel-safe.
-    pub(crate) async fn next(&self) -> Vec<Sought> {
+    pub(crate) async fn next(&self) -> Vec<StatusQuery> {
         loop {
-            let new = self.new.take();
+            let new = self.pending.take();
             if !new.is_empty() {
                 return new;
             }
-            self.came.notified().await;
+            self.added.notified().await;
         }
     }
 
     /// Queries the given instances and waits for their status. Returns `Some(false)` on timeout, and `None`
     /// if a reload has moved one of them.
-    //=> query
-    pub(crate) async fn ask(&self, instances: Vec<(usize, String)>, limit: Duration) -> Option<bool> {
+    pub(crate) async fn query(&self, instances: Vec<(usize, String)>, limit: Duration) -> Option<bool> {
         let mut receivers = Vec::new();
         for (place, name) in instances {
             let (tell, receiver) = oneshot::channel();
-            self.new.borrow_mut().push(Sought { place, name, tell });
+            self.pending.borrow_mut().push(StatusQuery { index: place, name, done: tell });
             receivers.push(receiver);
         }
-        self.came.notify_one();
+        self.added.notify_one();
         let all = async {
             for receiver in receivers {
                 receiver.await.ok()?;

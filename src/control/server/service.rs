@@ -6,91 +6,78 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, broadcast, mpsc, watch};
 use tokio::time::{Instant, timeout_at};
-use vrrpd_proto::balancer::{Part, Turn};
+use vrrpd_proto::balancer::{ServerTransition, StatusPage};
 use vrrpd_proto::vrrp::Rejection;
 
-use super::limits::Visitors;
-use super::queries::{Seeking, Sought};
+use super::limits::ConnectionLimits;
+use super::queries::{QueryQueue, StatusQuery};
 use crate::api::Change;
 use crate::dbus::InstanceEvent;
-use crate::snmp::{Told, group_changed};
-use crate::state::{Board, Changed, Description};
+use crate::snmp::{TrapEvent, group_changed};
+use crate::state::{Description, InstanceTransition, StateCache};
 
 /// Number of state changes queued for a slow subscriber.
-//=> EVENT_QUEUE_LEN
-const CHANGES: usize = 1024;
+const EVENT_QUEUE_LEN: usize = 1024;
 /// Timeout for a status poll of the VRRP process.
-//=> POLL_TIMEOUT
-const PATIENCE: Duration = Duration::from_secs(2);
+const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for a status poll of the checker process.
-//=> SERVER_POLL_TIMEOUT
-const PATIENCE_WITH_POOLS: Duration = Duration::from_secs(1);
+const SERVER_POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The state shared by client connections, D-Bus, SNMP and the task that receives updates from the
 /// supervisor.
 #[derive(Debug)]
-//=> ControlService
-pub struct Service {
-    //=> cache
-    known: RefCell<Board>,
-    //=> poll_requested
-    wanted: Notify,
-    //=> queries
-    seeking: Seeking,
-    //=> instances_polled
-    looked: watch::Sender<Option<Instant>>,
-    //=> servers_polled
-    looked_at_pools: watch::Sender<Option<Instant>>,
+pub struct ControlService {
+    cache: RefCell<StateCache>,
+    poll_requested: Notify,
+    queries: QueryQueue,
+    instances_polled: watch::Sender<Option<Instant>>,
+    servers_polled: watch::Sender<Option<Instant>>,
     /// When the configuration last changed or a command last ended. Status polled before that is out of date.
     invalidated_at: Cell<Option<Instant>>,
     changes: broadcast::Sender<Change>,
     bus_events: broadcast::Sender<InstanceEvent>,
     /// The queue of events that become SNMP traps, once an SNMP agent exists.
-    //=> traps
-    told: RefCell<Option<mpsc::Sender<Told>>>,
-    //=> generation
-    runs: watch::Sender<Option<u32>>,
-    //=> connections
-    visitors: Rc<Visitors>,
+    traps: RefCell<Option<mpsc::Sender<TrapEvent>>>,
+    generation: watch::Sender<Option<u32>>,
+    connections: Rc<ConnectionLimits>,
 }
 
-impl Default for Service {
+impl Default for ControlService {
     fn default() -> Self {
         Self {
-            known: RefCell::default(),
-            wanted: Notify::new(),
-            seeking: Seeking::default(),
-            looked: watch::Sender::new(None),
-            looked_at_pools: watch::Sender::new(None),
+            cache: RefCell::default(),
+            poll_requested: Notify::new(),
+            queries: QueryQueue::default(),
+            instances_polled: watch::Sender::new(None),
+            servers_polled: watch::Sender::new(None),
             invalidated_at: Cell::default(),
-            changes: broadcast::Sender::new(CHANGES),
-            bus_events: broadcast::Sender::new(CHANGES),
-            told: RefCell::default(),
-            runs: watch::Sender::new(Some(0)),
-            visitors: Rc::default(),
+            changes: broadcast::Sender::new(EVENT_QUEUE_LEN),
+            bus_events: broadcast::Sender::new(EVENT_QUEUE_LEN),
+            traps: RefCell::default(),
+            generation: watch::Sender::new(Some(0)),
+            connections: Rc::default(),
         }
     }
 }
 
-impl Service {
+impl ControlService {
     /// Runs `change` with mutable access to the state cache.
-    pub fn update<T>(&self, change: impl FnOnce(&mut Board) -> T) -> T {
-        change(&mut self.known.borrow_mut())
+    pub fn update<T>(&self, change: impl FnOnce(&mut StateCache) -> T) -> T {
+        change(&mut self.cache.borrow_mut())
     }
 
     /// Switches to another configuration, and reports the instances that it removes or adds.
-    //=> set_description
-    pub fn describe(&self, description: Description) {
-        for removed in self.update(|cache| cache.describe(description)) {
+    pub fn set_description(&self, description: Description) {
+        for removed in self.update(|cache| cache.set_description(description)) {
             // There is no receiver without D-Bus.
             let _ = self.bus_events.send(InstanceEvent::removed(&removed));
-            self.tell(|_| Told::Removed(Box::new(removed.clone())));
+            self.queue_trap(|_| TrapEvent::Removed(Box::new(removed.clone())));
         }
-        for changed in self.update(Board::take_deferred) {
-            self.changed(&changed);
+        for changed in self.update(StateCache::take_deferred) {
+            self.publish_change(&changed);
         }
         self.invalidate();
-        self.runs.send_modify(|number| *number = number.map(|number| number.wrapping_add(1)));
+        self.generation.send_modify(|number| *number = number.map(|number| number.wrapping_add(1)));
     }
 
     /// Discards the cached status, so that the next request shows the effect of a command.
@@ -99,33 +86,30 @@ impl Service {
     }
 
     /// Sends the traps for virtual servers that the shutdown has removed; `last_status` covers all of them.
-    pub fn servers_removed(&self, last_status: Part) {
-        self.update(|cache| cache.pools.note(last_status));
-        self.tell(|_| Told::ServersStopped);
+    pub fn servers_removed(&self, last_status: StatusPage) {
+        self.update(|cache| cache.virtual_servers.add_part(last_status));
+        self.queue_trap(|_| TrapEvent::ServersStopped);
     }
 
     /// Announces the shutdown on D-Bus and by SNMP.
-    //=> shut_down
-    pub fn end(&self) {
-        self.tell(|_| Told::InstancesStopped);
+    pub fn shut_down(&self) {
+        self.queue_trap(|_| TrapEvent::InstancesStopped);
         // Closing the queue ends the AgentX session after the last trap.
-        self.told.take();
-        self.runs.send_replace(None);
+        self.traps.take();
+        self.generation.send_replace(None);
         // Wake tasks that wait for a status poll, which will never be answered.
-        self.looked.send_modify(|_| {});
-        self.looked_at_pools.send_modify(|_| {});
+        self.instances_polled.send_modify(|_| {});
+        self.servers_polled.send_modify(|_| {});
     }
 
-    //=> is_shut_down
-    fn has_ended(&self) -> bool {
-        self.runs.borrow().is_none()
+    fn is_shut_down(&self) -> bool {
+        self.generation.borrow().is_none()
     }
 
     /// Subscribes to the configuration generation, which increases with each reload and becomes `None` at
     /// shutdown.
-    //=> generation
-    pub(crate) fn runs(&self) -> watch::Receiver<Option<u32>> {
-        self.runs.subscribe()
+    pub(crate) fn generation(&self) -> watch::Receiver<Option<u32>> {
+        self.generation.subscribe()
     }
 
     /// Subscribes to the events that become D-Bus signals.
@@ -138,128 +122,117 @@ impl Service {
         self.changes.subscribe()
     }
 
-    pub(super) fn connection_limits(&self) -> &Rc<Visitors> {
-        &self.visitors
+    pub(super) fn connection_limits(&self) -> &Rc<ConnectionLimits> {
+        &self.connections
     }
 
     /// Borrows the state cache.
-    //=> cache
-    pub(crate) fn known(&self) -> Ref<'_, Board> {
-        self.known.borrow()
+    pub(crate) fn cache(&self) -> Ref<'_, StateCache> {
+        self.cache.borrow()
     }
 
     /// Polls the status of all instances, and returns when it has arrived or the poll has timed out.
-    //=> poll_instances
-    pub(crate) async fn look(&self) {
-        self.has_looked(&self.looked, Instant::now(), PATIENCE).await;
+    pub(crate) async fn poll_instances(&self) {
+        self.await_poll(&self.instances_polled, Instant::now(), POLL_TIMEOUT).await;
     }
 
     /// Records an instance's state change and publishes it to watchers, D-Bus and SNMP.
-    //=> publish_change
-    pub fn changed(&self, changed: &Changed) {
-        if let Some(change) = self.update(|cache| cache.change(changed)) {
+    pub fn publish_change(&self, changed: &InstanceTransition) {
+        if let Some(change) = self.update(|cache| cache.record_change(changed)) {
             // Sending fails if no client is watching.
             let _ = self.changes.send(change);
             if let Some(identity) = changed.identity {
                 let _ = self.bus_events.send(InstanceEvent::Entered(identity, changed.state));
             }
-            self.tell(|known| Told::Changed(changed.clone(), group_changed(known, changed)));
+            self.queue_trap(|known| TrapEvent::Changed(changed.clone(), group_changed(known, changed)));
         }
     }
 
     /// Publishes a state change of a real server or quorum to watchers and SNMP.
-    //=> publish_server_change
-    pub fn turned(&self, turn: &Turn) {
+    pub fn publish_server_change(&self, turn: &ServerTransition) {
         // Sending fails if no client is watching.
-        let _ = self.changes.send(self.update(|cache| cache.turned(turn)));
-        self.tell(|_| Told::Turned(turn.clone()));
+        let _ = self.changes.send(self.update(|cache| cache.server_change(turn)));
+        self.queue_trap(|_| TrapEvent::ServerChanged(turn.clone()));
     }
 
     /// Queues the SNMP trap for a rejected VRRP packet.
-    //=> publish_rejection
-    pub fn rejected(&self, rejection: Rejection) {
-        self.tell(|_| Told::Rejected(rejection.clone()));
+    pub fn publish_rejection(&self, rejection: Rejection) {
+        self.queue_trap(|_| TrapEvent::Rejected(rejection.clone()));
     }
 
     /// Sets the queue that receives events for SNMP traps.
-    //=> set_trap_queue
-    pub(crate) fn tell_of_changes(&self, to: mpsc::Sender<Told>) {
-        self.told.replace(Some(to));
+    pub(crate) fn set_trap_queue(&self, to: mpsc::Sender<TrapEvent>) {
+        self.traps.replace(Some(to));
     }
 
-    //=> queue_trap
-    fn tell(&self, event: impl Fn(&Board) -> Told) {
+    fn queue_trap(&self, event: impl Fn(&StateCache) -> TrapEvent) {
         // The queue only fills up if the master agent has been away for a long time. The event is then
         // dropped.
-        if let Some(queue) = &*self.told.borrow() {
-            drop(queue.try_send(event(&self.known.borrow())));
+        if let Some(queue) = &*self.traps.borrow() {
+            drop(queue.try_send(event(&self.cache.borrow())));
         }
     }
 
     /// Waits until a client needs the status of all instances to be polled.
-    //=> poll_requested
-    pub async fn wanted(&self) {
-        self.wanted.notified().await;
+    pub async fn poll_requested(&self) {
+        self.poll_requested.notified().await;
     }
 
     /// Waits until no client has been connected for `span`. Cancel-safe.
-    //=> idle_for
-    pub async fn unused_for(&self, span: Duration) {
-        self.visitors.are_away_for(span).await;
+    pub async fn idle_for(&self, span: Duration) {
+        self.connections.idle_for(span).await;
     }
 
     /// Records that the poll of all instances that started at `began` is complete.
-    //=> instances_polled
-    pub fn looked(&self, began: Instant) {
-        self.looked.send_replace(Some(began));
+    pub fn instances_polled(&self, began: Instant) {
+        self.instances_polled.send_replace(Some(began));
     }
 
     /// Records that the poll of all virtual servers that started at `began` is complete.
-    //=> servers_polled
-    pub fn looked_at_pools(&self, began: Instant) {
-        self.looked_at_pools.send_replace(Some(began));
+    pub fn servers_polled(&self, began: Instant) {
+        self.servers_polled.send_replace(Some(began));
     }
 
     /// Waits until clients need the status of particular instances. Cancel-safe.
-    //=> next_queries
-    pub async fn sought(&self) -> Vec<Sought> {
-        self.seeking.next().await
+    pub async fn next_queries(&self) -> Vec<StatusQuery> {
+        self.queries.next().await
     }
 
     /// Polls instances and virtual servers unless their cached status is from `since` or later. Returns
     /// whether the instances' status is now that recent. A failed poll of virtual servers does not affect the
     /// result.
-    //=> refresh
-    pub(crate) async fn knows(&self, since: Instant) -> bool {
-        tokio::join!(self.has_looked(&self.looked, since, PATIENCE), self.look_at_pools(since)).0
+    pub(crate) async fn refresh(&self, since: Instant) -> bool {
+        tokio::join!(
+            self.await_poll(&self.instances_polled, since, POLL_TIMEOUT),
+            self.refresh_servers(since)
+        )
+        .0
     }
 
     /// Like `refresh`, but polls only the instance or sync group `name` where possible.
-    //=> refresh_named
-    pub(super) async fn knows_of(&self, name: Option<&str>, since: Instant) -> bool {
-        let instances = name.and_then(|name| self.known.borrow().places(name));
-        let Some(instances) = instances else { return self.knows(since).await };
-        let (responded, ()) = tokio::join!(self.seeking.ask(instances, PATIENCE), self.look_at_pools(since));
+    pub(super) async fn refresh_named(&self, name: Option<&str>, since: Instant) -> bool {
+        let instances = name.and_then(|name| self.cache.borrow().find_instances(name));
+        let Some(instances) = instances else { return self.refresh(since).await };
+        let (responded, ()) =
+            tokio::join!(self.queries.query(instances, POLL_TIMEOUT), self.refresh_servers(since));
         match responded {
             Some(responded) => responded,
-            None => self.knows(since).await,
+            None => self.refresh(since).await,
         }
     }
 
-    //=> refresh_servers
-    async fn look_at_pools(&self, since: Instant) {
-        if self.update(|cache| cache.balances())
-            && !self.has_looked(&self.looked_at_pools, since, PATIENCE_WITH_POOLS).await
-            && !self.has_ended()
+    async fn refresh_servers(&self, since: Instant) {
+        if self.update(|cache| cache.has_virtual_servers())
+            && !self.await_poll(&self.servers_polled, since, SERVER_POLL_TIMEOUT).await
+            && !self.is_shut_down()
         {
-            self.update(|cache| cache.pools.lose("the checker process does not answer"));
+            self.update(|cache| cache.virtual_servers.set_error("the checker process does not answer"));
         }
     }
 
     /// Whether the cached status of the instances is valid and at most `span` old.
-    //=> is_fresher_than
-    pub(crate) fn has_known_for(&self, span: Duration) -> bool {
-        self.looked.borrow().is_some_and(|began| began.elapsed() < span && self.is_current(began))
+    pub(crate) fn is_fresher_than(&self, span: Duration) -> bool {
+        self.instances_polled.borrow().is_some_and(|began| began.elapsed() < span && self.is_current(began))
     }
 
     fn is_current(&self, time: Instant) -> bool {
@@ -267,15 +240,13 @@ impl Service {
     }
 
     /// Starts a poll of the instances in the background if their cached status is older than `span`.
-    //=> poll_if_older_than
-    pub(crate) fn look_unless_known_for(&self, span: Duration) {
-        if !self.has_known_for(span) {
-            self.wanted.notify_one();
+    pub(crate) fn poll_if_older_than(&self, span: Duration) {
+        if !self.is_fresher_than(span) {
+            self.poll_requested.notify_one();
         }
     }
 
-    //=> await_poll
-    async fn has_looked(
+    async fn await_poll(
         &self,
         looked: &watch::Sender<Option<Instant>>,
         since: Instant,
@@ -284,8 +255,8 @@ impl Service {
         let mut looked = looked.subscribe();
         let until = Instant::now() + limit;
         while !looked.borrow_and_update().is_some_and(|began| began >= since && self.is_current(began)) {
-            self.wanted.notify_one();
-            if self.has_ended() || !matches!(timeout_at(until, looked.changed()).await, Ok(Ok(()))) {
+            self.poll_requested.notify_one();
+            if self.is_shut_down() || !matches!(timeout_at(until, looked.changed()).await, Ok(Ok(()))) {
                 return false;
             }
         }

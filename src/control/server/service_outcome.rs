@@ -4,20 +4,20 @@ use vrrpd_model::text::visible;
 use vrrpd_proto::engine::{ServiceAction, ServiceAnswer, ServiceOutcome};
 use vrrpd_proto::takeover::services::Task;
 
-use crate::api::{Outcome, Refused, service_state_name};
+use crate::api::{Outcome, RefusalReason, service_state_name};
 
 /// Converts the engine's result of a service command to the outcome that the operator sees.
 pub(crate) fn outcome_of(answer: &ServiceAnswer) -> Outcome {
     let ServiceAnswer { service, action, outcome } = answer;
     let failed = |reason: String| {
-        Outcome::NotDone(match action {
+        Outcome::Failed(match action {
             ServiceAction::Cleanup => format!("Cleared the failures of service {service}, but {reason}"),
             _ => format!("Cannot {action} service {service}: {reason}"),
         })
     };
     match outcome {
         ServiceOutcome::Unknown(similar) => Outcome::Refused {
-            why: Refused::UnknownName,
+            why: RefusalReason::UnknownName,
             message: format!("no service \"{service}\""),
             did_you_mean: similar.clone(),
         },

@@ -10,36 +10,29 @@ use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, interval, timeout};
 
-use super::message::{HEADER, Header, Kind, Label, Message, Request};
-use super::notifications::{Told, lacks_address, notifications};
-use super::response::{answer, unknown};
+use super::message::{HEADER_LEN, Header, Kind, Message, PduIds, Request};
+use super::notifications::{TrapEvent, lacks_address, notifications};
+use super::response::{general_error, respond};
 use super::value::Oid;
-use crate::server::Service;
-use crate::state::Board;
+use crate::server::ControlService;
+use crate::state::StateCache;
 
 /// Cached status older than this triggers a background poll. VRRP states are pushed, so they are always
 /// current.
-//=> POLL_INTERVAL
-const FRESH: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Time limit for a poll that delays a response. It is below the master agent's usual timeout of one second.
-//=> POLL_TIMEOUT
-const SOON: Duration = Duration::from_millis(700);
+const POLL_TIMEOUT: Duration = Duration::from_millis(700);
 /// Oldest cached status that is served while the next poll is in progress.
-//=> MAX_STATUS_AGE
-const OLD: Duration = Duration::from_secs(10);
+const MAX_STATUS_AGE: Duration = Duration::from_secs(10);
 /// Minimum time between polls that are made to fill in traps.
-//=> TRAP_POLL_INTERVAL
-const LOOK: Duration = Duration::from_secs(1);
+const TRAP_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The session is closed if the master agent does not read or respond for this long.
-//=> IO_TIMEOUT
-const PATIENCE: Duration = Duration::from_secs(10);
+const IO_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval between pings, which verify that the master agent still has the session.
-//=> PING_INTERVAL
-const PING: Duration = Duration::from_secs(15);
+const PING_INTERVAL: Duration = Duration::from_secs(15);
 /// Number of trap events queued while the master agent is slow or unreachable: a few for each instance of a
 /// large node.
-//=> TRAP_QUEUE_LEN
-const WAITING: usize = 16 * 1024;
+const TRAP_QUEUE_LEN: usize = 16 * 1024;
 /// The default registration priority (RFC 2741, section 6.2.3).
 const PRIORITY: u8 = 127;
 /// Buffer space for one read. Over UDP, the part of a datagram that does not fit would be lost.
@@ -47,19 +40,18 @@ const MAX_DATAGRAM: usize = 64 * 1024;
 
 /// The AgentX subagent. It keeps its queue of trap events across sessions.
 pub struct Agent {
-    service: Rc<Service>,
-    changes: mpsc::Receiver<Told>,
+    service: Rc<ControlService>,
+    changes: mpsc::Receiver<TrapEvent>,
     /// When the status was last polled to fill in a trap.
-    //=> polled_at
-    looked: Option<Instant>,
+    polled_at: Option<Instant>,
 }
 
 impl Agent {
     /// Creates the subagent and starts queueing trap events.
-    pub fn new(service: Rc<Service>) -> Self {
-        let (sender, changes) = mpsc::channel(WAITING);
-        service.tell_of_changes(sender);
-        Self { service, changes, looked: None }
+    pub fn new(service: Rc<ControlService>) -> Self {
+        let (sender, changes) = mpsc::channel(TRAP_QUEUE_LEN);
+        service.set_trap_queue(sender);
+        Self { service, changes, polled_at: None }
     }
 
     /// Opens an AgentX session on `stream` and registers the enabled MIBs.
@@ -68,9 +60,9 @@ impl Agent {
     /// The master agent rejects the session or a registration, or the connection fails.
     pub async fn open(&self, stream: UnixStream) -> io::Result<Session> {
         let subtrees = self.service.update(|cache| cache.subtrees());
-        let mut session = Session { stream, received: Vec::new(), label: Label::default(), subtrees };
+        let mut session = Session { stream, received: Vec::new(), label: PduIds::default(), subtrees };
         // Poll first, because requests can arrive as soon as a MIB is registered.
-        self.service.knows(Instant::now() - FRESH).await;
+        self.service.refresh(Instant::now() - POLL_INTERVAL).await;
         session.open().await?;
         Ok(session)
     }
@@ -80,12 +72,11 @@ impl Agent {
     ///
     /// # Errors
     /// The connection fails, or the master agent closes the session or stops responding.
-    //=> serve
-    pub async fn converse(&mut self, session: &mut Session) -> io::Result<()> {
-        let mut ping = interval(PING);
+    pub async fn serve(&mut self, session: &mut Session) -> io::Result<()> {
+        let mut ping = interval(PING_INTERVAL);
         ping.reset();
         let mut pinged = None;
-        let mut generation = self.service.runs();
+        let mut generation = self.service.generation();
         while self.service.update(|cache| cache.subtrees()) == session.subtrees {
             tokio::select! {
                 received = session.receive() => {
@@ -94,7 +85,7 @@ impl Agent {
                         Request::Close => return Err(io::ErrorKind::ConnectionAborted.into()),
                         Request::Response { error: 0 } if pinged == Some(header.label.packet) => pinged = None,
                         Request::Response { error: 0 } => {}
-                        Request::Response { error } => return Err(refused(error)),
+                        Request::Response { error } => return Err(agentx_error(error)),
                         request => self.answer(session, header.label, &request).await?,
                     }
                 }
@@ -108,27 +99,27 @@ impl Agent {
                     if pinged.is_some() {
                         return Err(io::ErrorKind::TimedOut.into());
                     }
-                    let label = session.next();
+                    let label = session.next_ids();
                     pinged = Some(label.packet);
                     session.send(Message::new(Kind::Ping, label)).await?;
                 }
             }
         }
-        let label = session.next();
+        let label = session.next_ids();
         let close = Message::new(Kind::Close, label).bytes([SHUTDOWN, 0, 0, 0]);
         // Wait for the response: snmpd discards unread traps when it finds the socket closed.
-        session.asked(close, label).await.map(drop)
+        session.call(close, label).await.map(drop)
     }
 
-    async fn send_traps(&mut self, session: &mut Session, event: &Told) -> io::Result<()> {
-        self.look_for(event).await;
-        let is_bulk = matches!(event, Told::InstancesStopped | Told::ServersStopped);
+    async fn send_traps(&mut self, session: &mut Session, event: &TrapEvent) -> io::Result<()> {
+        self.refresh_for_trap(event).await;
+        let is_bulk = matches!(event, TrapEvent::InstancesStopped | TrapEvent::ServersStopped);
         for notification in self.service.update(|cache| notifications(cache, event)) {
-            let label = session.next();
-            let message = notification.written(Message::new(Kind::Notify, label));
+            let label = session.next_ids();
+            let message = notification.append_to(Message::new(Kind::Notify, label));
             if is_bulk {
                 // Hundreds of unread responses would block the master agent.
-                session.asked(message, label).await?;
+                session.call(message, label).await?;
             } else {
                 session.send(message).await?;
             }
@@ -138,38 +129,39 @@ impl Agent {
 
     /// Polls the status if the trap for this event needs it. Polls are rate-limited, because thousands of
     /// instances can change at once.
-    //=> refresh_for_trap
-    async fn look_for(&mut self, event: &Told) {
+    async fn refresh_for_trap(&mut self, event: &TrapEvent) {
         let needs_poll = match event {
-            Told::Changed(changed, _) => self.service.update(|cache| lacks_address(cache, changed)),
-            Told::Turned(_) => true,
-            Told::Rejected(_) | Told::Removed(_) | Told::InstancesStopped | Told::ServersStopped => false,
+            TrapEvent::Changed(changed, _) => self.service.update(|cache| lacks_address(cache, changed)),
+            TrapEvent::ServerChanged(_) => true,
+            TrapEvent::Rejected(_)
+            | TrapEvent::Removed(_)
+            | TrapEvent::InstancesStopped
+            | TrapEvent::ServersStopped => false,
         };
-        if needs_poll && self.looked.is_none_or(|time| time.elapsed() > LOOK) {
-            self.service.knows(Instant::now()).await;
-            self.looked = Some(Instant::now());
+        if needs_poll && self.polled_at.is_none_or(|time| time.elapsed() > TRAP_POLL_INTERVAL) {
+            self.service.refresh(Instant::now()).await;
+            self.polled_at = Some(Instant::now());
         }
-        self.service.update(Board::settle);
+        self.service.update(StateCache::update_if_indexes);
     }
 
     /// Returns whether usable status is cached. Polls in the background where possible, so that a walk over
     /// thousands of instances is not delayed: the master agent drops a subagent that takes more than a
     /// second.
-    //=> ensure_status
-    async fn knows(&self) -> bool {
-        if self.service.has_known_for(OLD) {
-            self.service.look_unless_known_for(FRESH);
+    async fn ensure_status(&self) -> bool {
+        if self.service.is_fresher_than(MAX_STATUS_AGE) {
+            self.service.poll_if_older_than(POLL_INTERVAL);
             return true;
         }
-        timeout(SOON, self.service.knows(Instant::now() - OLD)).await.unwrap_or(false)
+        timeout(POLL_TIMEOUT, self.service.refresh(Instant::now() - MAX_STATUS_AGE)).await.unwrap_or(false)
     }
 
-    async fn answer(&self, session: &mut Session, label: Label, request: &Request) -> io::Result<()> {
-        let has_status = !request.asks() || self.knows().await;
-        self.service.update(Board::settle);
-        let answer = self.service.update(|cache| match cache.objects() {
-            Some(objects) if has_status => answer(label, request, objects, &|fact| cache.fact(fact)),
-            _ => Some(unknown(label)),
+    async fn answer(&self, session: &mut Session, label: PduIds, request: &Request) -> io::Result<()> {
+        let has_status = !request.is_read() || self.ensure_status().await;
+        self.service.update(StateCache::update_if_indexes);
+        let answer = self.service.update(|cache| match cache.snmp_objects() {
+            Some(objects) if has_status => respond(label, request, objects, &|fact| cache.snmp_value(fact)),
+            _ => Some(general_error(label)),
         });
         match answer {
             Some(answer) => session.send(answer).await,
@@ -186,37 +178,36 @@ pub struct Session {
     stream: UnixStream,
     /// Received bytes that do not form a complete message yet.
     received: Vec<u8>,
-    label: Label,
+    label: PduIds,
     /// The registered OID subtrees.
     subtrees: Vec<Oid>,
 }
 
 impl Session {
     async fn open(&mut self) -> io::Result<()> {
-        let label = self.next();
+        let label = self.next_ids();
         // The payload has the default timeout, a null OID and a description.
-        let open = Message::new(Kind::Open, label).bytes([0; 4]).name(&[]).octets(b"vrrpd");
-        self.label.session = self.asked(open, label).await?;
+        let open = Message::new(Kind::Open, label).bytes([0; 4]).oid(&[]).octets(b"vrrpd");
+        self.label.session = self.call(open, label).await?;
         for subtree in self.subtrees.clone() {
-            let label = self.next();
-            let register = Message::new(Kind::Register, label).bytes([0, PRIORITY, 0, 0]).name(&subtree);
-            self.asked(register, label).await?;
+            let label = self.next_ids();
+            let register = Message::new(Kind::Register, label).bytes([0, PRIORITY, 0, 0]).oid(&subtree);
+            self.call(register, label).await?;
         }
         Ok(())
     }
 
     /// Sends a message and waits for its response. Returns the session ID in the response.
-    //=> call
-    async fn asked(&mut self, message: Message, label: Label) -> io::Result<u32> {
+    async fn call(&mut self, message: Message, label: PduIds) -> io::Result<u32> {
         self.send(message).await?;
-        timeout(PATIENCE, async {
+        timeout(IO_TIMEOUT, async {
             loop {
                 let (header, request) = self.receive().await?;
                 match request {
                     Request::Response { error: 0 } if header.label.packet == label.packet => {
                         return Ok(header.label.session);
                     }
-                    Request::Response { error } if error != 0 => return Err(refused(error)),
+                    Request::Response { error } if error != 0 => return Err(agentx_error(error)),
                     // Ignore requests for subtrees that are already registered. The manager retries them.
                     _ => {}
                 }
@@ -226,23 +217,22 @@ impl Session {
     }
 
     /// Returns the IDs for the next outgoing message.
-    //=> next_ids
-    fn next(&mut self) -> Label {
+    fn next_ids(&mut self) -> PduIds {
         self.label.packet = self.label.packet.wrapping_add(1);
-        Label { transaction: self.label.packet, ..self.label }
+        PduIds { transaction: self.label.packet, ..self.label }
     }
 
     async fn send(&mut self, message: Message) -> io::Result<()> {
-        timeout(PATIENCE, self.stream.write_all(&message.done())).await?
+        timeout(IO_TIMEOUT, self.stream.write_all(&message.finish())).await?
     }
 
     /// Receives the next message. Cancel-safe.
     async fn receive(&mut self) -> io::Result<(Header, Request)> {
         loop {
-            if let Some(header) = self.received.first_chunk::<HEADER>() {
+            if let Some(header) = self.received.first_chunk::<HEADER_LEN>() {
                 let header = Header::read(header).ok_or(io::ErrorKind::InvalidData)?;
-                let end = HEADER + header.length;
-                if let Some(payload) = self.received.get(HEADER..end) {
+                let end = HEADER_LEN + header.length;
+                if let Some(payload) = self.received.get(HEADER_LEN..end) {
                     let request = Request::read(&header, payload).ok_or(io::ErrorKind::InvalidData)?;
                     self.received.drain(..end);
                     return Ok((header, request));
@@ -260,8 +250,7 @@ impl Session {
     }
 }
 
-//=> agentx_error
-fn refused(error: u16) -> io::Error {
+fn agentx_error(error: u16) -> io::Error {
     let reason = match error {
         257 => "it does not know us any more".to_owned(),
         263 => "somebody else has registered the same".to_owned(),

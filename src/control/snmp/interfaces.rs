@@ -7,21 +7,19 @@ use std::time::{Duration, Instant};
 use nix::ifaddrs::getifaddrs;
 
 /// The interfaces are read again when the cache is older than this.
-//=> MAX_AGE
-const FRESH: Duration = Duration::from_secs(1);
+const MAX_AGE: Duration = Duration::from_secs(1);
 
 /// The ifIndex and MAC address of each interface, by name.
 #[derive(Debug, Default)]
 pub(crate) struct Links {
-    //=> by_name
-    known: HashMap<String, (usize, [u8; 6])>,
+    by_name: HashMap<String, (usize, [u8; 6])>,
     read: Option<Instant>,
 }
 
 impl Links {
     /// Reads the interfaces if the cache has expired. Returns whether they have changed.
     pub(super) fn read(&mut self) -> bool {
-        if self.read.is_some_and(|read| read.elapsed() < FRESH) {
+        if self.read.is_some_and(|read| read.elapsed() < MAX_AGE) {
             return false;
         }
         self.read = Some(Instant::now());
@@ -32,20 +30,18 @@ impl Links {
             Some((name, (link.ifindex(), link.addr().unwrap_or_default())))
         };
         let found = all.filter_map(|one| link(one.interface_name, one.address)).collect();
-        let has_changed = self.known != found;
-        self.known = found;
+        let has_changed = self.by_name != found;
+        self.by_name = found;
         has_changed
     }
 
     /// Returns the ifIndex of an interface, or 0 if it does not exist.
-    //=> if_index
-    pub(super) fn number(&self, name: &str) -> i32 {
-        self.known.get(name).and_then(|(number, _)| i32::try_from(*number).ok()).unwrap_or_default()
+    pub(super) fn if_index(&self, name: &str) -> i32 {
+        self.by_name.get(name).and_then(|(number, _)| i32::try_from(*number).ok()).unwrap_or_default()
     }
 
     /// Returns the MAC address of an interface.
-    //=> mac_address
-    pub(super) fn hardware(&self, name: &str) -> Option<[u8; 6]> {
-        self.known.get(name).map(|(_, address)| *address)
+    pub(super) fn mac_address(&self, name: &str) -> Option<[u8; 6]> {
+        self.by_name.get(name).map(|(_, address)| *address)
     }
 }

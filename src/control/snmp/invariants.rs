@@ -1,9 +1,9 @@
 //! Invariants that hold for any bytes from an AgentX master agent. Only property tests and the fuzz target
 //! compile this module.
 
-use super::message::{HEADER, Header, Request};
-use super::objects::{Fact, Objects, Table};
-use super::response::answer;
+use super::message::{HEADER_LEN, Header, Request};
+use super::objects::{Objects, Table, Variable};
+use super::response::respond;
 use super::value::Value;
 
 /// Decodes `bytes` as an AgentX header and payload, and checks the response.
@@ -11,14 +11,14 @@ use super::value::Value;
 /// # Panics
 /// The response is malformed.
 pub fn hold(bytes: &[u8]) {
-    let Some(header) = bytes.first_chunk::<HEADER>().and_then(Header::read) else { return };
+    let Some(header) = bytes.first_chunk::<HEADER_LEN>().and_then(Header::read) else { return };
     // Use all remaining bytes as the payload, whatever length the header declares.
-    let Some(request) = Request::read(&header, &bytes[HEADER..]) else { return };
-    let facts = |fact: &Fact| (*fact == Fact::State(1)).then_some(Value::Integer(2));
-    let Some(answer) = answer(header.label, &request, &objects(), &facts) else { return };
-    let encoded = answer.done();
-    let read = encoded.first_chunk::<HEADER>().and_then(Header::read);
-    assert!(read.is_none_or(|read| read.label == header.label && read.length == encoded.len() - HEADER));
+    let Some(request) = Request::read(&header, &bytes[HEADER_LEN..]) else { return };
+    let facts = |fact: &Variable| (*fact == Variable::State(1)).then_some(Value::Integer(2));
+    let Some(answer) = respond(header.label, &request, &objects(), &facts) else { return };
+    let encoded = answer.finish();
+    let read = encoded.first_chunk::<HEADER_LEN>().and_then(Header::read);
+    assert!(read.is_none_or(|read| read.label == header.label && read.length == encoded.len() - HEADER_LEN));
     assert!(encoded.len().is_multiple_of(4), "everything is padded");
 }
 
@@ -27,7 +27,7 @@ fn objects() -> Objects {
     node.row(&[0]).text(1, "node");
     let mut instances = Table::new(&[1, 3, 6, 1, 4, 1]);
     for index in 0..3 {
-        instances.row(&[index]).asked(2, Fact::State(index)).number(4, index);
+        instances.row(&[index]).dynamic(2, Variable::State(index)).gauge(4, index);
     }
     Objects::new(vec![node, instances])
 }
@@ -40,8 +40,7 @@ mod tests {
 
     proptest! {
         #[test]
-        //=> any_request_gets_a_well_formed_response_or_none
-        fn whatever_an_agent_sends_has_an_answer_or_none(
+        fn any_request_gets_a_well_formed_response_or_none(
             kind in 0_u8..20, flags: u8, names in prop::collection::vec(prop::collection::vec(0_u32..8, 0..9), 0..6),
             rest in prop::collection::vec(any::<u8>(), 0..40),
         ) {

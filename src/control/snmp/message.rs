@@ -3,14 +3,11 @@
 use super::value::{Oid, Value};
 
 /// Size of the PDU header in bytes.
-//=> HEADER_LEN
-pub(super) const HEADER: usize = 20;
+pub(super) const HEADER_LEN: usize = 20;
 /// Limit on the payload size. It is ample, because an SNMP request has at most 64 KiB.
-//=> MAX_PAYLOAD_LEN
-pub(super) const MOST: usize = 128 * 1024;
+pub(super) const MAX_PAYLOAD_LEN: usize = 128 * 1024;
 /// Maximum number of sub-identifiers in an OID (RFC 2578, section 3.5).
-//=> MAX_OID_LEN
-const LONGEST: usize = 128;
+const MAX_OID_LEN: usize = 128;
 
 const NETWORK_ORDER: u8 = 0x10;
 const HAS_CONTEXT: u8 = 0x08;
@@ -34,8 +31,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    //=> from_number
-    fn numbered(number: u8) -> Option<Self> {
+    fn from_number(number: u8) -> Option<Self> {
         const ALL: [Kind; 13] = [
             Kind::Open,
             Kind::Close,
@@ -57,8 +53,7 @@ impl Kind {
 
 /// The session, transaction and packet IDs of a PDU. A response repeats those of its request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-//=> PduIds
-pub(super) struct Label {
+pub(super) struct PduIds {
     pub(super) session: u32,
     pub(super) transaction: u32,
     pub(super) packet: u32,
@@ -70,7 +65,7 @@ pub(super) struct Header {
     /// The PDU type, or `None` for a type that this subagent does not handle.
     pub(super) kind: Option<Kind>,
     flags: u8,
-    pub(super) label: Label,
+    pub(super) label: PduIds,
     /// Length of the payload in bytes.
     pub(super) length: usize,
 }
@@ -114,20 +109,19 @@ pub(super) enum Request {
 
 impl Header {
     /// Decodes a header. Returns `None` if the version is not 1 or the payload is too long.
-    pub(super) fn read(bytes: &[u8; HEADER]) -> Option<Self> {
+    pub(super) fn read(bytes: &[u8; HEADER_LEN]) -> Option<Self> {
         let flags = bytes[2];
         let mut reader = Reader { rest: &bytes[4..], network_order: flags & NETWORK_ORDER != 0 };
-        let label = Label { session: reader.long()?, transaction: reader.long()?, packet: reader.long()? };
+        let label = PduIds { session: reader.long()?, transaction: reader.long()?, packet: reader.long()? };
         let length = usize::try_from(reader.long()?).ok()?;
-        let header = Self { kind: Kind::numbered(bytes[1]), flags, label, length };
-        (bytes[0] == 1 && length <= MOST).then_some(header)
+        let header = Self { kind: Kind::from_number(bytes[1]), flags, label, length };
+        (bytes[0] == 1 && length <= MAX_PAYLOAD_LEN).then_some(header)
     }
 }
 
 impl Request {
     /// Whether the request reads object values.
-    //=> is_read
-    pub(super) fn asks(&self) -> bool {
+    pub(super) fn is_read(&self) -> bool {
         matches!(self, Self::Get(_) | Self::GetNext(_) | Self::GetBulk { .. })
     }
 
@@ -184,14 +178,13 @@ impl Reader<'_> {
     }
 
     /// Reads an OID and its `include` flag.
-    //=> oid
-    fn name(&mut self) -> Option<(Oid, bool)> {
+    fn oid(&mut self) -> Option<(Oid, bool)> {
         let [count, prefix, include, _] = self.take()?;
         let mut name = Vec::new();
         if prefix != 0 {
             name.extend([1, 3, 6, 1, prefix.into()]);
         }
-        if name.len() + usize::from(count) > LONGEST {
+        if name.len() + usize::from(count) > MAX_OID_LEN {
             return None;
         }
         for _ in 0..count {
@@ -203,8 +196,8 @@ impl Reader<'_> {
     fn ranges(&mut self) -> Option<Vec<Range>> {
         let mut ranges = Vec::new();
         while !self.rest.is_empty() {
-            let (start, includes_start) = self.name()?;
-            ranges.push(Range { start, includes_start, end: self.name()?.0 });
+            let (start, includes_start) = self.oid()?;
+            ranges.push(Range { start, includes_start, end: self.oid()?.0 });
         }
         Some(ranges)
     }
@@ -214,7 +207,7 @@ impl Reader<'_> {
 pub(super) struct Message(Vec<u8>);
 
 impl Message {
-    pub(super) fn new(kind: Kind, label: Label) -> Self {
+    pub(super) fn new(kind: Kind, label: PduIds) -> Self {
         let mut bytes = vec![1, kind as u8, NETWORK_ORDER, 0];
         for number in [label.session, label.transaction, label.packet, 0] {
             bytes.extend(number.to_be_bytes());
@@ -223,7 +216,7 @@ impl Message {
     }
 
     /// Starts a Response PDU, without variable bindings.
-    pub(super) fn response(label: Label, error: u16, index: u16) -> Self {
+    pub(super) fn response(label: PduIds, error: u16, index: u16) -> Self {
         // `sysUpTime` is 0, because only the master agent's value matters.
         Self::new(Kind::Response, label).long(0).short(error).short(index)
     }
@@ -243,10 +236,9 @@ impl Message {
         self
     }
 
-    //=> oid
-    pub(super) fn name(mut self, name: &[u32]) -> Self {
-        debug_assert!(name.len() <= LONGEST, "{name:?}");
-        let name = &name[..name.len().min(LONGEST)];
+    pub(super) fn oid(mut self, name: &[u32]) -> Self {
+        debug_assert!(name.len() <= MAX_OID_LEN, "{name:?}");
+        let name = &name[..name.len().min(MAX_OID_LEN)];
         self.0.extend([u8::try_from(name.len()).unwrap_or_default(), 0, 0, 0]);
         name.iter().for_each(|number| self.0.extend(number.to_be_bytes()));
         self
@@ -261,11 +253,11 @@ impl Message {
 
     /// Appends a variable binding.
     pub(super) fn value(self, name: &[u32], value: &Value) -> Self {
-        let named = |kind| move |message: Self| message.short(kind).short(0).name(name);
+        let named = |kind| move |message: Self| message.short(kind).short(0).oid(name);
         match value {
             Value::Integer(number) => named(2)(self).long(number.cast_unsigned()),
             Value::Octets(octets) => named(4)(self).octets(octets),
-            Value::Name(other) => named(6)(self).name(other),
+            Value::Oid(other) => named(6)(self).oid(other),
             Value::Address(address) => named(64)(self).octets(&address.octets()),
             Value::Counter(number) => named(65)(self).long(*number),
             Value::Gauge(number) => named(66)(self).long(*number),
@@ -279,9 +271,8 @@ impl Message {
     }
 
     /// Appends a variable binding that carries an exception instead of a value.
-    //=> exception
-    pub(super) fn nothing(self, name: &[u32], exception: Nothing) -> Self {
-        self.short(exception as u16).short(0).name(name)
+    pub(super) fn exception(self, name: &[u32], exception: Exception) -> Self {
+        self.short(exception as u16).short(0).oid(name)
     }
 
     pub(super) fn len(&self) -> usize {
@@ -289,18 +280,16 @@ impl Message {
     }
 
     /// Fills in the payload length and returns the encoded PDU.
-    //=> finish
-    pub(super) fn done(mut self) -> Vec<u8> {
-        let length = u32::try_from(self.0.len() - HEADER).unwrap_or_default();
-        self.0[HEADER - 4..HEADER].copy_from_slice(&length.to_be_bytes());
+    pub(super) fn finish(mut self) -> Vec<u8> {
+        let length = u32::try_from(self.0.len() - HEADER_LEN).unwrap_or_default();
+        self.0[HEADER_LEN - 4..HEADER_LEN].copy_from_slice(&length.to_be_bytes());
         self.0
     }
 }
 
 /// An SNMPv2 exception, which replaces the value in a variable binding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> Exception
-pub(super) enum Nothing {
+pub(super) enum Exception {
     NoSuchObject = 128,
     NoSuchInstance = 129,
     EndOfView = 130,

@@ -21,7 +21,7 @@ mod value;
 
 pub use agent::Agent;
 pub(crate) use interfaces::Links;
-pub(crate) use notifications::{Told, group_changed};
+pub(crate) use notifications::{TrapEvent, group_changed};
 pub(crate) use objects::Objects;
 pub(crate) use tables::objects;
 pub(crate) use value::Oid;

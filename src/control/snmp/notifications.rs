@@ -6,19 +6,18 @@ use std::time::Duration;
 
 use vrrpd_model::config::InitialState;
 use vrrpd_model::units::Family;
-use vrrpd_proto::balancer::Turn;
-use vrrpd_proto::vrrp::{Mistake, Rejection, State};
+use vrrpd_proto::balancer::ServerTransition;
+use vrrpd_proto::vrrp::{RejectReason, Rejection, State};
 
 use super::mibs::{VRRP_V2, VRRP_V3};
 use super::resolve::{address, master_reason, state};
-use super::server_traps::{self, of_turn};
-use super::trap::{Notification, of, router_id};
+use super::server_traps::{self, state_change_trap};
+use super::trap::{Notification, keepalived_oid, router_id};
 use super::value::Value;
-use crate::state::{Board, Changed, DescribedInstance, word};
+use crate::state::{InstanceDescription, InstanceTransition, StateCache, state_name};
 
 /// Traps for state changes older than this are dropped, because they would raise stale alerts.
-//=> MAX_TRAP_AGE
-const LATE: Duration = Duration::from_secs(60);
+const MAX_TRAP_AGE: Duration = Duration::from_secs(60);
 
 /// `VrrpState` when the daemon stops.
 const SHUTDOWN: i32 = 5;
@@ -27,16 +26,14 @@ const DELETED: i32 = 6;
 
 /// An event that may cause SNMP traps.
 #[derive(Clone, Debug)]
-//=> TrapEvent
-pub(crate) enum Told {
+pub(crate) enum TrapEvent {
     /// An instance changed its state. The name is that of its sync group, if it was the last member to
     /// change.
-    Changed(Changed, Option<String>),
+    Changed(InstanceTransition, Option<String>),
     /// A reload removed this instance.
-    Removed(Box<DescribedInstance>),
+    Removed(Box<InstanceDescription>),
     /// A real server or a quorum went up or down.
-    //=> ServerChanged
-    Turned(Turn),
+    ServerChanged(ServerTransition),
     /// A VRRP packet was rejected.
     Rejected(Rejection),
     /// The daemon has stopped its instances.
@@ -46,112 +43,114 @@ pub(crate) enum Told {
 }
 
 /// Returns the traps for an event, in the order in which they are sent.
-pub(super) fn notifications(cache: &Board, event: &Told) -> Vec<Notification> {
-    if !cache.notifies() {
+pub(super) fn notifications(cache: &StateCache, event: &TrapEvent) -> Vec<Notification> {
+    if !cache.has_traps() {
         return Vec::new();
     }
     match event {
-        Told::Changed(changed, group) if cache.age(changed.at) < LATE => {
+        TrapEvent::Changed(changed, group) if cache.age(changed.at) < MAX_TRAP_AGE => {
             of_instance(cache, changed, group.as_deref())
         }
-        Told::Turned(turn) if cache.age(turn.at) < LATE => of_turn(cache, turn).into_iter().collect(),
-        Told::Removed(instance) => {
+        TrapEvent::ServerChanged(turn) if cache.age(turn.at) < MAX_TRAP_AGE => {
+            state_change_trap(cache, turn).into_iter().collect()
+        }
+        TrapEvent::Removed(instance) => {
             let state = if instance.reports_deleted { DELETED } else { state(State::Fault) };
             instance_trap(cache, instance, state).into_iter().collect()
         }
-        Told::Rejected(rejection) => of_rejection(cache, rejection).into_iter().collect(),
-        Told::InstancesStopped => instances_at_shutdown(cache),
-        Told::ServersStopped => server_traps::at_shutdown(cache),
-        Told::Changed(..) | Told::Turned(_) => Vec::new(),
+        TrapEvent::Rejected(rejection) => of_rejection(cache, rejection).into_iter().collect(),
+        TrapEvent::InstancesStopped => instances_at_shutdown(cache),
+        TrapEvent::ServersStopped => server_traps::at_shutdown(cache),
+        TrapEvent::Changed(..) | TrapEvent::ServerChanged(_) => Vec::new(),
     }
 }
 
 /// Returns `vrrpTrapNewMaster` and `vrrpv3NewMaster` for an instance that became MASTER.
-fn new_masters(cache: &Board, changed: &Changed, index: usize) -> Vec<Notification> {
+fn new_masters(cache: &StateCache, changed: &InstanceTransition, index: usize) -> Vec<Notification> {
     let (Some(instance), State::Master) = (cache.description().instances.get(index), changed.state) else {
         return Vec::new();
     };
-    let number = number(cache, instance);
+    let number = if_index(cache, instance);
     let source = cache.status_at(index).and_then(|status| status.source);
     let mut found = Vec::new();
-    if shows(cache, &VRRP_V2) && instance.version == 2 && instance.family == Family::V4 {
+    if is_enabled(cache, &VRRP_V2) && instance.version == 2 && instance.family == Family::V4 {
         let name = [&VRRP_V2[..], &[1, 3, 1, 7, number, instance.vrid.into()]].concat();
         let what = [&VRRP_V2[..], &[0, 1]].concat();
-        found.push(Notification { what, objects: vec![(name, address(source, false))] });
+        found.push(Notification { oid: what, objects: vec![(name, address(source, false))] });
     }
-    if shows(cache, &VRRP_V3) {
+    if is_enabled(cache, &VRRP_V3) {
         let name = |column: &[u32]| [&VRRP_V3[..], column, &row_v3(instance, number)].concat();
         let objects = vec![
             (name(&[1, 1, 1, 1, 3]), address(source, true)),
             (name(&[1, 2, 5, 1, 2]), master_reason(changed.reason)),
         ];
-        found.push(Notification { what: [&VRRP_V3[..], &[0, 1]].concat(), objects });
+        found.push(Notification { oid: [&VRRP_V3[..], &[0, 1]].concat(), objects });
     }
     found
 }
 
 /// Whether this MIB is enabled.
-//=> is_enabled
-fn shows(cache: &Board, mib: &[u32]) -> bool {
+fn is_enabled(cache: &StateCache, mib: &[u32]) -> bool {
     cache.subtrees().iter().any(|subtree| subtree == mib)
 }
 
 /// Returns the ifIndex of an instance's interface, which is part of its row index in the RFC MIBs.
-//=> if_index
-fn number(cache: &Board, instance: &DescribedInstance) -> u32 {
-    instance.interface.as_deref().map_or(0, |name| cache.links.number(name).cast_unsigned())
+fn if_index(cache: &StateCache, instance: &InstanceDescription) -> u32 {
+    instance.interface.as_deref().map_or(0, |name| cache.links.if_index(name).cast_unsigned())
 }
 
 /// Returns the row index of an instance in VRRPV3-MIB.
-fn row_v3(instance: &DescribedInstance, number: u32) -> [u32; 3] {
+fn row_v3(instance: &InstanceDescription, number: u32) -> [u32; 3] {
     [number, instance.vrid.into(), if instance.family == Family::V4 { 1 } else { 2 }]
 }
 
 /// Returns `vrrpTrapAuthFailure` or `vrrpv3ProtoError` for a rejected packet.
-fn of_rejection(cache: &Board, rejection: &Rejection) -> Option<Notification> {
+fn of_rejection(cache: &StateCache, rejection: &Rejection) -> Option<Notification> {
     let instance = cache.description().instances.iter().find(|instance| *instance.name == *rejection.name)?;
-    let number = number(cache, instance);
+    let number = if_index(cache, instance);
     let authentication = |code: i32| {
         let name = |column| [&VRRP_V2[..], &[1, column, number, instance.vrid.into()]].concat();
         let objects = vec![(name(5), address(Some(rejection.from), false)), (name(6), Value::Integer(code))];
         let what = [&VRRP_V2[..], &[0, 2]].concat();
-        let is_known = shows(cache, &VRRP_V2) && rejection.from.is_ipv4();
-        is_known.then_some(Notification { what, objects })
+        let is_known = is_enabled(cache, &VRRP_V2) && rejection.from.is_ipv4();
+        is_known.then_some(Notification { oid: what, objects })
     };
     let protocol = |code: i32| {
         let name = [&VRRP_V3[..], &[1, 2, 5, 1, 6], &row_v3(instance, number)].concat();
         let what = [&VRRP_V3[..], &[0, 2]].concat();
-        shows(cache, &VRRP_V3).then(|| Notification { what, objects: vec![(name, Value::Integer(code))] })
+        is_enabled(cache, &VRRP_V3)
+            .then(|| Notification { oid: what, objects: vec![(name, Value::Integer(code))] })
     };
     match rejection.mistake {
-        Mistake::AuthenticationType => authentication(1),
-        Mistake::AuthenticationMismatch => authentication(2),
-        Mistake::Authentication => authentication(3),
-        Mistake::HopLimit => protocol(1),
-        Mistake::Version => protocol(2),
-        Mistake::Checksum => protocol(3),
+        RejectReason::AuthenticationType => authentication(1),
+        RejectReason::AuthenticationMismatch => authentication(2),
+        RejectReason::Authentication => authentication(3),
+        RejectReason::HopLimit => protocol(1),
+        RejectReason::Version => protocol(2),
+        RejectReason::Checksum => protocol(3),
     }
 }
 
 /// Whether the trap for a new master needs its source address, and that address is not cached yet.
-pub(super) fn lacks_address(cache: &Board, changed: &Changed) -> bool {
-    let status = cache.subject_of(changed).and_then(|(index, _)| cache.status_at(index));
+pub(super) fn lacks_address(cache: &StateCache, changed: &InstanceTransition) -> bool {
+    let status = cache.instance_of(changed).and_then(|(index, _)| cache.status_at(index));
     let source = status.and_then(|status| status.source);
     changed.state == State::Master && source.is_none() && cache.subtrees().len() > 1
 }
 
 /// Returns the instance's sync group if all its members have now entered the same state.
-pub(crate) fn group_changed(cache: &Board, changed: &Changed) -> Option<String> {
+pub(crate) fn group_changed(cache: &StateCache, changed: &InstanceTransition) -> Option<String> {
     let instances = &cache.description().instances;
-    let group = cache.subject_of(changed)?.1.group.as_ref()?;
+    let group = cache.instance_of(changed)?.1.group.as_ref()?;
     // Members change in configuration order, so searching from the end finds an unchanged one soonest.
     let mut members = instances.iter().rev().filter(|instance| instance.group.as_ref() == Some(group));
-    let has_changed = |name: &str| cache.last_change(name).is_some_and(|last| last.to == word(changed.state));
+    let has_changed =
+        |name: &str| cache.last_change(name).is_some_and(|last| last.to == state_name(changed.state));
     members.all(|instance| has_changed(&instance.name)).then(|| group.clone())
 }
 
-fn of_instance(cache: &Board, changed: &Changed, group: Option<&str>) -> Vec<Notification> {
-    let Some((index, instance)) = cache.subject_of(changed) else { return Vec::new() };
+fn of_instance(cache: &StateCache, changed: &InstanceTransition, group: Option<&str>) -> Vec<Notification> {
+    let Some((index, instance)) = cache.instance_of(changed) else { return Vec::new() };
     let state = state(changed.state);
     let group = group.and_then(|group| group_trap(cache, group, state));
     instance_trap(cache, instance, state)
@@ -162,7 +161,7 @@ fn of_instance(cache: &Board, changed: &Changed, group: Option<&str>) -> Vec<Not
 }
 
 /// Returns one shutdown trap for every instance, whatever its state, and then one for every sync group.
-fn instances_at_shutdown(cache: &Board) -> Vec<Notification> {
+fn instances_at_shutdown(cache: &StateCache) -> Vec<Notification> {
     let instances = &cache.description().instances;
     let mut seen = HashSet::new();
     let groups =
@@ -176,29 +175,29 @@ fn instances_at_shutdown(cache: &Board) -> Vec<Notification> {
 }
 
 /// Returns `vrrpInstanceStateChange`, if it is enabled.
-fn instance_trap(cache: &Board, instance: &DescribedInstance, state: i32) -> Option<Notification> {
+fn instance_trap(cache: &StateCache, instance: &InstanceDescription, state: i32) -> Option<Notification> {
     let initial_state = match instance.initial_state {
         InitialState::Backup => 1,
         InitialState::Master => 2,
     };
     cache.description().instance_traps.then(|| Notification {
-        what: of(&[2, 10, 0, 2]),
+        oid: keepalived_oid(&[2, 10, 0, 2]),
         objects: vec![
-            (of(&[2, 3, 1, 2]), Value::from(instance.name.as_str())),
-            (of(&[2, 3, 1, 4]), Value::Integer(state)),
-            (of(&[2, 3, 1, 5]), Value::Integer(initial_state)),
+            (keepalived_oid(&[2, 3, 1, 2]), Value::from(instance.name.as_str())),
+            (keepalived_oid(&[2, 3, 1, 4]), Value::Integer(state)),
+            (keepalived_oid(&[2, 3, 1, 5]), Value::Integer(initial_state)),
             router_id(cache),
         ],
     })
 }
 
 /// Returns `vrrpSyncGroupStateChange`, if it is enabled.
-fn group_trap(cache: &Board, name: &str, state: i32) -> Option<Notification> {
+fn group_trap(cache: &StateCache, name: &str, state: i32) -> Option<Notification> {
     cache.description().instance_traps.then(|| Notification {
-        what: of(&[2, 10, 0, 1]),
+        oid: keepalived_oid(&[2, 10, 0, 1]),
         objects: vec![
-            (of(&[2, 1, 1, 2]), Value::from(name)),
-            (of(&[2, 1, 1, 3]), Value::Integer(state)),
+            (keepalived_oid(&[2, 1, 1, 2]), Value::from(name)),
+            (keepalived_oid(&[2, 1, 1, 3]), Value::Integer(state)),
             router_id(cache),
         ],
     })

@@ -3,24 +3,22 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::message::Nothing;
+use super::message::Exception;
 use super::mibs::MIBS;
-use super::server_values::OfServer;
-use super::statistics::Count;
+use super::server_values::ServerVariable;
+use super::statistics::Statistic;
 use super::value::{Oid, Value};
 
 /// A reference to a value that changes at run time. Each `u32` is the index of an instance, server or tracker
 /// in the configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> Variable
-pub(crate) enum Fact {
+pub(crate) enum Variable {
     /// The state of an instance, as KEEPALIVED-MIB numbers it.
     State(u32),
     /// The effective priority of an instance.
     Priority(u32),
     /// Whether an instance's VIPs, routes and rules are installed.
-    //=> Installed
-    Holds(u32),
+    Installed(u32),
     /// The state of an instance, as the RFC MIBs number it.
     Role(u32),
     /// The address of an instance's current master: an `InetAddress` if the flag is set, else an `IpAddress`.
@@ -36,11 +34,11 @@ pub(crate) enum Fact {
     /// The most frequent protocol error in the packets that an instance received.
     LastError(u32),
     /// A statistic of one instance: a `Counter64` if the flag is set, else a `Counter32`.
-    Counted(u32, Count, bool),
+    Counted(u32, Statistic, bool),
     /// A statistic summed over all instances: a `Counter64` if the flag is set, else a `Counter32`.
-    Total(Count, bool),
+    Total(Statistic, bool),
     /// A value of a virtual server or, with a second index, of one of its real servers.
-    Server(u32, Option<u32>, OfServer),
+    Server(u32, Option<u32>, ServerVariable),
     /// The ifIndex of an interface.
     Link(String),
     /// The MAC address of an interface.
@@ -56,8 +54,7 @@ pub(crate) enum Fact {
 }
 
 /// Resolves a dynamic value. Returns `None` if the value is not known.
-//=> Resolver
-pub(super) type Facts<'f> = &'f dyn Fn(&Fact) -> Option<Value>;
+pub(super) type Resolver<'f> = &'f dyn Fn(&Variable) -> Option<Value>;
 
 /// All SNMP objects of the daemon, as tables in OID order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,19 +83,15 @@ struct Row {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Cell {
-    //=> Constant
-    Said(Value),
-    //=> Dynamic
-    Asked(Fact),
+    Constant(Value),
+    Dynamic(Variable),
 }
 
 /// A hidden column that refers to the interface whose ifIndex starts the row index.
-//=> LINK_COLUMN
-const LINK: u8 = 0;
+const LINK_COLUMN: u8 = 0;
 
 /// Adds cells to the last row of a table.
-//=> RowBuilder
-pub(super) struct Writing<'t>(&'t mut Table);
+pub(super) struct RowBuilder<'t>(&'t mut Table);
 
 impl Table {
     pub(super) fn new(entry: &[u32]) -> Self {
@@ -106,16 +99,16 @@ impl Table {
     }
 
     /// Appends a row. Its index must be greater than those of all earlier rows.
-    pub(super) fn row(&mut self, index: &[u32]) -> Writing<'_> {
+    pub(super) fn row(&mut self, index: &[u32]) -> RowBuilder<'_> {
         self.rows.push(Row { index: index.into(), cells: Vec::new() });
-        Writing(self)
+        RowBuilder(self)
     }
 
     /// Appends a row whose index is the ifIndex of `link` followed by `index`.
-    pub(super) fn row_by_link(&mut self, link: &str, index: &[u32]) -> Writing<'_> {
+    pub(super) fn row_by_link(&mut self, link: &str, index: &[u32]) -> RowBuilder<'_> {
         self.by_link = true;
         let mut row = self.row(&[&[0], index].concat());
-        row.put(LINK, &Cell::Asked(Fact::Link(link.to_owned())));
+        row.put(LINK_COLUMN, &Cell::Dynamic(Variable::Link(link.to_owned())));
         row
     }
 
@@ -127,20 +120,20 @@ impl Table {
         [&self.entry[..], &[column.into()], &row.index].concat()
     }
 
-    fn get(&self, name: &[u32], resolve: Facts<'_>) -> Result<Value, Nothing> {
+    fn get(&self, name: &[u32], resolve: Resolver<'_>) -> Result<Value, Exception> {
         let Some([column, index @ ..]) = name.strip_prefix(&self.entry[..]) else {
-            return Err(Nothing::NoSuchObject);
+            return Err(Exception::NoSuchObject);
         };
         let Some(column) = self.columns_from(*column).next().filter(|known| u32::from(*known) == *column)
         else {
-            return Err(Nothing::NoSuchObject);
+            return Err(Exception::NoSuchObject);
         };
         let position = self.rows.binary_search_by(|row| (*row.index).cmp(index));
         let found = position.ok().and_then(|position| self.rows[position].value(column, resolve));
-        found.ok_or(Nothing::NoSuchInstance)
+        found.ok_or(Exception::NoSuchInstance)
     }
 
-    fn next(&self, from: &[u32], includes: bool, resolve: Facts<'_>) -> Option<(Oid, Value)> {
+    fn next(&self, from: &[u32], includes: bool, resolve: Resolver<'_>) -> Option<(Oid, Value)> {
         let (first, index): (u32, &[u32]) = match from.strip_prefix(&self.entry[..]) {
             Some([column, index @ ..]) => (*column, index),
             Some([]) => (0, &[]),
@@ -157,10 +150,9 @@ impl Table {
     }
 
     /// Updates the ifIndex in every row index and sorts the rows again.
-    //=> update_if_indexes
-    fn settle(&mut self, resolve: Facts<'_>) {
+    fn update_if_indexes(&mut self, resolve: Resolver<'_>) {
         for row in &mut self.rows {
-            let number = match row.value(LINK, resolve) {
+            let number = match row.value(LINK_COLUMN, resolve) {
                 Some(Value::Integer(number)) => number.cast_unsigned(),
                 _ => 0,
             };
@@ -173,13 +165,13 @@ impl Table {
 }
 
 impl Row {
-    fn value(&self, column: u8, resolve: Facts<'_>) -> Option<Value> {
+    fn value(&self, column: u8, resolve: Resolver<'_>) -> Option<Value> {
         let mut rest = &self.cells[..];
         while let Ok(((found, cell), after)) = postcard::take_from_bytes::<(u8, Cell)>(rest) {
             if found == column {
                 return match cell {
-                    Cell::Said(value) => Some(value),
-                    Cell::Asked(fact) => resolve(&fact),
+                    Cell::Constant(value) => Some(value),
+                    Cell::Dynamic(fact) => resolve(&fact),
                 };
             }
             rest = after;
@@ -188,7 +180,7 @@ impl Row {
     }
 }
 
-impl Writing<'_> {
+impl RowBuilder<'_> {
     fn put(&mut self, column: u8, cell: &Cell) {
         // Encoding to memory cannot fail.
         let packed = postcard::to_stdvec(&(column, cell)).unwrap_or_default();
@@ -199,52 +191,47 @@ impl Writing<'_> {
     }
 
     /// Adds a constant cell.
-    //=> value
-    pub(super) fn is(mut self, column: u8, value: Value) -> Self {
-        self.put(column, &Cell::Said(value));
+    pub(super) fn value(mut self, column: u8, value: Value) -> Self {
+        self.put(column, &Cell::Constant(value));
         self
     }
 
     /// Adds a constant cell if there is a value.
-    //=> optional
-    pub(super) fn may_be(self, column: u8, value: Option<Value>) -> Self {
+    pub(super) fn optional(self, column: u8, value: Option<Value>) -> Self {
         match value {
-            Some(value) => self.is(column, value),
+            Some(value) => self.value(column, value),
             None => self,
         }
     }
 
     /// Adds a constant string.
     pub(super) fn text(self, column: u8, text: &str) -> Self {
-        self.is(column, text.into())
+        self.value(column, text.into())
     }
 
     /// Adds a `TruthValue`: 1 for true, 2 for false.
     pub(super) fn truth(self, column: u8, holds: bool) -> Self {
-        self.is(column, Value::truth(holds))
+        self.value(column, Value::truth(holds))
     }
 
     /// Adds a constant `INTEGER`, usually an enumeration value.
-    //=> integer
-    pub(super) fn word(self, column: u8, number: i32) -> Self {
-        self.is(column, Value::Integer(number))
+    pub(super) fn integer(self, column: u8, number: i32) -> Self {
+        self.value(column, Value::Integer(number))
     }
 
     /// Adds a `TimeStamp` of 0, which means that the event has not occurred.
     pub(super) fn never(self, column: u8) -> Self {
-        self.is(column, Value::Ticks(0))
+        self.value(column, Value::Ticks(0))
     }
 
     /// Adds a constant `Gauge32` or `Unsigned32`.
-    //=> gauge
-    pub(super) fn number(self, column: u8, number: impl TryInto<u32>) -> Self {
-        self.is(column, Value::gauge(number))
+    pub(super) fn gauge(self, column: u8, number: impl TryInto<u32>) -> Self {
+        self.value(column, Value::gauge(number))
     }
 
     /// Adds a cell whose value is resolved for each request.
-    //=> dynamic
-    pub(super) fn asked(mut self, column: u8, fact: Fact) -> Self {
-        self.put(column, &Cell::Asked(fact));
+    pub(super) fn dynamic(mut self, column: u8, fact: Variable) -> Self {
+        self.put(column, &Cell::Dynamic(fact));
         self
     }
 }
@@ -266,12 +253,12 @@ impl Objects {
     }
 
     /// Returns the value of the object with this OID.
-    pub(super) fn get(&self, name: &[u32], resolve: Facts<'_>) -> Result<Value, Nothing> {
+    pub(super) fn get(&self, name: &[u32], resolve: Resolver<'_>) -> Result<Value, Exception> {
         let tables = self.0.iter().map(|table| table.get(name, resolve));
-        let mut exception = Nothing::NoSuchObject;
+        let mut exception = Exception::NoSuchObject;
         for found in tables {
             match found {
-                Err(Nothing::NoSuchObject) => {}
+                Err(Exception::NoSuchObject) => {}
                 Err(other) => exception = other,
                 found => return found,
             }
@@ -280,14 +267,13 @@ impl Objects {
     }
 
     /// Returns the first object after `from`, or at `from` if `includes` is set.
-    pub(super) fn next(&self, from: &[u32], includes: bool, resolve: Facts<'_>) -> Option<(Oid, Value)> {
+    pub(super) fn next(&self, from: &[u32], includes: bool, resolve: Resolver<'_>) -> Option<(Oid, Value)> {
         self.0.iter().find_map(|table| table.next(from, includes, resolve))
     }
 
     /// Updates the tables that are indexed by ifIndex, after interfaces were added, removed or renumbered.
-    //=> update_if_indexes
-    pub(super) fn settle(&mut self, resolve: Facts<'_>) {
-        self.0.iter_mut().filter(|table| table.by_link).for_each(|table| table.settle(resolve));
+    pub(super) fn update_if_indexes(&mut self, resolve: Resolver<'_>) {
+        self.0.iter_mut().filter(|table| table.by_link).for_each(|table| table.update_if_indexes(resolve));
     }
 }
 

@@ -2,23 +2,22 @@
 
 use super::*;
 
-const NONE: Facts<'_> = &|_| None;
+const NONE: Resolver<'_> = &|_| None;
 
 fn objects() -> Objects {
     let mut first = Table::new(&[1, 1]);
     first.row(&[0]).text(1, "version");
     let mut last = Table::new(&[1, 1]);
-    last.row(&[0]).number(4, 7);
+    last.row(&[0]).gauge(4, 7);
     let mut between = Table::new(&[1, 1, 3, 1]);
     for index in 1..=3 {
-        between.row(&[index]).number(2, 10 * index).may_be(3, (index == 2).then_some(Value::truth(true)));
+        between.row(&[index]).gauge(2, 10 * index).optional(3, (index == 2).then_some(Value::truth(true)));
     }
     Objects::new(vec![between, last, first])
 }
 
 #[test]
-//=> a_walk_visits_every_object_once_in_oid_order
-fn a_walk_meets_every_object_once_in_the_order_of_the_names() {
+fn a_walk_visits_every_object_once_in_oid_order() {
     let objects = objects();
     let mut names: Vec<Oid> = Vec::new();
     let mut from = Vec::new();
@@ -34,8 +33,7 @@ fn a_walk_meets_every_object_once_in_the_order_of_the_names() {
 }
 
 #[test]
-//=> get_next_always_returns_a_greater_oid
-fn whatever_is_asked_for_finds_what_comes_after_it() {
+fn get_next_always_returns_a_greater_oid() {
     let objects = objects();
     let parts = [0, 1, 2, 3, 4, 5, 127, 128, 129, u32::MAX];
     let mut names = vec![vec![]];
@@ -56,21 +54,20 @@ fn whatever_is_asked_for_finds_what_comes_after_it() {
 }
 
 #[test]
-//=> rows_follow_if_index_changes
-fn rows_follow_the_numbers_of_their_interfaces() {
+fn rows_follow_if_index_changes() {
     let mut table = Table::new(&[1]);
     table.row_by_link("eth0", &[51]).text(2, "web");
     table.row_by_link("eth1", &[52]).text(2, "db");
     let mut objects = Objects::new(vec![table]);
     let numbers = |eth0, eth1| {
-        move |fact: &Fact| match fact {
-            Fact::Link(name) if name == "eth0" => Some(Value::Integer(eth0)),
-            Fact::Link(_) => Some(Value::Integer(eth1)),
+        move |fact: &Variable| match fact {
+            Variable::Link(name) if name == "eth0" => Some(Value::Integer(eth0)),
+            Variable::Link(_) => Some(Value::Integer(eth1)),
             _ => None,
         }
     };
-    objects.settle(&numbers(7, 3));
+    objects.update_if_indexes(&numbers(7, 3));
     assert_eq!(objects.next(&[1], false, NONE), Some((vec![1, 2, 3, 52], "db".into())));
-    objects.settle(&numbers(2, 3));
+    objects.update_if_indexes(&numbers(2, 3));
     assert_eq!(objects.next(&[1], false, NONE), Some((vec![1, 2, 2, 51], "web".into())));
 }

@@ -6,11 +6,11 @@ use std::time::Duration;
 use chrono::Utc;
 use vrrpd_proto::vrrp::{Reason, State};
 
-use super::objects::Fact;
-use super::server_values::of_server;
-use super::statistics::Count;
+use super::objects::Variable;
+use super::server_values::server_value;
+use super::statistics::Statistic;
 use super::value::Value;
-use crate::state::Board;
+use crate::state::StateCache;
 
 /// Converts a VRRP state to KEEPALIVED-MIB's `VrrpState`.
 pub(super) const fn state(state: State) -> i32 {
@@ -22,86 +22,92 @@ pub(super) const fn state(state: State) -> i32 {
     }
 }
 
-impl Board {
+impl StateCache {
     /// Re-sorts the rows that are indexed by ifIndex if the host's interfaces have changed.
-    //=> update_if_indexes
-    pub(super) fn settle(&mut self) {
+    pub(super) fn update_if_indexes(&mut self) {
         if self.links.read() {
             let mut objects = self.take_objects();
             if let Some(objects) = &mut objects {
-                objects.settle(&|fact| self.fact(fact));
+                objects.update_if_indexes(&|fact| self.snmp_value(fact));
             }
             self.put_objects(objects);
         }
     }
 
     /// Resolves a value that exists only in VRRP-MIB and VRRPV3-MIB, for the instance at `index`.
-    //=> rfc_value
-    fn of_rfc(&self, fact: &Fact, index: usize) -> Option<Value> {
+    fn rfc_value(&self, fact: &Variable, index: usize) -> Option<Value> {
         let status = self.status_at(index)?;
         let state = self.state_at(index)?;
         let is_master = state == State::Master;
         let own = status.source;
         Some(match fact {
-            Fact::Role(_) => Value::Integer(match state {
+            Variable::Role(_) => Value::Integer(match state {
                 State::Init | State::Fault => 1,
                 State::Backup => 2,
                 State::Master => 3,
             }),
-            Fact::Master(_, as_bytes) => {
+            Variable::Master(_, as_bytes) => {
                 let followed = status.master.map(|(address, _)| address);
                 address(if is_master { own } else { followed }, *as_bytes)
             }
-            Fact::Source(_, as_bytes) => address(own, *as_bytes),
-            Fact::Since(_) => {
-                let since = self.takes_part_since(index).map(|at| at.0.signed_duration_since(self.began()));
+            Variable::Source(_, as_bytes) => address(own, *as_bytes),
+            Variable::Since(_) => {
+                let since = self
+                    .participating_since(index)
+                    .map(|at| at.0.signed_duration_since(self.configured_at()));
                 ticks(since.and_then(|since| since.to_std().ok()))
             }
-            Fact::UpTime(_) => {
-                let since = self.takes_part_since(index).map(|at| Utc::now().signed_duration_since(at.0));
+            Variable::UpTime(_) => {
+                let since = self.participating_since(index).map(|at| Utc::now().signed_duration_since(at.0));
                 ticks(since.and_then(|since| since.to_std().ok()))
             }
-            Fact::MasterReason(_) if !is_master => Value::Integer(0),
-            Fact::MasterReason(_) => master_reason(status.reason),
-            Fact::LastError(_) => {
-                let kinds =
-                    [(1, Count::HopLimitErrors), (2, Count::VersionErrors), (3, Count::ChecksumErrors)];
+            Variable::MasterReason(_) if !is_master => Value::Integer(0),
+            Variable::MasterReason(_) => master_reason(status.reason),
+            Variable::LastError(_) => {
+                let kinds = [
+                    (1, Statistic::HopLimitErrors),
+                    (2, Statistic::VersionErrors),
+                    (3, Statistic::ChecksumErrors),
+                ];
                 let counted = kinds.map(|(code, count)| (count.of(&status.counters), code));
                 let most = counted.into_iter().filter(|(times, _)| *times > 0).max();
                 Value::Integer(most.map_or(0, |(_, code)| code))
             }
-            Fact::Counted(_, count, long) => counter(count.of(&status.counters), *long),
+            Variable::Counted(_, count, long) => counter(count.of(&status.counters), *long),
             _ => return None,
         })
     }
 
     /// Resolves a dynamic value. Returns `None` if the underlying status has not been reported yet.
-    //=> snmp_value
-    pub(super) fn fact(&self, fact: &Fact) -> Option<Value> {
+    pub(super) fn snmp_value(&self, fact: &Variable) -> Option<Value> {
         let index = |index: u32| usize::try_from(index).ok();
-        let overall = self.overall();
+        let overall = self.global();
         match fact {
-            Fact::State(one) => Some(Value::Integer(state(self.state_at(index(*one)?)?))),
-            Fact::Priority(one) => Some(Value::Integer(self.status_at(index(*one)?)?.priority.get().into())),
-            Fact::Holds(one) => Some(Value::truth(self.state_at(index(*one)?)? == State::Master)),
-            Fact::Link(name) => Some(Value::Integer(self.links.number(name))),
-            Fact::Hardware(name) => self.links.hardware(name).map(|address| Value::Octets(address.to_vec())),
-            Fact::Server(server, real, what) => {
-                let real = real.map(index);
-                of_server(&self.pools, index(*server)?, real.flatten(), *what)
+            Variable::State(one) => Some(Value::Integer(state(self.state_at(index(*one)?)?))),
+            Variable::Priority(one) => {
+                Some(Value::Integer(self.status_at(index(*one)?)?.priority.get().into()))
             }
-            Fact::Total(count, long) => {
+            Variable::Installed(one) => Some(Value::truth(self.state_at(index(*one)?)? == State::Master)),
+            Variable::Link(name) => Some(Value::Integer(self.links.if_index(name))),
+            Variable::Hardware(name) => {
+                self.links.mac_address(name).map(|address| Value::Octets(address.to_vec()))
+            }
+            Variable::Server(server, real, what) => {
+                let real = real.map(index);
+                server_value(&self.virtual_servers, index(*server)?, real.flatten(), *what)
+            }
+            Variable::Total(count, long) => {
                 Some(counter(self.instances().map(|(_, status)| count.of(&status.counters)).sum(), *long))
             }
-            Fact::Role(one)
-            | Fact::Master(one, _)
-            | Fact::Source(one, _)
-            | Fact::Since(one)
-            | Fact::UpTime(one)
-            | Fact::MasterReason(one)
-            | Fact::LastError(one)
-            | Fact::Counted(one, ..) => self.of_rfc(fact, index(*one)?),
-            Fact::Script(one) => {
+            Variable::Role(one)
+            | Variable::Master(one, _)
+            | Variable::Source(one, _)
+            | Variable::Since(one)
+            | Variable::UpTime(one)
+            | Variable::MasterReason(one)
+            | Variable::LastError(one)
+            | Variable::Counted(one, ..) => self.rfc_value(fact, index(*one)?),
+            Variable::Script(one) => {
                 let check = overall.checks.get(index(*one)?)?;
                 Some(Value::Integer(match check.passes {
                     Some(true) => 3,
@@ -110,11 +116,11 @@ impl Board {
                     None => 5,
                 }))
             }
-            Fact::File(one) => Some(Value::Integer(*overall.numbers.get(index(*one)?)?)),
-            Fact::Processes(one) => {
+            Variable::File(one) => Some(Value::Integer(*overall.numbers.get(index(*one)?)?)),
+            Variable::Processes(one) => {
                 overall.quorums.get(index(*one)?).map(|(count, _)| Value::Integer(signed(*count)))
             }
-            Fact::Quorum(one) => overall.quorums.get(index(*one)?).map(|(_, met)| Value::truth(*met)),
+            Variable::Quorum(one) => overall.quorums.get(index(*one)?).map(|(_, met)| Value::truth(*met)),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Builds the responses to AgentX requests. All objects are read-only.
 
-use super::message::{Label, Message, Nothing, Range, Request};
-use super::objects::{Facts, Objects};
+use super::message::{Exception, Message, PduIds, Range, Request};
+use super::objects::{Objects, Resolver};
 use super::value::{Oid, Value};
 
 /// Error codes from RFC 3416 and RFC 2741.
@@ -12,23 +12,21 @@ const UNSUPPORTED_CONTEXT: u16 = 262;
 const PARSE_ERROR: u16 = 266;
 
 /// A GetBulk response is cut off at this size, because the master agent forwards at most 64 KiB.
-//=> MAX_BULK_LEN
-const ENOUGH: usize = 64 * 1024;
+const MAX_BULK_LEN: usize = 64 * 1024;
 
 /// Returns the response to a request, or `None` for PDUs that get no response.
-//=> respond
-pub(super) fn answer(
-    label: Label,
+pub(super) fn respond(
+    label: PduIds,
     request: &Request,
     objects: &Objects,
-    facts: Facts<'_>,
+    facts: Resolver<'_>,
 ) -> Option<Message> {
     let answer = Message::response(label, 0, 0);
     Some(match request {
         Request::Get(ranges) => {
             ranges.iter().fold(answer, |answer, range| match objects.get(&range.start, facts) {
                 Ok(value) => answer.value(&range.start, &value),
-                Err(exception) => answer.nothing(&range.start, exception),
+                Err(exception) => answer.exception(&range.start, exception),
             })
         }
         Request::GetNext(ranges) => {
@@ -45,17 +43,16 @@ pub(super) fn answer(
 }
 
 /// Returns a `genErr` response, for when the status of the instances is unavailable.
-//=> general_error
-pub(super) fn unknown(label: Label) -> Message {
+pub(super) fn general_error(label: PduIds) -> Message {
     Message::response(label, GENERAL_ERROR, 1)
 }
 
 /// Appends the first object in `range`, or `endOfMibView`. Also returns the OID of that object.
-fn next(answer: Message, range: &Range, objects: &Objects, facts: Facts<'_>) -> (Message, Option<Oid>) {
+fn next(answer: Message, range: &Range, objects: &Objects, facts: Resolver<'_>) -> (Message, Option<Oid>) {
     let found: Option<(Oid, Value)> = objects.next(&range.start, range.includes_start, facts);
     match found.filter(|(name, _)| range.end.is_empty() || *name < range.end) {
         Some((name, value)) => (answer.value(&name, &value), Some(name)),
-        None => (answer.nothing(&range.start, Nothing::EndOfView), None),
+        None => (answer.exception(&range.start, Exception::EndOfView), None),
     }
 }
 
@@ -66,7 +63,7 @@ fn bulk(
     (once, times): (usize, usize),
     ranges: &[Range],
     objects: &Objects,
-    facts: Facts<'_>,
+    facts: Resolver<'_>,
 ) -> Message {
     let (single, repeated) = ranges.split_at(once.min(ranges.len()));
     for range in single {
@@ -84,7 +81,7 @@ fn bulk(
                 found_any = true;
             }
         }
-        if !found_any || answer.len() > ENOUGH {
+        if !found_any || answer.len() > MAX_BULK_LEN {
             break;
         }
     }

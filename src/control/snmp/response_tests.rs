@@ -1,8 +1,8 @@
 //! Tests of AgentX responses. The request bytes were captured from net-snmp 5.9.3.
 
 use super::*;
-use crate::snmp::message::{HEADER, Header};
-use crate::snmp::objects::{Fact, Table};
+use crate::snmp::message::{HEADER_LEN, Header};
+use crate::snmp::objects::{Table, Variable};
 
 const K: [u32; 9] = [1, 3, 6, 1, 4, 1, 9586, 100, 5];
 
@@ -15,8 +15,8 @@ fn bytes(hex: &str) -> Vec<u8> {
 fn read(hex: &str) -> (Header, Request) {
     let bytes = bytes(hex);
     let header = Header::read(bytes.first_chunk().unwrap()).unwrap();
-    assert_eq!(header.length, bytes.len() - HEADER);
-    let request = Request::read(&header, &bytes[HEADER..]).unwrap();
+    assert_eq!(header.length, bytes.len() - HEADER_LEN);
+    let request = Request::read(&header, &bytes[HEADER_LEN..]).unwrap();
     (header, request)
 }
 
@@ -24,28 +24,27 @@ fn objects() -> Objects {
     let mut daemon = Table::new(&[&K[..], &[1]].concat());
     daemon.row(&[0]).text(2, "n");
     let mut instances = Table::new(&[&K[..], &[2, 3, 1]].concat());
-    instances.row(&[1]).text(2, "a2").number(3, 51).asked(4, Fact::State(0));
+    instances.row(&[1]).text(2, "a2").gauge(3, 51).dynamic(4, Variable::State(0));
     Objects::new(vec![instances, daemon])
 }
 
 /// Returns the encoded response to `request`, without its header.
 fn answered(request: &Request) -> Vec<u8> {
-    let facts: Facts<'_> = &|fact| (*fact == Fact::State(0)).then_some(Value::Integer(2));
-    answer(Label::default(), request, &objects(), facts).unwrap().done().split_off(HEADER)
+    let facts: Resolver<'_> = &|fact| (*fact == Variable::State(0)).then_some(Value::Integer(2));
+    respond(PduIds::default(), request, &objects(), facts).unwrap().finish().split_off(HEADER_LEN)
 }
 
 #[test]
-//=> get_returns_the_value_of_an_oid
-fn a_value_is_told_by_its_name() {
+fn get_returns_the_value_of_an_oid() {
     let (header, request) = read(
         "0105080010000000610b0000620b00002800000000000000
          070400000100000072250000640000000500000001000000020000000000000000000000",
     );
-    assert_eq!(header.label, Label { session: 16, transaction: 0xb61, packet: 0xb62 });
+    assert_eq!(header.label, PduIds { session: 16, transaction: 0xb61, packet: 0xb62 });
     let oid = [&K[..], &[1, 2, 0]].concat();
     assert_eq!(request, Request::Get(vec![Range { start: oid.clone(), includes_start: false, end: vec![] }]));
-    let response = Message::response(Label::default(), 0, 0).value(&oid, &"n".into());
-    assert_eq!(answered(&request), response.done()[HEADER..]);
+    let response = Message::response(PduIds::default(), 0, 0).value(&oid, &"n".into());
+    assert_eq!(answered(&request), response.finish()[HEADER_LEN..]);
     // No error, then an octet string with an OID of 12 sub-identifiers. Its value is one byte, padded to
     // four.
     let expected = bytes("00000000 00000000 0004 0000 0c000000");
@@ -54,8 +53,7 @@ fn a_value_is_told_by_its_name() {
 }
 
 #[test]
-//=> get_next_stays_within_the_range
-fn what_comes_next_stays_within_the_range() {
+fn get_next_stays_within_the_range() {
     let (_, request) = read(
         "0106080010000000660b0000670b0000840000000000000006040000010000007225000064000000050000000100000002000000
          06040000010000007225000064000000050000000100000003000000
@@ -63,44 +61,42 @@ fn what_comes_next_stays_within_the_range() {
          080400000100000072250000640000000500000002000000030000000100000003000000",
     );
     let name = |rest: &[u32]| [&K[..], rest].concat();
-    let response = Message::response(Label::default(), 0, 0)
+    let response = Message::response(PduIds::default(), 0, 0)
         .value(&name(&[1, 2, 0]), &"n".into())
         .value(&name(&[2, 3, 1, 2, 1]), &"a2".into());
-    assert_eq!(answered(&request), response.done()[HEADER..]);
+    assert_eq!(answered(&request), response.finish()[HEADER_LEN..]);
     let (_, request) = read(
         "0106080010000000660b0000680b000050000000000000000904000001000000722500006400000005000000020000000300000001
          0000000200000001000000080400000100000072250000640000000500000002000000030000000100000003000000",
     );
     let response =
-        Message::response(Label::default(), 0, 0).nothing(&name(&[2, 3, 1, 2, 1]), Nothing::EndOfView);
-    assert_eq!(answered(&request), response.done()[HEADER..]);
+        Message::response(PduIds::default(), 0, 0).exception(&name(&[2, 3, 1, 2, 1]), Exception::EndOfView);
+    assert_eq!(answered(&request), response.finish()[HEADER_LEN..]);
 }
 
 #[test]
-//=> missing_objects_are_reported_and_set_is_rejected
-fn what_there_is_not_is_said_and_nothing_can_be_set() {
+fn missing_objects_are_reported_and_set_is_rejected() {
     let from = |start: &[u32]| Range { start: start.to_vec(), includes_start: false, end: vec![] };
     let get = Request::Get(vec![from(&[&K[..], &[1, 99, 0]].concat()), from(&[&K[..], &[1, 2, 1]].concat())]);
-    let response = Message::response(Label::default(), 0, 0)
-        .nothing(&[&K[..], &[1, 99, 0]].concat(), Nothing::NoSuchObject)
-        .nothing(&[&K[..], &[1, 2, 1]].concat(), Nothing::NoSuchInstance);
-    assert_eq!(answered(&get), response.done()[HEADER..]);
+    let response = Message::response(PduIds::default(), 0, 0)
+        .exception(&[&K[..], &[1, 99, 0]].concat(), Exception::NoSuchObject)
+        .exception(&[&K[..], &[1, 2, 1]].concat(), Exception::NoSuchInstance);
+    assert_eq!(answered(&get), response.finish()[HEADER_LEN..]);
     assert_eq!(answered(&Request::Test), bytes("00000000 0011 0001"));
 }
 
 #[test]
-//=> get_bulk_stops_at_the_repetition_count_or_the_end_of_the_mib
-fn a_bulk_has_as_many_of_each_as_wanted_or_as_there_are() {
+fn get_bulk_stops_at_the_repetition_count_or_the_end_of_the_mib() {
     let from = |rest: &[u32]| Range { start: [&K[..], rest].concat(), includes_start: false, end: vec![] };
     let ranges = vec![from(&[1]), from(&[2])];
     let name = |rest: &[u32]| [&K[..], rest].concat();
-    let response = Message::response(Label::default(), 0, 0)
+    let response = Message::response(PduIds::default(), 0, 0)
         .value(&name(&[1, 2, 0]), &"n".into())
         .value(&name(&[2, 3, 1, 2, 1]), &"a2".into())
         .value(&name(&[2, 3, 1, 3, 1]), &Value::Gauge(51));
     assert_eq!(
         answered(&Request::GetBulk { once: 1, times: 2, ranges: ranges.clone() }),
-        response.done()[HEADER..]
+        response.finish()[HEADER_LEN..]
     );
     let all = answered(&Request::GetBulk { once: 0, times: 65_535, ranges });
     assert!(all.len() < 1000, "the response stops at the end of the MIB: {}", all.len());

@@ -1,10 +1,10 @@
 //! KEEPALIVED-MIB's traps for virtual servers and real servers.
 
-use vrrpd_proto::balancer::{Serving, Turn};
+use vrrpd_proto::balancer::{ServerTransition, Serving};
 
-use super::trap::{Notification, of, router_id};
+use super::trap::{Notification, keepalived_oid, router_id};
 use super::value::{Oid, Value};
-use crate::state::Board;
+use crate::state::StateCache;
 
 /// `virtualServerProtocol` of a virtual server without a protocol.
 const NO_PROTOCOL: i32 = 4;
@@ -18,13 +18,13 @@ const QUORUM: u32 = 22;
 const QUORUM_STATUS: u32 = 23;
 
 /// Returns the trap for a real server or quorum that went up or down.
-//=> state_change_trap
-pub(super) fn of_turn(board: &Board, turn: &Turn) -> Option<Notification> {
+pub(super) fn state_change_trap(board: &StateCache, turn: &ServerTransition) -> Option<Notification> {
     let (server, real) = match &turn.real {
-        Some(real) => {
-            board.pools.place_of_real(&turn.server, real).map(|(server, real)| (server, Some(real)))?
-        }
-        None => (board.pools.place_of(&turn.server)?, None),
+        Some(real) => board
+            .virtual_servers
+            .index_of_real(&turn.server, real)
+            .map(|(server, real)| (server, Some(real)))?,
+        None => (board.virtual_servers.index_of(&turn.server)?, None),
     };
     let server = ServerRow::at(board, server)?;
     let status = Value::truth(turn.to != Serving::Down);
@@ -37,9 +37,11 @@ pub(super) fn of_turn(board: &Board, turn: &Turn) -> Option<Notification> {
 
 /// Returns the traps for a shutdown that removes the virtual servers: each real server in use goes down, then
 /// the quorum ends.
-pub(super) fn at_shutdown(board: &Board) -> Vec<Notification> {
+pub(super) fn at_shutdown(board: &StateCache) -> Vec<Notification> {
     let mut traps = Vec::new();
-    for (position, (status, reals)) in (0..).map_while(|position| board.pools.at(position)).enumerate() {
+    for (position, (status, reals)) in
+        (0..).map_while(|position| board.virtual_servers.at(position)).enumerate()
+    {
         let Some(server) = ServerRow::at(board, position) else { continue };
         let alive = reals.iter().enumerate().filter(|(_, real)| real.serving != Serving::Down);
         let mut up = alive.clone().count();
@@ -57,22 +59,22 @@ pub(super) fn at_shutdown(board: &Board) -> Vec<Notification> {
 
 /// One row of `virtualServerTable`.
 struct ServerRow<'b> {
-    board: &'b Board,
+    board: &'b StateCache,
     index: u32,
 }
 
 impl<'b> ServerRow<'b> {
-    fn at(board: &'b Board, position: usize) -> Option<Self> {
+    fn at(board: &'b StateCache, position: usize) -> Option<Self> {
         Some(Self { board, index: u32::try_from(position + 1).ok()? })
     }
 
     /// Builds `virtualServerQuorumStateChange`. `up` is the number of real servers that are up.
     fn quorum_trap(&self, status: Value, up: Value) -> Option<Notification> {
         let mut objects = self.identification()?;
-        objects.push((of(&[3, 3, 1, QUORUM_STATUS]), status));
+        objects.push((keepalived_oid(&[3, 3, 1, QUORUM_STATUS]), status));
         objects.extend(self.column(QUORUM));
         objects.extend(self.counts_and_router_id(up));
-        Some(Notification { what: of(&[3, 5, 0, 2]), objects })
+        Some(Notification { oid: keepalived_oid(&[3, 5, 0, 2]), objects })
     }
 
     /// Builds `realServerStateChange` for the real server at `position`.
@@ -80,13 +82,14 @@ impl<'b> ServerRow<'b> {
         // A sorry server has the first row.
         let has_sorry_server = self.value(&[3, 4, 1, 2, self.index, 1]) == Some(Value::Integer(2));
         let row = u32::try_from(position + 1).ok()? + u32::from(has_sorry_server);
-        let column =
-            |column| Some((of(&[3, 4, 1, column]), self.value(&[3, 4, 1, column, self.index, row])?));
+        let column = |column| {
+            Some((keepalived_oid(&[3, 4, 1, column]), self.value(&[3, 4, 1, column, self.index, row])?))
+        };
         let mut objects: Vec<_> = [3, 4, 5].into_iter().filter_map(column).collect();
-        objects.push((of(&[3, 4, 1, 6]), status));
+        objects.push((keepalived_oid(&[3, 4, 1, 6]), status));
         objects.extend(self.identification()?);
         objects.extend(self.counts_and_router_id(up));
-        Some(Notification { what: of(&[3, 5, 0, 1]), objects })
+        Some(Notification { oid: keepalived_oid(&[3, 5, 0, 1]), objects })
     }
 
     /// Returns the bindings that identify the virtual server: its type, its fwmark, address or group, and its
@@ -97,20 +100,21 @@ impl<'b> ServerRow<'b> {
             Value::Integer(2) => &[2, 5, 6, 7],
             _ => &[2, 3],
         };
-        let protocol = self.column(8).unwrap_or_else(|| (of(&[3, 3, 1, 8]), Value::Integer(NO_PROTOCOL)));
+        let protocol =
+            self.column(8).unwrap_or_else(|| (keepalived_oid(&[3, 3, 1, 8]), Value::Integer(NO_PROTOCOL)));
         Some(columns.iter().filter_map(|column| self.column(*column)).chain([protocol]).collect())
     }
 
     fn counts_and_router_id(&self, up: Value) -> impl Iterator<Item = (Oid, Value)> {
-        let up = (of(&[3, 3, 1, REAL_SERVERS_UP]), up);
+        let up = (keepalived_oid(&[3, 3, 1, REAL_SERVERS_UP]), up);
         [Some(up), self.column(REAL_SERVERS_TOTAL), Some(router_id(self.board))].into_iter().flatten()
     }
 
     fn column(&self, column: u32) -> Option<(Oid, Value)> {
-        Some((of(&[3, 3, 1, column]), self.value(&[3, 3, 1, column, self.index])?))
+        Some((keepalived_oid(&[3, 3, 1, column]), self.value(&[3, 3, 1, column, self.index])?))
     }
 
     fn value(&self, name: &[u32]) -> Option<Value> {
-        self.board.objects()?.get(&of(name), &|fact| self.board.fact(fact)).ok()
+        self.board.snmp_objects()?.get(&keepalived_oid(name), &|fact| self.board.snmp_value(fact)).ok()
     }
 }

@@ -4,12 +4,11 @@ use serde::{Deserialize, Serialize};
 use vrrpd_proto::balancer::{RealStatus, ServerStatus, Serving, Traffic};
 
 use super::value::Value;
-use crate::state::Pools;
+use crate::state::ServerCache;
 
 /// A dynamic value of a virtual server or real server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> ServerVariable
-pub(crate) enum OfServer {
+pub(crate) enum ServerVariable {
     /// Whether any real server is up.
     IsAlive,
     /// The number of real servers that are up.
@@ -54,38 +53,39 @@ fn is_up(real: &RealStatus) -> bool {
 }
 
 /// Resolves a value of the virtual server at `index`. Returns `None` if its status has not been reported.
-//=> server_value
-pub(super) fn of_server(
-    pools: &Pools,
+pub(super) fn server_value(
+    pools: &ServerCache,
     index: usize,
     real: Option<usize>,
-    variable: OfServer,
+    variable: ServerVariable,
 ) -> Option<Value> {
     let (server, reals) = pools.at(index)?;
     let up = || reals.iter().filter(|real| is_up(real)).count();
     let one = real.and_then(|index| reals.get(index));
     Some(match variable {
-        OfServer::IsAlive => Value::truth(up() > 0),
-        OfServer::Up => Value::gauge(up()),
-        OfServer::HasQuorum => Value::truth(server.has_quorum),
-        OfServer::RealIsUp => Value::truth(is_up(one?)),
-        OfServer::Weight => {
+        ServerVariable::IsAlive => Value::truth(up() > 0),
+        ServerVariable::Up => Value::gauge(up()),
+        ServerVariable::HasQuorum => Value::truth(server.has_quorum),
+        ServerVariable::RealIsUp => Value::truth(is_up(one?)),
+        ServerVariable::Weight => {
             let weight = one?.weight.unwrap_or(one?.configured);
             Value::Integer(i32::try_from(weight).unwrap_or(i32::MAX))
         }
-        OfServer::Failed => Value::gauge(one?.checks.iter().filter(|check| !check.is_up).count()),
-        OfServer::NotRun => Value::gauge(one?.checks.iter().filter(|check| check.last.is_none()).count()),
-        OfServer::Count(which, form) => {
+        ServerVariable::Failed => Value::gauge(one?.checks.iter().filter(|check| !check.is_up).count()),
+        ServerVariable::NotRun => {
+            Value::gauge(one?.checks.iter().filter(|check| check.last.is_none()).count())
+        }
+        ServerVariable::Count(which, form) => {
             let counts = traffic(server, real, one)?.counts;
             number(*counts.get(usize::from(which))?, form)
         }
-        OfServer::Connections(which) => {
+        ServerVariable::Connections(which) => {
             Value::Gauge(*traffic(server, real, one)?.connections.get(usize::from(which))?)
         }
-        OfServer::SorryCount(which, form) => {
+        ServerVariable::SorryCount(which, form) => {
             number(*sorry_traffic(server)?.counts.get(usize::from(which))?, form)
         }
-        OfServer::SorryConnections(which) => {
+        ServerVariable::SorryConnections(which) => {
             Value::Gauge(*sorry_traffic(server)?.connections.get(usize::from(which))?)
         }
     })

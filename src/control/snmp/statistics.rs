@@ -5,8 +5,7 @@ use vrrpd_proto::vrrp::Counters;
 
 /// A statistic in VRRP-MIB or VRRPV3-MIB.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> Statistic
-pub(crate) enum Count {
+pub(crate) enum Statistic {
     BecameMaster,
     Received,
     IntervalErrors,
@@ -22,11 +21,10 @@ pub(crate) enum Count {
     ChecksumErrors,
     VersionErrors,
     /// Packets for a VRID that is not configured. vrrpd does not count them, so the value is always 0.
-    //=> VridErrors
-    StrangeRouters,
+    VridErrors,
 }
 
-impl Count {
+impl Statistic {
     pub(super) const fn of(self, counters: &Counters) -> u64 {
         match self {
             Self::BecameMaster => counters.became_master,
@@ -43,7 +41,7 @@ impl Count {
             Self::LengthErrors => counters.length_errors,
             Self::ChecksumErrors => counters.checksum_errors,
             Self::VersionErrors => counters.version_errors,
-            Self::StrangeRouters => 0,
+            Self::VridErrors => 0,
         }
     }
 }

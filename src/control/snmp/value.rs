@@ -15,8 +15,7 @@ pub(crate) enum Value {
     /// `OCTET STRING`: text, or the bytes of an address.
     Octets(Vec<u8>),
     /// `OBJECT IDENTIFIER`.
-    //=> Oid
-    Name(Oid),
+    Oid(Oid),
     /// `IpAddress`, used only by MIBs without IPv6 support.
     Address(Ipv4Addr),
     /// `Counter32`, which wraps.

@@ -9,46 +9,42 @@ use chrono::DateTime;
 use vrrpd_model::config::MetricNames;
 use vrrpd_model::text::nearest;
 use vrrpd_model::units::{self, Family, master_down};
-use vrrpd_proto::balancer::Turn;
+use vrrpd_proto::balancer::ServerTransition;
 use vrrpd_proto::engine::{Contribution, InstanceStatus, TakeoverStatus};
-use vrrpd_proto::takeover::fence::Remark;
-use vrrpd_proto::vrrp::{self, Duty, Reason, State};
+use vrrpd_proto::takeover::fence::FenceProblem;
+use vrrpd_proto::vrrp::{self, AdminState, Reason, State};
 
-use super::description::{DescribedInstance, Description};
+use super::description::{Description, InstanceDescription};
 use super::identity::Identity;
-use super::servers::{self, Pools};
-use super::updates::{Changed, Daemon, Overall, Slice, Status};
+use super::servers::{self, ServerCache};
+use super::updates::{DaemonStatus, GlobalStatus, InstanceTransition, Status, StatusBatch};
 use crate::api::{
-    Address, BfdProblem, Change, Conflict, Explained, Fault, FenceRemark, Instance, Master, NoLease, Node,
-    PendingService, Refusal, Reload, SCHEMA, Standing, Takeover, Timestamp, VirtualServer, Weight, Why,
-    WhyServer,
+    Address, AdminStatus, ApiError, BfdProblem, Change, Conflict, ErrorBody, Explanation, FenceStatus,
+    Instance, InstanceExplanation, Master, NoLease, Node, PendingService, Reload, SCHEMA, ServerExplanation,
+    Takeover, Timestamp, VirtualServer, Weight,
 };
 use crate::snmp::{Links, Objects, Oid};
 
 /// Number of state changes kept for each instance.
-//=> MAX_CHANGES
-pub(crate) const CHANGES: usize = 32;
+pub(crate) const MAX_CHANGES: usize = 32;
 /// Limit on state changes that wait for a reload to complete: a few for each of thousands of new instances.
 const MAX_DEFERRED: usize = 16 * 1024;
 
 /// The latest known state of the node. Status replies, metrics, SNMP and D-Bus are all served from it.
 #[derive(Debug, Default)]
-//=> StateCache
-pub struct Board {
+pub struct StateCache {
     description: Description,
     /// Index into `description.instances`. The maps below are keyed by the names in `description`.
     by_identity: HashMap<Identity, usize>,
     /// State changes of instances that the VRRP process already runs, but that `description` lacks until the reload completes.
-    deferred: Vec<Changed>,
-    daemon: Daemon,
-    //=> global
-    overall: Overall,
+    deferred: Vec<InstanceTransition>,
+    daemon: DaemonStatus,
+    global: GlobalStatus,
     statuses: HashMap<Arc<str>, (InstanceStatus, Vec<Contribution>)>,
     /// Recent state changes of each instance, oldest first.
     changes: HashMap<Arc<str>, VecDeque<Change>>,
     /// Status of the virtual servers.
-    //=> virtual_servers
-    pub pools: Pools,
+    pub virtual_servers: ServerCache,
     bfd_problems: Vec<BfdProblem>,
     /// Interfaces of this host, for SNMP.
     pub(crate) links: Links,
@@ -58,11 +54,10 @@ pub struct Board {
     unix_at_zero: Duration,
 }
 
-impl Board {
+impl StateCache {
     /// Switches to another configuration and returns the instances that it removes. An instance that stays keeps its status,
     /// history and counters under its new name.
-    //=> set_description
-    pub(crate) fn describe(&mut self, description: Description) -> Vec<DescribedInstance> {
+    pub(crate) fn set_description(&mut self, description: Description) -> Vec<InstanceDescription> {
         let previous = std::mem::replace(&mut self.description, description).instances;
         let instances = &self.description.instances;
         self.by_identity = instances.iter().enumerate().map(|(index, one)| (one.identity, index)).collect();
@@ -90,22 +85,21 @@ impl Board {
             .collect();
         // The new SNMP rows have no ifIndex yet. Emptying the cache makes `update_if_indexes` assign them.
         self.links = Links::default();
-        if !self.balances() {
-            self.pools = Pools::default();
+        if !self.has_virtual_servers() {
+            self.virtual_servers = ServerCache::default();
         }
         removed
     }
 
     /// Returns the state changes that were waiting for the current description, oldest first.
-    pub(crate) fn take_deferred(&mut self) -> Vec<Changed> {
+    pub(crate) fn take_deferred(&mut self) -> Vec<InstanceTransition> {
         let mut deferred = std::mem::take(&mut self.deferred);
-        deferred.retain(|changed| self.subject_of(changed).is_some());
+        deferred.retain(|changed| self.instance_of(changed).is_some());
         deferred
     }
 
     /// Returns the instance whose state changed, with its position in the configuration.
-    //=> instance_of
-    pub(crate) fn subject_of(&self, changed: &Changed) -> Option<(usize, &DescribedInstance)> {
+    pub(crate) fn instance_of(&self, changed: &InstanceTransition) -> Option<(usize, &InstanceDescription)> {
         let instances = &self.description.instances;
         let index = match changed.identity {
             Some(identity) => *self.by_identity.get(&identity)?,
@@ -116,7 +110,7 @@ impl Board {
 
     /// Gives the instances of `slice` the names that they have in the current description, and drops those
     /// that it lacks. During a reload the VRRP process is one configuration ahead.
-    pub fn use_described_names(&self, slice: &mut Slice) {
+    pub fn use_described_names(&self, slice: &mut StatusBatch) {
         let mut identities = std::mem::take(&mut slice.identities).into_iter();
         slice.instances.retain_mut(|(name, ..)| {
             let Some(index) = identities.next().and_then(|identity| self.by_identity.get(&identity)) else {
@@ -128,28 +122,24 @@ impl Board {
     }
 
     /// Whether the configuration has virtual servers.
-    //=> has_virtual_servers
-    pub fn balances(&self) -> bool {
-        self.description.balances
+    pub fn has_virtual_servers(&self) -> bool {
+        self.description.has_virtual_servers
     }
 
     /// Whether the control process must keep running while no client is connected, as it must for SNMP and
     /// D-Bus.
-    //=> is_always_needed
-    pub fn always_answers(&self) -> bool {
-        self.description.always_answers
+    pub fn is_always_needed(&self) -> bool {
+        self.description.is_always_needed
     }
 
     /// Number of instances in the configuration.
-    //=> instance_count
-    pub fn instances_described(&self) -> usize {
+    pub fn instance_count(&self) -> usize {
         self.description.instances.len()
     }
 
     /// Returns the index and name of the instance `name`, or of each member of the sync group `name`. Returns
     /// `None` if there is no match, or so many that polling all instances is as cheap.
-    //=> find_instances
-    pub(crate) fn places(&self, name: &str) -> Option<Vec<(usize, String)>> {
+    pub(crate) fn find_instances(&self, name: &str) -> Option<Vec<(usize, String)>> {
         const MAX_MATCHES: usize = 16;
         let all = self.description.instances.iter().enumerate();
         let matching = all.filter(|(_, one)| one.name == name || one.group.as_deref() == Some(name));
@@ -159,15 +149,13 @@ impl Board {
     }
 
     /// Stores the status reported by the supervisor.
-    //=> set_daemon_status
-    pub fn note_daemon(&mut self, daemon: Daemon) {
+    pub fn set_daemon_status(&mut self, daemon: DaemonStatus) {
         self.daemon = daemon;
     }
 
     /// Stores the part of the VRRP process's status that belongs to no instance.
-    //=> set_global_status
-    pub fn note_overall(&mut self, overall: Overall) {
-        self.overall = overall;
+    pub fn set_global_status(&mut self, overall: GlobalStatus) {
+        self.global = overall;
     }
 
     /// Replaces the problems of all BFD sessions.
@@ -181,8 +169,7 @@ impl Board {
     }
 
     /// Stores the status of the given instances.
-    //=> set_statuses
-    pub fn note(&mut self, statuses: Vec<Status>) {
+    pub fn set_statuses(&mut self, statuses: Vec<Status>) {
         for (name, status, contributions) in statuses {
             self.statuses.insert(name, (status, contributions));
         }
@@ -190,52 +177,49 @@ impl Board {
 
     /// Records a state change and returns it for display. Returns `None` if the state is the same as before, or if the change
     /// is deferred until a reload completes.
-    //=> record_change
-    pub fn change(&mut self, changed: &Changed) -> Option<Change> {
-        let Some((_, subject)) = self.subject_of(changed) else {
+    pub fn record_change(&mut self, changed: &InstanceTransition) -> Option<Change> {
+        let Some((_, subject)) = self.instance_of(changed) else {
             if self.deferred.len() < MAX_DEFERRED {
                 self.deferred.push(changed.clone());
             }
             return None;
         };
         let name: Arc<str> = subject.name.as_str().into();
-        let to = word(changed.state).to_owned();
-        let at = self.time(changed.at);
+        let to = state_name(changed.state).to_owned();
+        let at = self.timestamp(changed.at);
         let before = self.changes.entry(name.clone()).or_default();
         let from = before.back().map(|last| last.to.clone());
         if from.as_ref() == Some(&to) {
             // A restarted VRRP process reports the state in which it resumes.
             return None;
         }
-        self.count(changed, 1);
+        self.count_changes(changed, 1);
         let change = Change {
             at,
             name: name.to_string(),
             real_server: None,
             from,
             to,
-            reason: changed.reason.word().to_owned(),
+            reason: changed.reason.code().to_owned(),
             detail: changed.reason.to_string(),
         };
         let before = self.changes.entry(name).or_default();
         before.push_back(change.clone());
-        if before.len() > CHANGES {
+        if before.len() > MAX_CHANGES {
             before.pop_front();
         }
         Some(change)
     }
 
     /// Converts a state change of a real server or quorum to its API form.
-    //=> server_change
-    pub fn turned(&self, turn: &Turn) -> Change {
-        servers::change(turn, |at| self.time(at))
+    pub fn server_change(&self, turn: &ServerTransition) -> Change {
+        servers::change(turn, |at| self.timestamp(at))
     }
 
     /// Adds `times` to the counter for this instance, state and reason, without storing the change itself.
-    //=> count_changes
-    pub fn count(&mut self, changed: &Changed, times: u64) {
-        let Some((_, subject)) = self.subject_of(changed) else { return };
-        let key = (subject.name.as_str().into(), word(changed.state), changed.reason.word());
+    pub fn count_changes(&mut self, changed: &InstanceTransition, times: u64) {
+        let Some((_, subject)) = self.instance_of(changed) else { return };
+        let key = (subject.name.as_str().into(), state_name(changed.state), changed.reason.code());
         *self.transitions.entry(key).or_default() += times;
     }
 
@@ -243,27 +227,27 @@ impl Board {
     ///
     /// # Errors
     /// Nothing is called `name`.
-    pub fn node(&self, name: Option<&str>) -> Result<Node, Refusal> {
-        let wanted = |one: &&DescribedInstance| {
+    pub fn node(&self, name: Option<&str>) -> Result<Node, ErrorBody> {
+        let wanted = |one: &&InstanceDescription| {
             name.is_none_or(|name| one.name == name || one.group.as_deref() == Some(name))
         };
         let instances: Vec<Instance> =
             self.description.instances.iter().filter(wanted).filter_map(|one| self.instance(one)).collect();
-        let virtual_servers = self.pools.shown(name, |at| self.time(at));
+        let virtual_servers = self.virtual_servers.to_api(name, |at| self.timestamp(at));
         if let Some(name) = name
             && instances.is_empty()
             && virtual_servers.is_empty()
         {
-            return Err(self.unknown(name));
+            return Err(self.unknown_name(name));
         }
         Ok(Node {
             schema: SCHEMA,
             node: self.description.node.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            reload: self.daemon.reload.map(|(at, applied)| Reload { at: self.time(at), applied }),
+            reload: self.daemon.reload.map(|(at, applied)| Reload { at: self.timestamp(at), applied }),
             instances,
             virtual_servers,
-            balancing_fault: self.pools.fault().filter(|_| name.is_none()),
+            balancing_fault: self.virtual_servers.error().filter(|_| name.is_none()),
         })
     }
 
@@ -271,32 +255,30 @@ impl Board {
     ///
     /// # Errors
     /// No instance or virtual server is called `name`.
-    //=> explain
-    pub fn explained(&self, name: &str) -> Result<Explained, Refusal> {
+    pub fn explain(&self, name: &str) -> Result<Explanation, ErrorBody> {
         let server = || {
-            let why = self.pools.why(name, |at| self.time(at))?;
+            let why = self.virtual_servers.explain(name, |at| self.timestamp(at))?;
             let bfd_problems = self.bfd_problems(|session| is_checked_by(&why.virtual_server, session));
-            Some(WhyServer { bfd_problems, ..why })
+            Some(ServerExplanation { bfd_problems, ..why })
         };
-        self.why(name)
-            .map(Explained::Instance)
-            .or_else(|refusal| server().map(Explained::Server).ok_or(refusal))
+        self.explain_instance(name)
+            .map(Explanation::Instance)
+            .or_else(|refusal| server().map(Explanation::Server).ok_or(refusal))
     }
 
     /// Returns the status and recent state changes of an instance.
     ///
     /// # Errors
     /// No instance is called `name`.
-    //=> explain_instance
-    pub fn why(&self, name: &str) -> Result<Why, Refusal> {
+    pub fn explain_instance(&self, name: &str) -> Result<InstanceExplanation, ErrorBody> {
         let described = self.description.instances.iter().find(|one| one.name == name);
         let instance = described.and_then(|one| self.instance(one)).ok_or_else(|| {
             let members = self.description.instances.iter().filter(|one| one.group.as_deref() == Some(name));
             let members: Vec<&str> = members.map(|one| one.name.as_str()).collect();
             match &members[..] {
-                [] => self.unknown(name),
-                [first, ..] => Refusal {
-                    error: Fault {
+                [] => self.unknown_name(name),
+                [first, ..] => ErrorBody {
+                    error: ApiError {
                         code: "sync_group".to_owned(),
                         message: format!("{name} is a sync group; its instances are {}", members.join(", ")),
                         did_you_mean: Some((*first).to_owned()),
@@ -307,26 +289,25 @@ impl Board {
         let changes = self.changes.get(name).into_iter().flatten().rev().cloned().collect();
         let tracked = described.map_or(&[][..], |one| &one.bfd_sessions);
         let bfd_problems = self.bfd_problems(|session| tracked.iter().any(|name| name == session));
-        Ok(Why { schema: SCHEMA, instance, changes, bfd_problems })
+        Ok(InstanceExplanation { schema: SCHEMA, instance, changes, bfd_problems })
     }
 
     fn bfd_problems(&self, is_tracked: impl Fn(&str) -> bool) -> Vec<BfdProblem<Timestamp>> {
         let tracked = self.bfd_problems.iter().filter(|problem| is_tracked(&problem.session));
-        tracked.map(|problem| problem.shown_at(self.time(problem.at))).collect()
+        tracked.map(|problem| problem.with_timestamp(self.timestamp(problem.at))).collect()
     }
 
-    //=> unknown_name
-    fn unknown(&self, name: &str) -> Refusal {
+    fn unknown_name(&self, name: &str) -> ErrorBody {
         let instances = self.description.instances.iter();
         let names = instances.flat_map(|one| [Some(one.name.as_str()), one.group.as_deref()]).flatten();
-        let names = names.chain(self.pools.names());
+        let names = names.chain(self.virtual_servers.names());
         let suggestion = nearest(name, names).map(ToOwned::to_owned);
         let message = format!("no instance, sync group or virtual server \"{name}\"");
-        Refusal { error: Fault { code: "unknown_name".to_owned(), message, did_you_mean: suggestion } }
+        ErrorBody { error: ApiError { code: "unknown_name".to_owned(), message, did_you_mean: suggestion } }
     }
 
     /// Builds the API form of an instance. Returns `None` until the VRRP process has reported its status.
-    fn instance(&self, described: &DescribedInstance) -> Option<Instance> {
+    fn instance(&self, described: &InstanceDescription) -> Option<Instance> {
         let (status, contributions) = self.statuses.get(described.name.as_str())?;
         let is_master = status.state == State::Master;
         let master = if is_master {
@@ -341,7 +322,7 @@ impl Board {
         };
         let master_down_interval =
             master_down(status.priority, status.master_interval, described.down_timer_adverts);
-        let maintenance = Standing::of(status, Duty::Maintenance);
+        let maintenance = AdminStatus::of(status, AdminState::Maintenance);
         let abstains = status.takeover.as_ref().is_some_and(|takeover| takeover.abstains);
         let may_take_over = status.state == State::Backup && maintenance.is_none() && !abstains;
         let address = |(address, interface): &(String, Option<String>)| Address {
@@ -353,7 +334,7 @@ impl Board {
         let weight = |one: &Contribution| Weight { tracked: one.tracked.clone(), weight: one.weight };
         Some(Instance {
             name: described.name.clone(),
-            state: word(status.state).to_owned(),
+            state: state_name(status.state).to_owned(),
             since,
             reason: reason.to_owned(),
             interface: described.interface.clone(),
@@ -373,15 +354,15 @@ impl Board {
             addresses: described.addresses.iter().map(address).collect(),
             faults: status.faults.iter().map(ToString::to_string).collect(),
             weights: contributions.iter().map(weight).collect(),
-            hold: Standing::of(status, Duty::Hold),
+            hold: AdminStatus::of(status, AdminState::Hold),
             maintenance,
             conflicts: status.conflicts.iter().map(|(since, what)| self.conflict(*since, *what)).collect(),
             waits_for: status.pending.as_ref().map(|pending| {
                 Box::new(PendingService {
                     service: pending.service.clone(),
                     task: pending.task.to_string(),
-                    since: self.time(pending.since),
-                    until: self.time(pending.until),
+                    since: self.timestamp(pending.since),
+                    until: self.timestamp(pending.until),
                 })
             }),
             takeover: status.takeover.as_ref().map(|takeover| Box::new(self.takeover(takeover))),
@@ -394,44 +375,44 @@ impl Board {
                 .store_fault
                 .as_ref()
                 .map(|(since, why)| self.no_lease(status, *since, why.clone())),
-            waits_for_fence: status.waits_for_fence.as_ref().map(|remark| self.of_fence(remark)),
-            fence_fault: status.fence_fault.as_ref().map(|remark| self.of_fence(remark)),
+            waits_for_fence: status.waits_for_fence.as_ref().map(|remark| self.fence_problem(remark)),
+            fence_fault: status.fence_fault.as_ref().map(|remark| self.fence_problem(remark)),
             has_hooks: status.has_hooks,
         })
     }
 
     /// Converts a takeover's status to its API form, with wall-clock times.
     pub(crate) fn takeover(&self, status: &TakeoverStatus) -> Takeover {
-        Takeover::of(status, |at| self.time(at))
+        Takeover::of(status, |at| self.timestamp(at))
     }
 
     fn no_lease(&self, status: &InstanceStatus, since: units::Instant, detail: String) -> Box<NoLease> {
         let no_master = status.lacks.is_some() && status.state != State::Master && !status.is_preempting;
-        Box::new(NoLease { detail, since: self.time(since), no_master })
+        Box::new(NoLease { detail, since: self.timestamp(since), no_master })
     }
 
-    //=> fence_problem
-    fn of_fence(&self, Remark { since, node, detail }: &Remark) -> Box<FenceRemark> {
+    fn fence_problem(&self, FenceProblem { since, node, detail }: &FenceProblem) -> Box<FenceStatus> {
         let (node, detail) = (node.clone(), detail.clone());
-        Box::new(FenceRemark { node, detail, since: self.time(*since) })
+        Box::new(FenceStatus { node, detail, since: self.timestamp(*since) })
     }
 
     fn conflict(&self, since: units::Instant, what: vrrp::Conflict) -> Conflict {
-        let (kind, detail) = (what.word().to_owned(), what.to_string());
-        Conflict { kind, with: what.with(), since: self.time(since), detail }
+        let (kind, detail) = (what.code().to_owned(), what.to_string());
+        Conflict { kind, with: what.peer(), since: self.timestamp(since), detail }
     }
 
     /// Returns when and why an instance entered its state. The history takes precedence, because a restarted
     /// VRRP process only knows its own start time.
     pub(crate) fn entered(&self, name: &str, status: &InstanceStatus) -> (Timestamp, &str) {
-        let is_the_same = |last: &&Change| status.reason == Reason::Start && last.to == word(status.state);
+        let is_the_same =
+            |last: &&Change| status.reason == Reason::Start && last.to == state_name(status.state);
         let before = self.last_change(name).filter(is_the_same);
-        before.map_or((self.time(status.since), status.reason.word()), |last| (last.at, &last.reason))
+        before.map_or((self.timestamp(status.since), status.reason.code()), |last| (last.at, &last.reason))
     }
 
     /// Iterates over the instances in configuration order, skipping those whose status has not been reported
     /// yet.
-    pub(crate) fn instances(&self) -> impl Iterator<Item = (&DescribedInstance, &InstanceStatus)> {
+    pub(crate) fn instances(&self) -> impl Iterator<Item = (&InstanceDescription, &InstanceStatus)> {
         let instances = self.description.instances.iter();
         instances.filter_map(|one| Some((one, &self.statuses.get(one.name.as_str())?.0)))
     }
@@ -443,14 +424,12 @@ impl Board {
     }
 
     /// Whether SNMP is enabled.
-    //=> has_snmp
-    pub fn has_objects(&self) -> bool {
+    pub fn has_snmp(&self) -> bool {
         self.description.objects.is_some()
     }
 
     /// Returns the SNMP tables, or `None` if SNMP is disabled.
-    //=> snmp_objects
-    pub(crate) fn objects(&self) -> Option<&Objects> {
+    pub(crate) fn snmp_objects(&self) -> Option<&Objects> {
         self.description.objects.as_ref()
     }
 
@@ -467,34 +446,32 @@ impl Board {
     /// Returns the VRRP state of the instance at this index. Unlike the polled status, the state is always
     /// current.
     pub(crate) fn state_at(&self, index: usize) -> Option<State> {
-        self.told_state(&self.description.instances.get(index)?.name)
+        self.reported_state(&self.description.instances.get(index)?.name)
     }
 
     /// Returns since when an instance has been BACKUP or MASTER without interruption, or `None` if it is
     /// neither.
-    //=> participating_since
-    pub(crate) fn takes_part_since(&self, index: usize) -> Option<Timestamp> {
-        let takes_part = |state: &str| state == word(State::Backup) || state == word(State::Master);
+    pub(crate) fn participating_since(&self, index: usize) -> Option<Timestamp> {
+        let takes_part =
+            |state: &str| state == state_name(State::Backup) || state == state_name(State::Master);
         let name = &self.description.instances.get(index)?.name;
         let changes = self.changes.get(name.as_str())?.iter().rev();
         changes.take_while(|change| takes_part(&change.to)).last().map(|change| change.at)
     }
 
     /// Returns when the daemon loaded the current configuration.
-    //=> configured_at
-    pub(crate) fn began(&self) -> DateTime<chrono::Utc> {
-        self.time(self.daemon.configured).0
+    pub(crate) fn configured_at(&self) -> DateTime<chrono::Utc> {
+        self.timestamp(self.daemon.configured).0
     }
 
     /// Returns the OID subtrees to register with the SNMP master agent.
     pub(crate) fn subtrees(&self) -> Vec<Oid> {
-        self.objects().map(Objects::subtrees).unwrap_or_default()
+        self.snmp_objects().map(Objects::subtrees).unwrap_or_default()
     }
 
     /// Whether SNMP traps are enabled.
-    //=> has_traps
-    pub(crate) fn notifies(&self) -> bool {
-        self.description.notifies
+    pub(crate) fn has_traps(&self) -> bool {
+        self.description.traps
     }
 
     /// Returns the time that has passed since `at`.
@@ -504,9 +481,8 @@ impl Board {
     }
 
     /// Returns the status of all virtual servers, and the error if that status is unavailable.
-    //=> virtual_server_statuses
-    pub(crate) fn virtual_servers(&self) -> (Vec<VirtualServer>, Option<String>) {
-        (self.pools.shown(None, |at| self.time(at)), self.pools.fault())
+    pub(crate) fn virtual_server_statuses(&self) -> (Vec<VirtualServer>, Option<String>) {
+        (self.virtual_servers.to_api(None, |at| self.timestamp(at)), self.virtual_servers.error())
     }
 
     /// Returns the name of the node.
@@ -521,12 +497,11 @@ impl Board {
 
     /// Returns the last reported state of an instance, or INIT if none has been reported.
     pub(crate) fn state(&self, name: &str) -> State {
-        self.told_state(name).unwrap_or(State::Init)
+        self.reported_state(name).unwrap_or(State::Init)
     }
 
     /// Prefers the last state change, which arrives before the polled status that reflects it.
-    //=> reported_state
-    fn told_state(&self, name: &str) -> Option<State> {
+    fn reported_state(&self, name: &str) -> Option<State> {
         let last = self.last_change(name).and_then(|last| state(&last.to));
         last.or_else(|| Some(self.statuses.get(name)?.0.state))
     }
@@ -546,13 +521,12 @@ impl Board {
         &self.description.metric_names
     }
 
-    pub(crate) fn daemon(&self) -> &Daemon {
+    pub(crate) fn daemon(&self) -> &DaemonStatus {
         &self.daemon
     }
 
-    //=> global
-    pub(crate) fn overall(&self) -> &Overall {
-        &self.overall
+    pub(crate) fn global(&self) -> &GlobalStatus {
+        &self.global
     }
 
     /// Iterates over the state change counters as (instance name, new state, reason, count).
@@ -565,8 +539,7 @@ impl Board {
         self.unix_at_zero + at.since(units::Instant::ZERO)
     }
 
-    //=> timestamp
-    fn time(&self, at: units::Instant) -> Timestamp {
+    fn timestamp(&self, at: units::Instant) -> Timestamp {
         let unix = self.unix(at);
         let seconds = i64::try_from(unix.as_secs()).unwrap_or(i64::MAX);
         Timestamp(DateTime::from_timestamp(seconds, unix.subsec_nanos()).unwrap_or_default())
@@ -574,8 +547,7 @@ impl Board {
 }
 
 /// Returns the name of a VRRP state in JSON and in metric labels.
-//=> state_name
-pub(crate) fn word(state: State) -> &'static str {
+pub(crate) fn state_name(state: State) -> &'static str {
     match state {
         State::Init => "init",
         State::Backup => "backup",
@@ -586,7 +558,9 @@ pub(crate) fn word(state: State) -> &'static str {
 
 /// Parses the JSON name of a VRRP state.
 pub(crate) fn state(text: &str) -> Option<State> {
-    [State::Init, State::Backup, State::Master, State::Fault].into_iter().find(|state| word(*state) == text)
+    [State::Init, State::Backup, State::Master, State::Fault]
+        .into_iter()
+        .find(|state| state_name(*state) == text)
 }
 
 /// Whether a real server of `server` has a `BFD_CHECK` for `session`.

@@ -11,14 +11,13 @@ fn at(seconds: u64) -> Instant {
 }
 
 /// Returns a cache for this configuration, without any instance status.
-//=> cache
-fn board(text: &str) -> Board {
+fn cache(text: &str) -> StateCache {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("k.conf");
     std::fs::write(&file, text).unwrap();
     let request = Request::offline(&file);
-    let mut board = Board::default();
-    board.describe(Description::of(&read(&request).for_start().unwrap(), "node1"));
+    let mut board = StateCache::default();
+    board.set_description(Description::of(&read(&request).for_start().unwrap(), "node1"));
     board
 }
 
@@ -27,43 +26,42 @@ const TWO: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\npr
                    vrrp_instance db {\ninterface eth0\nvirtual_router_id 52\nvirtual_ipaddress {\n10.0.0.101\n}\n}\n\
                    vrrp_sync_group both {\ngroup {\nweb\ndb\n}\n}\n";
 
-fn changed(name: &str, seconds: u64, state: State, reason: Reason) -> Changed {
-    Changed { name: name.into(), identity: None, at: at(seconds), state, reason }
+fn changed(name: &str, seconds: u64, state: State, reason: Reason) -> InstanceTransition {
+    InstanceTransition { name: name.into(), identity: None, at: at(seconds), state, reason }
 }
 
 #[test]
-//=> recent_changes_are_kept_and_a_repeated_state_is_ignored
-fn the_last_changes_are_kept_and_a_successor_repeats_none() {
-    let mut board = board(TWO);
-    assert!(board.change(&changed("web", 1, State::Backup, Reason::Start)).is_some());
-    assert!(board.change(&changed("web", 2, State::Backup, Reason::Start)).is_none());
+fn recent_changes_are_kept_and_a_repeated_state_is_ignored() {
+    let mut board = cache(TWO);
+    assert!(board.record_change(&changed("web", 1, State::Backup, Reason::Start)).is_some());
+    assert!(board.record_change(&changed("web", 2, State::Backup, Reason::Start)).is_none());
     for turn in 0..50 {
         let state = if turn % 2 == 0 { State::Master } else { State::Backup };
-        let change = board.change(&changed("web", 3 + turn, state, Reason::Group)).unwrap();
+        let change = board.record_change(&changed("web", 3 + turn, state, Reason::Group)).unwrap();
         assert!(change.from.is_some_and(|from| from != change.to));
     }
-    assert_eq!(board.changes["web"].len(), CHANGES);
-    board.describe(Description::default());
+    assert_eq!(board.changes["web"].len(), MAX_CHANGES);
+    board.set_description(Description::default());
     assert!(board.changes.is_empty(), "the changes of removed instances are dropped");
 }
 
 #[test]
 fn changes_reported_during_a_reload_reach_the_right_instance() {
     let text = TWO.replace("instance web", "instance old").replace("instance db", "instance web");
-    let next = board(&text.replace("instance old", "instance db").replace("id 52", "id 53")).description;
+    let next = cache(&text.replace("instance old", "instance db").replace("id 52", "id 53")).description;
     let reported = |place: usize, state| {
         let one = &next.instances[place];
-        Changed { identity: Some(one.identity), ..changed(&one.name, 9, state, Reason::Start) }
+        InstanceTransition { identity: Some(one.identity), ..changed(&one.name, 9, state, Reason::Start) }
     };
     // VRID 51 is renamed from web to db, VRID 52 (db) is removed, and the new VRID 53 takes the name web.
-    let mut board = board(TWO);
-    board.change(&changed("web", 1, State::Backup, Reason::Start));
-    board.change(&changed("db", 1, State::Fault, Reason::Fault));
-    assert_eq!(board.change(&reported(0, State::Master)).unwrap().name, "web");
-    assert_eq!(board.change(&reported(1, State::Backup)), None);
+    let mut board = cache(TWO);
+    board.record_change(&changed("web", 1, State::Backup, Reason::Start));
+    board.record_change(&changed("db", 1, State::Fault, Reason::Fault));
+    assert_eq!(board.record_change(&reported(0, State::Master)).unwrap().name, "web");
+    assert_eq!(board.record_change(&reported(1, State::Backup)), None);
     assert_eq!([board.state("web"), board.state("db")], [State::Master, State::Fault]);
 
-    let removed = board.describe(next.clone());
+    let removed = board.set_description(next.clone());
     assert_eq!(removed.iter().map(|one| one.vrid).collect::<Vec<_>>(), [52]);
     assert_eq!(board.take_deferred(), [reported(1, State::Backup)]);
     assert_eq!([board.state("web"), board.state("db")], [State::Init, State::Master]);
@@ -73,28 +71,25 @@ fn changes_reported_during_a_reload_reach_the_right_instance() {
 }
 
 #[test]
-//=> an_unknown_name_gets_a_suggestion
-fn a_name_that_is_nobody_s_gets_the_one_that_may_be_meant() {
-    let board = board(TWO);
+fn an_unknown_name_gets_a_suggestion() {
+    let board = cache(TWO);
     for (name, suggestion) in [("wbe", Some("web")), ("boht", Some("both")), ("quite another", None)] {
         let refusal = board.node(Some(name)).unwrap_err();
         assert_eq!(refusal.error.did_you_mean.as_deref(), suggestion, "{name}");
-        assert!(board.why(name).is_err());
+        assert!(board.explain_instance(name).is_err());
     }
 }
 
 #[test]
-//=> the_cache_holds_no_password
-fn nothing_that_is_shown_is_secret() {
-    let board = board(TWO);
+fn the_cache_holds_no_password() {
+    let board = cache(TWO);
     assert!(!format!("{board:?}").contains("secret"));
 }
 
 #[test]
-//=> a_worker_restart_keeps_the_time_and_reason_of_the_last_change
-fn the_successor_of_a_worker_does_not_hide_since_when_and_why() {
-    let mut board = board(TWO);
-    board.change(&changed("web", 5, State::Master, Reason::Group));
+fn a_worker_restart_keeps_the_time_and_reason_of_the_last_change() {
+    let mut board = cache(TWO);
+    board.record_change(&changed("web", 5, State::Master, Reason::Group));
     let status = |reason| InstanceStatus {
         state: State::Master,
         reason,
@@ -121,8 +116,8 @@ fn the_successor_of_a_worker_does_not_hide_since_when_and_why() {
         has_hooks: false,
     };
     for (reason, since, why) in [(Reason::Start, 5, "group"), (Reason::Fault, 90, "fault")] {
-        board.note(vec![("web".into(), status(reason), Vec::new())]);
+        board.set_statuses(vec![("web".into(), status(reason), Vec::new())]);
         let node = board.node(Some("web")).unwrap();
-        assert_eq!((node.instances[0].since, &*node.instances[0].reason), (board.time(at(since)), why));
+        assert_eq!((node.instances[0].since, &*node.instances[0].reason), (board.timestamp(at(since)), why));
     }
 }

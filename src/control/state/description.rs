@@ -20,30 +20,26 @@ pub struct Description {
     pub node: String,
     /// The metric naming schemes to export unless a request selects others.
     pub(crate) metric_names: Vec<MetricNames>,
-    pub(crate) instances: Vec<DescribedInstance>,
+    pub(crate) instances: Vec<InstanceDescription>,
     /// Whether the configuration has virtual servers.
-    //=> has_virtual_servers
-    pub(crate) balances: bool,
+    pub(crate) has_virtual_servers: bool,
     /// Real servers are removed one by one at shutdown, which `lvs_flush_on_stop` prevents.
     pub(crate) removes_real_servers_at_stop: bool,
     /// The SNMP tables, or `None` if SNMP is disabled.
     pub(crate) objects: Option<Objects>,
     /// Whether SNMP traps are enabled.
-    //=> traps
-    pub(crate) notifies: bool,
+    pub(crate) traps: bool,
     /// KEEPALIVED-MIB's traps for instances and sync groups are enabled.
     pub(crate) instance_traps: bool,
     /// Whether the control process must keep running without clients, because it sends events on its own.
-    //=> is_always_needed
-    pub(crate) always_answers: bool,
+    pub(crate) is_always_needed: bool,
     /// The D-Bus settings, or `None` if D-Bus is disabled.
-    pub(crate) message_bus: Option<OnBus>,
+    pub(crate) message_bus: Option<BusSettings>,
 }
 
 /// The name and object paths of the daemon on D-Bus.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> BusSettings
-pub(crate) struct OnBus {
+pub(crate) struct BusSettings {
     /// The well-known bus name to own.
     pub(crate) name: String,
     /// The common prefix of all object paths.
@@ -54,8 +50,7 @@ pub(crate) struct OnBus {
 
 /// The non-secret settings of one VRRP instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> InstanceDescription
-pub(crate) struct DescribedInstance {
+pub(crate) struct InstanceDescription {
     pub(crate) identity: Identity,
     pub(crate) name: String,
     pub(crate) interface: Option<String>,
@@ -72,16 +67,14 @@ pub(crate) struct DescribedInstance {
     pub(crate) addresses: Vec<(String, Option<String>)>,
     /// Number of leading `addresses` that come from `virtual_ipaddress`. The rest are from
     /// `virtual_ipaddress_excluded`.
-    //=> advertised_addresses
-    pub(crate) plain_addresses: usize,
+    pub(crate) advertised_addresses: usize,
     pub(crate) version: u8,
     /// `garp_master_delay`, in seconds.
     pub(crate) garp_delay: u64,
     /// Name and parent of each macvlan or ipvlan interface that the daemon creates for the instance. If
     /// adverts use one, it is the first.
     pub(crate) own_interfaces: Vec<(String, String)>,
-    //=> advertises_on_own_interface
-    pub(crate) speaks_on_own: bool,
+    pub(crate) advertises_on_own_interface: bool,
     /// The BFD sessions that the instance or its sync group tracks.
     pub(crate) bfd_sessions: Vec<String>,
 }
@@ -90,7 +83,7 @@ impl Description {
     /// Sets whether the node has virtual servers, for a description made from a model that does not contain them.
     #[must_use]
     pub fn with_balancing(self, balances: bool) -> Self {
-        Self { balances, ..self }
+        Self { has_virtual_servers: balances, ..self }
     }
 
     /// Extracts the description from `model`. `node` is the host name.
@@ -102,13 +95,13 @@ impl Description {
             }
         }
         let identified = model.instances.iter().zip(Identity::of_all(&model.instances));
-        let instances = identified.map(|(instance, identity)| DescribedInstance {
+        let instances = identified.map(|(instance, identity)| InstanceDescription {
             group: groups.get(instance.name.as_str()).map(|name| (*name).clone()),
-            ..DescribedInstance::of(instance, identity)
+            ..InstanceDescription::of(instance, identity)
         });
         let node = model.global.router_id.as_deref().unwrap_or(node);
         let bus = &model.global.message_bus;
-        let on_bus = || OnBus {
+        let on_bus = || BusSettings {
             name: bus.service_name.clone(),
             root: dbus::root(&model.global.place),
             no_interface: bus.no_interface.clone(),
@@ -117,18 +110,18 @@ impl Description {
             node: node.to_owned(),
             metric_names: model.global.metrics.names.clone(),
             instances: instances.collect(),
-            balances: !model.virtual_servers.is_empty(),
+            has_virtual_servers: !model.virtual_servers.is_empty(),
             removes_real_servers_at_stop: model.global.balancing.at_stop == TableAtStop::Emptied,
             objects: snmp::objects(model, node),
-            notifies: model.global.snmp.traps,
+            traps: model.global.snmp.traps,
             instance_traps: model.global.snmp.traps && model.global.snmp.vrrp,
-            always_answers: model.global.always_answers(),
+            is_always_needed: model.global.always_answers(),
             message_bus: bus.enabled.then(on_bus),
         }
     }
 }
 
-impl DescribedInstance {
+impl InstanceDescription {
     fn of(instance: &VrrpInstance, identity: Identity) -> Self {
         let address = |address| {
             let device = instance.device_of(address).map(ToString::to_string);
@@ -148,11 +141,11 @@ impl DescribedInstance {
             reports_deleted: instance.notify.reports_deleted,
             down_timer_adverts: instance.down_timer_adverts,
             addresses: instance.all_addresses().map(address).collect(),
-            plain_addresses: instance.addresses.len(),
+            advertised_addresses: instance.addresses.len(),
             version: instance.version().number(),
             garp_delay: instance.announce.delay.as_secs(),
             own_interfaces: instance.own_interfaces().map(own).collect(),
-            speaks_on_own: instance.own_interface.is_some(),
+            advertises_on_own_interface: instance.own_interface.is_some(),
             bfd_sessions: instance.track_bfds.iter().map(|tracked| tracked.name.clone()).collect(),
         }
     }
@@ -165,9 +158,9 @@ impl DescribedInstance {
     }
 
     /// Returns the interface on which the instance sends adverts.
-    //=> advert_interface
-    pub(crate) fn speaks_on(&self) -> &str {
-        let own = self.own_interfaces.first().filter(|_| self.speaks_on_own).map(|(name, _)| name);
+    pub(crate) fn advert_interface(&self) -> &str {
+        let own =
+            self.own_interfaces.first().filter(|_| self.advertises_on_own_interface).map(|(name, _)| name);
         own.or(self.interface.as_ref()).map_or("", String::as_str)
     }
 }

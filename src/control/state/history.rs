@@ -7,16 +7,14 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::VrrpInstance;
 
-use super::cache::CHANGES;
+use super::cache::MAX_CHANGES;
 use super::identity::Identity;
-use super::updates::Changed;
+use super::updates::InstanceTransition;
 
 /// Size limit in bytes, enough for some ten thousand changes. The oldest changes are dropped beyond it.
-//=> MAX_BYTES
-const MOST: usize = 256 * 1024;
+const MAX_BYTES: usize = 256 * 1024;
 /// Below this size in bytes, the history is not worth compacting.
-//=> MIN_COMPACT_BYTES
-const LEAST: usize = 64 * 1024;
+const MIN_COMPACT_BYTES: usize = 64 * 1024;
 
 /// Recent state changes of all instances, encoded with postcard, which takes a third of their size in memory.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -25,85 +23,86 @@ pub struct History {
     packed: Vec<u8>,
     /// For each instance, state and reason: one dropped change and the number of dropped changes. This keeps
     /// the transition counters monotonic.
-    //=> dropped
-    forgotten: Vec<u8>,
+    dropped: Vec<u8>,
     /// Length of `packed` that triggers the next compaction.
     full: usize,
 }
 
 impl Default for History {
     fn default() -> Self {
-        Self { packed: Vec::new(), forgotten: Vec::new(), full: LEAST }
+        Self { packed: Vec::new(), dropped: Vec::new(), full: MIN_COMPACT_BYTES }
     }
 }
 
 impl History {
     /// Appends state changes. Returns whether that triggered a compaction, which briefly allocates a lot of
     /// memory.
-    pub fn add(&mut self, changes: &[Changed]) -> bool {
+    pub fn add(&mut self, changes: &[InstanceTransition]) -> bool {
         changes.iter().for_each(|change| pack(change, &mut self.packed));
         let is_full = self.packed.len() > self.full;
         if is_full {
             self.compact();
-            self.full = (2 * self.packed.len()).clamp(LEAST, MOST);
+            self.full = (2 * self.packed.len()).clamp(MIN_COMPACT_BYTES, MAX_BYTES);
         }
         is_full
     }
 
     /// Iterates over the stored changes, oldest first.
-    pub fn changes(&self) -> impl Iterator<Item = Changed> {
+    pub fn changes(&self) -> impl Iterator<Item = InstanceTransition> {
         unpack(&self.packed).map(|(change, _)| change)
     }
 
     /// Iterates over the dropped changes: one for each instance, state and reason, with their number.
-    //=> dropped
-    pub fn forgotten(&self) -> impl Iterator<Item = (Changed, u64)> {
-        unpack(&self.forgotten).map(|(counted, _)| counted)
+    pub fn dropped(&self) -> impl Iterator<Item = (InstanceTransition, u64)> {
+        unpack(&self.dropped).map(|(counted, _)| counted)
     }
 
     /// Switches to another configuration: drops the changes of removed instances, and gives the others their new names.
-    //=> apply_reload
-    pub fn follow(&mut self, instances: &[Arc<VrrpInstance>]) {
+    pub fn apply_reload(&mut self, instances: &[Arc<VrrpInstance>]) {
         let names = instances.iter().map(|instance| instance.name.as_str());
         let names: HashMap<Identity, &str> = Identity::of_all(instances).into_iter().zip(names).collect();
         let identities: HashMap<&str, Identity> =
             names.iter().map(|(identity, name)| (*name, *identity)).collect();
-        let update = |change: Changed| {
+        let update = |change: InstanceTransition| {
             let identity = change.identity.or_else(|| identities.get(&*change.name).copied())?;
-            Some(Changed { name: (*names.get(&identity)?).into(), identity: Some(identity), ..change })
+            Some(InstanceTransition {
+                name: (*names.get(&identity)?).into(),
+                identity: Some(identity),
+                ..change
+            })
         };
         let (mut packed, mut forgotten) = (Vec::new(), Vec::new());
         for change in self.changes().filter_map(update) {
             pack(&change, &mut packed);
         }
-        for counted in self.forgotten().filter_map(|(change, count)| Some((update(change)?, count))) {
+        for counted in self.dropped().filter_map(|(change, count)| Some((update(change)?, count))) {
             pack(&counted, &mut forgotten);
         }
         self.packed = packed;
-        self.forgotten = forgotten;
+        self.dropped = forgotten;
         self.compact();
     }
 
     /// Keeps the latest changes of each instance, up to half of the size limit in total, and only counts the
     /// others.
     fn compact(&mut self) {
-        let entries: Vec<(Changed, &[u8])> = unpack(&self.packed).collect();
+        let entries: Vec<(InstanceTransition, &[u8])> = unpack(&self.packed).collect();
         let mut states = HashMap::new();
         // A restarted VRRP process reports the state in which it resumes, which is not a change.
-        let is_new = |(change, _): &&(Changed, _)| {
+        let is_new = |(change, _): &&(InstanceTransition, _)| {
             states.insert((change.identity, change.name.clone()), change.state) != Some(change.state)
         };
         let changes: Vec<_> = entries.iter().filter(is_new).collect();
-        let mut counts: HashMap<_, (Changed, u64)> = HashMap::new();
-        let mut count = |change: &Changed, more| {
-            let key = (change.identity, change.name.clone(), change.state, change.reason.word());
+        let mut counts: HashMap<_, (InstanceTransition, u64)> = HashMap::new();
+        let mut count = |change: &InstanceTransition, more| {
+            let key = (change.identity, change.name.clone(), change.state, change.reason.code());
             counts.entry(key).or_insert_with(|| (change.clone(), 0)).1 += more;
         };
-        self.forgotten().for_each(|(change, more)| count(&change, more));
-        let (mut per_instance, mut bytes_left, mut kept) = (HashMap::new(), MOST / 2, Vec::new());
+        self.dropped().for_each(|(change, more)| count(&change, more));
+        let (mut per_instance, mut bytes_left, mut kept) = (HashMap::new(), MAX_BYTES / 2, Vec::new());
         for (change, bytes) in changes.into_iter().rev() {
             let seen = per_instance.entry(&change.name).or_insert(0);
-            if *seen < CHANGES && bytes.len() <= bytes_left {
+            if *seen < MAX_CHANGES && bytes.len() <= bytes_left {
                 *seen += 1;
                 bytes_left -= bytes.len();
                 kept.push(*bytes);
@@ -116,7 +115,7 @@ impl History {
         counts.values().for_each(|counted| pack(counted, &mut forgotten));
         forgotten.shrink_to_fit();
         self.packed = packed;
-        self.forgotten = forgotten;
+        self.dropped = forgotten;
     }
 }
 
@@ -144,9 +143,9 @@ mod tests {
 
     use super::*;
 
-    fn change(name: &str, at: u64) -> Changed {
+    fn change(name: &str, at: u64) -> InstanceTransition {
         let state = if at.is_multiple_of(2) { State::Backup } else { State::Master };
-        Changed {
+        InstanceTransition {
             name: name.into(),
             identity: None,
             at: Instant::from_nanos(at),
@@ -166,44 +165,42 @@ mod tests {
     }
 
     #[test]
-    //=> a_flapping_instance_does_not_evict_the_changes_of_others
-    fn one_that_changes_all_the_time_takes_nothing_away_from_others() {
+    fn a_flapping_instance_does_not_evict_the_changes_of_others() {
         let mut history = History::default();
         history.add(&[change("quiet", 1)]);
         (0..100_000).for_each(|at| _ = history.add(&[change("busy", at)]));
         assert_eq!(times(&history, "quiet"), [1]);
         let busy = times(&history, "busy");
-        assert!(busy.len() >= CHANGES && busy.last() == Some(&99_999), "{busy:?}");
+        assert!(busy.len() >= MAX_CHANGES && busy.last() == Some(&99_999), "{busy:?}");
         assert!(busy.is_sorted());
-        let forgotten: u64 = history.forgotten().map(|(_, count)| count).sum();
+        let forgotten: u64 = history.dropped().map(|(_, count)| count).sum();
         assert_eq!(forgotten + busy.len() as u64, 100_000);
-        assert_eq!(history.forgotten().count(), 2, "one for each state");
-        assert!(history.packed.len() < 2 * LEAST);
+        assert_eq!(history.dropped().count(), 2, "one for each state");
+        assert!(history.packed.len() < 2 * MIN_COMPACT_BYTES);
     }
 
     #[test]
     fn changes_follow_their_instance_when_names_are_swapped_or_reused() {
         let mut history = History::default();
         history.add(&[change("a", 1), change("b", 2), change("c", 3)]);
-        history.follow(&[instance("a", 1), instance("b", 2), instance("c", 3)]);
-        history.follow(&[instance("b", 1), instance("a", 2), instance("c", 4)]);
+        history.apply_reload(&[instance("a", 1), instance("b", 2), instance("c", 3)]);
+        history.apply_reload(&[instance("b", 1), instance("a", 2), instance("c", 4)]);
         assert_eq!(["a", "b", "c"].map(|name| times(&history, name)), [vec![2], vec![1], vec![]]);
     }
 
     #[test]
-    //=> the_size_stays_bounded_with_many_instances
-    fn however_many_there_are_they_have_their_room() {
+    fn the_size_stays_bounded_with_many_instances() {
         let mut history = History::default();
         for at in 0..50 {
-            let all: Vec<Changed> =
+            let all: Vec<InstanceTransition> =
                 (0..10_000).map(|index| change(&format!("instance {index}"), at)).collect();
             history.add(&all);
-            assert!(history.packed.capacity() <= 4 * MOST, "{}", history.packed.capacity());
+            assert!(history.packed.capacity() <= 4 * MAX_BYTES, "{}", history.packed.capacity());
         }
         assert_eq!(times(&history, "instance 9999").last(), Some(&49));
-        history.follow(&[instance("instance 9999", 1)]);
+        history.apply_reload(&[instance("instance 9999", 1)]);
         assert_eq!(
-            history.forgotten().map(|(_, count)| count).sum::<u64>() + history.changes().count() as u64,
+            history.dropped().map(|(_, count)| count).sum::<u64>() + history.changes().count() as u64,
             50
         );
     }

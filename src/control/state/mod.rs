@@ -7,12 +7,12 @@ mod identity;
 mod servers;
 mod updates;
 
-pub(crate) use cache::Board;
-pub(crate) use cache::word;
+pub(crate) use cache::StateCache;
+pub(crate) use cache::state_name;
 pub use description::Description;
-pub(crate) use description::{DescribedInstance, OnBus};
+pub(crate) use description::{BusSettings, InstanceDescription};
 pub use history::History;
 pub use identity::Identity;
-pub(crate) use servers::Pools;
-pub use servers::is_called;
-pub use updates::{AdvertDelays, Changed, CheckStatus, Daemon, Overall, Slice};
+pub(crate) use servers::ServerCache;
+pub use servers::matches_server_name;
+pub use updates::{AdvertDelays, CheckStatus, DaemonStatus, GlobalStatus, InstanceTransition, StatusBatch};

@@ -1,7 +1,7 @@
 //! Tests of how virtual servers are cached, formatted and graded.
 
 use chrono::{DateTime, TimeDelta, Utc};
-use vrrpd_proto::balancer::{Cause, Finding, Serving};
+use vrrpd_proto::balancer::{Cause, LastResult, Serving};
 
 use super::*;
 use crate::api::Node;
@@ -15,8 +15,8 @@ fn time(at: Instant) -> Timestamp {
     Timestamp(DateTime::from_timestamp_nanos(i64::try_from(at.as_nanos()).unwrap()))
 }
 
-fn real(name: &str, is_up: bool, words: &str) -> Piece {
-    let last = Finding { at: Some(at(1000)), passed: Some(is_up), words: words.to_owned() };
+fn real(name: &str, is_up: bool, words: &str) -> StatusItem {
+    let last = LastResult { at: Some(at(1000)), passed: Some(is_up), reason: words.to_owned() };
     let check = CheckStatus {
         keyword: "TCP_CHECK".to_owned(),
         target: name.to_owned(),
@@ -24,7 +24,7 @@ fn real(name: &str, is_up: bool, words: &str) -> Piece {
         is_unproven: false,
         last: Some(last),
     };
-    Piece::Real(RealStatus {
+    StatusItem::Real(RealStatus {
         name: name.to_owned(),
         serving: if is_up { Serving::Up } else { Serving::Down },
         since: at(900),
@@ -40,8 +40,8 @@ fn real(name: &str, is_up: bool, words: &str) -> Piece {
     })
 }
 
-fn server(name: &str, has_quorum: bool) -> Piece {
-    Piece::Server(ServerStatus {
+fn server(name: &str, has_quorum: bool) -> StatusItem {
+    StatusItem::Server(ServerStatus {
         name: name.to_owned(),
         scheduler: "rr".to_owned(),
         forwarding: Forwarding::Nat,
@@ -51,7 +51,7 @@ fn server(name: &str, has_quorum: bool) -> Piece {
         quorum: 1,
         hysteresis: 0,
         traffic: None,
-        rests: false,
+        is_suspended: false,
         sorry: Some(("10.0.0.9:80".to_owned(), !has_quorum)),
         sorry_traffic: None,
         is_missing: false,
@@ -59,21 +59,21 @@ fn server(name: &str, has_quorum: bool) -> Piece {
     })
 }
 
-fn pools(pieces: Vec<Piece>) -> Pools {
-    let mut pools = Pools::default();
-    assert_eq!(pools.note(Part { is_first: true, pieces, ..Part::default() }), None);
+fn pools(pieces: Vec<StatusItem>) -> ServerCache {
+    let mut pools = ServerCache::default();
+    assert_eq!(pools.add_part(StatusPage { is_first: true, items: pieces, ..StatusPage::default() }), None);
     pools
 }
 
-fn node(pools: &Pools, name: Option<&str>) -> Node {
+fn node(pools: &ServerCache, name: Option<&str>) -> Node {
     Node {
         schema: SCHEMA,
         node: "node1".to_owned(),
         version: "0".to_owned(),
         reload: None,
         instances: Vec::new(),
-        virtual_servers: pools.shown(name, time),
-        balancing_fault: pools.fault(),
+        virtual_servers: pools.to_api(name, time),
+        balancing_fault: pools.error(),
     }
 }
 
@@ -84,8 +84,7 @@ fn now() -> DateTime<Utc> {
 const NAMES: [&str; 4] = ["10.0.0.100:80/tcp", "[fd00::1]:80/udp", "fwmark:3", "group:web"];
 
 #[test]
-//=> the_table_shows_real_servers_and_check_results
-fn a_table_says_who_gets_traffic_and_what_each_check_found() {
+fn the_table_shows_real_servers_and_check_results() {
     let pools = pools(vec![
         server("10.0.0.100:80/tcp", true),
         real("10.0.0.5:80", true, ""),
@@ -104,8 +103,7 @@ fn a_table_says_who_gets_traffic_and_what_each_check_found() {
 }
 
 #[test]
-//=> names_match_in_any_notation
-fn a_name_may_be_written_as_people_write_it() {
+fn names_match_in_any_notation() {
     let pools = pools(NAMES.iter().map(|name| server(name, true)).collect());
     for (query, found) in [
         ("10.0.0.100:80/tcp", Some(0)),
@@ -117,15 +115,14 @@ fn a_name_may_be_written_as_people_write_it() {
         ("group:web", Some(3)),
         ("web", None),
     ] {
-        let shown = pools.shown(Some(query), time);
+        let shown = pools.to_api(Some(query), time);
         let names: Vec<&str> = shown.iter().map(|server| &*server.name).collect();
         assert_eq!(names, found.map(|place: usize| NAMES[place]).into_iter().collect::<Vec<_>>(), "{query}");
     }
 }
 
 #[test]
-//=> the_check_line_lists_lost_quorum_first_and_stays_short
-fn a_monitoring_system_hears_of_quorums_first_and_not_of_thousands() {
+fn the_check_line_lists_lost_quorum_first_and_stays_short() {
     let check = |pieces| text::check(&node(&pools(pieces), None), &[]);
     let fine = check(vec![server("fwmark:3", true), real("10.0.0.5:80", true, "")]);
     assert_eq!(
@@ -144,10 +141,9 @@ fn a_monitoring_system_hears_of_quorums_first_and_not_of_thousands() {
 }
 
 #[test]
-//=> why_explains_the_state_of_a_virtual_server
-fn a_virtual_server_says_how_it_came_to_be_so() {
+fn why_explains_the_state_of_a_virtual_server() {
     let turn = |real: Option<&str>, cause, detail: &str| {
-        Piece::Turn(Turn {
+        StatusItem::Transition(ServerTransition {
             at: at(900),
             server: "fwmark:3".to_owned(),
             real: real.map(ToOwned::to_owned),
@@ -163,11 +159,12 @@ fn a_virtual_server_says_how_it_came_to_be_so() {
         turn(Some("10.0.0.7:80"), Cause::Check, "TCP_CHECK 10.0.0.7:80: connection refused"),
         turn(None, Cause::Quorum, "weight 0 is up, quorum 1"),
     ]);
-    let why = pools.why("fwmark:3", time).unwrap();
-    let shown = text::explained(&crate::api::Explained::Server(why), now());
+    let why = pools.explain("fwmark:3", time).unwrap();
+    let shown = text::explained(&crate::api::Explanation::Server(why), now());
     // Mask the times, which depend on the local time zone.
-    let shown =
-        [500, 900].iter().fold(shown, |shown, second| shown.replace(&text::clock(&time(at(*second)).0), "X"));
+    let shown = [500, 900]
+        .iter()
+        .fold(shown, |shown, second| shown.replace(&text::local_time(&time(at(*second)).0), "X"));
     insta::assert_snapshot!(shown, @r"
     fwmark:3 is DOWN since X: real servers with weight 0 are up, its quorum is 1.
     The sorry server 10.0.0.9:80 gets all of its traffic.
@@ -178,46 +175,49 @@ fn a_virtual_server_says_how_it_came_to_be_so() {
 }
 
 #[test]
-//=> an_interrupted_poll_is_not_mixed_with_the_next
-fn a_look_that_broke_off_is_not_mixed_with_the_next() {
-    let mut pools = Pools::default();
-    let next = Some(Place::default());
-    let part = |is_first, pieces, next| Part { is_first, pieces, next, ..Part::default() };
-    pools.note(part(true, vec![server("fwmark:1", true)], next));
-    assert!(pools.shown(None, time).is_empty(), "there is more to come");
-    pools.note(part(true, vec![server("fwmark:2", true)], next));
-    pools.note(part(false, vec![real("10.0.0.7:80", true, "")], None));
-    let [only] = &pools.shown(None, time)[..] else { panic!("one virtual server") };
+fn an_interrupted_poll_is_not_mixed_with_the_next() {
+    let mut pools = ServerCache::default();
+    let next = Some(StatusCursor::default());
+    let part = |is_first, pieces, next| StatusPage { is_first, items: pieces, next, ..StatusPage::default() };
+    pools.add_part(part(true, vec![server("fwmark:1", true)], next));
+    assert!(pools.to_api(None, time).is_empty(), "there is more to come");
+    pools.add_part(part(true, vec![server("fwmark:2", true)], next));
+    pools.add_part(part(false, vec![real("10.0.0.7:80", true, "")], None));
+    let [only] = &pools.to_api(None, time)[..] else { panic!("one virtual server") };
     assert_eq!((&*only.name, only.real_servers.len()), ("fwmark:2", 1));
-    pools.lose("no response");
-    assert_eq!(pools.fault().as_deref(), Some("no response"));
+    pools.set_error("no response");
+    assert_eq!(pools.error().as_deref(), Some("no response"));
 }
 
 #[test]
 fn entries_that_the_kernel_lacks_are_warnings() {
-    let (Piece::Server(up), Piece::Real(passing)) = (server("fwmark:3", true), real("10.0.0.5:80", true, ""))
+    let (StatusItem::Server(up), StatusItem::Real(passing)) =
+        (server("fwmark:3", true), real("10.0.0.5:80", true, ""))
     else {
         unreachable!()
     };
     let rejected =
         ServerStatus { is_missing: true, ipvs_error: Some("no scheduler".to_owned()), ..up.clone() };
-    let without_service = node(&pools(vec![Piece::Server(rejected)]), None);
+    let without_service = node(&pools(vec![StatusItem::Server(rejected)]), None);
     let check = virtual_servers::check(&without_service);
-    assert_eq!((check.worst, check.troubles), (1, vec!["fwmark:3: no scheduler".to_owned()]));
+    assert_eq!((check.worst, check.problems), (1, vec!["fwmark:3: no scheduler".to_owned()]));
     assert_eq!(without_service.virtual_servers[0].state, "down");
 
     let missing = RealStatus { is_missing: true, weight: None, ..passing };
-    let check = virtual_servers::check(&node(&pools(vec![Piece::Server(up), Piece::Real(missing)]), None));
-    assert_eq!((check.worst, check.troubles), (1, vec!["10.0.0.5:80 of fwmark:3 is missing".to_owned()]));
+    let check =
+        virtual_servers::check(&node(&pools(vec![StatusItem::Server(up), StatusItem::Real(missing)]), None));
+    assert_eq!((check.worst, check.problems), (1, vec!["10.0.0.5:80 of fwmark:3 is missing".to_owned()]));
 }
 
 #[test]
 fn why_shows_the_bfd_problems_of_sessions_that_a_real_server_checks() {
-    let Piece::Real(mut checked) = real("10.0.0.1:80", false, "the session is down") else { unreachable!() };
+    let StatusItem::Real(mut checked) = real("10.0.0.1:80", false, "the session is down") else {
+        unreachable!()
+    };
     checked.checks[0].keyword = "BFD_CHECK".to_owned();
     checked.checks[0].target = "backend".to_owned();
-    let mut board = crate::state::Board::default();
-    board.pools = pools(vec![server("fwmark:3", false), Piece::Real(checked)]);
+    let mut board = crate::state::StateCache::default();
+    board.virtual_servers = pools(vec![server("fwmark:3", false), StatusItem::Real(checked)]);
     let problem = |session: &str| crate::BfdProblem {
         session: session.to_owned(),
         reason: "ttl".to_owned(),
@@ -225,7 +225,7 @@ fn why_shows_the_bfd_problems_of_sessions_that_a_real_server_checks() {
         at: at(1000),
     };
     board.set_bfd_problems(vec![problem("uplink"), problem("backend")]);
-    let why = board.explained("fwmark:3").unwrap();
+    let why = board.explain("fwmark:3").unwrap();
     let text = text::explained(&why, now());
     assert!(text.contains("BFD session backend at ") && !text.contains("uplink"), "{text}");
     let expected = serde_json::json!([

@@ -15,8 +15,7 @@ pub(crate) type Status = (Arc<str>, InstanceStatus, Vec<Contribution>);
 
 /// A state change of one instance, as reported by the VRRP process.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-//=> InstanceTransition
-pub struct Changed {
+pub struct InstanceTransition {
     pub name: Arc<str>,
     /// `None` in the history inherited from a version without identities; the name identifies the instance then.
     #[serde(default)]
@@ -31,8 +30,7 @@ pub struct Changed {
 
 /// The status that the supervisor reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> DaemonStatus
-pub struct Daemon {
+pub struct DaemonStatus {
     /// Number of times the VRRP process has been started.
     pub workers: u64,
     /// When the current configuration was loaded.
@@ -41,7 +39,7 @@ pub struct Daemon {
     pub reload: Option<(Instant, bool)>,
 }
 
-impl Default for Daemon {
+impl Default for DaemonStatus {
     fn default() -> Self {
         Self { workers: 1, configured: Instant::ZERO, reload: None }
     }
@@ -49,8 +47,7 @@ impl Default for Daemon {
 
 /// The status of some consecutive instances, as reported by the VRRP process.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-//=> StatusBatch
-pub struct Slice {
+pub struct StatusBatch {
     /// Index of the first instance in the configuration.
     pub first: usize,
     /// The status of each instance.
@@ -58,19 +55,17 @@ pub struct Slice {
     /// The identity of each of `instances`.
     pub identities: Vec<Identity>,
     /// The status that belongs to no instance. Only the last batch of a poll has it.
-    pub overall: Option<Overall>,
+    pub overall: Option<GlobalStatus>,
 }
 
-impl Slice {
+impl StatusBatch {
     /// Limit on the instances in one batch. Batches are small, so that building one cannot delay adverts.
-    //=> MAX_INSTANCES
-    pub const MOST: usize = 64;
+    pub const MAX_INSTANCES: usize = 64;
 }
 
 /// The part of the VRRP process's status that belongs to no instance.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-//=> GlobalStatus
-pub struct Overall {
+pub struct GlobalStatus {
     /// The status of each `vrrp_script`, in configuration order.
     pub checks: Vec<CheckStatus>,
     /// The histogram of how late adverts were sent.
@@ -129,8 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> a_delay_is_counted_in_the_first_bucket_that_fits
-    fn a_delay_counts_where_it_kept_the_limit() {
+    fn a_delay_is_counted_in_the_first_bucket_that_fits() {
         let mut delays = AdvertDelays::default();
         [0, 500, 501, 2_000, 900_000, 1_000_001]
             .into_iter()

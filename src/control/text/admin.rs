@@ -2,17 +2,17 @@
 
 use chrono::{Local, Utc};
 
-use super::format::plain;
-use crate::api::{Instance, Standing, Timestamp};
+use super::format::escape;
+use crate::api::{AdminStatus, Instance, Timestamp};
 
 /// Formats the state, such as "`what` since 12:00, by alice, until 13:00".
-pub(crate) fn describe(state: &Standing, what: &str) -> String {
-    let mut text = format!("{what} since {}, by {}", clock(&state.since), plain(&state.by));
+pub(crate) fn describe(state: &AdminStatus, what: &str) -> String {
+    let mut text = format!("{what} since {}, by {}", clock(&state.since), escape(&state.by));
     if let Some(until) = &state.until {
         text.push_str(&format!(", until {}", clock(until)));
     }
     if !state.reason.is_empty() {
-        text.push_str(&format!(": {}", plain(&state.reason)));
+        text.push_str(&format!(": {}", escape(&state.reason)));
     }
     text
 }
@@ -27,7 +27,7 @@ pub(crate) fn remarks(instance: &Instance) -> Vec<String> {
 /// Describes the maintenance and switchover hold of an instance in sentences, with the commands that end
 /// them.
 pub(crate) fn sentences(instance: &Instance) -> String {
-    let name = plain(&instance.name);
+    let name = escape(&instance.name);
     let mut text = String::new();
     if let Some(one) = &instance.maintenance {
         let what = describe(one, "It is in maintenance");

@@ -23,14 +23,14 @@ pub(crate) fn columns<const N: usize>(rows: &[[String; N]]) -> String {
 /// Formats a state change as one line.
 pub fn change(change: &Change) -> String {
     let Change { at, name, real_server, from, to, reason, detail } = change;
-    let real = real_server.as_ref().map_or(String::new(), |real| format!("  {}", plain(real)));
+    let real = real_server.as_ref().map_or(String::new(), |real| format!("  {}", escape(real)));
     let from = from.as_ref().map_or(String::new(), |from| format!("{} -> ", from.to_ascii_uppercase()));
     let line = format!(
         "{}  {}{real}  {from}{}  {reason}  {}",
-        clock(&at.0),
-        plain(name),
+        local_time(&at.0),
+        escape(name),
         to.to_ascii_uppercase(),
-        plain(detail)
+        escape(detail)
     );
     line.trim_end().to_owned()
 }
@@ -39,15 +39,15 @@ pub fn change(change: &Change) -> String {
 pub(crate) fn bfd_problems(problems: &[BfdProblem<Timestamp>]) -> String {
     let mut text = String::new();
     for BfdProblem { session, detail, at, .. } in problems {
-        let _ = writeln!(text, "BFD session {} at {}: {}.", plain(session), clock(&at.0), plain(detail));
+        let _ =
+            writeln!(text, "BFD session {} at {}: {}.", escape(session), local_time(&at.0), escape(detail));
     }
     text
 }
 
 /// Escapes control characters, so that untrusted text cannot move the cursor or change the terminal's
 /// colours.
-//=> escape
-pub fn plain(text: &str) -> String {
+pub fn escape(text: &str) -> String {
     let shown = |character: char| {
         if character.is_control() { character.escape_default().to_string() } else { character.to_string() }
     };
@@ -55,14 +55,12 @@ pub fn plain(text: &str) -> String {
 }
 
 /// Formats a time in the local time zone, to the millisecond.
-//=> local_time
-pub(crate) fn clock(at: &DateTime<Utc>) -> String {
+pub(crate) fn local_time(at: &DateTime<Utc>) -> String {
     at.with_timezone(&Local).format("%Y-%m-%d %H:%M:%S%.3f").to_string()
 }
 
 /// Formats a duration as `3d 04:12` or `00:00:41`.
-//=> duration
-pub(crate) fn span(time: TimeDelta) -> String {
+pub(crate) fn duration(time: TimeDelta) -> String {
     let seconds = time.num_seconds().max(0);
     let (days, hours, minutes) = (seconds / 86_400, seconds / 3600 % 24, seconds / 60 % 60);
     if days > 0 {

@@ -5,9 +5,11 @@ use std::fmt::Write;
 use chrono::{DateTime, Utc};
 use vrrpd_proto::engine::Tracked;
 
-use super::format::{self, bfd_problems, clock, columns, plain, span};
+use super::format::{self, bfd_problems, columns, duration, escape, local_time};
 use super::{admin, services, virtual_servers};
-use crate::api::{Conflict, Explained, FenceRemark, Instance, NoLease, Node, PendingService, Why};
+use crate::api::{
+    Conflict, Explanation, FenceStatus, Instance, InstanceExplanation, NoLease, Node, PendingService,
+};
 
 /// Formats the output of `vrrpd status`: the tables of instances, services and virtual servers.
 pub fn table(node: &Node, now: DateTime<Utc>) -> String {
@@ -30,7 +32,7 @@ fn row(instance: &Instance, now: DateTime<Utc>) -> [String; 9] {
     let master = match &instance.master {
         None => "-".to_owned(),
         Some(master) if master.is_self => "this node".to_owned(),
-        Some(master) => format!("{} ({})", address_of(instance), master.priority),
+        Some(master) => format!("{} ({})", master_address(instance), master.priority),
     };
     let address = match &instance.addresses[..] {
         [] => "-".to_owned(),
@@ -38,20 +40,19 @@ fn row(instance: &Instance, now: DateTime<Utc>) -> [String; 9] {
         [first, more @ ..] => format!("{} +{}", first.address, more.len()),
     };
     [
-        plain(&instance.name),
+        escape(&instance.name),
         instance.state.to_ascii_uppercase(),
-        span(now - instance.since.0),
+        duration(now - instance.since.0),
         priority(instance),
         master,
         address,
-        instance.interface.as_deref().map_or("-".to_owned(), plain),
+        instance.interface.as_deref().map_or("-".to_owned(), escape),
         instance.vrid.to_string(),
         remark(instance),
     ]
 }
 
-//=> master_address
-pub(crate) fn address_of(instance: &Instance) -> String {
+pub(crate) fn master_address(instance: &Instance) -> String {
     let address = instance.master.as_ref().and_then(|master| master.address);
     address.map_or("another node".to_owned(), |address| address.to_string())
 }
@@ -70,14 +71,14 @@ pub(crate) fn priority(instance: &Instance) -> String {
 pub(crate) fn remark(instance: &Instance) -> String {
     let lowered = instance.weights.iter().filter(|weight| weight.weight < 0);
     let lowered = lowered.map(|weight| format!("{}: {}", tracked(&weight.tracked), weight.weight));
-    let faults = instance.faults.iter().map(|fault| plain(fault));
-    let conflicts = instance.conflicts.iter().map(|conflict| plain(&conflict.detail));
+    let faults = instance.faults.iter().map(|fault| escape(fault));
+    let conflicts = instance.conflicts.iter().map(|conflict| escape(&conflict.detail));
     let service = instance.waits_for.as_ref();
-    let service = service.map(|one| format!("waits for {} to {}", plain(&one.service), plain(&one.task)));
+    let service = service.map(|one| format!("waits for {} to {}", escape(&one.service), escape(&one.task)));
     let lease = instance.lacks_lease.as_ref();
     let phrase = if instance.state == "master" { "serves without" } else { "waits for" };
-    let lease = lease.map(|one| format!("{phrase} its lease: {}", plain(&one.detail)));
-    let store = unheard(instance).map(|one| format!("{STORE}: {}", plain(&one.detail)));
+    let lease = lease.map(|one| format!("{phrase} its lease: {}", escape(&one.detail)));
+    let store = standby_etcd_error(instance).map(|one| format!("{STORE}: {}", escape(&one.detail)));
     let fences = instance.waits_for_fence.iter().map(|one| format!("waits for {}", fence(one)));
     let fences = fences.chain(instance.fence_fault.iter().map(|one| format!("fence {}", fence(one))));
     let lasting = admin::remarks(instance).into_iter().chain(fences).chain(service).chain(lease);
@@ -88,41 +89,40 @@ pub(crate) fn remark(instance: &Instance) -> String {
 const STORE: &str = "the store of its lease does not answer";
 
 /// Returns the etcd error of an instance that is not trying to get its lease yet.
-//=> standby_etcd_error
-fn unheard(instance: &Instance) -> Option<&NoLease> {
+fn standby_etcd_error(instance: &Instance) -> Option<&NoLease> {
     instance.store_fault.as_deref().filter(|_| instance.lacks_lease.is_none())
 }
 
-fn fence(FenceRemark { node, detail, .. }: &FenceRemark) -> String {
-    format!("{}: {}", plain(node), plain(detail))
+fn fence(FenceStatus { node, detail, .. }: &FenceStatus) -> String {
+    format!("{}: {}", escape(node), escape(detail))
 }
 
 fn tracked(tracked: &Tracked) -> String {
     match tracked {
-        Tracked::Interface(name) => format!("interface {}", plain(name)),
-        Tracked::Script(name) => format!("check {}", plain(name)),
-        Tracked::File(name) => format!("file {}", plain(name)),
-        Tracked::Process(name) => format!("process {}", plain(name)),
-        Tracked::Bfd(name) => format!("BFD session {}", plain(name)),
+        Tracked::Interface(name) => format!("interface {}", escape(name)),
+        Tracked::Script(name) => format!("check {}", escape(name)),
+        Tracked::File(name) => format!("file {}", escape(name)),
+        Tracked::Process(name) => format!("process {}", escape(name)),
+        Tracked::Bfd(name) => format!("BFD session {}", escape(name)),
     }
 }
 
 /// Formats the output of `vrrpd why` for an instance or a virtual server.
-pub fn explained(explained: &Explained, now: DateTime<Utc>) -> String {
+pub fn explained(explained: &Explanation, now: DateTime<Utc>) -> String {
     match explained {
-        Explained::Instance(explanation) => why(explanation),
-        Explained::Server(server) => virtual_servers::why(server, now),
+        Explanation::Instance(explanation) => why(explanation),
+        Explanation::Server(server) => virtual_servers::why(server, now),
     }
 }
 
 /// Describes the state of an instance in sentences, followed by its recent state changes.
-pub(crate) fn why(why: &Why) -> String {
-    let Why { instance, changes, .. } = why;
+pub(crate) fn why(why: &InstanceExplanation) -> String {
+    let InstanceExplanation { instance, changes, .. } = why;
     let mut text = format!(
         "{} is {} since {}",
-        plain(&instance.name),
+        escape(&instance.name),
         instance.state.to_ascii_uppercase(),
-        clock(&instance.since.0)
+        local_time(&instance.since.0)
     );
     let because = changes
         .first()
@@ -135,35 +135,36 @@ pub(crate) fn why(why: &Why) -> String {
     text.push_str(&admin::sentences(instance));
     text.push_str(&services::sentences(instance));
     if let Some(remark) = instance.waits_for_fence.as_deref() {
-        let _ = writeln!(text, "Its services wait since {} for {}.", clock(&remark.since.0), fence(remark));
+        let _ =
+            writeln!(text, "Its services wait since {} for {}.", local_time(&remark.since.0), fence(remark));
     }
     if let Some(remark) = instance.fence_fault.as_deref() {
-        let since = clock(&remark.since.0);
+        let since = local_time(&remark.since.0);
         let _ =
             writeln!(text, "Others may not be able to fence this node, since {since}: {}.", fence(remark));
     }
     if let Some(PendingService { service, task, since, until }) = instance.waits_for.as_deref() {
-        let (service, task) = (plain(service), plain(task));
-        let (since, until) = (clock(&since.0), clock(&until.0));
+        let (service, task) = (escape(service), escape(task));
+        let (since, until) = (local_time(&since.0), local_time(&until.0));
         let _ = writeln!(
             text,
             "It waits for service {service} to {task}, since {since}, until {until} at the latest."
         );
     }
     if let Some(NoLease { detail, since, .. }) = instance.lacks_lease.as_deref() {
-        let (detail, since) = (plain(detail), clock(&since.0));
+        let (detail, since) = (escape(detail), local_time(&since.0));
         let _ = if instance.state == "master" {
             writeln!(text, "It serves without its lease since {since}: {detail}.")
         } else {
             writeln!(text, "It would serve, and waits for its lease since {since}: {detail}.")
         };
     }
-    if let Some(NoLease { detail, since, .. }) = unheard(instance) {
-        let (detail, since) = (plain(detail), clock(&since.0));
+    if let Some(NoLease { detail, since, .. }) = standby_etcd_error(instance) {
+        let (detail, since) = (escape(detail), local_time(&since.0));
         let _ = writeln!(text, "It could not get its lease: since {since} {STORE}: {detail}.");
     }
     for Conflict { since, detail, .. } in &instance.conflicts {
-        let _ = writeln!(text, "Since {} {}.", clock(&since.0), plain(detail));
+        let _ = writeln!(text, "Since {} {}.", local_time(&since.0), escape(detail));
     }
     if !instance.weights.is_empty() {
         let parts: Vec<String> = instance
@@ -184,7 +185,7 @@ pub(crate) fn why(why: &Why) -> String {
             let _ = writeln!(
                 text,
                 "{} serves with priority {}; this node takes over when it is silent for {seconds:.3} s, or gives up.",
-                address_of(instance),
+                master_address(instance),
                 master.priority
             );
         }
@@ -192,7 +193,7 @@ pub(crate) fn why(why: &Why) -> String {
             let _ = writeln!(
                 text,
                 "{} serves with priority {}; this node takes over when that one gives up, or its lease is over.",
-                address_of(instance),
+                master_address(instance),
                 master.priority
             );
         }
@@ -225,9 +226,9 @@ pub(crate) fn sentence(reason: &str, detail: &str) -> String {
         other => other,
     };
     match (what, detail) {
-        ("", detail) => format!(": {}", plain(detail)),
+        ("", detail) => format!(": {}", escape(detail)),
         (what, "") => format!(": {what}"),
-        (what, detail) => format!(": {what} ({})", plain(detail)),
+        (what, detail) => format!(": {what} ({})", escape(detail)),
     }
 }
 
@@ -238,7 +239,7 @@ pub fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) {
     let mut found = Vec::new();
     for instance in &node.instances {
         let wanted = expected.iter().find(|(name, _)| *name == instance.name).map(|(_, state)| state);
-        let name = plain(&instance.name);
+        let name = escape(&instance.name);
         if instance.state == "fault" {
             worst = 2;
             found.push(format!("{name} is in FAULT: {}", remark(instance)));
@@ -247,7 +248,7 @@ pub fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) {
             found.push(format!("{name} waits for {}", fence(remark)));
         } else if let Some(fault) = instance.store_fault.as_ref().filter(|fault| fault.no_master) {
             worst = 2;
-            found.push(format!("{name} has no master and cannot get its lease: {}", plain(&fault.detail)));
+            found.push(format!("{name} has no master and cannot get its lease: {}", escape(&fault.detail)));
         } else if let Some(wanted) = wanted.filter(|wanted| **wanted != instance.state) {
             worst = 2;
             found.push(format!("{name} is {}, not {wanted}", instance.state));
@@ -259,13 +260,13 @@ pub fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) {
             found.push(format!("{name}: fence {}", fence(remark)));
         } else if let Some(fault) = &instance.store_fault {
             worst = worst.max(1);
-            found.push(format!("{name}: {STORE}: {}", plain(&fault.detail)));
+            found.push(format!("{name}: {STORE}: {}", escape(&fault.detail)));
         } else if let Some(lease) = instance.lacks_lease.as_ref().filter(|lease| lease.no_master) {
             worst = worst.max(1);
-            found.push(format!("{name} waits for its lease: {}", plain(&lease.detail)));
+            found.push(format!("{name} waits for its lease: {}", escape(&lease.detail)));
         } else if let [conflict, ..] = &instance.conflicts[..] {
             worst = worst.max(1);
-            found.push(format!("{name}: {}", plain(&conflict.detail)));
+            found.push(format!("{name}: {}", escape(&conflict.detail)));
         } else if instance.priority < instance.configured_priority {
             worst = worst.max(1);
             found.push(format!("{name} has priority {}", priority(instance)));
@@ -279,7 +280,7 @@ pub fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) {
     let exists = |name: &str| node.instances.iter().any(|instance| instance.name == name);
     for (name, _) in expected.iter().filter(|(name, _)| !exists(name)) {
         worst = 2;
-        found.push(format!("there is no instance {}", plain(name)));
+        found.push(format!("there is no instance {}", escape(name)));
     }
     if node.reload.as_ref().is_some_and(|reload| !reload.applied) {
         worst = worst.max(1);
@@ -287,18 +288,25 @@ pub fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) {
     }
     let balancing = virtual_servers::check(node);
     worst = worst.max(balancing.worst);
-    found.extend(balancing.troubles);
+    found.extend(balancing.problems);
     let count = |state| node.instances.iter().filter(|instance| instance.state == state).count();
     let counts = ["master", "backup", "fault"].map(|state| (state, count(state)));
     if found.is_empty() {
         let held =
             counts.iter().filter(|(_, count)| *count > 0).map(|(state, count)| format!("{count} {state}"));
-        found.push(held.chain(balancing.held).collect::<Vec<_>>().join(", "));
+        found.push(held.chain(balancing.summary).collect::<Vec<_>>().join(", "));
     }
     let performance_data = counts.map(|(state, count)| format!("{state}={count}")).join(" ");
     // An unescaped `|` would start the performance data.
     let found = found.join("; ").replace('|', "\\x7c");
-    (format!("{} - {found} | {performance_data}{}\n", LEVELS[usize::from(worst)], balancing.figures), worst)
+    (
+        format!(
+            "{} - {found} | {performance_data}{}\n",
+            LEVELS[usize::from(worst)],
+            balancing.performance_data
+        ),
+        worst,
+    )
 }
 
 #[cfg(test)]

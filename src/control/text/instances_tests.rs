@@ -49,8 +49,7 @@ fn node(instances: Vec<Instance>) -> Node {
     }
 }
 
-//=> without_etcd
-fn storeless() -> Instance {
+fn without_etcd() -> Instance {
     let web = instance("web");
     let fault = NoLease { detail: "TLS".to_owned(), since: web.since, no_master: false };
     Instance { needs_lease: true, takes_over_after: None, store_fault: Some(Box::new(fault)), ..web }
@@ -71,10 +70,14 @@ fn an_elected_node_without_its_lease_is_not_ok() {
 }
 
 #[test]
-//=> an_etcd_error_is_reported_before_the_lease_is_needed
-fn a_store_that_does_not_answer_is_told_before_it_is_needed() {
-    assert_eq!(remark(&storeless()), "the store of its lease does not answer: TLS");
-    let why = why(&Why { schema: 1, instance: storeless(), changes: Vec::new(), bfd_problems: Vec::new() });
+fn an_etcd_error_is_reported_before_the_lease_is_needed() {
+    assert_eq!(remark(&without_etcd()), "the store of its lease does not answer: TLS");
+    let why = why(&InstanceExplanation {
+        schema: 1,
+        instance: without_etcd(),
+        changes: Vec::new(),
+        bfd_problems: Vec::new(),
+    });
     assert!(why.contains("It could not get its lease: since "), "{why}");
     assert!(why.contains(" the store of its lease does not answer: TLS.\n"), "{why}");
 }
@@ -85,8 +88,7 @@ fn lowered() -> Instance {
 }
 
 #[test]
-//=> the_table_shows_the_master_and_any_problems
-fn a_table_says_who_serves_and_what_is_odd() {
+fn the_table_shows_the_master_and_any_problems() {
     let now = Utc.with_ymd_and_hms(2026, 12, 21, 16, 12, 30).unwrap();
     let broken = Instance {
         state: "fault".to_owned(),
@@ -110,8 +112,7 @@ fn names_do_not_move_the_cursor() {
 }
 
 #[test]
-//=> check_reports_the_worst_status
-fn a_monitoring_system_hears_the_worst() {
+fn check_reports_the_worst_status() {
     let expected = |name: &str, state: &str| vec![(name.to_owned(), state.to_owned())];
     let broken = || Instance { state: "fault".to_owned(), ..instance("lan") };
     for (instances, expected, status, begins) in [
@@ -119,7 +120,7 @@ fn a_monitoring_system_hears_the_worst() {
         (vec![instance("web")], expected("web", "backup"), 0, "OK"),
         (vec![instance("web")], expected("web", "master"), 2, "CRITICAL - web is backup, not master"),
         (vec![instance("web")], expected("wbe", "backup"), 2, "CRITICAL - there is no instance wbe"),
-        (vec![storeless()], vec![], 1, "WARNING - web: the store of its lease does not answer: TLS"),
+        (vec![without_etcd()], vec![], 1, "WARNING - web: the store of its lease does not answer: TLS"),
         (vec![lowered()], vec![], 1, "WARNING - db has priority 90 (150)"),
         (vec![lowered(), broken()], vec![], 2, "CRITICAL - db has priority 90 (150); lan is in FAULT"),
     ] {

@@ -6,9 +6,9 @@ mod instances;
 pub(crate) mod services;
 pub(crate) mod virtual_servers;
 
-pub use format::{change, plain};
-pub(crate) use format::{clock, span};
+pub use format::{change, escape};
+pub(crate) use format::{duration, local_time};
 #[cfg(test)]
 pub(crate) use instances::why;
-pub(crate) use instances::{address_of, priority, remark, sentence};
 pub use instances::{check, explained, table};
+pub(crate) use instances::{master_address, priority, remark, sentence};

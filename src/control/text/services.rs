@@ -6,7 +6,7 @@ use chrono::Local;
 use vrrpd_proto::takeover::services::ServiceState;
 
 use super::admin;
-use super::format::{columns, plain};
+use super::format::{columns, escape};
 use crate::api::{GaveUp, Instance, Service, Takeover, Timestamp, takeovers};
 
 /// The exit statuses of a monitoring plugin.
@@ -20,9 +20,9 @@ pub(crate) fn table(instances: &[Instance]) -> String {
     for takeover in takeovers(instances) {
         rows.extend(takeover.services.iter().map(|service| {
             [
-                plain(&service.name),
-                plain(&takeover.name),
-                plain(&service.state).to_ascii_uppercase(),
+                escape(&service.name),
+                escape(&takeover.name),
+                escape(&service.state).to_ascii_uppercase(),
                 service.failure_count.to_string(),
                 details(service).join("; "),
             ]
@@ -36,7 +36,7 @@ pub(crate) fn details(service: &Service) -> Vec<String> {
     let unmanaged = service.unmanaged.as_ref().map(|standing| admin::describe(standing, "unmanaged"));
     let retry = service.retry_at.as_ref().map(|at| format!("next attempt at {}", time(at)));
     let failure = service.last_failure.as_ref();
-    let failure = failure.map(|one| format!("last failure at {}: {}", time(&one.at), plain(&one.detail)));
+    let failure = failure.map(|one| format!("last failure at {}: {}", time(&one.at), escape(&one.detail)));
     [unmanaged, retry, failure].into_iter().flatten().collect()
 }
 
@@ -51,7 +51,7 @@ pub(crate) fn remarks(instance: &Instance) -> Vec<String> {
 /// Names the unmanaged service that keeps a backup out of the election, if there is one.
 fn stays_out(takeover: &Takeover) -> Option<String> {
     let unmanaged = takeover.services.iter().find(|service| service.unmanaged.is_some())?;
-    takeover.abstains.then(|| format!("service {}", plain(&unmanaged.name)))
+    takeover.abstains.then(|| format!("service {}", escape(&unmanaged.name)))
 }
 
 /// Describes the state of each service in sentences, with the command that resolves each problem.
@@ -59,7 +59,7 @@ pub(crate) fn sentences(instance: &Instance) -> String {
     let Some(takeover) = instance.takeover.as_deref() else { return String::new() };
     let mut text = String::new();
     if let Some(service) = &takeover.vip_blocked_by {
-        let _ = writeln!(text, "It won the election, but service {} keeps the VIP down.", plain(service));
+        let _ = writeln!(text, "It won the election, but service {} keeps the VIP down.", escape(service));
     }
     if let Some(gave_up) = &takeover.gave_up {
         let _ = write!(text, "This node {}", cause(gave_up));
@@ -78,7 +78,7 @@ pub(crate) fn sentences(instance: &Instance) -> String {
         let _ = writeln!(text, "Warning: {REMOVED}. The log names it.");
     }
     for service in &takeover.services {
-        let name = plain(&service.name);
+        let name = escape(&service.name);
         let mut parts = vec![format!("Service {name} {}", condition(service))];
         if service.failure_count > 0 {
             parts.push(format!("failure count {}", service.failure_count));
@@ -102,7 +102,7 @@ pub(crate) fn problems(instances: &[Instance]) -> Vec<(u8, String)> {
         let all = takeover_problems(takeover)
             .into_iter()
             .chain(takeover.services.iter().flat_map(service_problems));
-        found.extend(all.map(|(status, text)| (status, format!("{}: {text}", plain(&takeover.name)))));
+        found.extend(all.map(|(status, text)| (status, format!("{}: {text}", escape(&takeover.name)))));
     }
     found
 }
@@ -112,17 +112,17 @@ const REMOVED: &str = "a service that a reload removed or changed failed to stop
 fn takeover_problems(takeover: &Takeover) -> Vec<(u8, String)> {
     let blocked = takeover.vip_blocked_by.as_deref();
     let blocked =
-        blocked.map(|name| (CRITICAL, format!("the VIP is down because of service {}", plain(name))));
+        blocked.map(|name| (CRITICAL, format!("the VIP is down because of service {}", escape(name))));
     let removed = takeover.removed_service_may_run.then(|| (CRITICAL, REMOVED.to_owned()));
     let gave_up = takeover.gave_up.as_ref().map(|gave_up| (WARNING, cause(gave_up)));
     [blocked, removed, gave_up].into_iter().flatten().collect()
 }
 
 fn service_problems(service: &Service) -> impl Iterator<Item = (u8, String)> {
-    let name = plain(&service.name);
+    let name = escape(&service.name);
     let failed = service.failed.then(|| {
         let status = if service.is(ServiceState::StopFailed) { CRITICAL } else { WARNING };
-        let detail = service.last_failure.as_ref().map(|failure| format!(" ({})", plain(&failure.detail)));
+        let detail = service.last_failure.as_ref().map(|failure| format!(" ({})", escape(&failure.detail)));
         (status, format!("service {name} {}{}", condition(service), detail.unwrap_or_default()))
     });
     let unmanaged = service.unmanaged.as_ref();
@@ -140,15 +140,15 @@ fn condition(service: &Service) -> String {
     } else if service.is(ServiceState::Unknown) {
         "has not been probed yet".to_owned()
     } else if service.failed {
-        format!("has failed and is {}", plain(&service.state))
+        format!("has failed and is {}", escape(&service.state))
     } else {
-        format!("is {}", plain(&service.state))
+        format!("is {}", escape(&service.state))
     }
 }
 
 fn cause(gave_up: &GaveUp) -> String {
     match &gave_up.service {
-        Some(service) => format!("gave up because service {} failed", plain(service)),
+        Some(service) => format!("gave up because service {} failed", escape(service)),
         None => "gave up because a service failed".to_owned(),
     }
 }

@@ -10,19 +10,17 @@ use sha2::{Digest, Sha256};
 use super::html::Html;
 use super::sections::{self, clock};
 use super::{services, virtual_servers};
-use crate::state::Board;
+use crate::state::StateCache;
 
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
 
 /// The HTTP content type of the status page.
-//=> CONTENT_TYPE
-pub(crate) const KIND: &str = "text/html; charset=utf-8";
+pub(crate) const CONTENT_TYPE: &str = "text/html; charset=utf-8";
 
 /// Security headers for the status page. They allow only its inline style and script, identified by their
 /// hashes.
-//=> SECURITY_HEADERS
-pub(crate) static POLICY: LazyLock<String> = LazyLock::new(|| {
+pub(crate) static SECURITY_HEADERS: LazyLock<String> = LazyLock::new(|| {
     format!(
         "Content-Security-Policy: default-src 'none'; style-src 'sha256-{}'; script-src 'sha256-{}'; \
          connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'\r\n\
@@ -34,7 +32,7 @@ pub(crate) static POLICY: LazyLock<String> = LazyLock::new(|| {
 
 /// Renders the status page at time `now`. If `is_responding` is false, the page only reports that the VRRP
 /// process does not respond.
-pub(crate) fn document(cache: &Board, is_responding: bool, now: DateTime<Utc>) -> String {
+pub(crate) fn document(cache: &StateCache, is_responding: bool, now: DateTime<Utc>) -> String {
     let mut out = Html::default();
     begin(&mut out, cache.name());
     match cache.node(None) {
@@ -42,21 +40,21 @@ pub(crate) fn document(cache: &Board, is_responding: bool, now: DateTime<Utc>) -
             sections::summary(&mut out, &node, now);
             sections::instances(&mut out, cache, &node.instances, now);
             services::services(&mut out, &node.instances);
-            sections::checks(&mut out, &cache.overall().checks);
+            sections::checks(&mut out, &cache.global().checks);
             virtual_servers::virtual_servers(&mut out, &node, now);
-            sections::changes(&mut out, &cache.last_changes(sections::CHANGES));
+            sections::changes(&mut out, &cache.last_changes(sections::MAX_CHANGES));
         }
         _ => out.markup(
             "</header>\n<p class=\"alarm\">The VRRP process does not answer. The log of this node says why.</p>",
         ),
     }
     end(&mut out, env!("CARGO_PKG_VERSION"), now);
-    out.text()
+    out.into_string()
 }
 
 fn begin(out: &mut Html, node: &str) {
     out.markup("<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<title>");
-    out.text_of(node);
+    out.text(node);
     out.markup(
         " - VRRP</title>\n<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <meta name=\"color-scheme\" content=\"light dark\">\n\
@@ -64,15 +62,15 @@ fn begin(out: &mut Html, node: &str) {
     );
     out.markup(STYLE);
     out.markup("</style>\n</head>\n<body>\n<main>\n<header><h1>");
-    out.text_of(node);
+    out.text(node);
     out.markup("</h1>");
 }
 
 fn end(out: &mut Html, version: &str, now: DateTime<Utc>) {
     out.markup("\n<footer>vrrpd ");
-    out.text_of(version);
+    out.text(version);
     out.markup(", ");
-    out.text_of(&clock(&now));
+    out.text(&clock(&now));
     out.markup("<span class=\"stale\">: no answer since then</span></footer>\n</main>\n<script>");
     out.markup(SCRIPT);
     out.markup("</script>\n</body>\n</html>\n");

@@ -13,8 +13,7 @@ impl Html {
     }
 
     /// Appends untrusted text, escaping markup and invisible characters.
-    //=> text
-    pub(super) fn text_of(&mut self, text: &str) {
+    pub(super) fn text(&mut self, text: &str) {
         for character in text.chars() {
             match character {
                 '&' => self.0.push_str("&amp;"),
@@ -36,12 +35,11 @@ impl Html {
         end: &'static str,
     ) {
         self.markup(begin);
-        self.text_of(&text.into());
+        self.text(&text.into());
         self.markup(end);
     }
 
-    //=> into_string
-    pub(super) fn text(self) -> String {
+    pub(super) fn into_string(self) -> String {
         self.0
     }
 }

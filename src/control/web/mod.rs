@@ -8,4 +8,4 @@ mod sections;
 mod services;
 mod virtual_servers;
 
-pub(crate) use document::{KIND, POLICY, document};
+pub(crate) use document::{CONTENT_TYPE, SECURITY_HEADERS, document};

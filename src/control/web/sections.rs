@@ -4,15 +4,13 @@ use chrono::{DateTime, Local, Utc};
 
 use super::html::Html;
 use crate::api::{Change, Instance, Node};
-use crate::state::{Board, CheckStatus};
+use crate::state::{CheckStatus, StateCache};
 use crate::text;
 
 /// Limit on the instances listed on the page.
-//=> MAX_INSTANCES
-const INSTANCES: usize = 1000;
+const MAX_INSTANCES: usize = 1000;
 /// Limit on the state changes listed on the page.
-//=> MAX_CHANGES
-pub(super) const CHANGES: usize = 50;
+pub(super) const MAX_CHANGES: usize = 50;
 
 /// Writes the number of instances in each state, closes the page header, and warns if the last reload failed.
 pub(super) fn summary(out: &mut Html, node: &Node, now: DateTime<Utc>) {
@@ -31,13 +29,13 @@ pub(super) fn summary(out: &mut Html, node: &Node, now: DateTime<Utc>) {
     out.markup("</p></header>\n");
     if let Some(reload) = node.reload.as_ref().filter(|reload| !reload.applied) {
         out.markup("<p class=\"alarm\">The configuration cannot be used that was read ");
-        out.text_of(&text::span(now - reload.at.0));
+        out.text(&text::duration(now - reload.at.0));
         out.markup(" ago; the one before it runs. <code>vrrpd -t</code> names the line.</p>\n");
     }
 }
 
 /// Writes the table of instances, with their VIPs and current masters.
-pub(super) fn instances(out: &mut Html, cache: &Board, instances: &[Instance], now: DateTime<Utc>) {
+pub(super) fn instances(out: &mut Html, cache: &StateCache, instances: &[Instance], now: DateTime<Utc>) {
     if instances.is_empty() {
         return out.markup("<p>No virtual router is configured here.</p>\n");
     }
@@ -45,12 +43,12 @@ pub(super) fn instances(out: &mut Html, cache: &Board, instances: &[Instance], n
         "<table class=\"instances\">\n<thead><tr><th>Virtual router<th>State<th>For<th>Addresses<th>Served by<th>Priority\
          <th>Why</tr></thead>\n<tbody>\n",
     );
-    instances.iter().take(INSTANCES).for_each(|instance| {
+    instances.iter().take(MAX_INSTANCES).for_each(|instance| {
         let last = cache.last_change(&instance.name).filter(|last| last.to == instance.state);
         row(out, instance, last, now);
     });
     out.markup("</tbody>\n</table>\n");
-    if let Some(more) = instances.len().checked_sub(INSTANCES).filter(|more| *more > 0) {
+    if let Some(more) = instances.len().checked_sub(MAX_INSTANCES).filter(|more| *more > 0) {
         out.element("<p>and ", more.to_string(), " more, which <code>vrrpd status</code> shows.</p>\n");
     }
 }
@@ -58,9 +56,9 @@ pub(super) fn instances(out: &mut Html, cache: &Board, instances: &[Instance], n
 fn row(out: &mut Html, instance: &Instance, last: Option<&Change>, now: DateTime<Utc>) {
     out.element("<tr><th scope=\"row\">", &instance.name, "<small>");
     let interface = instance.interface.as_deref().unwrap_or("no interface");
-    out.text_of(&format!("{interface}, VRID {}", instance.vrid));
+    out.text(&format!("{interface}, VRID {}", instance.vrid));
     if let Some(group) = &instance.group {
-        out.text_of(&format!(", group {group}"));
+        out.text(&format!(", group {group}"));
     }
     out.markup("</small></th>");
     let open_tag = match instance.state.as_str() {
@@ -71,7 +69,7 @@ fn row(out: &mut Html, instance: &Instance, last: Option<&Change>, now: DateTime
     };
     out.element(open_tag, instance.state.to_ascii_uppercase(), "</span></td>");
     out.element("<td class=\"brief\" data-label=\"For\" title=\"since ", clock(&instance.since.0), "\">");
-    out.element("", text::span(now - instance.since.0), "</td><td data-label=\"Addresses\">");
+    out.element("", text::duration(now - instance.since.0), "</td><td data-label=\"Addresses\">");
     for address in &instance.addresses {
         out.element("<span class=\"address\">", &address.address, "</span> ");
     }
@@ -79,7 +77,7 @@ fn row(out: &mut Html, instance: &Instance, last: Option<&Change>, now: DateTime
     match &instance.master {
         Some(master) if master.is_self => out.markup("this node"),
         Some(master) => {
-            out.text_of(&text::address_of(instance));
+            out.text(&text::master_address(instance));
             out.element("<small>priority ", master.priority.to_string(), "</small>");
         }
         None => out.markup("<span class=\"unknown\">unknown</span>"),
@@ -95,7 +93,7 @@ fn row(out: &mut Html, instance: &Instance, last: Option<&Change>, now: DateTime
         return;
     }
     let (reason, detail) = last.map_or((&*instance.reason, ""), |last| (&*last.reason, &*last.detail));
-    out.text_of(text::sentence(reason, detail).trim_start_matches([':', ' ']));
+    out.text(text::sentence(reason, detail).trim_start_matches([':', ' ']));
     if !remark.is_empty() {
         out.element("<small class=\"odd\">", remark, "</small>");
     }
@@ -130,13 +128,13 @@ pub(super) fn changes(out: &mut Html, changes: &[Change]) {
          <tbody>\n",
     );
     for change in changes {
-        out.element("<tr><td>", text::clock(&change.at.0), "</td>");
+        out.element("<tr><td>", text::local_time(&change.at.0), "</td>");
         out.element("<th scope=\"row\">", &change.name, "</th><td>");
         if let Some(from) = &change.from {
             out.element("", from.to_ascii_uppercase(), " &rarr; ");
         }
         out.element("<b>", change.to.to_ascii_uppercase(), "</b></td><td>");
-        out.text_of(text::sentence(&change.reason, &change.detail).trim_start_matches([':', ' ']));
+        out.text(text::sentence(&change.reason, &change.detail).trim_start_matches([':', ' ']));
         out.markup("</td></tr>\n");
     }
     out.markup("</tbody>\n</table>\n");

@@ -34,8 +34,7 @@ impl Config {
 
 /// A message from the supervisor to the BFD process.
 #[derive(Debug, Serialize, Deserialize)]
-//=> ToBfd
-pub(in crate::daemon) enum Order {
+pub(in crate::daemon) enum ToBfd {
     /// Apply this configuration. This is also the first message.
     Run(Box<Config>),
     /// Write a dump.
@@ -48,9 +47,7 @@ pub(in crate::daemon) enum Order {
 pub(in crate::daemon) type Problems = Vec<BfdProblem>;
 
 /// The heartbeat value of a standby BFD process that is ready to take over.
-//=> STANDBY_HEARTBEAT
-pub(in crate::daemon) const WAITS: Instant = Instant::from_nanos(1);
+pub(in crate::daemon) const STANDBY_HEARTBEAT: Instant = Instant::from_nanos(1);
 
 /// Number of file descriptors that the supervisor passes to the BFD process.
-//=> DESCRIPTOR_COUNT
-pub(in crate::daemon) const ENCLOSED: usize = 5;
+pub(in crate::daemon) const DESCRIPTOR_COUNT: usize = 5;

@@ -7,24 +7,21 @@ use std::os::unix::net::UnixDatagram as StdUnixDatagram;
 
 use tokio::net::UnixDatagram;
 use tracing::warn;
-use vrrpd_proto::bfd::News;
+use vrrpd_proto::bfd::SessionUpdate;
 use vrrpd_sys::os;
 
 /// Maximum number of sessions in one message.
-//=> MAX_SESSIONS_PER_MESSAGE
-pub(in crate::daemon) const MOST: usize = 500;
+pub(in crate::daemon) const MAX_SESSIONS_PER_MESSAGE: usize = 500;
 /// Upper estimate of the bytes that one session takes in a message.
-//=> BYTES_PER_SESSION
-const ROOM: usize = 64;
+const BYTES_PER_SESSION: usize = 64;
 
 /// The subscriber's end of the socket on which the BFD process publishes session states.
 pub(in crate::daemon) struct Listener(Option<UnixDatagram>);
 
 impl Listener {
     /// Creates a listener from the socket that the supervisor passed on standard input. See [`Self::new`].
-    //=> from_stdin
-    pub(in crate::daemon) fn enclosed() -> io::Result<Self> {
-        Self::new(os::take_descriptors(io::stdin())?.pop().ok_or(io::ErrorKind::NotConnected)?)
+    pub(in crate::daemon) fn from_stdin() -> io::Result<Self> {
+        Self::new(os::receive_descriptors(io::stdin())?.pop().ok_or(io::ErrorKind::NotConnected)?)
     }
 
     /// Wraps `socket` and requests the current state of all sessions. Must be called within the tokio
@@ -40,12 +37,12 @@ impl Listener {
     }
 
     /// Waits for the next batch of session states. Cancel-safe.
-    pub(in crate::daemon) async fn next(&mut self) -> Vec<News> {
+    pub(in crate::daemon) async fn next(&mut self) -> Vec<SessionUpdate> {
         loop {
             let Some(socket) = &self.0 else { return pending().await };
             let read = async {
                 socket.readable().await?;
-                let mut text = Vec::with_capacity(MOST * ROOM);
+                let mut text = Vec::with_capacity(MAX_SESSIONS_PER_MESSAGE * BYTES_PER_SESSION);
                 socket.try_recv_buf(&mut text)?;
                 postcard::from_bytes(&text).map_err(io::Error::other)
             };

@@ -14,11 +14,9 @@ use serde::de::DeserializeOwned;
 use tokio::net::UnixStream;
 
 /// Maximum message length: far above any configuration, and far below what would exhaust memory.
-//=> MAX_MESSAGE_LEN
-const MOST: usize = 1 << 30;
+const MAX_MESSAGE_LEN: usize = 1 << 30;
 /// Size of the length prefix in bytes.
-//=> PREFIX_LEN
-const HEAD: usize = 4;
+const PREFIX_LEN: usize = 4;
 
 /// Writes one message to a blocking socket.
 pub(in crate::daemon) fn write<T: Serialize>(stream: &mut StdUnixStream, message: &T) -> io::Result<()> {
@@ -27,10 +25,11 @@ pub(in crate::daemon) fn write<T: Serialize>(stream: &mut StdUnixStream, message
 
 /// Reads one message from a blocking socket.
 pub(in crate::daemon) fn read<T: DeserializeOwned>(stream: &mut StdUnixStream) -> io::Result<T> {
-    let mut head = [0; HEAD];
+    let mut head = [0; PREFIX_LEN];
     stream.read_exact(&mut head)?;
     let len = u32::from_be_bytes(head) as usize;
-    let mut body = vec![0; Some(len).filter(|len| *len <= MOST).ok_or(io::ErrorKind::InvalidData)?];
+    let mut body =
+        vec![0; Some(len).filter(|len| *len <= MAX_MESSAGE_LEN).ok_or(io::ErrorKind::InvalidData)?];
     stream.read_exact(&mut body)?;
     postcard::from_bytes(&body).map_err(io::Error::other)
 }
@@ -39,11 +38,12 @@ pub(in crate::daemon) fn read<T: DeserializeOwned>(stream: &mut StdUnixStream) -
 pub(in crate::daemon) fn framed<T: Serialize>(message: &T) -> io::Result<Vec<u8>> {
     // `postcard::to_extend` would copy byte by byte.
     let mut output = AllocVec::new();
-    let framed = output.try_extend(&[0; HEAD]).and_then(|()| serialize_with_flavor(message, output));
+    let framed = output.try_extend(&[0; PREFIX_LEN]).and_then(|()| serialize_with_flavor(message, output));
     let mut bytes = framed.map_err(io::Error::other)?;
-    let len = bytes.len() - HEAD;
-    let head = u32::try_from(len).ok().filter(|_| len <= MOST).ok_or(io::ErrorKind::InvalidData)?;
-    bytes[..HEAD].copy_from_slice(&head.to_be_bytes());
+    let len = bytes.len() - PREFIX_LEN;
+    let head =
+        u32::try_from(len).ok().filter(|_| len <= MAX_MESSAGE_LEN).ok_or(io::ErrorKind::InvalidData)?;
+    bytes[..PREFIX_LEN].copy_from_slice(&head.to_be_bytes());
     Ok(bytes)
 }
 
@@ -92,14 +92,14 @@ impl<In: DeserializeOwned> Receiver<In> {
 
     /// Decodes the first message in the buffer, if it is complete.
     fn take(&mut self) -> io::Result<Option<In>> {
-        let Some((head, rest)) = self.buffer.split_first_chunk::<HEAD>() else { return Ok(None) };
+        let Some((head, rest)) = self.buffer.split_first_chunk::<PREFIX_LEN>() else { return Ok(None) };
         let len = u32::from_be_bytes(*head) as usize;
-        if len > MOST {
+        if len > MAX_MESSAGE_LEN {
             return Err(io::ErrorKind::InvalidData.into());
         }
         let Some(body) = rest.get(..len) else { return Ok(None) };
         let message = postcard::from_bytes(body).map_err(io::Error::other)?;
-        self.buffer.drain(..HEAD + len);
+        self.buffer.drain(..PREFIX_LEN + len);
         if self.buffer.is_empty() {
             // Free the buffer, which may have held a large configuration.
             self.buffer = Vec::new();
@@ -198,8 +198,7 @@ mod tests {
     }
 
     #[test]
-    //=> a_closed_socket_yields_none
-    fn the_end_of_the_other_side_is_no_message() {
+    fn a_closed_socket_yields_none() {
         block_on(async {
             for unread in [&[][..], b"more"] {
                 let (here, mut there) = StdUnixStream::pair().unwrap();
@@ -212,8 +211,7 @@ mod tests {
     }
 
     #[test]
-    //=> a_malformed_message_is_an_error
-    fn what_is_no_message_is_an_error() {
+    fn a_malformed_message_is_an_error() {
         for bytes in [&[0xff; 8][..], &[0, 0, 0, 1, b'{']] {
             block_on(async {
                 let (mut here, there) = StdUnixStream::pair().unwrap();

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::Command;
-use vrrpd_proto::balancer::{Part, Place, ServerOrder, Turn};
+use vrrpd_proto::balancer::{RealServerOverride, ServerTransition, StatusCursor, StatusPage};
 use vrrpd_proto::engine::Unserved;
 use vrrpd_sys::kernel::Timeouts;
 use vrrpd_sys::notify::Alert;
@@ -17,7 +17,7 @@ pub(in crate::daemon) struct Start {
     pub(in crate::daemon) config: Packed<WorkerConfig>,
     /// This is the daemon's first checker process, so `lvs_flush` applies. A later one adopts the IPVS table.
     pub(in crate::daemon) is_first: bool,
-    /// No predecessor has sent [`Report::QuorumReported`], so this process reports every quorum.
+    /// No predecessor has sent [`FromChecker::QuorumReported`], so this process reports every quorum.
     pub(in crate::daemon) quorum_pending: bool,
     /// PID of the checker process of an earlier daemon whose supervisor was killed. It may still be emptying
     /// the IPVS table.
@@ -25,36 +25,30 @@ pub(in crate::daemon) struct Start {
     /// Whether the instance named in `lvs_sync_daemon` is MASTER.
     pub(in crate::daemon) is_master: bool,
     /// Kernel settings that previous checker processes may have changed.
-    //=> undo_log
-    pub(in crate::daemon) traces: Traces,
+    pub(in crate::daemon) undo_log: UndoLog,
     /// Operator overrides for real servers.
-    //=> overrides
-    pub(in crate::daemon) orders: Vec<ServerOrder>,
-    /// The commands of every earlier [`Report::Proven`].
+    pub(in crate::daemon) overrides: Vec<RealServerOverride>,
+    /// The commands of every earlier [`FromChecker::Proven`].
     pub(in crate::daemon) proven: Vec<Command>,
 }
 
 /// Changes to IPVS settings outside the table, recorded so that a replacement checker process can undo them.
 /// The undo file and the upgrade handover store this as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-//=> UndoLog
-pub(in crate::daemon) struct Traces {
+pub(in crate::daemon) struct UndoLog {
     /// The IPVS connection timeouts before they were changed.
     pub(in crate::daemon) timeouts: Option<Timeouts>,
     /// `lvs_sync_daemon` was configured, so sync daemons may be running.
     #[serde(rename = "synchronised")]
-    //=> had_sync_daemon
-    pub(in crate::daemon) synchronised: bool,
+    pub(in crate::daemon) had_sync_daemon: bool,
     /// Name of the last `nftables_ipvs` table.
     #[serde(rename = "marks")]
-    //=> marks_table
-    pub(in crate::daemon) marks: Option<String>,
+    pub(in crate::daemon) marks_table: Option<String>,
 }
 
 /// A message from the supervisor to the checker process.
 #[derive(Debug, Serialize, Deserialize)]
-//=> ToChecker
-pub(in crate::daemon) enum Order {
+pub(in crate::daemon) enum ToChecker {
     /// The first message.
     Run(Start),
     /// Apply this configuration.
@@ -62,15 +56,12 @@ pub(in crate::daemon) enum Order {
     /// Whether the instance named in `lvs_sync_daemon` is now MASTER.
     IsMaster(bool),
     /// Replace the operator overrides for real servers.
-    //=> SetOverrides
-    Obey(Vec<ServerOrder>),
+    SetOverrides(Vec<RealServerOverride>),
     /// Report the status of one real server. The fields are the command number, the virtual server and the
     /// real server.
-    //=> QueryRealServer
-    Tell(u32, String, String),
+    QueryRealServer(u32, String, String),
     /// Report the status of the virtual servers, starting at this position.
-    //=> QueryServers
-    Look(Place),
+    QueryServers(StatusCursor),
     /// Write a dump.
     Dump(Dump),
     /// Remove the virtual servers and exit.
@@ -83,25 +74,21 @@ pub(in crate::daemon) enum Order {
 
 /// A message from the checker process to the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
-//=> FromChecker
-pub(in crate::daemon) enum Report {
+pub(in crate::daemon) enum FromChecker {
     /// The configuration has been applied, except for the virtual servers that the kernel rejected.
-    //=> Applied
-    Runs(Option<Unserved>),
+    Applied(Option<Unserved>),
     /// The set of virtual servers that the kernel rejects has changed.
     Refused(Option<Unserved>),
     /// IPVS is unavailable, for this reason.
     CannotBalance(String),
     /// The status of a range of virtual servers.
-    Servers(Part),
+    Servers(StatusPage),
     /// The status of all virtual servers just before they are removed. Sent only when SNMP traps need it.
-    LastStatus(Part),
-    /// The status of a real server, in response to [`Order::Tell`].
-    //=> RealServer
-    Told(u32, Option<String>),
+    LastStatus(StatusPage),
+    /// The status of a real server, in response to [`ToChecker::QueryRealServer`].
+    RealServer(u32, Option<String>),
     /// Real servers and quorums that went up or down.
-    //=> Transitions
-    Turns(Vec<Turn>),
+    Transitions(Vec<ServerTransition>),
     /// Send this mail.
     Mail(Alert),
     /// The original IPVS connection timeouts, sent before they are changed.

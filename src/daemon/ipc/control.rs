@@ -3,8 +3,10 @@
 use std::io;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_control::{BfdProblem, BusOrder, Changed, Daemon, Description, History, Slice};
-use vrrpd_proto::balancer::{Part, Place, Turn};
+use vrrpd_control::{
+    BfdProblem, BusCommand, DaemonStatus, Description, History, InstanceTransition, StatusBatch,
+};
+use vrrpd_proto::balancer::{ServerTransition, StatusCursor, StatusPage};
 use vrrpd_proto::vrrp::Rejection;
 
 /// The initial state of a control process.
@@ -17,7 +19,7 @@ pub(in crate::daemon) struct Start {
     /// The recent state changes.
     pub(in crate::daemon) history: History,
     /// The status of the daemon itself.
-    pub(in crate::daemon) daemon: Daemon,
+    pub(in crate::daemon) daemon: DaemonStatus,
     /// The current problems of all BFD sessions.
     pub(in crate::daemon) bfd_problems: Vec<BfdProblem>,
 }
@@ -44,31 +46,30 @@ impl From<io::Error> for ConnectError {
 
 /// A message from the supervisor to the control process.
 #[derive(Debug, Serialize, Deserialize)]
-//=> ToControl
-pub(in crate::daemon) enum News {
+pub(in crate::daemon) enum ToControl {
     /// The first message.
     Start(Start),
     /// A reload has applied this configuration.
     Configuration(Description),
     /// The status of the daemon has changed.
-    Daemon(Daemon),
-    /// The status of a slice of instances, in response to [`Question::Instances`].
-    Instances(Slice),
+    Daemon(DaemonStatus),
+    /// The status of a slice of instances, in response to [`FromControl::Instances`].
+    Instances(StatusBatch),
     /// State changes of VRRP instances.
-    Changes(Vec<Changed>),
+    Changes(Vec<InstanceTransition>),
     /// Rejected VRRP packets, for SNMP traps.
     Rejections(Vec<Rejection>),
-    /// The status of a range of virtual servers, in response to [`Question::Servers`].
-    Servers(Part),
+    /// The status of a range of virtual servers, in response to [`FromControl::Servers`].
+    Servers(StatusPage),
     /// Real servers and quorums that went up or down.
-    Turns(Vec<Turn>),
+    Turns(Vec<ServerTransition>),
     /// The current problems of all BFD sessions.
     BfdProblems(Vec<BfdProblem>),
-    /// The result of [`Question::Connect`]. On success, the socket has been sent on the process's
+    /// The result of [`FromControl::Connect`]. On success, the socket has been sent on the process's
     /// standard output.
     Connection(Peer, Result<(), ConnectError>),
     /// The shutdown has removed the virtual servers, which had this status.
-    ServersRemoved(Part),
+    ServersRemoved(StatusPage),
     /// A command has ended, so the cached status is out of date.
     Invalidate,
     /// The daemon is shutting down. This is the last message.
@@ -77,14 +78,13 @@ pub(in crate::daemon) enum News {
 
 /// A message from the control process to the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
-//=> FromControl
-pub(in crate::daemon) enum Question {
+pub(in crate::daemon) enum FromControl {
     /// Requests the status of a slice of instances, starting at this index in file order.
     Instances(usize),
     /// Requests the status of the virtual servers, starting at this position.
-    Servers(Place),
+    Servers(StatusCursor),
     /// Requests a connection to this service, at startup or after the last one was lost.
     Connect(Peer),
     /// A command received over D-Bus.
-    Order(BusOrder),
+    Order(BusCommand),
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_proto::engine::ToStore;
-use vrrpd_proto::takeover::lease::Answer;
+use vrrpd_proto::engine::EtcdQuery;
+use vrrpd_proto::takeover::lease::QueryReply;
 
 /// Limit on the addresses used for one host name.
 pub(in crate::daemon) const MAX_ADDRESSES: usize = 16;
@@ -16,7 +16,7 @@ pub(in crate::daemon) type HostAddresses = BTreeMap<String, Vec<IpAddr>>;
 /// A query, with what earlier client processes have reported. It has no `Debug`, because it contains a password.
 #[derive(Serialize, Deserialize)]
 pub(in crate::daemon) struct Request {
-    pub(in crate::daemon) query: ToStore,
+    pub(in crate::daemon) query: EtcdQuery,
     /// Used until a lookup succeeds, so that a resolver outage does not cost the lease.
     pub(in crate::daemon) addresses: HostAddresses,
     /// The password that etcd accepted last. Used while it rejects the one in the file, so that the file can be changed first.
@@ -27,7 +27,7 @@ pub(in crate::daemon) struct Request {
 #[derive(Serialize, Deserialize)]
 pub(in crate::daemon) enum Report {
     /// The response to a query, with the fencing token if this node holds the lease.
-    Answer(Answer, Option<u64>),
+    Answer(QueryReply, Option<u64>),
     /// A host name has these addresses now.
     Resolved(String, Vec<IpAddr>),
     /// etcd has accepted this password.

@@ -6,7 +6,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{GlobalDefs, Model, NotifyScripts, Test, VrrpInstance};
 
-use crate::daemon::ipc::state_file::number;
+use crate::daemon::ipc::state_file::build_hash;
 use crate::daemon::process::packed::{PackedList, unpack};
 
 /// A [`Model`] with serialized instances, which the supervisor forwards in a reload without decoding them.
@@ -67,7 +67,7 @@ impl Instances {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.each().next().is_none()
+        self.0.iter().next().is_none()
     }
 
     /// Deserializes all instances.
@@ -78,7 +78,7 @@ impl Instances {
     /// A hash of each instance, by which the next reload recognizes unchanged ones. The chance of a collision
     /// is 1 in 2^64.
     fn fingerprints(&self) -> Vec<u64> {
-        self.0.each().map(|bytes| number(&bytes)).collect()
+        self.0.iter().map(|bytes| build_hash(&bytes)).collect()
     }
 
     /// Returns all instances and their fingerprints. Those found in `known` are shared instead of being
@@ -105,15 +105,15 @@ impl Instances {
             hooks = instance.notify.clone();
             Arc::new(instance)
         };
-        self.0.each().zip(known).map(|(bytes, known)| known.unwrap_or_else(|| new(bytes))).collect()
+        self.0.iter().zip(known).map(|(bytes, known)| known.unwrap_or_else(|| new(bytes))).collect()
     }
 
     /// Deserializes only the instances that are not in `before`.
     pub(super) fn new_after(&self, before: &Self) -> Vec<Arc<VrrpInstance>> {
         let mut known = FxHashSet::default();
-        known.reserve(before.0.each().count());
-        known.extend(before.0.each());
-        self.0.each().filter(|bytes| !known.contains(bytes)).map(|bytes| Arc::new(unpack(bytes))).collect()
+        known.reserve(before.0.iter().count());
+        known.extend(before.0.iter());
+        self.0.iter().filter(|bytes| !known.contains(bytes)).map(|bytes| Arc::new(unpack(bytes))).collect()
     }
 }
 
@@ -133,8 +133,7 @@ mod tests {
     }
 
     #[test]
-    //=> an_unchanged_instance_is_shared_even_if_it_moves
-    fn an_instance_that_has_not_changed_is_not_there_twice_wherever_it_stands() {
+    fn an_unchanged_instance_is_shared_even_if_it_moves() {
         let packed = |all: &[_]| Instances::take(&mut Model { instances: all.to_vec(), ..Model::default() });
         let old = [instance(1, false), instance(2, false), instance(3, true)];
         let new = [instance(3, true), instance(2, true), instance(4, false), instance(1, false)];

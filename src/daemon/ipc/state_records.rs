@@ -13,39 +13,34 @@ use tracing::warn;
 use vrrpd_model::config::InstanceKey;
 use vrrpd_model::units::{Instant, stable_hash};
 use vrrpd_proto::takeover::services::Condition;
-use vrrpd_proto::vrrp::{Past, State};
+use vrrpd_proto::vrrp::{ResumeState, State};
 
 use crate::daemon::process::run_files::RunFile;
 /// Header length in words: [`MAGIC`], the host ID, the heartbeat and the record count.
-//=> HEADER_WORDS
-pub(in crate::daemon) const HEAD: usize = 4;
+pub(in crate::daemon) const HEADER_WORDS: usize = 4;
 /// The first word of the state file: the program name and the format version.
 pub(in crate::daemon) const MAGIC: u64 = u64::from_be_bytes(*b"vrrpd\0\0\x01");
 /// Index of the heartbeat time in the header.
-//=> HEARTBEAT
-pub(in crate::daemon) const ALIVE: usize = 2;
+pub(in crate::daemon) const HEARTBEAT: usize = 2;
 /// Index of the record count in the header.
 pub(in crate::daemon) const COUNT: usize = 3;
 /// Record length in words. An instance's record has its key hash, the time of its last advert, and its state.
-//=> RECORD_WORDS
-pub(in crate::daemon) const RECORD: usize = 3;
+pub(in crate::daemon) const RECORD_WORDS: usize = 3;
 /// Flag in an instance's state word: the notify scripts for that state have not started.
 pub(in crate::daemon) const HOOKS_WAIT: u64 = 1 << 8;
 /// State words of BFD session records. They follow the instance states 0 to 3.
 pub(in crate::daemon) const SESSION_DOWN: u64 = 4;
 pub(in crate::daemon) const SESSION_UP: u64 = 5;
 /// State word of a BFD session whose state has not been reported yet.
-//=> SESSION_UNKNOWN
-pub(in crate::daemon) const SESSION_UNTOLD: u64 = 6;
+pub(in crate::daemon) const SESSION_UNKNOWN: u64 = 6;
 
 /// First state word of service records; the index in [`CONDITIONS`] is added to it.
 const SERVICE: u64 = 16;
 /// Record type of a service that was removed from the configuration but has not stopped: takeover hash,
 /// service hash.
-//=> LEFT_RUNNING
-pub(in crate::daemon) const LEFT: u64 = 66;
+pub(in crate::daemon) const LEFT_RUNNING: u64 = 66;
 /// The worker keeps the takeover file up to date. Release 788821e drops this record, which marks that file as stale.
-pub(in crate::daemon) const TAKEOVER_FILE: [u64; RECORD] = [0, 0, 67];
+pub(in crate::daemon) const TAKEOVER_FILE: [u64; RECORD_WORDS] = [0, 0, 67];
 /// Record types of a takeover's etcd lease, which takes two records: the lease ID and the expiry time.
 pub(in crate::daemon) const LEASE: u64 = 64;
 pub(in crate::daemon) const LEASE_UNTIL: u64 = 65;
@@ -69,8 +64,7 @@ pub(in crate::daemon) struct Records {
     pub(in crate::daemon) sessions: FxHashMap<u64, bool>,
     pub(in crate::daemon) services: FxHashMap<u64, Condition>,
     /// Services that were removed from the configuration but may still run, as (takeover hash, service hash).
-    //=> left_running
-    pub(in crate::daemon) left: Vec<(u64, u64)>,
+    pub(in crate::daemon) left_running: Vec<(u64, u64)>,
     pub(in crate::daemon) leases: Vec<(u64, [u64; 2])>,
     /// Whether the takeover file belongs to these records.
     pub(in crate::daemon) has_takeover_file: bool,
@@ -79,11 +73,10 @@ pub(in crate::daemon) struct Records {
 impl Records {
     /// Reads the file that a dead daemon left. Returns no records unless it is intact and from this boot and
     /// network namespace.
-    //=> read_leftover
-    pub(in crate::daemon) fn left_in(file: Option<&RunFile>) -> Self {
+    pub(in crate::daemon) fn read_leftover(file: Option<&RunFile>) -> Self {
         let Some(file) = file else { return Self::default() };
         match file.read() {
-            Ok(text) => text.and_then(|text| Self::read(&text, here())).unwrap_or_default(),
+            Ok(text) => text.and_then(|text| Self::read(&text, host_id())).unwrap_or_default(),
             Err(error) => {
                 warn!("ignoring {file}: {error}");
                 Self::default()
@@ -98,12 +91,12 @@ impl Records {
             .map(|word| word.try_into().map(u64::from_ne_bytes))
             .collect::<Result<_, _>>()
             .ok()?;
-        let (head, records) = words.split_at_checked(HEAD)?;
+        let (head, records) = words.split_at_checked(HEADER_WORDS)?;
         let count = usize::try_from(*head.get(COUNT)?).ok()?;
-        if head[..ALIVE] != [MAGIC, here] || records.len() / RECORD < count {
+        if head[..HEARTBEAT] != [MAGIC, here] || records.len() / RECORD_WORDS < count {
             return None;
         }
-        let records = records.chunks_exact(RECORD).take(count);
+        let records = records.chunks_exact(RECORD_WORDS).take(count);
         let instance = |words: &[u64]| Some((*words.first()?, record(words)?));
         let session = |words: &[u64]| match words {
             [key, _, SESSION_DOWN] => Some((*key, false)),
@@ -111,7 +104,7 @@ impl Records {
             _ => None,
         };
         let left = |words: &[u64]| match words {
-            [takeover, service, LEFT] => Some((*takeover, *service)),
+            [takeover, service, LEFT_RUNNING] => Some((*takeover, *service)),
             _ => None,
         };
         let lease = |(one, other): (&[u64], &[u64])| match (one, other) {
@@ -123,7 +116,7 @@ impl Records {
             leases: records.clone().zip(records.clone().skip(1)).filter_map(lease).collect(),
             instances: records.clone().filter_map(instance).collect(),
             sessions: records.clone().filter_map(session).collect(),
-            left: records.clone().filter_map(left).collect(),
+            left_running: records.clone().filter_map(left).collect(),
             services: records
                 .filter_map(|words| Some((*words.first()?, condition(*words.last()?)?)))
                 .collect(),
@@ -136,14 +129,14 @@ impl Records {
         file: &File,
         instances: impl Iterator<Item = (InstanceKey, u64)>,
     ) -> Self {
-        let text = whole(file).unwrap_or_default();
+        let text = read_whole(file).unwrap_or_default();
         // The host ID depends on the build, but an upgrade stays within the same boot and network namespace.
         let there = text.get(8..16).and_then(|word| word.try_into().ok()).map(u64::from_ne_bytes);
         let Some(theirs) = there.and_then(|there| Self::read(&text, there)) else {
             return Self::default();
         };
         let record =
-            |(key, old_hash): (InstanceKey, u64)| Some((number(&key), *theirs.instances.get(&old_hash)?));
+            |(key, old_hash): (InstanceKey, u64)| Some((build_hash(&key), *theirs.instances.get(&old_hash)?));
         let instances = instances.filter_map(record).collect();
         Self { instances, ..theirs }
     }
@@ -151,20 +144,25 @@ impl Records {
     /// The records for a worker that resumes the instances in `past`. Leases are always kept, because peers
     /// must wait for a lease that is neither renewed nor revoked. Removed services that may still run are
     /// kept too.
-    pub(in crate::daemon) fn resumed(&self, past: &[Past]) -> Self {
-        let record = |past: &Past| {
-            let Past { key, state, last_advert, hooks_wait, .. } = past;
-            (number(key), Record { state: *state, last_advert: *last_advert, hooks_wait: *hooks_wait })
+    pub(in crate::daemon) fn resumed(&self, past: &[ResumeState]) -> Self {
+        let record = |past: &ResumeState| {
+            let ResumeState { key, state, last_advert, hooks_wait, .. } = past;
+            (build_hash(key), Record { state: *state, last_advert: *last_advert, hooks_wait: *hooks_wait })
         };
         let instances = past.iter().map(record).collect();
-        let (leases, left) = (self.leases.clone(), self.left.clone());
-        Self { instances, leases, left, has_takeover_file: self.has_takeover_file, ..Self::default() }
+        let (leases, left) = (self.leases.clone(), self.left_running.clone());
+        Self {
+            instances,
+            leases,
+            left_running: left,
+            has_takeover_file: self.has_takeover_file,
+            ..Self::default()
+        }
     }
 
     /// The record of the instance with this key.
-    //=> instance
-    pub(in crate::daemon) fn of(&self, key: &InstanceKey) -> Option<&Record> {
-        self.instances.get(&number(key))
+    pub(in crate::daemon) fn instance(&self, key: &InstanceKey) -> Option<&Record> {
+        self.instances.get(&build_hash(key))
     }
 
     /// Whether the worker has a `vrrp_takeover`, and so may take long to stop.
@@ -177,19 +175,20 @@ impl Records {
         self.instances.values().filter(|record| record.state == state).count()
     }
 
-    //=> to_bytes
-    pub(in crate::daemon) fn text(&self, here: u64) -> Vec<u8> {
+    pub(in crate::daemon) fn to_bytes(&self, here: u64) -> Vec<u8> {
         let count = self.instances.len() + self.sessions.len() + self.services.len();
-        let count = count + self.left.len() + 2 * self.leases.len() + usize::from(self.has_takeover_file);
+        let count =
+            count + self.left_running.len() + 2 * self.leases.len() + usize::from(self.has_takeover_file);
         let head = [MAGIC, here, 0, count as u64];
         let instance = |(key, record): (&u64, &Record)| [*key, record.last_advert.as_nanos(), word(record)];
         let session = |(key, up): (&u64, &bool)| [*key, 0, session_word(*up)];
         let service = |(key, condition): (&u64, &Condition)| [*key, 0, condition_word(*condition)];
         let records = self.instances.iter().flat_map(instance).chain(self.sessions.iter().flat_map(session));
         let lease = |(key, [id, until]): &(u64, [u64; 2])| [*key, *id, LEASE, *key, *until, LEASE_UNTIL];
-        let left = |(takeover, service): &(u64, u64)| [*takeover, *service, LEFT];
-        let records =
-            records.chain(self.services.iter().flat_map(service)).chain(self.left.iter().flat_map(left));
+        let left = |(takeover, service): &(u64, u64)| [*takeover, *service, LEFT_RUNNING];
+        let records = records
+            .chain(self.services.iter().flat_map(service))
+            .chain(self.left_running.iter().flat_map(left));
         let records = records.chain(self.leases.iter().flat_map(lease));
         let records = records.chain(self.has_takeover_file.then_some(TAKEOVER_FILE).into_iter().flatten());
         head.into_iter().chain(records).flat_map(u64::to_ne_bytes).collect()
@@ -197,8 +196,7 @@ impl Records {
 }
 
 /// Reads the whole file without moving the file offset, which the supervisor and the worker share.
-//=> read_whole
-pub(in crate::daemon) fn whole(file: &File) -> io::Result<Vec<u8>> {
+pub(in crate::daemon) fn read_whole(file: &File) -> io::Result<Vec<u8>> {
     let len = usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?;
     let mut text = vec![0; len];
     file.read_exact_at(&mut text, 0)?;
@@ -243,15 +241,13 @@ pub(in crate::daemon) fn condition(word: u64) -> Option<Condition> {
 
 /// Hashes a session, service or takeover name. The result is the same in every build (FNV-1a), so it survives
 /// an upgrade.
-//=> name_hash
-pub(in crate::daemon) fn session_number(name: &str) -> u64 {
+pub(in crate::daemon) fn name_hash(name: &str) -> u64 {
     stable_hash(name.bytes())
 }
 
 /// Hashes a value. The result is stable only within one build, so an upgrade hands the old hashes over
 /// explicitly.
-//=> build_hash
-pub(in crate::daemon) fn number(what: &impl Hash) -> u64 {
+pub(in crate::daemon) fn build_hash(what: &impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     what.hash(&mut hasher);
     hasher.finish()
@@ -259,9 +255,8 @@ pub(in crate::daemon) fn number(what: &impl Hash) -> u64 {
 
 /// Identifies this boot, network namespace and program version. Monotonic times and addresses from any other
 /// are meaningless.
-//=> host_id
-pub(in crate::daemon) fn here() -> u64 {
+pub(in crate::daemon) fn host_id() -> u64 {
     let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     let namespace = fs::metadata("/proc/self/ns/net").map(|about| (about.dev(), about.ino())).ok();
-    number(&(boot, namespace, env!("CARGO_PKG_VERSION")))
+    build_hash(&(boot, namespace, env!("CARGO_PKG_VERSION")))
 }

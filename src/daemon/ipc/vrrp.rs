@@ -8,14 +8,14 @@ use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 use vrrpd_config::Fingerprint;
-use vrrpd_control::{Changed, Description, Slice};
+use vrrpd_control::{Description, InstanceTransition, StatusBatch};
 use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::config::{
     Fifo, GlobalDefs, InstanceKey, Model, Statics, Test, VirtualServer, VrrpInstance, VrrpTakeover,
 };
 use vrrpd_model::units::IfName;
-use vrrpd_proto::engine::{Balanced, InstanceId, Ordered, Steer, Steered, Unmanaged};
-use vrrpd_proto::vrrp::{Memory, Notice, Past, Rejection};
+use vrrpd_proto::engine::{AdminOverride, InstanceId, IpvsStatus, OperatorCommand, OperatorReply, Unmanaged};
+use vrrpd_proto::vrrp::{Notice, Rejection, ReplayState, ResumeState};
 use vrrpd_sys::kernel::{self, ChangedSetting};
 use vrrpd_sys::notify::FifoFiles;
 use vrrpd_sys::script::ScriptPermissions;
@@ -25,35 +25,31 @@ use crate::daemon::process::packed::Packed;
 use crate::daemon::process::run_files::RunFile;
 use crate::dump::Dump;
 
-/// How many names from [`Report::Interfaces`] are kept. A container host creates new ones without end.
+/// How many names from [`FromVrrp::Interfaces`] are kept. A container host creates new ones without end.
 pub(in crate::daemon) const MAX_SEEN_INTERFACES: usize = 4096;
 
 /// The serialized virtual servers of a configuration, in file order. There may be tens of thousands of real servers, and the
 /// checker process deserializes only the virtual servers that changed.
-//=> PackedServers
-pub(in crate::daemon) type Pools = Vec<Pool>;
+pub(in crate::daemon) type PackedServers = Vec<PackedServer>;
 
 /// A serialized virtual server.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-//=> PackedServer
-pub(in crate::daemon) struct Pool {
+pub(in crate::daemon) struct PackedServer {
     service: Service,
     pub(in crate::daemon) server: Packed<VirtualServer>,
     /// Lets the next reload skip the virtual server's block if its text is unchanged.
-    //=> fingerprint
-    pub(in crate::daemon) text: Option<Fingerprint>,
+    pub(in crate::daemon) fingerprint: Option<Fingerprint>,
 }
 
-impl Pool {
+impl PackedServer {
     pub(in crate::daemon) fn new(server: &VirtualServer, text: Option<Fingerprint>) -> Self {
-        Self { service: server.service.clone(), server: Packed::of(server), text }
+        Self { service: server.service.clone(), server: Packed::of(server), fingerprint: text }
     }
 }
 
 /// Moves the virtual servers out of `model`. They get no fingerprints.
-//=> take_virtual_servers
-pub(in crate::daemon) fn take_pools(model: &mut Model) -> Pools {
-    model.virtual_servers.drain(..).map(|server| Pool::new(&server, None)).collect()
+pub(in crate::daemon) fn take_virtual_servers(model: &mut Model) -> PackedServers {
+    model.virtual_servers.drain(..).map(|server| PackedServer::new(&server, None)).collect()
 }
 
 /// A configuration with its host lookups (users, paths, permissions) resolved.
@@ -61,11 +57,10 @@ pub(in crate::daemon) fn take_pools(model: &mut Model) -> Pools {
 /// `S` is the form of the virtual servers: serialized for the supervisor and the checker process, and only their [`Service`] for
 /// the VRRP worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(in crate::daemon) struct WorkerConfig<S = Pool> {
+pub(in crate::daemon) struct WorkerConfig<S = PackedServer> {
     /// The configuration without its virtual servers.
     pub(in crate::daemon) model: Model,
-    //=> virtual_servers
-    pub(in crate::daemon) pools: Vec<S>,
+    pub(in crate::daemon) virtual_servers: Vec<S>,
     pub(in crate::daemon) permissions: ScriptPermissions,
     /// Paths of the notify FIFOs that exist and can be written, in configuration order.
     pub(in crate::daemon) fifos: Vec<String>,
@@ -102,7 +97,7 @@ impl WorkerConfig {
     /// Chooses the names of the VMAC interfaces in `model`, and creates its notify FIFOs.
     pub(in crate::daemon) fn new(
         mut model: Model,
-        pools: Pools,
+        pools: PackedServers,
         permissions: ScriptPermissions,
         fifos: &mut FifoFiles,
     ) -> Self {
@@ -117,7 +112,7 @@ impl WorkerConfig {
     fn with_names(
         model: Model,
         has_instances: bool,
-        pools: Pools,
+        pools: PackedServers,
         permissions: ScriptPermissions,
         fifos: &mut FifoFiles,
     ) -> Self {
@@ -130,12 +125,12 @@ impl WorkerConfig {
             warn!("there is nothing to do: no vrrp_instance is to run");
         }
         let fifos = fifos.prepare(&model.global.fifos, &permissions);
-        Self { model, pools, permissions, fifos }
+        Self { model, virtual_servers: pools, permissions, fifos }
     }
 
     /// Returns the service of each virtual server.
     pub(in crate::daemon) fn services(&self) -> impl Iterator<Item = &Service> {
-        self.pools.iter().map(|pool| &pool.service)
+        self.virtual_servers.iter().map(|pool| &pool.service)
     }
 
     /// Describes the configuration for the control process. Only SNMP needs the virtual servers to be deserialized.
@@ -143,13 +138,13 @@ impl WorkerConfig {
         if self.model.global.snmp.checkers {
             Description::of(&self.clone().whole().model, node)
         } else {
-            Description::of(&self.model, node).with_balancing(!self.pools.is_empty())
+            Description::of(&self.model, node).with_balancing(!self.virtual_servers.is_empty())
         }
     }
 
     /// Deserializes all virtual servers and moves them into the model.
     pub(in crate::daemon) fn whole(mut self) -> Self {
-        let pools = std::mem::take(&mut self.pools);
+        let pools = std::mem::take(&mut self.virtual_servers);
         self.model.virtual_servers = pools.iter().map(|pool| pool.server.unpack()).collect();
         self
     }
@@ -160,19 +155,19 @@ impl WorkerConfig {
         if self.model != before.model || !self.services().eq(before.services()) {
             return None;
         }
-        let pairs = self.pools.iter().zip(&before.pools).enumerate();
-        let changed =
-            pairs.filter(|(_, (new, old))| !new.server.is(&old.server)).map(|(index, (new, old))| {
+        let pairs = self.virtual_servers.iter().zip(&before.virtual_servers).enumerate();
+        let changed = pairs.filter(|(_, (new, old))| !new.server.has_same_bytes(&old.server)).map(
+            |(index, (new, old))| {
                 let server = new.server.unpack();
                 server.is_same_service(&old.server.unpack()).then_some((index, server))
-            });
+            },
+        );
         changed.collect()
     }
 }
 
 /// Selects the paths in `created` whose FIFO settings match `filter`.
-//=> select_fifos
-pub(in crate::daemon) fn listeners(
+pub(in crate::daemon) fn select_fifos(
     global: &GlobalDefs,
     created: &[String],
     filter: impl Fn(&Fifo) -> bool,
@@ -190,7 +185,7 @@ pub(in crate::daemon) struct StoredConfig {
     pub(in crate::daemon) longest_stop: Duration,
     /// The part that the VRRP process needs.
     pub(in crate::daemon) config: PackedConfig,
-    pools: Pools,
+    pools: PackedServers,
 }
 
 /// The serialized configuration of the VRRP worker.
@@ -239,7 +234,7 @@ impl StoredConfig {
     /// Prepares a reloaded configuration like [`WorkerConfig::new`]. The instances are decoded only to choose VMAC names.
     pub(in crate::daemon) fn for_reload(
         model: SplitModel,
-        pools: Pools,
+        pools: PackedServers,
         permissions: ScriptPermissions,
         fifos: &mut FifoFiles,
     ) -> Self {
@@ -253,8 +248,8 @@ impl StoredConfig {
 
     fn with_instances(config: WorkerConfig, instances: Instances) -> Self {
         let services: Vec<Service> = config.services().cloned().collect();
-        let WorkerConfig { model, pools, permissions, fifos } = config;
-        let config = WorkerConfig { model, pools: services, permissions, fifos };
+        let WorkerConfig { model, virtual_servers: pools, permissions, fifos } = config;
+        let config = WorkerConfig { model, virtual_servers: services, permissions, fifos };
         let longest = |one: &VrrpTakeover| one.longest_stop() + one.longest_farewell();
         let longest_stop = config.model.takeovers.iter().map(longest).sum();
         let global = config.model.global.clone();
@@ -262,14 +257,14 @@ impl StoredConfig {
     }
 
     /// The serialized virtual servers.
-    pub(in crate::daemon) fn pools(&self) -> &Pools {
+    pub(in crate::daemon) fn pools(&self) -> &PackedServers {
         &self.pools
     }
 
     /// Deserializes the configuration, except for the virtual servers.
     pub(in crate::daemon) fn unpack(&self) -> WorkerConfig {
         let WorkerConfig { model, permissions, fifos, .. } = self.config.unpack();
-        WorkerConfig { model, pools: self.pools.clone(), permissions, fifos }
+        WorkerConfig { model, virtual_servers: self.pools.clone(), permissions, fifos }
     }
 }
 
@@ -278,20 +273,20 @@ impl StoredConfig {
 pub(in crate::daemon) struct Start {
     pub(in crate::daemon) config: PackedConfig,
     /// The instance states to resume from a previous VRRP process.
-    pub(in crate::daemon) past: Vec<Past>,
+    pub(in crate::daemon) past: Vec<ResumeState>,
     /// Kernel settings that a previous VRRP process changed and did not restore.
     pub(in crate::daemon) settings: Vec<ChangedSetting>,
-    /// The checks from every earlier [`Report::Proven`].
+    /// The checks from every earlier [`FromVrrp::Proven`].
     pub(in crate::daemon) proven: Vec<Test>,
-    /// The last [`Report::Duties`].
-    pub(in crate::daemon) duties: Vec<(InstanceKey, Ordered)>,
-    /// The last [`Report::Unmanaged`].
+    /// The last [`FromVrrp::Duties`].
+    pub(in crate::daemon) duties: Vec<(InstanceKey, AdminOverride)>,
+    /// The last [`FromVrrp::Unmanaged`].
     pub(in crate::daemon) unmanaged: Unmanaged,
-    /// The last [`Order::Balanced`].
-    pub(in crate::daemon) balanced: Balanced,
+    /// The last [`ToVrrp::Balanced`].
+    pub(in crate::daemon) balanced: IpvsStatus,
     /// Where the state of takeovers is saved for successors.
     pub(in crate::daemon) takeover_file: Option<RunFile>,
-    /// The predecessor died during a shutdown, and [`Order::Stop`] follows.
+    /// The predecessor died during a shutdown, and [`ToVrrp::Stop`] follows.
     pub(in crate::daemon) is_stopping: bool,
 }
 
@@ -300,47 +295,39 @@ pub(in crate::daemon) const DISMISS_ROLLBACK: [u8; 1] = [1];
 
 /// A message from the supervisor to the VRRP process.
 #[derive(Debug, Serialize, Deserialize)]
-//=> ToVrrp
-pub(in crate::daemon) enum Order {
+pub(in crate::daemon) enum ToVrrp {
     /// The first message.
     Run(Start),
     /// Confirms an upgrade. From now on the worker shuts down in order if the supervisor dies.
-    //=> ConfirmUpgrade
-    Stay,
+    ConfirmUpgrade,
     /// Apply this configuration.
     Reload(PackedConfig),
     /// The current status of the virtual servers, for instances that depend on them.
-    Balanced(Balanced),
+    Balanced(IpvsStatus),
     /// Write a dump.
     Dump(Dump),
     /// Report the status of a slice of instances, starting at this index in file order.
-    //=> QueryInstances
-    Look(usize),
-    /// An operator command. The response is [`Report::Steered`].
-    //=> Command
-    Steer(Steer),
+    QueryInstances(usize),
+    /// An operator command. The response is [`FromVrrp::CommandResults`].
+    Command(OperatorCommand),
     /// Release all VIPs and exit.
     Stop,
 }
 
 /// A message from the VRRP process to the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
-//=> FromVrrp
-pub(in crate::daemon) enum Report {
+pub(in crate::daemon) enum FromVrrp {
     /// Startup has failed, for this reason.
-    //=> StartFailed
-    CannotBegin(String),
+    StartFailed(String),
     /// Startup is complete.
     Ready,
-    /// An [`Order::Reload`] has been applied.
+    /// An [`ToVrrp::Reload`] has been applied.
     Reloaded,
     /// A reload has failed for this reason, and the old configuration stays in effect.
-    //=> ReloadFailed
-    NotReloaded(String),
+    ReloadFailed(String),
     /// Replay protection state of these instances, for a replacement process. Their VRRP states are in the
     /// state file.
-    //=> ReplayStates
-    Memories(Vec<(InstanceKey, Memory)>),
+    ReplayStates(Vec<(InstanceKey, ReplayState)>),
     /// All kernel settings that are currently changed.
     Settings(Vec<ChangedSetting>),
     /// These track scripts, which were ignored until their first success, have succeeded.
@@ -348,22 +335,20 @@ pub(in crate::daemon) enum Report {
     /// Notifications for which the supervisor sends mail.
     Notices(Vec<(InstanceId, Notice)>),
     /// State changes of instances.
-    Changes(Vec<Changed>),
+    Changes(Vec<InstanceTransition>),
     /// Rejected packets, for SNMP traps.
     Rejections(Vec<Rejection>),
     /// All instances with an administrative state set by an operator; sent before the response to the command
     /// that changed one.
-    Duties(Vec<(InstanceKey, Ordered)>),
+    Duties(Vec<(InstanceKey, AdminOverride)>),
     /// All unmanaged services; sent before the answer to the command that changed them.
     Unmanaged(Unmanaged),
-    /// The results of [`Order::Steer`] commands, with their command numbers.
-    //=> CommandResults
-    Steered(Vec<(u32, Steered)>),
+    /// The results of [`ToVrrp::Command`] commands, with their command numbers.
+    CommandResults(Vec<(u32, OperatorReply)>),
     /// Names of interfaces that have appeared, including all that existed when the worker started.
     Interfaces(Vec<IfName>),
-    /// The response to [`Order::Look`].
-    Instances(Slice),
+    /// The response to [`ToVrrp::QueryInstances`].
+    Instances(StatusBatch),
     /// The VRRP process has received SIGHUP, which is meant for the supervisor.
-    //=> ReloadRequested
-    ReloadWanted,
+    ReloadRequested,
 }

@@ -9,7 +9,7 @@ use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::signal::SigSet;
 use nix::unistd::daemon;
 use vrrpd_sys::log::LogHandle;
-use vrrpd_sys::os::{Forked, split};
+use vrrpd_sys::os::{Forked, fork_process};
 
 use super::signals;
 use crate::cli::exit;
@@ -18,47 +18,41 @@ use crate::cli::exit;
 #[derive(Default)]
 pub(in crate::daemon) struct Caller {
     /// The socket to the foreground process, if the daemon has forked into the background.
-    //=> socket
-    waits: Option<UnixStream>,
+    socket: Option<UnixStream>,
     /// The log, which copies errors to the caller's terminal until the startup is complete.
     log: Option<LogHandle>,
 }
 
 impl Caller {
     /// Timeout for the caller's acknowledgement; the caller may have been suspended.
-    //=> ACK_TIMEOUT
-    const PATIENCE: Duration = Duration::from_secs(1);
+    const ACK_TIMEOUT: Duration = Duration::from_secs(1);
 
     /// Sets the log whose errors the caller sees during the startup.
-    //=> with_log
-    pub(in crate::daemon) fn reads(self, log: Option<&LogHandle>) -> Self {
+    pub(in crate::daemon) fn with_log(self, log: Option<&LogHandle>) -> Self {
         Self { log: log.cloned(), ..self }
     }
 
     /// Shows the caller a startup error that another process has already logged.
-    //=> show_error
-    pub(in crate::daemon) fn hear(&self, message: &str) {
+    pub(in crate::daemon) fn show_error(&self, message: &str) {
         if let Some(log) = &self.log {
-            log.tell_caller(message);
+            log.write_to_caller(message);
         }
     }
 
     /// Makes the caller exit with `status`; only the first call has an effect. Returns false if the caller
     /// has been killed.
-    //=> report_status
-    pub(in crate::daemon) fn tell(&mut self, status: u8) -> bool {
+    pub(in crate::daemon) fn report_status(&mut self, status: u8) -> bool {
         if let Some(log) = self.log.take() {
-            log.leave_caller();
+            log.detach_caller();
         }
-        self.waits.take().is_none_or(|caller| Self::hears(caller, status).unwrap_or(false))
+        self.socket.take().is_none_or(|caller| Self::send_status(caller, status).unwrap_or(false))
     }
 
-    //=> send_status
-    fn hears(mut caller: UnixStream, status: u8) -> io::Result<bool> {
+    fn send_status(mut caller: UnixStream, status: u8) -> io::Result<bool> {
         caller.write_all(&[status])?;
         let mut acknowledgement = [PollFd::new(caller.as_fd(), PollFlags::POLLIN)];
         let is_suspended =
-            ppoll(&mut acknowledgement, Some(Self::PATIENCE.into()), Some(SigSet::all()))? == 0;
+            ppoll(&mut acknowledgement, Some(Self::ACK_TIMEOUT.into()), Some(SigSet::all()))? == 0;
         Ok(is_suspended || caller.read(&mut [0])? > 0)
     }
 }
@@ -67,23 +61,22 @@ impl Caller {
 /// of the startup and exits with it.
 pub(in crate::daemon) fn to_background() -> io::Result<Caller> {
     let (ours, theirs) = UnixStream::pair()?;
-    if let Forked::Parent(_) = split()? {
+    if let Forked::Parent(_) = fork_process()? {
         drop(ours);
-        std::process::exit(until_told(theirs).unwrap_or(exit::FATAL).into());
+        std::process::exit(wait_for_status(theirs).unwrap_or(exit::FATAL).into());
     }
     drop(theirs);
     daemon(false, false)?;
-    Ok(Caller { waits: Some(ours), log: None })
+    Ok(Caller { socket: Some(ours), log: None })
 }
 
 /// Waits in the foreground process for the status of the startup. An error means that the daemon has died.
 ///
 /// SIGTERM and SIGINT can terminate this process only during the wait, not after it has acknowledged the
 /// status.
-//=> wait_for_status
-fn until_told(mut daemon: UnixStream) -> io::Result<u8> {
+fn wait_for_status(mut daemon: UnixStream) -> io::Result<u8> {
     let mut readable = [PollFd::new(daemon.as_fd(), PollFlags::POLLIN)];
-    ppoll(&mut readable, None, Some(signals::all_but_ends()))?;
+    ppoll(&mut readable, None, Some(signals::all_but_termination()))?;
     let mut status = [exit::FATAL];
     daemon.read_exact(&mut status)?;
     // A write error means that the daemon has stopped waiting for the acknowledgement.

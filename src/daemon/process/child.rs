@@ -57,7 +57,7 @@ impl<Out: Serialize, In: DeserializeOwned> Child<Out, In> {
     ) -> io::Result<Self> {
         let (process, socket) = role.start(|mut command, socket| {
             if !descriptors.is_empty() {
-                os::put_descriptors(socket, descriptors)?;
+                os::send_descriptors(socket, descriptors)?;
             }
             command.stdout(stdout).spawn()
         })?;
@@ -104,7 +104,7 @@ impl<Out: Serialize, In: DeserializeOwned> Child<Out, In> {
 
     /// Returns the time of the child's latest heartbeat, or `None` before the first.
     pub(super) fn last_heartbeat(&self) -> Option<Instant> {
-        self.heartbeat.as_ref()?.1.last_sign()
+        self.heartbeat.as_ref()?.1.last_heartbeat()
     }
 
     /// When to call [`Self::is_hung`] next. `None` if the child sends no heartbeats.
@@ -114,7 +114,7 @@ impl<Out: Serialize, In: DeserializeOwned> Child<Out, In> {
 
     /// Checks whether the child's heartbeat is overdue at `now`, and schedules the next check.
     pub(super) fn is_hung(&mut self, now: Instant) -> bool {
-        self.heartbeat.as_mut().is_some_and(|(heartbeat, file)| heartbeat.hangs(now, file.last_sign()))
+        self.heartbeat.as_mut().is_some_and(|(heartbeat, file)| heartbeat.is_hung(now, file.last_heartbeat()))
     }
 
     /// Number of bytes that are queued because the child's socket is full.

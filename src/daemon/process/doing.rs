@@ -4,17 +4,15 @@ use std::fmt::Display;
 use std::io;
 
 /// Adds the failed operation to the message of an I/O error.
-//=> Context
-pub(in crate::daemon) trait Doing<T> {
+pub(in crate::daemon) trait Context<T> {
     /// Prefixes the error's message with "cannot `operation`". The error kind is preserved.
-    //=> context
-    fn doing(self, operation: impl Display) -> io::Result<T>;
+    fn context(self, operation: impl Display) -> io::Result<T>;
 }
 
-impl<T> Doing<T> for io::Result<T> {
-    fn doing(self, operation: impl Display) -> io::Result<T> {
+impl<T> Context<T> for io::Result<T> {
+    fn context(self, operation: impl Display) -> io::Result<T> {
         self.map_err(|error| {
-            io::Error::new(error.kind(), Failed { operation: operation.to_string(), source: error })
+            io::Error::new(error.kind(), ContextError { operation: operation.to_string(), source: error })
         })
     }
 }
@@ -22,8 +20,7 @@ impl<T> Doing<T> for io::Result<T> {
 /// Keeps the system's error as its source, so that a resource shortage can still be recognized.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {operation}: {source}")]
-//=> ContextError
-struct Failed {
+struct ContextError {
     operation: String,
     source: io::Error,
 }

@@ -14,17 +14,14 @@ use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::unistd::{dup, dup2_stdin, execve};
 
 /// Magic bytes at the start of the handover file, which a new binary receives as its standard input.
-//=> MAGIC
-const MARK: &[u8; 16] = b"\0vrrpd\0take over";
+const MAGIC: &[u8; 16] = b"\0vrrpd\0take over";
 /// Suffix that the kernel appends to `/proc/self/exe` when the binary has been deleted or replaced.
-//=> DELETED_SUFFIX
-const GONE: &[u8] = b" (deleted)";
+const DELETED_SUFFIX: &[u8] = b" (deleted)";
 /// Environment variable with the pid that systemd expects watchdog pings from. Any other process sends none.
 const WATCHDOG: &str = "WATCHDOG_PID";
 
 /// Returns the path of the installed binary, which a restart of the daemon would execute.
-//=> installed_binary
-pub(in crate::daemon) fn program_on_disk() -> io::Result<PathBuf> {
+pub(in crate::daemon) fn installed_binary() -> io::Result<PathBuf> {
     // systemd passes an absolute path. If that is a symlink it may point to a newer version by now, so it
     // takes precedence over `/proc/self/exe`.
     let argv0 = std::env::args_os().next().map(PathBuf::from).filter(|path| path.is_absolute());
@@ -32,19 +29,17 @@ pub(in crate::daemon) fn program_on_disk() -> io::Result<PathBuf> {
         return Ok(path);
     }
     let path = std::fs::read_link("/proc/self/exe")?.into_os_string().into_vec();
-    let path = path.strip_suffix(GONE).unwrap_or(&path).to_vec();
+    let path = path.strip_suffix(DELETED_SUFFIX).unwrap_or(&path).to_vec();
     Ok(OsString::from_vec(path).into())
 }
 
 /// File descriptors that stay open across `execve`. All others are close-on-exec.
 #[derive(Debug, Default)]
-//=> InheritableFds
-pub(in crate::daemon) struct LeftOpen(Vec<OwnedFd>);
+pub(in crate::daemon) struct InheritableFds(Vec<OwnedFd>);
 
-impl LeftOpen {
+impl InheritableFds {
     /// Duplicates `descriptor` without `FD_CLOEXEC` and returns the number of the duplicate.
-    //=> add
-    pub(in crate::daemon) fn leave(&mut self, descriptor: impl AsFd) -> io::Result<RawFd> {
+    pub(in crate::daemon) fn add(&mut self, descriptor: impl AsFd) -> io::Result<RawFd> {
         let copy = dup(descriptor)?;
         let number = copy.as_raw_fd();
         self.0.push(copy);
@@ -71,65 +66,59 @@ pub(in crate::daemon) fn path_of(program: RawFd) -> String {
 }
 
 /// Creates an anonymous in-memory file with this content.
-//=> memory_file
-pub(in crate::daemon) fn memory(text: &[u8]) -> io::Result<File> {
+pub(in crate::daemon) fn memory_file(text: &[u8]) -> io::Result<File> {
     let mut file = File::from(memfd_create(c"vrrpd upgrade", MFdFlags::MFD_CLOEXEC)?);
     file.write_all(text)?;
     Ok(file)
 }
 
 /// Creates the handover file for a new binary: the magic bytes followed by `text`.
-//=> handover_file
-pub(in crate::daemon) fn letter(text: &[u8]) -> io::Result<File> {
-    let file = memory(MARK)?;
-    file.write_all_at(text, MARK.len() as u64)?;
+pub(in crate::daemon) fn handover_file(text: &[u8]) -> io::Result<File> {
+    let file = memory_file(MAGIC)?;
+    file.write_all_at(text, MAGIC.len() as u64)?;
     Ok(file)
 }
 
 /// Returns the content of the handover file on standard input, if there is one.
-//=> read_handover_from_stdin
-pub(in crate::daemon) fn left_letter() -> Option<Vec<u8>> {
-    letter_in(io::stdin())
+pub(in crate::daemon) fn read_handover_from_stdin() -> Option<Vec<u8>> {
+    read_handover(io::stdin())
 }
 
 /// Returns the content of `file` if it is a handover file.
-//=> read_handover
-pub(in crate::daemon) fn letter_in(file: impl AsFd) -> Option<Vec<u8>> {
+pub(in crate::daemon) fn read_handover(file: impl AsFd) -> Option<Vec<u8>> {
     let input = File::from(file.as_fd().try_clone_to_owned().ok()?);
-    let mut magic = [0; MARK.len()];
+    let mut magic = [0; MAGIC.len()];
     // `pread` fails on a terminal or a pipe, so this neither blocks nor consumes input.
-    input.read_exact_at(&mut magic, 0).ok().filter(|()| magic == *MARK)?;
+    input.read_exact_at(&mut magic, 0).ok().filter(|()| magic == *MAGIC)?;
     let length = usize::try_from(input.metadata().ok()?.len()).ok()?;
-    let mut text = vec![0; length.checked_sub(MARK.len())?];
-    input.read_exact_at(&mut text, MARK.len() as u64).ok()?;
+    let mut text = vec![0; length.checked_sub(MAGIC.len())?];
+    input.read_exact_at(&mut text, MAGIC.len() as u64).ok()?;
     Some(text)
 }
 
 /// Replaces the handover file on standard input with `/dev/null`.
-//=> close_handover_file
-pub(in crate::daemon) fn close_letter() -> io::Result<()> {
+pub(in crate::daemon) fn close_handover_file() -> io::Result<()> {
     Ok(dup2_stdin(File::open("/dev/null")?)?)
 }
 
 /// Executes the open binary `program` with this process's command line and the handover file as standard
 /// input. Signals must be blocked. Returns only on failure.
-//=> execute
-pub(in crate::daemon) fn become_program(program: RawFd, handover: &File) -> io::Error {
+pub(in crate::daemon) fn execute(program: RawFd, handover: &File) -> io::Error {
     let attempt = || {
         let args: Vec<CString> =
             std::env::args_os().map(|arg| CString::new(arg.as_bytes())).collect::<Result<_, _>>()?;
-        let environment: Vec<CString> = std::env::vars_os().map(surrounding).collect::<Result<_, _>>()?;
+        let environment: Vec<CString> =
+            std::env::vars_os().map(environment_entry).collect::<Result<_, _>>()?;
         dup2_stdin(handover)?;
         execve(&CString::new(path_of(program))?, &args, &environment).map_err(io::Error::from)
     };
     let Err(failed) = attempt();
     // Otherwise child processes would inherit the handover file.
-    drop(close_letter());
+    drop(close_handover_file());
     failed
 }
 
-//=> environment_entry
-fn surrounding((name, value): (OsString, OsString)) -> Result<CString, std::ffi::NulError> {
+fn environment_entry((name, value): (OsString, OsString)) -> Result<CString, std::ffi::NulError> {
     let process = std::process::id().to_string();
     let value = if name == WATCHDOG { OsStr::new(&process) } else { &value };
     CString::new([name.as_bytes(), value.as_bytes()].join(&b'='))

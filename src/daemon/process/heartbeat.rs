@@ -9,15 +9,12 @@ use vrrpd_model::units::Instant;
 pub(in crate::daemon) const INTERVAL: Duration = Duration::from_secs(2);
 /// A worker without a heartbeat for this long counts as hung. At the usual advert interval its peers have
 /// taken over by then, so this limits how long two nodes hold the same VIPs.
-//=> TIMEOUT
-pub(in crate::daemon) const PATIENCE: Duration = Duration::from_secs(5);
+pub(in crate::daemon) const TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for a worker's first heartbeat. At its start it loads the configuration and reads the kernel's
 /// state.
-//=> START_TIMEOUT
-pub(in crate::daemon) const PATIENCE_AT_START: Duration = Duration::from_secs(60);
+pub(in crate::daemon) const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// If a check runs this much later than planned, the whole machine is assumed to have been paused.
-//=> PAUSE_THRESHOLD
-const FROZEN: Duration = Duration::from_millis(250);
+const PAUSE_THRESHOLD: Duration = Duration::from_millis(250);
 
 /// The hang detector for one worker process.
 #[derive(Debug)]
@@ -27,14 +24,13 @@ pub(in crate::daemon) struct Heartbeat {
     /// When the next check is due.
     next: Instant,
     /// The worker has sent its first heartbeat.
-    //=> has_started
-    begun: bool,
+    has_started: bool,
 }
 
 impl Heartbeat {
     /// Creates the detector for a worker that was started at `now`.
     pub(in crate::daemon) fn new(now: Instant) -> Self {
-        Self { from: now, next: now + PATIENCE, begun: false }
+        Self { from: now, next: now + TIMEOUT, has_started: false }
     }
 
     /// Returns the time of the next check.
@@ -44,20 +40,19 @@ impl Heartbeat {
 
     /// Returns whether the worker is hung at `now`, given the time of its `last` heartbeat, and schedules the
     /// next check.
-    //=> is_hung
-    pub(in crate::daemon) fn hangs(&mut self, now: Instant, last: Option<Instant>) -> bool {
+    pub(in crate::daemon) fn is_hung(&mut self, now: Instant, last: Option<Instant>) -> bool {
         // A worker may postpone the supervisor's timer with each heartbeat.
-        let planned = last.map_or(self.next, |last| self.next.max(last + PATIENCE));
-        if now.since(planned) > FROZEN {
+        let planned = last.map_or(self.next, |last| self.next.max(last + TIMEOUT));
+        if now.since(planned) > PAUSE_THRESHOLD {
             // The supervisor was not running either, so the worker gets a full timeout from now.
             self.from = now;
         }
-        self.begun |= last.is_some();
-        let timeout = if self.begun { PATIENCE } else { PATIENCE_AT_START };
+        self.has_started |= last.is_some();
+        let timeout = if self.has_started { TIMEOUT } else { START_TIMEOUT };
         let silent_since = last.unwrap_or(Instant::ZERO).max(self.from);
         let hangs = now.since(silent_since) >= timeout;
         // A worker that has been killed but does not exit is checked again.
-        self.next = if hangs { now + PATIENCE } else { silent_since + timeout };
+        self.next = if hangs { now + TIMEOUT } else { silent_since + timeout };
         hangs
     }
 }
@@ -71,13 +66,12 @@ mod tests {
     }
 
     #[test]
-    //=> a_worker_with_heartbeats_is_checked_rarely
-    fn a_worker_that_gives_signs_is_looked_at_once_in_a_while() {
+    fn a_worker_with_heartbeats_is_checked_rarely() {
         let mut heartbeat = Heartbeat::new(at(0));
         let (mut now, mut checks) = (heartbeat.next(), 0);
         while now < at(60_000) {
             // The last heartbeat may be as old as the worker's longest sleep.
-            assert!(!heartbeat.hangs(now, Some(now - INTERVAL)));
+            assert!(!heartbeat.is_hung(now, Some(now - INTERVAL)));
             (now, checks) = (heartbeat.next(), checks + 1);
         }
         assert!(checks <= 20, "{checks}");
@@ -86,48 +80,45 @@ mod tests {
     #[test]
     fn silence_is_noticed_in_time() {
         let mut heartbeat = Heartbeat::new(at(0));
-        assert!(!heartbeat.hangs(at(5_000), Some(at(4_900))));
+        assert!(!heartbeat.is_hung(at(5_000), Some(at(4_900))));
         assert_eq!(heartbeat.next(), at(9_900));
-        assert!(heartbeat.hangs(at(9_900), Some(at(4_900))));
+        assert!(heartbeat.is_hung(at(9_900), Some(at(4_900))));
     }
 
     #[test]
-    //=> silence_is_noticed_in_time_after_postponed_checks
-    fn silence_is_noticed_in_time_after_looks_that_were_put_off() {
+    fn silence_is_noticed_in_time_after_postponed_checks() {
         let mut heartbeat = Heartbeat::new(at(0));
-        assert!(!heartbeat.hangs(at(5_000), Some(at(4_900))));
+        assert!(!heartbeat.is_hung(at(5_000), Some(at(4_900))));
         // The worker's previous heartbeat has postponed this check.
-        assert!(!heartbeat.hangs(at(65_000), Some(at(61_000))));
-        assert!(heartbeat.hangs(heartbeat.next(), Some(at(61_000))));
+        assert!(!heartbeat.is_hung(at(65_000), Some(at(61_000))));
+        assert!(heartbeat.is_hung(heartbeat.next(), Some(at(61_000))));
         assert_eq!(heartbeat.next(), at(71_000));
     }
 
     #[test]
     fn a_machine_that_stood_still_has_no_hung_worker() {
         let mut heartbeat = Heartbeat::new(at(0));
-        assert!(!heartbeat.hangs(at(5_000), Some(at(4_900))));
+        assert!(!heartbeat.is_hung(at(5_000), Some(at(4_900))));
         // The machine was paused for a minute, and the supervisor runs first.
-        assert!(!heartbeat.hangs(at(70_000), Some(at(4_900))));
+        assert!(!heartbeat.is_hung(at(70_000), Some(at(4_900))));
         // The worker does not recover.
-        assert!(heartbeat.hangs(at(75_000), Some(at(4_900))));
+        assert!(heartbeat.is_hung(at(75_000), Some(at(4_900))));
     }
 
     #[test]
-    //=> the_first_heartbeat_has_a_longer_timeout
-    fn a_start_may_take_its_time_but_not_for_ever() {
+    fn the_first_heartbeat_has_a_longer_timeout() {
         let mut heartbeat = Heartbeat::new(at(0));
         let mut now = heartbeat.next();
-        while !heartbeat.hangs(now, None) {
+        while !heartbeat.is_hung(now, None) {
             now = heartbeat.next();
         }
         assert_eq!(now, at(60_000));
     }
 
     #[test]
-    //=> a_heartbeat_in_the_future_postpones_the_check
-    fn a_worker_may_say_how_long_it_will_be_silent() {
+    fn a_heartbeat_in_the_future_postpones_the_check() {
         let mut heartbeat = Heartbeat::new(at(0));
-        assert!(!heartbeat.hangs(at(5_000), Some(at(14_000))));
+        assert!(!heartbeat.is_hung(at(5_000), Some(at(14_000))));
         assert_eq!(heartbeat.next(), at(19_000));
     }
 }

@@ -13,8 +13,7 @@ use super::procfs::{ProcessId, Stat};
 use crate::cli::Options;
 
 /// Interval between checks whether a process has exited.
-//=> POLL_INTERVAL
-const LOOK: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Some file systems round modification times down to whole seconds.
 const TIMESTAMP_RESOLUTION: Duration = Duration::from_secs(1);
 
@@ -64,10 +63,10 @@ impl OtherDaemon {
     /// Returns the daemon process that a pid file names. Returns `None` if the file is empty or stale, or
     /// names a process that does not conflict with this daemon.
     pub(in crate::daemon) fn named_in(path: &Path, role: Role) -> Option<Self> {
-        let process = Process::of(pid_file::named(path)?)?;
+        let process = Process::of(pid_file::read_pid(path)?)?;
         let program = process.program()?;
         // Pids in a container are small and soon reused, so the file may name an ancestor of this process.
-        if process.has_started_us() {
+        if process.is_our_ancestor() {
             return None;
         }
         // A child whose parent has exited releases its resources and exits by itself.
@@ -80,17 +79,16 @@ impl OtherDaemon {
 
 /// Returns the checker process that a pid file names if its supervisor has exited. It may still be removing its services.
 pub(in crate::daemon) fn orphan_named_in(path: &Path) -> Option<i32> {
-    let process = Process::of(pid_file::named(path)?)?;
-    let is_ours = process.program().is_some() && !process.has_started_us();
+    let process = Process::of(pid_file::read_pid(path)?)?;
+    let is_ours = process.program().is_some() && !process.is_our_ancestor();
     (is_ours && process.is_orphan() && process.owns(path, Role::Checker)).then_some(process.pid)
 }
 
 /// Waits at most `timeout` for an orphaned daemon process to exit.
-//=> wait_for_exit
-pub(in crate::daemon) async fn until_gone(orphan: i32, timeout: Duration) {
+pub(in crate::daemon) async fn wait_for_exit(orphan: i32, timeout: Duration) {
     let gone = async {
         while Process::of(orphan).is_some_and(|process| process.program().is_some()) {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
     if tokio::time::timeout(timeout, gone).await.is_err() {
@@ -154,7 +152,7 @@ impl Process {
         let name = file.unwrap_or_else(|| self.name.clone());
         // The binary has been replaced by a package upgrade.
         let name = name.trim_end_matches(" (deleted)");
-        is_of_ours(name).then(|| name.to_owned())
+        is_daemon_binary(name).then(|| name.to_owned())
     }
 
     /// Whether the process's parent is neither keepalived nor vrrpd.
@@ -162,8 +160,7 @@ impl Process {
         Self::of(self.parent).and_then(|parent| parent.program()).is_none()
     }
 
-    //=> is_our_ancestor
-    fn has_started_us(&self) -> bool {
+    fn is_our_ancestor(&self) -> bool {
         let mut pid = i32::try_from(std::process::id()).unwrap_or_default();
         while pid > 0 {
             if pid == self.pid {
@@ -182,8 +179,7 @@ impl Process {
 
 /// Whether `name` is that of a keepalived or vrrpd binary. `keepalived.real` and `keepalived-2.2.7` match;
 /// `keepalived-exporter` does not.
-//=> is_daemon_binary
-fn is_of_ours(name: &str) -> bool {
+fn is_daemon_binary(name: &str) -> bool {
     let is_version = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
     ["keepalived", "vrrpd"].iter().filter_map(|program| name.strip_prefix(program)).any(|rest| {
         rest.is_empty() || rest.starts_with('.') || rest.strip_prefix('-').is_some_and(is_version)
@@ -244,8 +240,7 @@ mod tests {
     }
 
     #[test]
-    //=> only_a_running_daemon_is_found
-    fn only_a_daemon_that_lives_is_found() {
+    fn only_a_running_daemon_is_found() {
         let other = Running::start("keepalived");
         assert_eq!(named(other.pid(), Role::Daemon), Some(other.pid()));
         // The parent of the process is this test, so it counts as an orphan.
@@ -262,8 +257,7 @@ mod tests {
     }
 
     #[tokio::test]
-    //=> an_orphan_is_waited_for
-    async fn who_has_lost_its_supervisor_is_waited_for() {
+    async fn an_orphan_is_waited_for() {
         let temp_dir = tempfile::tempdir().unwrap();
         let path = temp_dir.path().join("pid");
         assert_eq!(orphan_named_in(&path), None);
@@ -272,17 +266,16 @@ mod tests {
         fs::write(&path, format!("{pid}\n")).unwrap();
         assert_eq!(orphan_named_in(&path), Some(pid));
         let begun = std::time::Instant::now();
-        until_gone(pid, LOOK).await;
-        assert!(begun.elapsed() >= LOOK, "it runs");
+        wait_for_exit(pid, POLL_INTERVAL).await;
+        assert!(begun.elapsed() >= POLL_INTERVAL, "it runs");
         drop(orphan);
-        until_gone(pid, Duration::from_secs(60)).await;
+        wait_for_exit(pid, Duration::from_secs(60)).await;
         assert!(begun.elapsed() < Duration::from_secs(60));
         assert_eq!(orphan_named_in(&path), None);
     }
 
     #[test]
-    //=> daemon_binaries_are_recognized_by_name
-    fn names_of_programs_are_told_apart() {
+    fn daemon_binaries_are_recognized_by_name() {
         for (name, want) in [
             ("keepalived", true),
             ("vrrpd", true),
@@ -293,7 +286,7 @@ mod tests {
             ("keepalived_exporter", false),
             ("bash", false),
         ] {
-            assert_eq!(is_of_ours(name), want, "{name}");
+            assert_eq!(is_daemon_binary(name), want, "{name}");
         }
     }
 

@@ -21,8 +21,7 @@ impl<T: Serialize + DeserializeOwned> Packed<T> {
     }
 
     /// Whether both values have identical bytes.
-    //=> has_same_bytes
-    pub(in crate::daemon) fn is(&self, other: &Self) -> bool {
+    pub(in crate::daemon) fn has_same_bytes(&self, other: &Self) -> bool {
         self.bytes == other.bytes
     }
 
@@ -55,8 +54,7 @@ impl<T: Serialize> PackedList<T> {
     }
 
     /// Iterates over the bytes of each value, which [`unpack`] decodes.
-    //=> iter
-    pub(in crate::daemon) fn each(&self) -> impl Iterator<Item = &[u8]> {
+    pub(in crate::daemon) fn iter(&self) -> impl Iterator<Item = &[u8]> {
         let mut rest = &self.0.bytes[..];
         std::iter::from_fn(move || {
             let (length, behind) = rest.split_first_chunk()?;

@@ -13,14 +13,11 @@ use nix::fcntl::{FcntlArg, fcntl};
 use tracing::warn;
 
 /// Maximum number of bytes read from a pid file.
-//=> MAX_LENGTH
-const MOST_READ: u64 = 32;
+const MAX_LENGTH: u64 = 32;
 /// How long a killed daemon may keep its locks: the kernel releases its other resources first.
-//=> LOCK_RELEASE_TIMEOUT
-pub(in crate::daemon) const LAST_BREATH: Duration = Duration::from_millis(500);
+pub(in crate::daemon) const LOCK_RELEASE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Interval between attempts to take a lock.
-//=> RETRY_INTERVAL
-const LOOK: Duration = Duration::from_millis(5);
+const RETRY_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A locked pid file, removed when dropped.
 pub(in crate::daemon) struct PidFile {
@@ -44,8 +41,7 @@ pub(in crate::daemon) enum PidFileError {
 
 impl PidFile {
     /// Creates or reuses the file and locks it, without writing a pid yet.
-    //=> acquire
-    pub(in crate::daemon) fn take(path: &Path) -> Result<Self, PidFileError> {
+    pub(in crate::daemon) fn acquire(path: &Path) -> Result<Self, PidFileError> {
         let unwritable = |error| PidFileError::Unwritable(path.to_owned(), error);
         loop {
             let file = OpenOptions::new()
@@ -57,7 +53,7 @@ impl PidFile {
                 .custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK)
                 .open(path)
                 .map_err(unwritable)?;
-            match lock_within(&file, libc::F_WRLCK, LAST_BREATH) {
+            match lock_within(&file, libc::F_WRLCK, LOCK_RELEASE_TIMEOUT) {
                 Ok(()) => {}
                 Err(Errno::EAGAIN | Errno::EACCES) => {
                     return Err(PidFileError::AlreadyRunning(path.to_owned()));
@@ -72,24 +68,26 @@ impl PidFile {
     }
 
     /// Adopts a pid file inherited through an upgrade, or creates a new one if the file has been unlinked.
-    //=> inherit
-    pub(in crate::daemon) fn left_open(path: &Path, file: OwnedFd) -> Result<Self, PidFileError> {
+    pub(in crate::daemon) fn inherit(path: &Path, file: OwnedFd) -> Result<Self, PidFileError> {
         let file = File::from(file);
-        if is_still_there(&file, path) { Ok(Self { path: path.to_owned(), file }) } else { Self::take(path) }
+        if is_still_there(&file, path) {
+            Ok(Self { path: path.to_owned(), file })
+        } else {
+            Self::acquire(path)
+        }
     }
 
     /// Replaces the content of the file with `pid`.
     pub(in crate::daemon) fn write(&self, pid: u32) {
-        self.tell(&format!("{pid}\n"));
+        self.write_or_warn(&format!("{pid}\n"));
     }
 
     /// Empties the file after the process has exited, so that no tool signals a reused pid.
     pub(in crate::daemon) fn clear(&self) {
-        self.tell("");
+        self.write_or_warn("");
     }
 
-    //=> write_or_warn
-    fn tell(&self, text: &str) {
+    fn write_or_warn(&self, text: &str) {
         if let Err(error) = self.replace(text) {
             warn!("cannot write pid file {}: {error}", self.path.display());
         }
@@ -119,14 +117,13 @@ impl Drop for PidFile {
 }
 
 /// Returns the pid in the file, whether or not that process runs.
-//=> read_pid
-pub(in crate::daemon) fn named(path: &Path) -> Option<i32> {
-    number_in(open(path)?)
+pub(in crate::daemon) fn read_pid(path: &Path) -> Option<i32> {
+    parse_pid(open(path)?)
 }
 
 /// Returns the pid in the file if the file is locked.
 pub(in crate::daemon) fn holder(path: &Path) -> Option<i32> {
-    named(path).filter(|_| is_locked(path))
+    read_pid(path).filter(|_| is_locked(path))
 }
 
 /// Whether any process holds a lock on the file.
@@ -141,10 +138,9 @@ fn open(path: &Path) -> Option<File> {
     OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(path).ok()
 }
 
-//=> parse_pid
-fn number_in(file: File) -> Option<i32> {
+fn parse_pid(file: File) -> Option<i32> {
     let mut text = String::new();
-    file.take(MOST_READ).read_to_string(&mut text).ok()?;
+    file.take(MAX_LENGTH).read_to_string(&mut text).ok()?;
     text.trim().parse().ok().filter(|pid| *pid > 0)
 }
 
@@ -153,7 +149,7 @@ pub(in crate::daemon) fn lock_within(file: &File, kind: i32, timeout: Duration) 
     let deadline = Instant::now() + timeout;
     loop {
         match lock(file, kind) {
-            Err(Errno::EAGAIN | Errno::EACCES) if Instant::now() < deadline => thread::sleep(LOOK),
+            Err(Errno::EAGAIN | Errno::EACCES) if Instant::now() < deadline => thread::sleep(RETRY_INTERVAL),
             result => return result,
         }
     }
@@ -180,18 +176,17 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> a_second_daemon_cannot_acquire_the_file
-    fn a_second_daemon_is_told_that_it_is_the_second() {
+    fn a_second_daemon_cannot_acquire_the_file() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("pid");
-        let first = PidFile::take(&path).unwrap();
+        let first = PidFile::acquire(&path).unwrap();
         first.write(42);
-        assert!(matches!(PidFile::take(&path), Err(PidFileError::AlreadyRunning(_))));
+        assert!(matches!(PidFile::acquire(&path), Err(PidFileError::AlreadyRunning(_))));
         assert_eq!(fs::read_to_string(&path).unwrap(), "42\n");
         assert_eq!(holder(&path), Some(42));
         drop(first);
         assert!(!path.exists());
-        PidFile::take(&path).unwrap();
+        PidFile::acquire(&path).unwrap();
     }
 
     #[test]
@@ -200,27 +195,25 @@ mod tests {
         let path = dir.path().join("pid");
         fs::write(&path, "123456789\n").unwrap();
         assert_eq!(holder(&path), None, "the file is not locked");
-        PidFile::take(&path).unwrap().write(7);
+        PidFile::acquire(&path).unwrap().write(7);
         assert!(!path.exists());
     }
 
     #[test]
-    //=> a_fifo_or_directory_yields_no_pid_and_does_not_block
-    fn what_is_no_file_names_nobody_and_holds_nobody_up() {
+    fn a_fifo_or_directory_yields_no_pid_and_does_not_block() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("fifo");
         nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRUSR).unwrap();
-        assert_eq!([named(&path), holder(&path), named(dir.path())], [None; 3]);
+        assert_eq!([read_pid(&path), holder(&path), read_pid(dir.path())], [None; 3]);
     }
 
     #[test]
-    //=> symlinks_and_missing_directories_are_rejected
-    fn links_and_missing_folders_are_refused() {
+    fn symlinks_and_missing_directories_are_rejected() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("link");
         std::os::unix::fs::symlink(dir.path().join("target"), &path).unwrap();
         for path in [path, dir.path().join("none/pid")] {
-            assert!(matches!(PidFile::take(&path), Err(PidFileError::Unwritable(..))), "{path:?}");
+            assert!(matches!(PidFile::acquire(&path), Err(PidFileError::Unwritable(..))), "{path:?}");
         }
     }
 }

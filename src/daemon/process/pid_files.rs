@@ -9,7 +9,7 @@ use tracing::{info, warn};
 use vrrpd_sys::kernel;
 
 use super::other_daemon::{OtherDaemon, Role};
-use super::pid_file::{LAST_BREATH, PidFile, PidFileError};
+use super::pid_file::{LOCK_RELEASE_TIMEOUT, PidFile, PidFileError};
 use super::pid_paths::PidPaths;
 use super::shm_owner::ShmOwner;
 use super::signals;
@@ -48,12 +48,12 @@ impl PidFiles {
     /// Locks the pid files, unless a running daemon owns the pid file of a process that `options` enable.
     pub(crate) fn acquire(paths: PidPaths, options: &Options) -> Result<Self, PidFileError> {
         // Checked first, because a pid file that has been acquired is removed on failure.
-        let timeout = if systemd::started_us() { OTHER_DAEMON_TIMEOUT } else { LAST_BREATH };
+        let timeout = if systemd::started_us() { OTHER_DAEMON_TIMEOUT } else { LOCK_RELEASE_TIMEOUT };
         wait_for_other_daemon(&paths, options, timeout)?;
         paths.create_directories();
         let directories = PidDirectories(paths);
-        let daemon = PidFile::take(&directories.0.daemon)?;
-        let vrrp = PidFile::take(&directories.0.worker)?;
+        let daemon = PidFile::acquire(&directories.0.daemon)?;
+        let vrrp = PidFile::acquire(&directories.0.worker)?;
         Ok(Self::new(directories, [daemon, vrrp], None, options))
     }
 
@@ -67,9 +67,9 @@ impl PidFiles {
         // The previous binary may have removed the directories.
         paths.create_directories();
         let directories = PidDirectories(paths);
-        let daemon = PidFile::left_open(&directories.0.daemon, daemon)?;
-        let vrrp = PidFile::left_open(&directories.0.worker, vrrp)?;
-        let checker = checker.map(|file| PidFile::left_open(&directories.0.others[0], file)).transpose()?;
+        let daemon = PidFile::inherit(&directories.0.daemon, daemon)?;
+        let vrrp = PidFile::inherit(&directories.0.worker, vrrp)?;
+        let checker = checker.map(|file| PidFile::inherit(&directories.0.others[0], file)).transpose()?;
         Ok(Self::new(directories, [daemon, vrrp], checker, options))
     }
 
@@ -150,7 +150,7 @@ impl ChildPidFile {
             (Storage::Permanent(file), Some(pid)) => file.write(pid),
             (Storage::Permanent(file), None) => file.clear(),
             (Storage::Temporary(_, Some(file)), Some(pid)) => file.write(pid),
-            (Storage::Temporary(path, file), Some(pid)) => match PidFile::take(path) {
+            (Storage::Temporary(path, file), Some(pid)) => match PidFile::acquire(path) {
                 Ok(acquired) => file.insert(acquired).write(pid),
                 Err(error) => warn!("{error}"),
             },
@@ -169,7 +169,7 @@ impl ChildPidFile {
 
 fn wait_for_other_daemon(paths: &PidPaths, options: &Options, timeout: Duration) -> Result<(), PidFileError> {
     let deadline = kernel::now() + timeout;
-    let mut should_log = timeout != LAST_BREATH;
+    let mut should_log = timeout != LOCK_RELEASE_TIMEOUT;
     while let Some((path, other)) = find_other_daemon(paths, options) {
         if kernel::now() >= deadline {
             return Err(PidFileError::Running {
@@ -181,7 +181,7 @@ fn wait_for_other_daemon(paths: &PidPaths, options: &Options, timeout: Duration)
         if std::mem::take(&mut should_log) {
             info!("{} still runs (pid {}); waiting for its end", other.program, other.pid);
         }
-        signals::rest(POLL_INTERVAL);
+        signals::interruptible_sleep(POLL_INTERVAL);
     }
     Ok(())
 }

@@ -13,16 +13,14 @@ use super::pid_file::is_locked;
 use crate::cli::Options;
 
 /// Directory of the pid files with `use_pid_dir`, `instance` or `net_namespace`.
-//=> PID_DIRECTORY
-const FOLDER: &str = "/run/keepalived";
+const PID_DIRECTORY: &str = "/run/keepalived";
 /// keepalived's defaults of `-c` and `-b`.
 const CHECKERS_PID_FILE: &str = "/run/checkers.pid";
 const BFD_PID_FILE: &str = "/run/bfd.pid";
 /// Suffix of the pid file of the idle VRRP process in a daemon started with `-C`.
 const WITHOUT_VRRP: &str = ".lvs";
 /// Default directory of the control sockets.
-//=> CONTROL_DIRECTORY
-const CONTROL_FOLDER: &str = "/run/vrrpd";
+const CONTROL_DIRECTORY: &str = "/run/vrrpd";
 
 /// The paths of all pid files, and the directories that are created for them. Part of the upgrade handover
 /// format.
@@ -78,8 +76,7 @@ impl PidPaths {
     }
 
     /// Returns the paths that apply when no command-line option overrides them.
-    //=> defaults
-    pub(in crate::daemon) fn usual(global: &GlobalDefs) -> Self {
+    pub(in crate::daemon) fn defaults(global: &GlobalDefs) -> Self {
         Self::named([None; 4], global)
     }
 
@@ -88,8 +85,8 @@ impl PidPaths {
         let instance = place.instance.as_ref().map_or(String::new(), |name| format!("_{name}"));
         let mut directories = Vec::new();
         if global.use_pid_dir || place.instance.is_some() || place.net_namespace.is_some() {
-            directories.push(PathBuf::from(FOLDER));
-            directories.extend(place.net_namespace.as_ref().map(|name| Path::new(FOLDER).join(name)));
+            directories.push(PathBuf::from(PID_DIRECTORY));
+            directories.extend(place.net_namespace.as_ref().map(|name| Path::new(PID_DIRECTORY).join(name)));
         }
         let named = |given: Option<&PathBuf>, default: &str, name: &str| {
             let ours = directories.last().map(|directory| directory.join(format!("{name}{instance}.pid")));
@@ -119,7 +116,7 @@ impl PidPaths {
     /// non-default VRRP pid file.
     pub(in crate::daemon) fn control_socket(&self) -> PathBuf {
         let directory = if self.worker == Path::new(Options::VRRP_PID_FILE) {
-            PathBuf::from(CONTROL_FOLDER)
+            PathBuf::from(CONTROL_DIRECTORY)
         } else {
             let mut name = self.worker.clone().into_os_string();
             name.push(".d");
@@ -144,7 +141,7 @@ mod tests {
     use super::*;
 
     fn paths(global: &GlobalDefs) -> (String, String) {
-        let paths = PidPaths::usual(global);
+        let paths = PidPaths::defaults(global);
         (paths.daemon.display().to_string(), paths.worker.display().to_string())
     }
 

@@ -105,8 +105,7 @@ mod tests {
     }
 
     #[test]
-    //=> the_unlimited_policy_never_gives_up
-    fn who_is_always_needed_always_gets_a_successor() {
+    fn the_unlimited_policy_never_gives_up() {
         let (mut restarts, mut now) = (Restarts::new(RestartPolicy::Unlimited), Instant::ZERO);
         for _ in 0..100 {
             let is_immediate = restarts.record_exit(now, Duration::ZERO) == Restart::Now;
@@ -117,8 +116,7 @@ mod tests {
     }
 
     #[test]
-    //=> rare_crashes_are_always_followed_by_an_immediate_restart
-    fn deaths_that_are_rare_are_answered_at_once_for_ever() {
+    fn rare_crashes_are_always_followed_by_an_immediate_restart() {
         assert_eq!(decisions(Duration::from_secs(13), 100), [Restart::Now; 100]);
     }
 

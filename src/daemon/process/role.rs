@@ -67,7 +67,7 @@ impl Role {
             command.arg0(name);
         }
         command.args(args).stdin(Stdio::from(OwnedFd::from(theirs)));
-        Ok((signals::held_back_for(|| spawn(command.into(), &ours))?, ours))
+        Ok((signals::with_all_blocked(|| spawn(command.into(), &ours))?, ours))
     }
 }
 

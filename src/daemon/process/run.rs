@@ -6,7 +6,7 @@ use tracing::error;
 use vrrpd_host::resources::{blocking, shortage};
 use vrrpd_sys::log::{LogHandle, LogSettings, start_log};
 use vrrpd_sys::os;
-use vrrpd_sys::script::{do_without_huge_pages, open_as_many_as_allowed};
+use vrrpd_sys::script::{disable_huge_pages, raise_open_file_limit};
 
 use crate::cli::{ProgramName, exit};
 
@@ -18,12 +18,12 @@ pub(in crate::daemon) fn run_child<W: Future<Output = io::Result<()>>>(
     work: impl FnOnce(Option<LogHandle>) -> W,
 ) -> u8 {
     // Done first, before much memory has been allocated.
-    do_without_huge_pages();
+    disable_huge_pages();
     // This fails only if it is called twice in one process.
     let log = start_log(log).ok();
-    let _ = nix::sys::prctl::set_name(name.of_process());
+    let _ = nix::sys::prctl::set_name(name.process_name());
     // Each link and each check takes a socket, and systemd starts services with a limit of 1,024.
-    open_as_many_as_allowed();
+    raise_open_file_limit();
     // Pool threads start the scripts, which must inherit the daemon's original nice level and not `vrrp_priority`.
     let level = os::niceness();
     blocking::on_thread_start(move || os::renice(level));

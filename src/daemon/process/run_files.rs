@@ -22,8 +22,7 @@ pub(super) const SHARED_MEMORY: &str = "/dev/shm";
 /// Starts the name of every file that is kept in [`SHARED_MEMORY`] instead of beside its pid file.
 pub(super) const PREFIX: &str = "vrrpd-";
 /// Maximum size of a runtime file that is read; far above what any configuration needs.
-//=> MAX_SIZE
-const LONGEST: u64 = 1 << 30;
+const MAX_SIZE: u64 = 1 << 30;
 
 /// The path of a file on a tmpfs that a later process or daemon may read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,11 +42,11 @@ impl RunFile {
         let mut name = pid_file.as_os_str().to_owned();
         name.push(format!(".{extension}"));
         let name = PathBuf::from(name);
-        if is_memory(directory) {
+        if is_tmpfs(directory) {
             return Some(Self(name));
         }
         let flat = name.to_str()?.trim_start_matches('/').replace('/', "-");
-        is_memory(Path::new(SHARED_MEMORY))
+        is_tmpfs(Path::new(SHARED_MEMORY))
             .then(|| Self(Path::new(SHARED_MEMORY).join(format!("{PREFIX}{flat}"))))
     }
 
@@ -68,11 +67,11 @@ impl RunFile {
         };
         let metadata = file.metadata()?;
         let ours = metadata.is_file() && metadata.uid() == geteuid().as_raw() && metadata.mode() & 0o022 == 0;
-        if !ours || metadata.nlink() != 1 || metadata.len() > LONGEST {
+        if !ours || metadata.nlink() != 1 || metadata.len() > MAX_SIZE {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
         let mut text = Vec::new();
-        file.take(LONGEST).read_to_end(&mut text)?;
+        file.take(MAX_SIZE).read_to_end(&mut text)?;
         Ok(Some(text))
     }
 
@@ -86,12 +85,11 @@ impl RunFile {
 
     /// Replaces the file atomically. The returned file is locked for as long as any process has it open.
     pub(in crate::daemon) fn replace(&self, text: &[u8]) -> io::Result<File> {
-        self.replace_by(|mut file| file.write_all(text))
+        self.replace_with(|mut file| file.write_all(text))
     }
 
     /// Like [`Self::replace`], but streams content that is too large to build in memory.
-    //=> replace_with
-    pub(in crate::daemon) fn replace_by(
+    pub(in crate::daemon) fn replace_with(
         &self,
         write: impl FnOnce(&File) -> io::Result<()>,
     ) -> io::Result<File> {
@@ -107,8 +105,7 @@ impl RunFile {
     }
 
     /// Opens the file for appending.
-    //=> open_for_append
-    pub(in crate::daemon) fn at_its_end(&self) -> io::Result<File> {
+    pub(in crate::daemon) fn open_for_append(&self) -> io::Result<File> {
         OpenOptions::new().append(true).custom_flags(libc::O_NOFOLLOW).open(&self.0)
     }
 
@@ -119,8 +116,7 @@ impl RunFile {
     }
 }
 
-//=> is_tmpfs
-pub(super) fn is_memory(directory: &Path) -> bool {
+pub(super) fn is_tmpfs(directory: &Path) -> bool {
     statfs(directory).is_ok_and(|metadata| metadata.filesystem_type() == TMPFS_MAGIC)
 }
 
@@ -131,8 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> only_a_private_regular_file_is_read
-    fn only_our_own_file_is_believed() {
+    fn only_a_private_regular_file_is_read() {
         let directory = tempfile::tempdir_in(SHARED_MEMORY).unwrap();
         let pid_file = directory.path().join("vrrp.pid");
         let file = RunFile::beside(&pid_file, "state").unwrap();
@@ -157,8 +152,7 @@ mod tests {
     }
 
     #[test]
-    //=> runtime_files_of_a_pid_file_on_disk_are_in_shared_memory
-    fn a_pid_file_on_a_disk_has_its_companions_in_memory() {
+    fn runtime_files_of_a_pid_file_on_disk_are_in_shared_memory() {
         let file = RunFile::beside(Path::new("/etc/some/vrrp.pid"), "state").unwrap();
         assert_eq!(file.0, Path::new("/dev/shm/vrrpd-etc-some-vrrp.pid.state"));
     }

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use tracing::{debug, info};
 
 use super::pid_file::is_locked;
-use super::run_files::{PREFIX, RunFile, SHARED_MEMORY, is_memory};
+use super::run_files::{PREFIX, RunFile, SHARED_MEMORY, is_tmpfs};
 
 /// File name extension of an owner file.
 const OWNER: &str = "owner";
@@ -39,7 +39,7 @@ pub(super) struct ShmOwner {
 impl ShmOwner {
     /// Writes the owner file for the worker with this pid file. Returns `None` if its run files are not in `/dev/shm`.
     pub(super) fn register(pid_file: &Path) -> Option<Self> {
-        let directory = pid_file.parent().filter(|directory| !is_memory(directory))?;
+        let directory = pid_file.parent().filter(|directory| !is_tmpfs(directory))?;
         let file = RunFile::beside(pid_file, OWNER)?;
         let requires = [directory.to_owned()].into_iter().chain(namespace_mount()).collect();
         let written = root().and_then(|root| file.replace(&serde_json::to_vec(&Record { root, requires })?));

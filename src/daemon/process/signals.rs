@@ -44,13 +44,11 @@ impl Signalled {
 }
 
 /// Time allowed for tokio to deliver signals that have already been caught.
-//=> DELIVERY_TIMEOUT
-const LAST_ONES: Duration = Duration::from_millis(5);
+const DELIVERY_TIMEOUT: Duration = Duration::from_millis(5);
 
 /// Blocks all signals until the daemon has installed its handlers. An early signal must not terminate the
 /// process, because a previous daemon may have left VIPs that have to be removed.
-//=> block_all
-pub fn hold_back() {
+pub fn block_all() {
     // This fails only for an invalid argument.
     let _ = SigSet::all().thread_block();
 }
@@ -60,8 +58,7 @@ pub fn hold_back() {
 ///
 /// The child inherits the mask of this thread. Setting it in `pre_exec` would force a real `fork`, which
 /// copies the page tables.
-//=> with_all_blocked
-pub(in crate::daemon) fn held_back_for<T>(start: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+pub(in crate::daemon) fn with_all_blocked<T>(start: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     let before = SigSet::all().thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
     let started = start();
     // This fails only for an invalid argument.
@@ -70,49 +67,42 @@ pub(in crate::daemon) fn held_back_for<T>(start: impl FnOnce() -> io::Result<T>)
 }
 
 /// Unblocks all signals in the calling thread.
-//=> unblock_all
-pub fn let_through() {
+pub fn unblock_all() {
     let _ = SigSet::all().thread_unblock();
 }
 
 /// Returns a mask that blocks all signals except SIGTERM and SIGINT, for waits during which there is nothing
 /// to clean up.
-//=> all_but_termination
-pub(in crate::daemon) fn all_but_ends() -> SigSet {
+pub(in crate::daemon) fn all_but_termination() -> SigSet {
     let mut others = SigSet::all();
-    ends().iter().for_each(|signal| others.remove(signal));
+    termination_signals().iter().for_each(|signal| others.remove(signal));
     others
 }
 
 /// Sleeps for `pause` with SIGTERM and SIGINT unblocked, so that they terminate the process.
-//=> interruptible_sleep
-pub(in crate::daemon) fn rest(pause: Duration) {
+pub(in crate::daemon) fn interruptible_sleep(pause: Duration) {
     // An error means that a signal interrupted the sleep.
-    let _ = ppoll(&mut [], Some(pause.into()), Some(all_but_ends()));
+    let _ = ppoll(&mut [], Some(pause.into()), Some(all_but_termination()));
 }
 
 /// Waits until a blocked SIGTERM or SIGINT is pending, and leaves it pending for [`Signals`]. Requires a
 /// tokio runtime.
-//=> termination_pending
-pub(in crate::daemon) async fn end_is_wanted() -> io::Result<()> {
-    os::one_waits(&ends()).await
+pub(in crate::daemon) async fn termination_pending() -> io::Result<()> {
+    os::signal_pending(&termination_signals()).await
 }
 
 /// Raises SIGTERM, which starts an orderly shutdown.
-//=> raise_sigterm
-pub(in crate::daemon) fn end_ourselves() {
+pub(in crate::daemon) fn raise_sigterm() {
     // This fails only for an invalid signal number.
     let _ = raise(Number::SIGTERM);
 }
 
 /// Sends SIGHUP to this process. While signals are blocked it stays pending, even across `execve`.
-//=> raise_sighup
-pub(in crate::daemon) fn ask_for_reload() {
-    os::pass_on(libc::SIGHUP, Pid::this());
+pub(in crate::daemon) fn raise_sighup() {
+    os::send_signal(libc::SIGHUP, Pid::this());
 }
 
-//=> termination_signals
-fn ends() -> SigSet {
+fn termination_signals() -> SigSet {
     [Number::SIGTERM, Number::SIGINT].into_iter().collect()
 }
 
@@ -162,12 +152,11 @@ impl Signals {
 
     /// Blocks signals and raises again those that were caught but not handled, so that they stay pending for
     /// the binary that is executed next.
-    //=> requeue_for_exec
-    pub(in crate::daemon) async fn leave_to_next(&mut self) {
-        hold_back();
+    pub(in crate::daemon) async fn requeue_for_exec(&mut self) {
+        block_all();
         let own_pid = Pid::this();
-        while let Ok(signalled) = tokio::time::timeout(LAST_ONES, self.next()).await {
-            os::pass_on(signalled.number(), own_pid);
+        while let Ok(signalled) = tokio::time::timeout(DELIVERY_TIMEOUT, self.next()).await {
+            os::send_signal(signalled.number(), own_pid);
         }
     }
 }

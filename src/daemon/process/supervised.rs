@@ -18,7 +18,7 @@ use vrrpd_model::units::Instant;
 use vrrpd_sys::kernel;
 
 use super::child::{Child, ChildEvent};
-use super::exec::LeftOpen;
+use super::exec::InheritableFds;
 use super::pid_files::ChildPidFile;
 use super::respawn::{Restart, RestartPolicy, Restarts};
 
@@ -122,9 +122,9 @@ impl<W: WorkerKind> Supervised<W> {
 
     /// Keeps the active process's socket open across `execve`, so that the process keeps running during an upgrade. Returns
     /// the pid and the descriptor number.
-    pub(crate) fn hand_over(&self, descriptors: &mut LeftOpen) -> io::Result<Option<(i32, RawFd)>> {
+    pub(crate) fn hand_over(&self, descriptors: &mut InheritableFds) -> io::Result<Option<(i32, RawFd)>> {
         let Some((child, pid)) = self.active.as_ref().zip(self.pid()) else { return Ok(None) };
-        Ok(Some((pid.cast_signed(), descriptors.leave(child.socket())?)))
+        Ok(Some((pid.cast_signed(), descriptors.add(child.socket())?)))
     }
 
     /// Starts the active process and writes its pid file. The caller handles a failure.

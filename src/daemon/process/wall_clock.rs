@@ -8,22 +8,19 @@ use vrrpd_sys::kernel;
 
 /// Smallest clock step or suspend that is reported. Timestamps are compared in whole seconds, so smaller ones
 /// do not matter.
-//=> MIN_STEP
-const WORTH_TELLING: Duration = Duration::from_millis(10);
+const MIN_STEP: Duration = Duration::from_millis(10);
 
 /// The clock readings that were last reported to the protocol code.
 #[derive(Debug, Default)]
 pub(in crate::daemon) struct WallClock {
-    //=> reported
-    told: Option<Duration>,
+    reported: Option<Duration>,
     /// Total time that the system had been suspended at the last report.
     asleep: Option<Duration>,
 }
 
 /// A step of the wall clock that has not been reported yet.
 #[derive(Debug, PartialEq, Eq)]
-//=> ClockStep
-pub(in crate::daemon) struct News {
+pub(in crate::daemon) struct ClockStep {
     /// The Unix time that corresponds to [`Instant::ZERO`].
     pub(in crate::daemon) unix_at_zero: Duration,
     /// Duration of the system suspend that caused the step, if any.
@@ -32,37 +29,34 @@ pub(in crate::daemon) struct News {
 
 impl WallClock {
     /// Returns the clock step since the last call, if there was one.
-    //=> take_step
-    pub(in crate::daemon) fn news(&mut self) -> Option<News> {
+    pub(in crate::daemon) fn take_step(&mut self) -> Option<ClockStep> {
         let unix_at_zero = self.compare(kernel::unix_time(), kernel::now())?;
         // A suspend also steps the wall clock. Only then is the third clock read, which needs a system call
         // on old kernels.
-        Some(News { unix_at_zero, slept: self.slept(kernel::time_asleep()) })
+        Some(ClockStep { unix_at_zero, slept: self.slept(kernel::time_asleep()) })
     }
 
     /// Whether the wall clock has been stepped since the last report. `now` must be the current time.
     #[inline]
-    //=> has_stepped
-    pub(in crate::daemon) fn has_news(&self, now: Instant) -> bool {
-        self.news_at(kernel::unix_time(), now).is_some()
+    pub(in crate::daemon) fn has_stepped(&self, now: Instant) -> bool {
+        self.step_at(kernel::unix_time(), now).is_some()
     }
 
     fn slept(&mut self, asleep: Duration) -> Option<Duration> {
         let slept = asleep.saturating_sub(self.asleep.replace(asleep)?);
-        (slept >= WORTH_TELLING).then_some(slept)
+        (slept >= MIN_STEP).then_some(slept)
     }
 
     fn compare(&mut self, unix: Duration, now: Instant) -> Option<Duration> {
-        self.told = Some(self.news_at(unix, now)?);
-        self.told
+        self.reported = Some(self.step_at(unix, now)?);
+        self.reported
     }
 
     #[inline]
-    //=> step_at
-    fn news_at(&self, unix: Duration, now: Instant) -> Option<Duration> {
+    fn step_at(&self, unix: Duration, now: Instant) -> Option<Duration> {
         // Saturates if the wall clock implies a boot before 1970.
         let at_zero = unix.saturating_sub(now.since(Instant::ZERO));
-        self.told.is_none_or(|previous| previous.abs_diff(at_zero) >= WORTH_TELLING).then_some(at_zero)
+        self.reported.is_none_or(|previous| previous.abs_diff(at_zero) >= MIN_STEP).then_some(at_zero)
     }
 }
 
@@ -71,8 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> a_clock_step_is_reported_once
-    fn a_clock_that_was_set_is_told_once() {
+    fn a_clock_step_is_reported_once() {
         let ms = Duration::from_millis;
         let now = |milliseconds| Instant::ZERO + ms(milliseconds);
         let mut clock = WallClock::default();
@@ -85,8 +78,7 @@ mod tests {
     }
 
     #[test]
-    //=> a_suspend_is_reported_once_unless_it_preceded_the_start
-    fn a_sleep_is_told_once_and_that_before_the_start_never() {
+    fn a_suspend_is_reported_once_unless_it_preceded_the_start() {
         let mut clock = WallClock::default();
         let asleep = [5_000, 5_001, 65_001, 65_001].map(Duration::from_millis);
         assert_eq!(

@@ -6,10 +6,10 @@ use std::io;
 use std::path::PathBuf;
 
 use tracing::{error, info};
-use vrrpd_control::{BusOrder, Outcome, Refused};
+use vrrpd_control::{BusCommand, Outcome, RefusalReason};
 use vrrpd_model::config::Model;
-use vrrpd_proto::vrrp::{Past, State};
-use vrrpd_sys::log::{LogAside, LogHandle, LogSettings};
+use vrrpd_proto::vrrp::{ResumeState, State};
+use vrrpd_sys::log::{LogHandle, LogSettings, LogThread};
 use vrrpd_sys::notify::{Alerts, Envelope, FifoFiles, Hooks, Mailer};
 use vrrpd_sys::{kernel, os};
 
@@ -25,9 +25,9 @@ use super::upgrade::{
     Handover, InheritedState, NewBinary, OpenFifo, PreparedConfig, Step, Upgrade, UpgradeError,
 };
 use crate::cli::{Options, exit};
-use crate::daemon::ipc::vrrp::{Order, Report, Start, StoredConfig, WorkerConfig};
+use crate::daemon::ipc::vrrp::{FromVrrp, Start, StoredConfig, ToVrrp, WorkerConfig};
 use crate::daemon::process::background::Caller;
-use crate::daemon::process::exec::LeftOpen;
+use crate::daemon::process::exec::InheritableFds;
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::signals::{self, Signalled, Signals};
@@ -87,7 +87,7 @@ pub(crate) struct Supervisor<'a> {
     caller: Caller,
     log: Option<LogHandle>,
     /// The thread that writes the log file. Dropping it flushes the log.
-    log_thread: Option<LogAside>,
+    log_thread: Option<LogThread>,
 }
 
 impl<'a> Supervisor<'a> {
@@ -126,7 +126,7 @@ impl<'a> Supervisor<'a> {
             recovery.clean_up_predecessor(model);
             kernel::write_initial_contents(&model.track_files);
         }
-        fifos.settle(&mut config.permissions);
+        fifos.commit(&mut config.permissions);
 
         let listeners = previous.map(InheritedState::listeners).unwrap_or_default();
         let mut control =
@@ -140,8 +140,8 @@ impl<'a> Supervisor<'a> {
         if let Some(handover) = handover {
             checker.restore(&config, handover);
         }
-        let is_table_filled =
-            handover.is_some_and(|handover| handover.checker.has_filled_table) || config.pools.is_empty();
+        let is_table_filled = handover.is_some_and(|handover| handover.checker.has_filled_table)
+            || config.virtual_servers.is_empty();
         Ok(Self {
             options,
             service: ServiceStatus::new()?,
@@ -158,7 +158,7 @@ impl<'a> Supervisor<'a> {
             dumps: DumpWriter::default(),
             pid_files,
             caller,
-            log_thread: log.as_ref().map(LogHandle::write_aside),
+            log_thread: log.as_ref().map(LogHandle::spawn_file_thread),
             log,
         })
     }
@@ -171,7 +171,7 @@ impl<'a> Supervisor<'a> {
         }
         systemd::stopping();
         self.recovery.finish(self.options.keep_at_stop);
-        systemd::extend(Mailer::AT_STOP);
+        systemd::extend_timeout(Mailer::STOP_TIMEOUT);
         tokio::join!(self.fifos.finish(), self.mailer.finish(), self.children.control_mut().stop());
         if let Some(script) = &self.config.global.process.shutdown {
             let mut permissions = self.config.config.unpack().permissions;
@@ -181,7 +181,7 @@ impl<'a> Supervisor<'a> {
         // The children hold their own pid files, which must be removed before the daemon's.
         drop(self.children);
         drop(self.pid_files);
-        self.caller.tell(result.err().unwrap_or(exit::OK));
+        self.caller.report_status(result.err().unwrap_or(exit::OK));
         result
     }
 
@@ -246,7 +246,7 @@ impl<'a> Supervisor<'a> {
             ChildrenEvent::VrrpRestartDue => return self.restart_vrrp(Vec::new(), false),
             ChildrenEvent::ControlNeeded => {
                 self.children.control_mut().start(&self.config.unpack(), &self.options.config_id);
-                os::give_memory_back();
+                os::trim_heap();
             }
             ChildrenEvent::BusCommands(commands) => self.handle_bus_commands(commands),
             ChildrenEvent::ServerReply(ids, reply) => {
@@ -259,40 +259,40 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
-    fn handle_report(&mut self, report: Report) {
-        let changes_settings = matches!(report, Report::Settings(_));
+    fn handle_report(&mut self, report: FromVrrp) {
+        let changes_settings = matches!(report, FromVrrp::Settings(_));
         match record(report, &mut self.recovery, &mut self.alerts, &mut self.mailer) {
             None if changes_settings => self.write_inventory(),
-            Some(Report::Ready) => self.vrrp_ready(),
-            Some(Report::CannotBegin(reason)) => {
-                self.caller.hear(&format!("the worker cannot go on: {reason}"));
+            Some(FromVrrp::Ready) => self.vrrp_ready(),
+            Some(FromVrrp::StartFailed(reason)) => {
+                self.caller.show_error(&format!("the worker cannot go on: {reason}"));
                 if let Some(inherited) = self.upgrade.inherited() {
                     inherited.set_start_error(reason);
                 }
             }
-            Some(Report::Reloaded) => {
+            Some(FromVrrp::Reloaded) => {
                 self.complete_reload();
                 self.start_queued_reload();
             }
-            Some(Report::NotReloaded(reason)) => {
+            Some(FromVrrp::ReloadFailed(reason)) => {
                 self.revert_reload();
                 self.reject_reload(Some(reason));
             }
-            Some(Report::ReloadWanted) => self.request_reload(),
-            Some(Report::Duties(states)) => self.commands.set_instance_states(states),
-            Some(Report::Unmanaged(services)) => self.commands.set_unmanaged(services),
-            Some(Report::Steered(results)) => self.commands.vrrp_answered(results),
-            Some(Report::Interfaces(names)) => self.reload.record_interfaces(names),
+            Some(FromVrrp::ReloadRequested) => self.request_reload(),
+            Some(FromVrrp::Duties(states)) => self.commands.set_instance_states(states),
+            Some(FromVrrp::Unmanaged(services)) => self.commands.set_unmanaged(services),
+            Some(FromVrrp::CommandResults(results)) => self.commands.vrrp_answered(results),
+            Some(FromVrrp::Interfaces(names)) => self.reload.record_interfaces(names),
             // `record` and `Children` have handled these.
             None
             | Some(
-                Report::Memories(_)
-                | Report::Settings(_)
-                | Report::Proven(_)
-                | Report::Notices(_)
-                | Report::Changes(_)
-                | Report::Rejections(_)
-                | Report::Instances(_),
+                FromVrrp::ReplayStates(_)
+                | FromVrrp::Settings(_)
+                | FromVrrp::Proven(_)
+                | FromVrrp::Notices(_)
+                | FromVrrp::Changes(_)
+                | FromVrrp::Rejections(_)
+                | FromVrrp::Instances(_),
             ) => {}
         }
     }
@@ -302,7 +302,7 @@ impl<'a> Supervisor<'a> {
             Request::Vrrp(command) => {
                 let vrrp = self.children.vrrp_mut();
                 if self.commands.await_vrrp(command.number, vrrp.is_running()) {
-                    vrrp.send(&Order::Steer(command));
+                    vrrp.send(&ToVrrp::Command(command));
                 }
             }
             Request::Server { id, by, command } => {
@@ -312,7 +312,7 @@ impl<'a> Supervisor<'a> {
             }
             Request::Reload { id, .. } if self.upgrade.has_begun() => {
                 let message = "an upgrade is under way, which reads the file as well";
-                self.commands.reply(id, Outcome::refused(Refused::Busy, message));
+                self.commands.reply(id, Outcome::refused(RefusalReason::Busy, message));
             }
             Request::Reload { id, by } => {
                 info!("reload asked for by {by}");
@@ -322,10 +322,10 @@ impl<'a> Supervisor<'a> {
             // Only the user who installs binaries may decide which one runs.
             Request::Upgrade { id, by, .. } if !by.is_root() => {
                 let message = "only root may have another program take over";
-                self.commands.reply(id, Outcome::refused(Refused::NotPermitted, message));
+                self.commands.reply(id, Outcome::refused(RefusalReason::NotPermitted, message));
             }
             Request::Upgrade { id, .. } if !self.upgrade.is_idle() => {
-                self.commands.reply(id, Outcome::refused(Refused::Busy, "an upgrade is under way"));
+                self.commands.reply(id, Outcome::refused(RefusalReason::Busy, "an upgrade is under way"));
             }
             Request::Upgrade { id, by, connection } => {
                 info!("upgrade asked for by {by}");
@@ -334,24 +334,24 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    fn handle_bus_commands(&mut self, commands: impl IntoIterator<Item = BusOrder>) {
+    fn handle_bus_commands(&mut self, commands: impl IntoIterator<Item = BusCommand>) {
         let mut announced = Vec::new();
         for command in commands {
             match command {
-                BusOrder::PrintData => {
+                BusCommand::PrintData => {
                     info!("Printing VRRP data on DBus request");
                     self.dump(Dump::Data);
                 }
-                BusOrder::PrintStats => {
+                BusCommand::PrintStats => {
                     info!("Printing VRRP stats on DBus request");
                     self.dump(Dump::Stats);
                 }
-                BusOrder::PrintStatsClear => {
+                BusCommand::PrintStatsClear => {
                     info!("Printing and clearing VRRP stats on DBus request");
                     self.dump(Dump::StatsThenClear);
                 }
-                BusOrder::Announce(name) => announced.push(name),
-                BusOrder::Reload => {
+                BusCommand::Announce(name) => announced.push(name),
+                BusCommand::Reload => {
                     info!("reload asked for on D-Bus");
                     self.request_reload();
                 }
@@ -365,7 +365,7 @@ impl<'a> Supervisor<'a> {
 
     fn dump(&mut self, dump: Dump) {
         if dump == Dump::Data {
-            self.dumps.write(DumpFile::ParentData, dumps::of_supervisor(&self.config.global));
+            self.dumps.write(DumpFile::ParentData, dumps::supervisor_snapshot(&self.config.global));
         }
         // With `-C`, the VRRP dump files belong to another daemon.
         self.children.dump(dump, !self.options.without_vrrp);
@@ -388,9 +388,9 @@ impl<'a> Supervisor<'a> {
     // The life cycle of the VRRP process.
 
     /// Sends a new VRRP process its configuration and the states to resume. `is_stopping` keeps it from starting services.
-    fn run_vrrp(&mut self, past: Vec<Past>, is_stopping: bool) {
+    fn run_vrrp(&mut self, past: Vec<ResumeState>, is_stopping: bool) {
         if !self.children.vrrp().has_been_ready() && !self.upgrade.has_rollback_process() {
-            systemd::extend(heartbeat::PATIENCE_AT_START);
+            systemd::extend_timeout(heartbeat::START_TIMEOUT);
         }
         let (duties, unmanaged) = self.commands.admin_state();
         let start = Start {
@@ -404,7 +404,7 @@ impl<'a> Supervisor<'a> {
             takeover_file: self.recovery.states().takeover_file(),
             is_stopping,
         };
-        self.children.vrrp_mut().send(&Order::Run(start));
+        self.children.vrrp_mut().send(&ToVrrp::Run(start));
         self.write_inventory();
     }
 
@@ -416,11 +416,11 @@ impl<'a> Supervisor<'a> {
             // Not started earlier, because it would empty the IPVS table if this binary died before a rollback.
             self.children.start_checker();
             inherited.complete();
-            os::give_memory_back();
+            os::trim_heap();
         }
         systemd::ready();
-        if !self.caller.tell(exit::OK) {
-            signals::end_ourselves();
+        if !self.caller.report_status(exit::OK) {
+            signals::raise_sigterm();
         }
         self.service.show(self.recovery.summary());
         if self.reload.is_idle() {
@@ -445,7 +445,7 @@ impl<'a> Supervisor<'a> {
 
     /// Starts a new VRRP process that resumes `past`. If that fails, removes the VIPs and retries later. An error is the exit
     /// status with which the daemon gives up.
-    fn restart_vrrp(&mut self, past: Vec<Past>, is_stopping: bool) -> Result<(), u8> {
+    fn restart_vrrp(&mut self, past: Vec<ResumeState>, is_stopping: bool) -> Result<(), u8> {
         if let Some(config) = self.reload.take_applying() {
             // The previous process may have applied any part of the reload, so the new configuration takes effect.
             let mut new = config.unpack();
@@ -465,7 +465,7 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
-    fn resume_states(&self) -> Vec<Past> {
+    fn resume_states(&self) -> Vec<ResumeState> {
         self.recovery.resume_states(&self.config.config.unpack().model)
     }
 
@@ -477,7 +477,7 @@ impl<'a> Supervisor<'a> {
 
     fn write_inventory(&self) {
         self.recovery.write_inventory(self.models());
-        os::give_memory_back();
+        os::trim_heap();
     }
 
     /// Removes the VIPs and everything else that a dead VRRP process has left in the kernel.
@@ -540,8 +540,8 @@ impl<'a> Supervisor<'a> {
         self.alerts.set_faults(model.global().mail.faults);
         let config = StoredConfig::for_reload(model, pools, permissions, &mut self.fifos);
         self.recovery.extend_inventory(&self.config.config, &config.config);
-        systemd::extend(heartbeat::PATIENCE_AT_START);
-        self.children.vrrp_mut().send(&Order::Reload(config.config.clone()));
+        systemd::extend_timeout(heartbeat::START_TIMEOUT);
+        self.children.vrrp_mut().send(&ToVrrp::Reload(config.config.clone()));
         self.reload.set_applying(config);
     }
 
@@ -552,7 +552,7 @@ impl<'a> Supervisor<'a> {
         self.mailer.reload(Envelope::new(&model.global));
         self.alerts.set_faults(model.global.mail.faults);
         self.fifos.prepare(&model.global.fifos, &permissions);
-        self.fifos.settle(&mut permissions);
+        self.fifos.commit(&mut permissions);
         self.write_inventory();
     }
 
@@ -593,13 +593,13 @@ impl<'a> Supervisor<'a> {
         systemd::ready();
         self.service.show(self.recovery.summary());
         drop(config);
-        os::give_memory_back();
+        os::trim_heap();
     }
 
     /// Applies a new running configuration to everything except the VRRP process.
     fn configure(&mut self, config: &mut WorkerConfig) {
         self.reload.configure(&config.model);
-        self.fifos.settle(&mut config.permissions);
+        self.fifos.commit(&mut config.permissions);
         self.recovery.retain_instances(&config.model);
         self.children.configure(config, &self.options.config_id);
         self.commands.configure(&config.model.global);
@@ -653,9 +653,9 @@ impl<'a> Supervisor<'a> {
         self.stop_fifo_scripts().await;
         std::mem::replace(&mut self.mailer, Mailer::start(envelope.clone())).finish().await;
         self.children.pause_for_upgrade().await;
-        self.signals.leave_to_next().await;
+        self.signals.requeue_for_exec().await;
         if self.reload.take_queued() {
-            signals::ask_for_reload();
+            signals::raise_sighup();
         }
         self.log_thread = None;
         let Err(error) = self.execute(binary, envelope);
@@ -664,17 +664,17 @@ impl<'a> Supervisor<'a> {
     }
 
     fn execute(&mut self, binary: &NewBinary, envelope: Envelope) -> io::Result<Infallible> {
-        let mut descriptors = LeftOpen::default();
+        let mut descriptors = InheritableFds::default();
         let mut handover = self.handover();
         for (fifo, (_, file, _)) in handover.fifos.iter_mut().zip(self.fifos.held()) {
-            fifo.open = descriptors.leave(file)?;
+            fifo.open = descriptors.add(file)?;
         }
         let open = &mut handover.open;
         let [daemon, vrrp] = self.pid_files.descriptors();
-        open.pid_files = [descriptors.leave(daemon)?, descriptors.leave(vrrp)?];
-        open.command_socket = self.commands.socket().map(|socket| descriptors.leave(socket)).transpose()?;
+        open.pid_files = [descriptors.add(daemon)?, descriptors.add(vrrp)?];
+        open.command_socket = self.commands.socket().map(|socket| descriptors.add(socket)).transpose()?;
         self.children.hand_over(open, &mut descriptors)?;
-        let WorkerConfig { model, pools, permissions, .. } = self.config.unpack();
+        let WorkerConfig { model, virtual_servers: pools, permissions, .. } = self.config.unpack();
         let running = PreparedConfig { model, pools, permissions, envelope, warnings: Vec::new() };
         self.upgrade.execute(binary, handover, descriptors, &running, !self.options.dont_fork)
     }
@@ -686,7 +686,7 @@ impl<'a> Supervisor<'a> {
         }
         self.stop_fifo_scripts().await;
         self.children.pause_for_rollback().await;
-        self.signals.leave_to_next().await;
+        self.signals.requeue_for_exec().await;
         self.log_thread = None;
         if let Some(inherited) = self.upgrade.inherited() {
             inherited.roll_back(reason);
@@ -696,13 +696,13 @@ impl<'a> Supervisor<'a> {
 
     async fn stop_fifo_scripts(&mut self) {
         self.fifos.end_readers();
-        self.fifos.readers_have_ended().await;
+        self.fifos.wait_for_readers().await;
     }
 
     fn resume_after_failed_exec(&mut self) {
-        self.log_thread = self.log.as_ref().map(LogHandle::write_aside);
-        signals::let_through();
-        self.fifos.settle(&mut self.config.unpack().permissions);
+        self.log_thread = self.log.as_ref().map(LogHandle::spawn_file_thread);
+        signals::unblock_all();
+        self.fifos.commit(&mut self.config.unpack().permissions);
         self.children.start_bfd();
         self.children.start_checker();
         systemd::ready();
@@ -757,7 +757,7 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Starts a VRRP process during the shutdown, and returns whether that has succeeded.
-    fn restart_to_stop(&mut self, past: Vec<Past>) -> bool {
+    fn restart_to_stop(&mut self, past: Vec<ResumeState>) -> bool {
         self.restart_vrrp(past, !self.options.keep_at_stop).is_ok() && self.children.vrrp().is_running()
     }
 
@@ -777,13 +777,13 @@ impl<'a> Supervisor<'a> {
 /// Handles the reports of the VRRP process that matter even during a shutdown: recovery state, and events that may cause an
 /// email. Returns any other report.
 fn record(
-    report: Report,
+    report: FromVrrp,
     recovery: &mut Recovery,
     alerts: &mut Alerts,
     mailer: &mut Mailer,
-) -> Option<Report> {
+) -> Option<FromVrrp> {
     let report = recovery.record(report)?;
-    let Report::Notices(notices) = &report else { return Some(report) };
+    let FromVrrp::Notices(notices) = &report else { return Some(report) };
     for alert in notices.iter().filter_map(|(id, notice)| alerts.alert(*id, notice)) {
         mailer.alert(&alert);
     }

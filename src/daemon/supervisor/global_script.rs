@@ -28,7 +28,7 @@ pub(crate) async fn run(
         Err(refusal) => return warn!("{keyword} {} {refusal} - disabling", script.command.argv.join(" ")),
     };
     info!("Running {keyword} {}", permission.called.display());
-    systemd::extend(script.timeout + GRACE);
+    systemd::extend_timeout(script.timeout + GRACE);
     let mut leader = match tokio::time::timeout(script.timeout, Leader::start(permission, args)).await {
         Ok(Ok(leader)) => leader,
         Ok(Err(error)) => return error!("{keyword} could not be started: {error}"),
@@ -36,7 +36,7 @@ pub(crate) async fn run(
     };
     let group = leader.group();
     tokio::select! {
-        ended = leader.ended() => return tell(keyword, ended),
+        ended = leader.ended() => return log_result(keyword, ended),
         () = cancelled => info!("The daemon is to stop; ending {keyword}"),
         () = tokio::time::sleep(script.timeout) => {
             warn!("{keyword} runs for more than {} s; ending it", script.timeout.as_secs());
@@ -44,15 +44,14 @@ pub(crate) async fn run(
     }
     group.end(Signal::SIGTERM);
     if let Ok(ended) = tokio::time::timeout(GRACE, leader.ended()).await {
-        return tell(keyword, ended);
+        return log_result(keyword, ended);
     }
     warn!("{keyword} ignores SIGTERM; killing it");
     group.end(Signal::SIGKILL);
     drop(leader.ended().await);
 }
 
-//=> log_result
-fn tell(keyword: &str, ended: io::Result<ExitStatus>) {
+fn log_result(keyword: &str, ended: io::Result<ExitStatus>) {
     match ended {
         Ok(status) if status.success() => info!("{keyword} succeeded"),
         Ok(status) => warn!("{keyword} failed: {status}"),

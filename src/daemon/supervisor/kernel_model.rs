@@ -11,8 +11,7 @@ use vrrpd_model::config::{
 use vrrpd_model::units::IfName;
 
 /// Reduces `model` to its instances, static entries and firewall table, without passwords or notify scripts.
-//=> kernel_part
-pub(super) fn bare(mut model: Model) -> Model {
+pub(super) fn kernel_part(mut model: Model) -> Model {
     let no_hooks = Arc::default();
     // Modified in place: there may be thousands, and most are not shared.
     for instance in &mut model.instances {
@@ -54,9 +53,8 @@ pub(super) fn interface_names(model: &Model) -> impl Iterator<Item = &IfName> {
 /// The fields that are read from a stored `Model`. All others are ignored and get their defaults.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-//=> StoredModel
-struct Text {
-    global: Global,
+struct StoredModel {
+    global: StoredGlobal,
     instances: Vec<Arc<VrrpInstance>>,
     statics: Statics,
     virtual_server_groups: Vec<VirtualServerGroup>,
@@ -65,15 +63,14 @@ struct Text {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-//=> StoredGlobal
-struct Global {
+struct StoredGlobal {
     firewall: FirewallTable,
     balancing: Balancing,
 }
 
-impl From<Text> for Model {
-    fn from(stored: Text) -> Self {
-        let Text { global: Global { firewall, balancing }, .. } = stored;
+impl From<StoredModel> for Model {
+    fn from(stored: StoredModel) -> Self {
+        let StoredModel { global: StoredGlobal { firewall, balancing }, .. } = stored;
         Self {
             global: GlobalDefs { firewall, balancing, ..GlobalDefs::default() },
             instances: stored.instances,
@@ -87,10 +84,10 @@ impl From<Text> for Model {
 
 /// Deserializes one stored `Model`.
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(stored: D) -> Result<Model, D::Error> {
-    Text::deserialize(stored).map(Model::from)
+    StoredModel::deserialize(stored).map(Model::from)
 }
 
 /// Deserializes a list of stored `Model`s.
 pub(super) fn deserialize_all<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Model>, D::Error> {
-    Ok(Vec::<Text>::deserialize(deserializer)?.into_iter().map(Model::from).collect())
+    Ok(Vec::<StoredModel>::deserialize(deserializer)?.into_iter().map(Model::from).collect())
 }

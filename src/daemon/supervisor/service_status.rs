@@ -25,7 +25,7 @@ pub(super) struct ServiceStatus {
 
 impl ServiceStatus {
     pub(super) fn new() -> io::Result<Self> {
-        let watchdog_at = systemd::watchdog().map(|_| kernel::now());
+        let watchdog_at = systemd::watchdog_interval().map(|_| kernel::now());
         Ok(Self { watchdog_at, status_at: None, timer: DeadlineTimer::new()?, status: String::new() })
     }
 
@@ -43,13 +43,13 @@ impl ServiceStatus {
         }
         drop(self.timer.expired().await);
         self.status_at = None;
-        self.watchdog_at = systemd::watchdog().map(|interval| kernel::now() + interval);
+        self.watchdog_at = systemd::watchdog_interval().map(|interval| kernel::now() + interval);
     }
 
     /// Sends a watchdog ping if the watchdog is enabled.
     pub(super) fn ping(&self) {
         if self.watchdog_at.is_some() {
-            systemd::alive();
+            systemd::ping_watchdog();
         }
     }
 

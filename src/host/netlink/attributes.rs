@@ -30,7 +30,7 @@ pub enum Kind {
 impl Kind {
     /// Determines the interface type from a link message.
     pub fn of(link: &LinkMessage) -> Self {
-        let infos = infos(link);
+        let infos = link_infos(link);
         let is =
             |kind: &InfoKind| infos.iter().any(|info| matches!(info, LinkInfo::Kind(own) if own == kind));
         let data = infos.iter().find_map(|info| match info {
@@ -67,8 +67,7 @@ pub fn request_addresses() -> RouteNetlinkMessage {
 }
 
 /// Returns the `IFLA_LINKINFO` attributes, which depend on the interface type.
-//=> link_infos
-pub fn infos(link: &LinkMessage) -> &[LinkInfo] {
+pub fn link_infos(link: &LinkMessage) -> &[LinkInfo] {
     let infos = link.attributes.iter().find_map(|attribute| match attribute {
         LinkAttribute::LinkInfo(infos) => Some(infos.as_slice()),
         _ => None,
@@ -94,8 +93,7 @@ pub fn parent_of(link: &LinkMessage) -> Option<u32> {
 }
 
 /// Returns the local address of an address message, as opposed to the peer of a point-to-point link.
-//=> local_address
-pub fn own_address(message: &AddressMessage) -> Option<IpAddr> {
+pub fn local_address(message: &AddressMessage) -> Option<IpAddr> {
     let (mut local, mut address) = (None, None);
     for attribute in &message.attributes {
         match attribute {

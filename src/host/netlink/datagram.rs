@@ -25,7 +25,7 @@ pub fn raw_messages(datagram: &[u8]) -> impl Iterator<Item = &[u8]> {
 /// invalid.
 pub fn parse(message: &[u8]) -> Option<NetlinkMessage<RouteNetlinkMessage>> {
     NetlinkMessage::deserialize(message).ok().or_else(|| {
-        let rest = salvage::readable(message);
+        let rest = salvage::salvage(message);
         if rest.is_none() {
             debug!("netlink message skipped");
         }
@@ -48,8 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> invalid_lengths_end_the_datagram_without_a_panic
-    fn nonsense_lengths_end_the_datagram_and_nothing_panics() {
+    fn invalid_lengths_end_the_datagram_without_a_panic() {
         let header = |length: u32| [&length.to_ne_bytes()[..], &[0; 12]].concat();
         for length in [0, 15, 17, u32::MAX] {
             assert_eq!(messages(&header(length)).count(), 0, "{length}");

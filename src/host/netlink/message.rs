@@ -72,8 +72,8 @@ impl NetlinkDeserializable for RouteNetlinkMessage {
     /// Parses only the message types that the kernel sends.
     fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, DecodeError> {
         match header.message_type {
-            libc::RTM_NEWLINK => link(payload).map(Self::NewLink),
-            libc::RTM_DELLINK => link(payload).map(Self::DelLink),
+            libc::RTM_NEWLINK => parse_link(payload).map(Self::NewLink),
+            libc::RTM_DELLINK => parse_link(payload).map(Self::DelLink),
             libc::RTM_NEWADDR => AddressMessage::parse(payload).map(Self::NewAddress),
             libc::RTM_DELADDR => AddressMessage::parse(payload).map(Self::DelAddress),
             libc::RTM_NEWROUTE => RouteMessage::parse(payload).map(Self::NewRoute),
@@ -89,8 +89,7 @@ impl NetlinkDeserializable for RouteNetlinkMessage {
 
 /// The link attributes that vrrpd uses. Parsing the dozens of others would waste time and memory on a host
 /// with thousands of VMACs.
-//=> USED_LINK_ATTRIBUTES
-const OF_A_LINK: [u16; 8] = [
+const USED_LINK_ATTRIBUTES: [u16; 8] = [
     libc::IFLA_ADDRESS,
     libc::IFLA_IFNAME,
     libc::IFLA_MTU,
@@ -101,15 +100,14 @@ const OF_A_LINK: [u16; 8] = [
     libc::IFLA_LINK_NETNSID,
 ];
 
-//=> parse_link
-fn link(payload: &[u8]) -> Result<LinkMessage, DecodeError> {
+fn parse_link(payload: &[u8]) -> Result<LinkMessage, DecodeError> {
     const HEAD: usize = 16;
     let Some((head, attributes)) = payload.split_at_checked(HEAD) else { return LinkMessage::parse(payload) };
     let mut wanted = Vec::with_capacity(payload.len());
     wanted.extend_from_slice(head);
     for attribute in NlasIterator::new(attributes) {
         let attribute = attribute?;
-        if OF_A_LINK.contains(&attribute.kind()) {
+        if USED_LINK_ATTRIBUTES.contains(&attribute.kind()) {
             let length = usize::from(attribute.length());
             wanted.extend(attribute.into_inner().iter().take(length));
             wanted.resize(wanted.len().next_multiple_of(4), 0);

@@ -47,8 +47,7 @@ pub struct RequestSocket<M = RouteNetlinkMessage> {
     outgoing: Vec<u8>,
     incoming: Box<[u8]>,
     has_lost: bool,
-    //=> message_type
-    carries: PhantomData<M>,
+    message_type: PhantomData<M>,
 }
 
 impl<M: Message> RequestSocket<M> {
@@ -57,17 +56,16 @@ impl<M: Message> RequestSocket<M> {
     /// # Errors
     /// The socket cannot be created or bound.
     pub fn open() -> io::Result<Self> {
-        Self::of(M::PROTOCOL)
+        Self::with_protocol(M::PROTOCOL)
     }
 
     /// Opens a socket on which every request fails, for tests.
     #[cfg(feature = "test-support")]
     pub fn refused() -> io::Result<Self> {
-        Self::of(netlink_sys::protocols::NETLINK_USERSOCK)
+        Self::with_protocol(netlink_sys::protocols::NETLINK_USERSOCK)
     }
 
-    //=> with_protocol
-    fn of(protocol: isize) -> io::Result<Self> {
+    fn with_protocol(protocol: isize) -> io::Result<Self> {
         let mut socket = Socket::new(protocol)?;
         let port = socket.bind_auto()?.port_number();
         // Kernels before 4.12 lack extended ACKs, and older ones echo the request. Only the error text is
@@ -76,7 +74,7 @@ impl<M: Message> RequestSocket<M> {
             debug!(%error, "no error texts from netlink");
         }
         let (outgoing, incoming) = (Vec::new(), vec![0; BUFFER].into());
-        Ok(Self { socket, port, sequence: 0, outgoing, incoming, has_lost: false, carries: PhantomData })
+        Ok(Self { socket, port, sequence: 0, outgoing, incoming, has_lost: false, message_type: PhantomData })
     }
 
     /// The socket's port ID. It appears in the header of each notification about a change that this socket
@@ -150,7 +148,7 @@ impl<M: Message> RequestSocket<M> {
         let mut attempt = 1;
         loop {
             let (entries, consistent) = match self.dump_once(request.clone()) {
-                Err(error) if is_for_want_of_support(&error) => (Vec::new(), true),
+                Err(error) if is_unsupported(&error) => (Vec::new(), true),
                 other => other?,
             };
             if consistent || attempt == DUMP_ATTEMPTS {
@@ -192,8 +190,7 @@ impl<M> AsFd for RequestSocket<M> {
 }
 
 /// Whether the error means that the kernel was built or booted without the feature or address family.
-//=> is_unsupported
-fn is_for_want_of_support(error: &io::Error) -> bool {
+fn is_unsupported(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(libc::EAFNOSUPPORT | libc::EOPNOTSUPP))
 }
 

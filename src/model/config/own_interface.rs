@@ -76,7 +76,7 @@ impl OwnInterface {
         let numbers = (1..1000).filter(move |number| self.family == Family::V4 || *number != 6);
         let infixes =
             std::iter::once(String::new()).chain(special).chain(numbers.map(|n: u32| n.to_string()));
-        given.into_iter().chain(infixes.filter_map(move |infix| assembled(&prefix, &infix, vrid)))
+        given.into_iter().chain(infixes.filter_map(move |infix| generated_name(&prefix, &infix, vrid)))
     }
 
     /// The virtual MAC address (RFC 9568 §7.3).
@@ -99,8 +99,7 @@ impl OwnInterface {
     }
 }
 
-//=> generated_name
-fn assembled(prefix: &str, infix: &str, vrid: Vrid) -> Option<IfName> {
+fn generated_name(prefix: &str, infix: &str, vrid: Vrid) -> Option<IfName> {
     let tail = format!("{infix}.{vrid}");
     let max_prefix = IfName::MAX.saturating_sub(tail.len());
     let mut end = prefix.len().min(max_prefix);
@@ -131,8 +130,7 @@ mod tests {
     }
 
     #[test]
-    //=> names_are_tried_in_the_same_order_as_keepalived
-    fn names_are_tried_in_keepalived_s_order() {
+    fn names_are_tried_in_the_same_order_as_keepalived() {
         let v4 =
             ["vrrp.51", "vrrp1.51", "vrrp2.51", "vrrp3.51", "vrrp4.51", "vrrp5.51", "vrrp6.51", "vrrp7.51"];
         assert_eq!(names(Family::V4, None, "vrrp"), v4);

@@ -95,16 +95,15 @@ impl ProcessOptions {
 
     /// Returns the name and scheduling settings of the checker process.
     pub fn of_checkers(&self) -> Scheduling {
-        self.named_like_all(&self.checkers)
+        self.with_default_name(&self.checkers)
     }
 
     /// Returns the name and scheduling settings of the BFD process.
     pub fn of_bfd(&self) -> Scheduling {
-        self.named_like_all(&self.bfd)
+        self.with_default_name(&self.bfd)
     }
 
-    //=> with_default_name
-    fn named_like_all(&self, own: &Scheduling) -> Scheduling {
+    fn with_default_name(&self, own: &Scheduling) -> Scheduling {
         Scheduling { name: own.name.clone().or_else(|| self.name.clone()), ..own.clone() }
     }
 }

@@ -192,10 +192,10 @@ impl VrrpTakeover {
     /// each service first.
     pub fn longest_stop(&self) -> Duration {
         /// Time allowed for killing an agent that has timed out.
-        //=> KILL_TIMEOUT
-        const KILLING: Duration = Duration::from_secs(3);
-        let start = self.services().map(|service| service.start_timeout + KILLING).max().unwrap_or_default();
-        let stops = self.services().map(|service| service.timeout + service.stop_timeout + 2 * KILLING);
+        const KILL_TIMEOUT: Duration = Duration::from_secs(3);
+        let start =
+            self.services().map(|service| service.start_timeout + KILL_TIMEOUT).max().unwrap_or_default();
+        let stops = self.services().map(|service| service.timeout + service.stop_timeout + 2 * KILL_TIMEOUT);
         start + stops.sum::<Duration>()
     }
 

@@ -42,8 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> suggests_the_closest_name_for_a_typo
-    fn a_slip_of_the_finger_is_recognised() {
+    fn suggests_the_closest_name_for_a_typo() {
         let names = ["virtual_router_id", "virtual_ipaddress", "priority", "state", "preempt", "nopreempt"];
         let cases = [
             ("virtual_routerid", Some("virtual_router_id")),

@@ -11,7 +11,7 @@ use crate::units::any_bytes::{byte_of, text_of};
 /// Returns `text` with non-printing characters escaped, for example as `\x1b` or `\u{202e}`.
 #[must_use]
 pub fn visible(text: &str) -> Cow<'_, str> {
-    if !text.contains(hides) {
+    if !text.contains(needs_escape) {
         return Cow::Borrowed(text);
     }
     let mut escaped = String::with_capacity(text.len() + 8);
@@ -20,7 +20,7 @@ pub fn visible(text: &str) -> Cow<'_, str> {
         let _ = match (character, byte_of(character)) {
             (_, Some(byte)) => write!(escaped, "\\x{byte:02x}"),
             (c, None) if c.is_ascii_control() => write!(escaped, "\\x{:02x}", u32::from(c)),
-            (c, None) if hides(c) => write!(escaped, "\\u{{{:x}}}", u32::from(c)),
+            (c, None) if needs_escape(c) => write!(escaped, "\\u{{{:x}}}", u32::from(c)),
             (c, None) => {
                 escaped.push(c);
                 Ok(())
@@ -38,8 +38,7 @@ pub fn visible_path(path: &Path) -> String {
 
 /// Whether `c` is a control character, a bidirectional or zero-width character, or stands for a non-UTF-8
 /// byte.
-//=> needs_escape
-fn hides(c: char) -> bool {
+fn needs_escape(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')
         || byte_of(c).is_some()
@@ -52,8 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> non_printing_characters_are_escaped
-    fn what_does_not_show_is_escaped() {
+    fn non_printing_characters_are_escaped() {
         for (text, want) in [
             ("priority grüße 漢字", "priority grüße 漢字"),
             ("\u{1b}[32mx\u{7}\n", "\\x1b[32mx\\x07\\x0a"),

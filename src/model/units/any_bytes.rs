@@ -36,7 +36,7 @@ pub fn byte_of(character: char) -> Option<u8> {
 #[must_use]
 pub fn text_of(bytes: Vec<u8>) -> String {
     let bytes = match String::from_utf8(bytes) {
-        Ok(text) if !holds_bytes(&text) => return text,
+        Ok(text) if !contains_raw_bytes(&text) => return text,
         Ok(text) => text.into_bytes(),
         Err(error) => error.into_bytes(),
     };
@@ -57,7 +57,7 @@ pub fn text_of(bytes: Vec<u8>) -> String {
 /// Recovers the original bytes of a string made by [`text_of`].
 #[must_use]
 pub fn bytes_of(text: &str) -> Cow<'_, [u8]> {
-    if !holds_bytes(text) {
+    if !contains_raw_bytes(text) {
         return Cow::Borrowed(text.as_bytes());
     }
     let mut bytes = Vec::with_capacity(text.len());
@@ -91,7 +91,7 @@ pub fn path_of(text: &str) -> Cow<'_, Path> {
 /// Replaces each raw byte in `text` with U+FFFD, for consumers that require real UTF-8.
 #[must_use]
 pub fn readable(text: &str) -> Cow<'_, str> {
-    if !holds_bytes(text) {
+    if !contains_raw_bytes(text) {
         return Cow::Borrowed(text);
     }
     let shown = |c| if byte_of(c).is_some() { char::REPLACEMENT_CHARACTER } else { c };
@@ -99,8 +99,7 @@ pub fn readable(text: &str) -> Cow<'_, str> {
 }
 
 /// Whether `text` contains a character that represents a raw byte. The common negative case is fast.
-//=> contains_raw_bytes
-fn holds_bytes(text: &str) -> bool {
+fn contains_raw_bytes(text: &str) -> bool {
     text.as_bytes().contains(&MARK) && text.chars().any(|character| byte_of(character).is_some())
 }
 
@@ -111,8 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> valid_utf8_is_unchanged
-    fn what_is_utf8_stays_as_it_is() {
+    fn valid_utf8_is_unchanged() {
         for text in ["", "priority 100", "grüße 漢字 😀"] {
             assert_eq!(text_of(text.as_bytes().to_vec()), text);
             assert!(matches!(bytes_of(text), Cow::Borrowed(bytes) if bytes == text.as_bytes()));
@@ -120,8 +118,7 @@ mod tests {
     }
 
     #[test]
-    //=> legacy_encodings_round_trip_and_display_as_replacement_characters
-    fn older_encodings_keep_their_bytes_and_are_shown_with_a_mark() {
+    fn legacy_encodings_round_trip_and_display_as_replacement_characters() {
         let text = text_of(b"gr\xfc\xdfe".to_vec());
         assert_eq!(text.chars().count(), 5);
         assert_eq!(&*bytes_of(&text), b"gr\xfc\xdfe");

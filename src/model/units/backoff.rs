@@ -62,8 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> delay_doubles_up_to_the_maximum_and_resets_after_a_success
-    fn pauses_double_up_to_the_longest_and_begin_anew_after_a_success() {
+    fn delay_doubles_up_to_the_maximum_and_resets_after_a_success() {
         let mut backoff = Backoff::RETRY;
         assert!(backoff.is_fresh());
         let pauses: Vec<u64> = (0..9).map(|_| backoff.next_pause().as_secs()).collect();

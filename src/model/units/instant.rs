@@ -86,8 +86,7 @@ mod tests {
     }
 
     #[test]
-    //=> earliest_ignores_none
-    fn the_earliest_of_those_that_are_there() {
+    fn earliest_ignores_none() {
         let [one, two] = [1, 2].map(|nanos| Some(Instant::from_nanos(nanos)));
         assert_eq!(Instant::earliest(&[None, two, None, one, two]), one);
         assert_eq!([Instant::earliest(&[]), Instant::earliest(&[None])], [None, None]);

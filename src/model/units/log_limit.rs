@@ -16,8 +16,7 @@ pub struct LogLimit<K> {
     /// Earliest time at which an entry of a full `kinds` map can be evicted.
     full_until: Instant,
     /// Overall limit across all kinds: a number of messages per time window.
-    //=> overall_limit
-    most: Option<(u32, Duration)>,
+    overall_limit: Option<(u32, Duration)>,
     window_ends: Instant,
     in_window: u32,
 }
@@ -25,8 +24,7 @@ pub struct LogLimit<K> {
 #[derive(Clone, Copy, Debug)]
 struct Kind {
     next_at: Instant,
-    //=> suppressed
-    left_out: u64,
+    suppressed: u64,
 }
 
 /// The number of suppressed log messages of one kind. It displays as a suffix for the next message, or as
@@ -54,7 +52,7 @@ impl<K: Clone + Eq + Hash> LogLimit<K> {
             interval,
             kinds: HashMap::new(),
             full_until: Instant::ZERO,
-            most: None,
+            overall_limit: None,
             window_ends: Instant::ZERO,
             in_window: 0,
         }
@@ -63,7 +61,7 @@ impl<K: Clone + Eq + Hash> LogLimit<K> {
     /// Adds an overall limit of `lines` messages per `window`, which [`Self::forget`] does not reset.
     #[must_use]
     pub fn at_most(self, lines: u32, window: Duration) -> Self {
-        Self { most: Some((lines, window)), ..self }
+        Self { overall_limit: Some((lines, window)), ..self }
     }
 
     /// Returns `None` if a message of this kind must be suppressed, or else the number suppressed since the
@@ -71,22 +69,22 @@ impl<K: Clone + Eq + Hash> LogLimit<K> {
     pub fn admit(&mut self, now: Instant, kind: &K) -> Option<LeftOut> {
         let known = self.kinds.get_mut(kind);
         if let Some(throttled) = known.filter(|known| now < known.next_at) {
-            throttled.left_out += 1;
+            throttled.suppressed += 1;
             return None;
         }
         if self.kinds.len() >= Self::MAX_KINDS && now >= self.full_until {
             self.kinds.retain(|_, known| now < known.next_at);
             self.full_until = self.kinds.values().map(|known| known.next_at).min().unwrap_or(now);
         }
-        if self.kinds.len() >= Self::MAX_KINDS || !self.has_room(now) {
+        if self.kinds.len() >= Self::MAX_KINDS || !self.take_overall_slot(now) {
             if let Some(known) = self.kinds.get_mut(kind) {
-                known.left_out += 1;
+                known.suppressed += 1;
             }
             return None;
         }
-        let next = Kind { next_at: now + self.interval, left_out: 0 };
+        let next = Kind { next_at: now + self.interval, suppressed: 0 };
         let before = self.kinds.insert(kind.clone(), next);
-        Some(LeftOut(before.map_or(0, |before| before.left_out)))
+        Some(LeftOut(before.map_or(0, |before| before.suppressed)))
     }
 
     /// Resets the per-kind limits, so that the next message of each kind is admitted immediately.
@@ -94,9 +92,8 @@ impl<K: Clone + Eq + Hash> LogLimit<K> {
         self.kinds.clear();
     }
 
-    //=> take_overall_slot
-    fn has_room(&mut self, now: Instant) -> bool {
-        let Some((lines, window)) = self.most else { return true };
+    fn take_overall_slot(&mut self, now: Instant) -> bool {
+        let Some((lines, window)) = self.overall_limit else { return true };
         if now >= self.window_ends {
             self.window_ends = now + window;
             self.in_window = 0;
@@ -116,8 +113,7 @@ mod tests {
     }
 
     #[test]
-    //=> a_recurring_message_is_logged_once_per_interval_with_a_count
-    fn what_goes_on_for_an_hour_is_told_in_each_interval_with_what_was_left_out() {
+    fn a_recurring_message_is_logged_once_per_interval_with_a_count() {
         let mut limit = LogLimit::new(Duration::from_secs(10));
         let logged: Vec<LeftOut> = (0..3_600).filter_map(|second| limit.admit(at(second), &"send")).collect();
         assert_eq!(logged.len(), 360);
@@ -127,8 +123,7 @@ mod tests {
     }
 
     #[test]
-    //=> the_number_of_kinds_is_bounded_and_expired_ones_are_evicted
-    fn a_flood_of_kinds_takes_no_more_memory_and_old_ones_make_room() {
+    fn the_number_of_kinds_is_bounded_and_expired_ones_are_evicted() {
         let mut limit = LogLimit::new(Duration::from_secs(1));
         let admitted = (0..100_000).filter(|kind| limit.admit(at(0), kind).is_some()).count();
         assert_eq!((admitted, limit.kinds.len()), (1024, 1024));
@@ -136,8 +131,7 @@ mod tests {
     }
 
     #[test]
-    //=> forget_does_not_reset_the_overall_limit
-    fn forgetting_often_does_not_open_the_flood_gate() {
+    fn forget_does_not_reset_the_overall_limit() {
         let mut limit = LogLimit::new(Duration::from_secs(3_600)).at_most(10, Duration::from_secs(10));
         let mut admitted_at = |second| {
             let mut each = || {

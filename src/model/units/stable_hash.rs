@@ -11,8 +11,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> matches_the_published_test_vectors
-    fn the_numbers_are_the_published_ones() {
+    fn matches_the_published_test_vectors() {
         let numbers = ["a", "foobar"].map(|text| stable_hash(text.bytes()));
         assert_eq!(numbers, [0xaf63_dc4c_8601_ec8c, 0x8594_4171_f739_67e8]);
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Change, CheckId, Hook, Probe, Turn};
+use super::{Change, CheckId, Hook, Probe, ServerTransition};
 
 /// Work that the balancer requests from the checker process. Results come back as an [`super::Event`].
 #[derive(Clone, Debug, PartialEq)]
@@ -18,11 +18,9 @@ pub enum Action {
     /// Start no UP script until the DOWN scripts so far have exited ([`super::HookQueue::await_down_scripts`]).
     AwaitDownScripts,
     /// Write a newline-terminated line to `lvs_notify_fifo` and `notify_fifo`.
-    //=> FifoLine
-    Tell(String),
+    FifoLine(String),
     /// Publish a state change of a real server or a quorum to event subscribers.
-    //=> Transition
-    Turned(Turn),
+    Transition(ServerTransition),
     /// Send an email alert.
     Mail {
         /// The subject, without the `router_id` prefix.

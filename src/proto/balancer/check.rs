@@ -9,39 +9,31 @@ use super::check_plan::{CheckPlan, Subject};
 use super::{Action, CheckId, Outcome, Probe, ProbeKind};
 
 /// Upper bound for the amount that a `FILE_CHECK` adds to or subtracts from a weight.
-//=> MAX_WEIGHT_ADJUSTMENT
-const MOST_MORE: i64 = 1 << 32;
+const MAX_WEIGHT_ADJUSTMENT: i64 = 1 << 32;
 
 /// How a new health check behaves until its first result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> InitialState
-pub(super) enum Birth {
+pub(super) enum InitialState {
     /// The real server was configured at startup. It gets traffic at once, and its first failure counts
     /// without retries.
-    //=> Provisional
-    OnTrial,
+    Provisional,
     /// The real server was added by a reload. Failures are retried as usual.
     Added,
     /// The real server already gets traffic and keeps it until the check fails, even with `alpha`.
-    //=> Up
-    Trusted,
+    Up,
     /// The real server was down before, and stays down until the check passes.
-    //=> Down
-    Fallen,
+    Down,
 }
 
 /// What the result of one probe means for its health check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> Verdict
-pub(super) enum News {
+pub(super) enum Verdict {
     /// One of several probes (URLs) has passed; the check is not complete yet.
-    //=> Partial
-    Half(Arc<Probe>),
+    Partial(Arc<Probe>),
     /// The check has passed.
     Passed { was_up: bool, is_first: bool },
     /// The probe has failed, but retries remain.
-    //=> Retrying
-    Forgiven(String),
+    Retrying(String),
     /// A failure of a check that has never succeeded and has no effect until it does.
     Ignored { why: String, is_first: bool },
     /// The check has failed.
@@ -67,13 +59,11 @@ pub(super) struct Check {
     pub(super) plan: CheckPlan,
     pub(super) is_up: bool,
     /// The first failure takes effect without retries.
-    //=> is_provisional
-    on_trial: bool,
+    is_provisional: bool,
     /// The check has never succeeded, and its failures are ignored until it does.
     pub(super) is_unproven: bool,
     /// The check has had at least one result.
-    //=> has_result
-    pub(super) is_judged: bool,
+    pub(super) has_result: bool,
     /// Number of consecutive failed probes.
     pub(super) failures: u32,
     /// Index of the next probe to run.
@@ -82,18 +72,16 @@ pub(super) struct Check {
     since: Option<Instant>,
     /// Start time of the next probe.
     pub(super) next: Option<Instant>,
-    //=> weight_effect
-    says: Says,
+    weight_effect: WeightEffect,
     /// The local error that prevented the last probe, if any.
     unknown: Option<Box<str>>,
     /// The last completed probe.
-    pub(super) last: Option<Look>,
+    pub(super) last: Option<ProbeRecord>,
 }
 
 /// A completed probe.
 #[derive(Clone, Debug)]
-//=> ProbeRecord
-pub(super) struct Look {
+pub(super) struct ProbeRecord {
     pub(super) began: Instant,
     pub(super) ended: Instant,
     /// Index of the probe within its check.
@@ -103,34 +91,32 @@ pub(super) struct Look {
 
 /// The effect of a health check on the weight of its real server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> WeightEffect
-enum Says {
+enum WeightEffect {
     Nothing,
     /// Replaces the configured weight.
     Weight(u32),
     /// Is added to the configured weight.
-    //=> Adjustment
-    More(i64),
+    Adjustment(i64),
 }
 
 impl Check {
     /// Creates a check. With `is_unproven`, it ignores failures until its first success.
-    pub(super) fn new(id: CheckId, plan: CheckPlan, birth: Birth, is_unproven: bool) -> Self {
-        let alpha = plan.rhythm.alpha && birth != Birth::Trusted;
-        let may_retry = matches!(&plan.subject, Subject::Looks { probes, .. }
+    pub(super) fn new(id: CheckId, plan: CheckPlan, birth: InitialState, is_unproven: bool) -> Self {
+        let alpha = plan.timing.alpha && birth != InitialState::Up;
+        let may_retry = matches!(&plan.subject, Subject::Probes { probes, .. }
             if matches!(probes.first.kind, ProbeKind::Smtp { .. }));
         Self {
             id,
             // An unproven check cannot be why its server was down, and waiting for it to pass might take forever.
-            is_up: (birth != Birth::Fallen || is_unproven) && !alpha,
+            is_up: (birth != InitialState::Down || is_unproven) && !alpha,
             is_unproven,
-            on_trial: birth == Birth::OnTrial && !may_retry,
-            is_judged: false,
+            is_provisional: birth == InitialState::Provisional && !may_retry,
+            has_result: false,
             failures: 0,
             step: 0,
             since: None,
             next: None,
-            says: Says::Nothing,
+            weight_effect: WeightEffect::Nothing,
             unknown: None,
             last: None,
             plan,
@@ -138,35 +124,33 @@ impl Check {
     }
 
     /// The amount that this check adds to the `configured` weight of its real server.
-    //=> weight_adjustment
-    pub(super) fn adds_to(&self, configured: u32) -> i64 {
-        match self.says {
-            Says::Nothing => 0,
-            Says::Weight(weight) => i64::from(weight) - i64::from(configured),
-            Says::More(more) => more,
+    pub(super) fn weight_adjustment(&self, configured: u32) -> i64 {
+        match self.weight_effect {
+            WeightEffect::Nothing => 0,
+            WeightEffect::Weight(weight) => i64::from(weight) - i64::from(configured),
+            WeightEffect::Adjustment(more) => more,
         }
     }
 
     /// Whether the check sends probes, unlike `FILE_CHECK` and `BFD_CHECK`.
     pub(super) fn has_probes(&self) -> bool {
-        matches!(self.plan.subject, Subject::Looks { .. })
+        matches!(self.plan.subject, Subject::Probes { .. })
     }
 
     /// Whether this is a `MISC_CHECK` with `misc_dynamic`, whose exit status sets the weight.
     pub(super) fn is_dynamic(&self) -> bool {
-        matches!(&self.plan.subject, Subject::Looks { probes, .. }
+        matches!(&self.plan.subject, Subject::Probes { probes, .. }
             if matches!(probes.first.kind, ProbeKind::Misc { dynamic: true, .. }))
     }
 
-    //=> is_misc_check
-    pub(super) fn is_program(&self) -> bool {
-        matches!(&self.plan.subject, Subject::Looks { probes, .. }
+    pub(super) fn is_misc_check(&self) -> bool {
+        matches!(&self.plan.subject, Subject::Probes { probes, .. }
             if matches!(probes.first.kind, ProbeKind::Misc { .. }))
     }
 
     /// Adopts the dynamic weight found in the IPVS table, until the check has a result of its own.
     pub(super) fn assume_weight(&mut self, weight: u32) {
-        self.says = Says::Weight(weight);
+        self.weight_effect = WeightEffect::Weight(weight);
     }
 
     /// Whether a probe is in progress.
@@ -182,36 +166,33 @@ impl Check {
     /// Starts the next probe. Returns `None` for `FILE_CHECK` and `BFD_CHECK`, which send no probes.
     pub(super) fn begin(&mut self, now: Instant) -> Option<Arc<Probe>> {
         self.next = None;
-        let Subject::Looks { probes, .. } = &self.plan.subject else { return None };
+        let Subject::Probes { probes, .. } = &self.plan.subject else { return None };
         self.since = Some(now);
         probes.get(self.step).cloned()
     }
 
     /// Suspends the check. Returns whether a probe was in progress and must be cancelled.
-    //=> suspend
-    pub(super) fn rest(&mut self) -> bool {
+    pub(super) fn suspend(&mut self) -> bool {
         self.next = None;
         self.since.take().is_some()
     }
 
     /// Applies reloaded settings and keeps the state. A changed `delay_loop` reschedules the check.
-    //=> reconfigure
-    pub(super) fn adopt(&mut self, plan: CheckPlan) {
-        if self.failures == 0 && self.plan.rhythm.delay_loop != plan.rhythm.delay_loop {
+    pub(super) fn reconfigure(&mut self, plan: CheckPlan) {
+        if self.failures == 0 && self.plan.timing.delay_loop != plan.timing.delay_loop {
             self.next = None;
         }
-        self.is_unproven &= plan.rhythm.unproven;
+        self.is_unproven &= plan.timing.unproven;
         self.plan = plan;
     }
 
     /// Records the result of the running probe and schedules the next one. Returns `None` if no probe was
     /// running.
-    //=> record_outcome
-    pub(super) fn ended(&mut self, now: Instant, outcome: Outcome) -> Option<News> {
+    pub(super) fn record_outcome(&mut self, now: Instant, outcome: Outcome) -> Option<Verdict> {
         let since = self.since.take()?;
         // A `MISC_CHECK` runs at a fixed rate, regardless of how long each run takes.
-        let is_program = self.is_program();
-        self.last = Some(Look { began: since, ended: now, step: self.step, outcome: outcome.clone() });
+        let is_program = self.is_misc_check();
+        self.last = Some(ProbeRecord { began: since, ended: now, step: self.step, outcome: outcome.clone() });
         let before = self.unknown.take();
         let (pause, verdict) = match outcome {
             // `misc_dynamic` maps exit status 2 to weight 0, but shells and grep exit with 2 on a usage error.
@@ -222,19 +203,19 @@ impl Check {
             Outcome::Unknown(why) => {
                 let again = before.as_deref() == Some(&*why);
                 self.unknown = Some(why.as_str().into());
-                (self.plan.rhythm.delay_loop, News::Unknown { why, again })
+                (self.plan.timing.delay_loop, Verdict::Unknown { why, again })
             }
         };
         self.next = Some(if is_program { (since + pause).max(now) } else { now + pause });
         Some(verdict)
     }
 
-    fn passed(&mut self, weight: Option<u32>) -> (Duration, News) {
-        let Subject::Looks { probes, fast_recovery } = &self.plan.subject else {
-            return (self.plan.rhythm.delay_loop, self.is_well());
+    fn passed(&mut self, weight: Option<u32>) -> (Duration, Verdict) {
+        let Subject::Probes { probes, fast_recovery } = &self.plan.subject else {
+            return (self.plan.timing.delay_loop, self.mark_up());
         };
-        let recovers = !self.is_up || !self.is_judged;
-        let pause = if *fast_recovery && recovers { Duration::ZERO } else { self.plan.rhythm.delay_loop };
+        let recovers = !self.is_up || !self.has_result;
+        let pause = if *fast_recovery && recovers { Duration::ZERO } else { self.plan.timing.delay_loop };
         let probe = Arc::clone(probes.get(self.step).unwrap_or(&probes.first));
         // A failed URL is retried alone. Once it passes, all URLs are probed again.
         let had_failed = !self.is_up && self.failures > 0 && matches!(probe.kind, ProbeKind::Http(_));
@@ -242,33 +223,32 @@ impl Check {
         self.step = if last || had_failed { 0 } else { self.step + 1 };
         self.failures = 0;
         if had_failed || !last {
-            return (pause, News::Half(probe));
+            return (pause, Verdict::Partial(probe));
         }
-        self.says = match weight {
-            Some(weight) if self.is_dynamic() => Says::Weight(weight),
-            Some(_) | None => Says::Nothing,
+        self.weight_effect = match weight {
+            Some(weight) if self.is_dynamic() => WeightEffect::Weight(weight),
+            Some(_) | None => WeightEffect::Nothing,
         };
-        (self.plan.rhythm.delay_loop, self.is_well())
+        (self.plan.timing.delay_loop, self.mark_up())
     }
 
-    fn ignore(&mut self, why: String) -> (Duration, News) {
-        let is_first = !std::mem::replace(&mut self.is_judged, true);
-        (self.plan.rhythm.delay_loop, News::Ignored { why, is_first })
+    fn ignore(&mut self, why: String) -> (Duration, Verdict) {
+        let is_first = !std::mem::replace(&mut self.has_result, true);
+        (self.plan.timing.delay_loop, Verdict::Ignored { why, is_first })
     }
 
-    //=> mark_up
-    fn is_well(&mut self) -> News {
+    fn mark_up(&mut self) -> Verdict {
         let was_unproven = std::mem::take(&mut self.is_unproven);
-        let is_first = !std::mem::replace(&mut self.is_judged, true) || was_unproven;
-        self.on_trial = false;
-        News::Passed { was_up: std::mem::replace(&mut self.is_up, true), is_first }
+        let is_first = !std::mem::replace(&mut self.has_result, true) || was_unproven;
+        self.is_provisional = false;
+        Verdict::Passed { was_up: std::mem::replace(&mut self.is_up, true), is_first }
     }
 
-    fn failed(&mut self, why: String) -> (Duration, News) {
-        let Subject::Looks { probes, .. } = &self.plan.subject else {
-            return (self.plan.rhythm.delay_loop, self.is_broken(why, 0));
+    fn failed(&mut self, why: String) -> (Duration, Verdict) {
+        let Subject::Probes { probes, .. } = &self.plan.subject else {
+            return (self.plan.timing.delay_loop, self.mark_down(why, 0));
         };
-        let rhythm = &self.plan.rhythm;
+        let rhythm = &self.plan.timing;
         // `SMTP_CHECK` is retried even while the server is down.
         let (may_retry, http) = match probes.first.kind {
             ProbeKind::Smtp { .. } => (true, false),
@@ -276,27 +256,25 @@ impl Check {
             _ => (self.is_up, false),
         };
         let retries = self.failures;
-        if may_retry && !self.on_trial && retries < rhythm.retry {
+        if may_retry && !self.is_provisional && retries < rhythm.retry {
             self.failures += 1;
-            return (rhythm.delay_before_retry, News::Forgiven(why));
+            return (rhythm.delay_before_retry, Verdict::Retrying(why));
         }
         let pause = if http { rhythm.delay_loop.max(rhythm.delay_before_retry) } else { rhythm.delay_loop };
         // A check that is retried while it is down gets all its retries again in each round.
         self.failures = if http { 1 } else { 0 };
-        (pause, self.is_broken(why, retries))
+        (pause, self.mark_down(why, retries))
     }
 
-    //=> mark_down
-    fn is_broken(&mut self, why: String, retries: u32) -> News {
-        let is_first = !std::mem::replace(&mut self.is_judged, true);
-        self.on_trial = false;
-        self.says = Says::Nothing;
-        News::Failed { why, retries, was_up: std::mem::replace(&mut self.is_up, false), is_first }
+    fn mark_down(&mut self, why: String, retries: u32) -> Verdict {
+        let is_first = !std::mem::replace(&mut self.has_result, true);
+        self.is_provisional = false;
+        self.weight_effect = WeightEffect::Nothing;
+        Verdict::Failed { why, retries, was_up: std::mem::replace(&mut self.is_up, false), is_first }
     }
 
     /// Applies the value of a tracked file. Returns whether the state or the weight changed.
-    //=> apply_file_value
-    pub(super) fn hear_file(&mut self, path: &str, value: i32) -> bool {
+    pub(super) fn apply_file_value(&mut self, path: &str, value: i32) -> bool {
         let Subject::File { path: own, factor, reverse } = &self.plan.subject else { return false };
         if own != path {
             return false;
@@ -304,21 +282,21 @@ impl Check {
         let product = i64::from(value) * factor;
         let is_up = if *factor == 0 { (value != 0) == *reverse } else { product > i64::from(i32::MIN) };
         // The bound exceeds any weight, yet the sum over several files cannot overflow.
-        let more = product.clamp(-MOST_MORE, MOST_MORE);
-        let says = if is_up { Says::More(more) } else { Says::Nothing };
-        self.is_judged = true;
-        let before = (std::mem::replace(&mut self.is_up, is_up), std::mem::replace(&mut self.says, says));
+        let more = product.clamp(-MAX_WEIGHT_ADJUSTMENT, MAX_WEIGHT_ADJUSTMENT);
+        let says = if is_up { WeightEffect::Adjustment(more) } else { WeightEffect::Nothing };
+        self.has_result = true;
+        let before =
+            (std::mem::replace(&mut self.is_up, is_up), std::mem::replace(&mut self.weight_effect, says));
         before != (is_up, says)
     }
 
     /// Applies the state of a BFD session. Returns `None` if this check tracks another session or nothing
     /// changed.
-    //=> apply_session_state
-    pub(super) fn hear_session(&mut self, name: &str, is_up: bool) -> Option<News> {
+    pub(super) fn apply_session_state(&mut self, name: &str, is_up: bool) -> Option<Verdict> {
         let own = matches!(&self.plan.subject, Subject::Session(own) if own == name);
-        let has_changed = own && (!self.is_judged || self.is_up != is_up);
+        let has_changed = own && (!self.has_result || self.is_up != is_up);
         has_changed
-            .then(|| if is_up { self.is_well() } else { self.is_broken("session is down".to_owned(), 0) })
+            .then(|| if is_up { self.mark_up() } else { self.mark_down("session is down".to_owned(), 0) })
     }
 }
 

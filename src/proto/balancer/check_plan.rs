@@ -14,15 +14,13 @@ use super::{HttpProbe, Probe, ProbeKind, Target};
 /// The resolved configuration of one health check.
 #[derive(Clone, Debug)]
 pub(super) struct CheckPlan {
-    //=> timing
-    pub(super) rhythm: Rhythm,
+    pub(super) timing: Timing,
     pub(super) subject: Subject,
 }
 
 /// The timing and retry settings of a health check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> Timing
-pub(super) struct Rhythm {
+pub(super) struct Timing {
     /// Number of failed probes that are retried before the check fails.
     pub(super) retry: u32,
     pub(super) delay_before_retry: Duration,
@@ -40,8 +38,7 @@ pub(super) struct Rhythm {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Subject {
     /// Probes that run in sequence and must all pass.
-    //=> Probes
-    Looks { probes: Probes, fast_recovery: bool },
+    Probes { probes: Probes, fast_recovery: bool },
     /// A tracked file. Its value times `factor` is added to the weight; with factor 0, a nonzero value fails
     /// the check.
     File { path: String, factor: i64, reverse: bool },
@@ -74,7 +71,7 @@ impl Probes {
 impl CheckPlan {
     /// The command of a `MISC_CHECK` that takes effect only after its first success.
     pub(super) fn unproven_command(&self) -> Option<&Command> {
-        self.subject.program().filter(|_| self.rhythm.unproven).map(|(command, _)| command)
+        self.subject.program().filter(|_| self.timing.unproven).map(|(command, _)| command)
     }
 }
 
@@ -89,7 +86,7 @@ impl Subject {
     }
 
     fn program(&self) -> Option<(&Command, bool)> {
-        let Self::Looks { probes, .. } = self else { return None };
+        let Self::Probes { probes, .. } = self else { return None };
         match &probes.first.kind {
             ProbeKind::Misc { command, dynamic, .. } => Some((command, *dynamic)),
             _ => None,
@@ -98,45 +95,42 @@ impl Subject {
 }
 
 /// The configuration blocks that enclose a health check and supply its defaults.
-//=> CheckContext
-pub(super) struct Origin<'m> {
+pub(super) struct CheckContext<'m> {
     pub(super) model: &'m Model,
     pub(super) server: &'m VirtualServer,
     pub(super) real: &'m RealServer,
 }
 
 /// The default retry settings of a check type.
-//=> RetryDefaults
-struct Habit {
+struct RetryDefaults {
     retry: u32,
     /// `None` means `delay_loop`.
     delay_before_retry: Option<Duration>,
 }
 
-//=> STANDARD
-const SECOND: Habit = Habit { retry: 1, delay_before_retry: Some(Duration::from_secs(1)) };
-const HTTP: Habit = Habit { retry: 1, delay_before_retry: Some(Duration::from_secs(3)) };
-const DNS: Habit = Habit { retry: 3, delay_before_retry: None };
-const MISC: Habit = Habit { retry: 0, delay_before_retry: Some(Duration::from_secs(1)) };
+const STANDARD: RetryDefaults = RetryDefaults { retry: 1, delay_before_retry: Some(Duration::from_secs(1)) };
+const HTTP: RetryDefaults = RetryDefaults { retry: 1, delay_before_retry: Some(Duration::from_secs(3)) };
+const DNS: RetryDefaults = RetryDefaults { retry: 3, delay_before_retry: None };
+const MISC: RetryDefaults = RetryDefaults { retry: 0, delay_before_retry: Some(Duration::from_secs(1)) };
 
-impl Origin<'_> {
+impl CheckContext<'_> {
     /// Resolves `checker`. Returns `None` for a `FILE_CHECK` of an undefined `track_file` and for an
     /// `HTTP_GET` without URLs.
     pub(super) fn plan(&self, checker: &Checker) -> Option<CheckPlan> {
         let one = |schedule, defaults, connection, kind| {
             let first = Arc::new(Probe { target: self.target(connection), kind });
             let probes = Probes { first, others: Vec::new() };
-            let subject = Subject::Looks { probes, fast_recovery: false };
-            Some(CheckPlan { rhythm: self.rhythm(schedule, &defaults), subject })
+            let subject = Subject::Probes { probes, fast_recovery: false };
+            Some(CheckPlan { timing: self.timing(schedule, &defaults), subject })
         };
         match checker {
-            Checker::Tcp(check) => one(&check.schedule, SECOND, &check.connection, ProbeKind::Tcp),
-            Checker::Ping(check) => one(&check.schedule, SECOND, &check.connection, ProbeKind::Ping),
+            Checker::Tcp(check) => one(&check.schedule, STANDARD, &check.connection, ProbeKind::Tcp),
+            Checker::Ping(check) => one(&check.schedule, STANDARD, &check.connection, ProbeKind::Ping),
             Checker::Udp(check) => {
                 let (payload, reply) = (check.payload.clone(), check.reply.clone());
                 let (min_reply, max_reply) = (check.min_reply, check.max_reply);
                 let kind = ProbeKind::Udp { payload, reply, min_reply, max_reply };
-                one(&check.schedule, SECOND, &check.connection, kind)
+                one(&check.schedule, STANDARD, &check.connection, kind)
             }
             Checker::Dns(check) => {
                 let kind = ProbeKind::Dns { kind: check.kind, name: check.name.clone() };
@@ -144,33 +138,32 @@ impl Origin<'_> {
             }
             Checker::Smtp(check) => {
                 let kind = ProbeKind::Smtp { helo_name: check.helo_name.clone() };
-                one(&check.schedule, SECOND, &check.connection, kind)
+                one(&check.schedule, STANDARD, &check.connection, kind)
             }
             Checker::Misc(check) => {
                 let kind = self.misc(check);
                 let mut plan = one(&check.schedule, MISC, &Connection::default(), kind)?;
-                plan.rhythm.unproven = check.unproven;
+                plan.timing.unproven = check.unproven;
                 Some(plan)
             }
             Checker::Http(check) => self.http(check),
             Checker::File(check) => {
-                let rhythm = self.rhythm(&Schedule { alpha: Some(false), ..Schedule::default() }, &SECOND);
-                Some(CheckPlan { rhythm, subject: self.file(check)? })
+                let rhythm = self.timing(&Schedule { alpha: Some(false), ..Schedule::default() }, &STANDARD);
+                Some(CheckPlan { timing: rhythm, subject: self.file(check)? })
             }
             Checker::Bfd(check) => {
-                let rhythm = self.rhythm(&Schedule { alpha: check.alpha, ..Schedule::default() }, &SECOND);
-                Some(CheckPlan { rhythm, subject: Subject::Session(check.bfd_instance.clone()) })
+                let rhythm = self.timing(&Schedule { alpha: check.alpha, ..Schedule::default() }, &STANDARD);
+                Some(CheckPlan { timing: rhythm, subject: Subject::Session(check.bfd_instance.clone()) })
             }
         }
     }
 
-    //=> timing
-    fn rhythm(&self, schedule: &Schedule, defaults: &Habit) -> Rhythm {
+    fn timing(&self, schedule: &Schedule, defaults: &RetryDefaults) -> Timing {
         let (real, server) = (&self.real.defaults, &self.server.defaults);
         let delay_loop = schedule.delay_loop.or(real.delay_loop).or(server.delay_loop).unwrap_or(DELAY_LOOP);
         let before_retry = schedule.delay_before_retry.or(real.delay_before_retry);
         let before_retry = before_retry.or(server.delay_before_retry).or(defaults.delay_before_retry);
-        Rhythm {
+        Timing {
             retry: schedule.retry.or(real.retry).or(server.retry).unwrap_or(defaults.retry),
             delay_before_retry: before_retry.filter(|delay| !delay.is_zero()).unwrap_or(delay_loop),
             warmup: schedule.warmup.or(real.warmup).or(server.warmup).unwrap_or(delay_loop),
@@ -227,8 +220,8 @@ impl Origin<'_> {
         };
         let mut all = check.urls.iter().map(probe);
         let probes = Probes { first: all.next()?, others: all.collect() };
-        let subject = Subject::Looks { probes, fast_recovery: check.fast_recovery };
-        Some(CheckPlan { rhythm: self.rhythm(&check.schedule, &HTTP), subject })
+        let subject = Subject::Probes { probes, fast_recovery: check.fast_recovery };
+        Some(CheckPlan { timing: self.timing(&check.schedule, &HTTP), subject })
     }
 
     fn file(&self, check: &FileCheck) -> Option<Subject> {

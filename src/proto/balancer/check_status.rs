@@ -12,8 +12,7 @@ use super::check_plan::Subject;
 use super::{Outcome, Probe, ProbeKind, Target};
 
 /// Maximum length of a failure reason in characters. OpenSSL's messages can be long.
-//=> MAX_REASON_CHARS
-const MOST_LETTERS: usize = 200;
+const MAX_REASON_CHARS: usize = 200;
 
 /// The status of one health check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,30 +26,27 @@ pub struct CheckStatus {
     /// The check has never succeeded, and has no effect until it does.
     pub is_unproven: bool,
     /// The latest result; `None` until the first probe has completed.
-    pub last: Option<Finding>,
+    pub last: Option<LastResult>,
 }
 
 /// The latest result of a health check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> LastResult
-pub struct Finding {
+pub struct LastResult {
     /// When the probe completed; `None` for `FILE_CHECK` and `BFD_CHECK`, which send no probes.
     pub at: Option<Instant>,
     /// Whether the check passed; `None` if a local error prevented the probe.
     pub passed: Option<bool>,
     /// The reason for a failure; empty after a success.
-    //=> reason
-    pub words: String,
+    pub reason: String,
 }
 
 impl CheckStatus {
     /// A one-line summary, such as `TCP_CHECK 10.0.0.5:80: connection refused`.
-    //=> summary
-    pub(super) fn sentence(&self) -> String {
+    pub(super) fn summary(&self) -> String {
         let found = match &self.last {
             None => "not checked yet",
-            Some(Finding { passed: Some(true), words, .. }) if words.is_empty() => "passed",
-            Some(last) => &last.words,
+            Some(LastResult { passed: Some(true), reason: words, .. }) if words.is_empty() => "passed",
+            Some(last) => &last.reason,
         };
         format!("{} {}: {found}", self.keyword, self.target)
     }
@@ -61,7 +57,7 @@ impl Check {
     pub(super) fn status(&self) -> CheckStatus {
         let unprobed = |words: &str| {
             let (passed, words) = (Some(self.is_up), words.to_owned());
-            self.is_judged.then_some(Finding { at: None, passed, words })
+            self.has_result.then_some(LastResult { at: None, passed, reason: words })
         };
         let (keyword, target, last) = match &self.plan.subject {
             Subject::File { path, .. } => {
@@ -71,18 +67,18 @@ impl Check {
             Subject::Session(name) => {
                 ("BFD_CHECK", name.clone(), unprobed(if self.is_up { "" } else { "the session is down" }))
             }
-            Subject::Looks { probes, .. } => {
+            Subject::Probes { probes, .. } => {
                 // A check with several URLs shows the one that was probed last.
                 let step = self.last.as_ref().map_or(0, |last| last.step);
                 let probe = probes.get(step).unwrap_or(&probes.first);
-                let finding = |last: &super::check::Look| Finding {
+                let finding = |last: &super::check::ProbeRecord| LastResult {
                     at: Some(last.ended),
                     passed: match last.outcome {
                         Outcome::Passed { .. } => Some(true),
                         Outcome::Failed(_) => Some(false),
                         Outcome::Unknown(_) => None,
                     },
-                    words: words(probe, &last.outcome),
+                    reason: reason(probe, &last.outcome),
                 };
                 (keyword(&probe.kind), target(probe), self.last.as_ref().map(finding))
             }
@@ -97,13 +93,12 @@ impl Check {
     }
 }
 
-//=> reason
-fn words(probe: &Probe, outcome: &Outcome) -> String {
+fn reason(probe: &Probe, outcome: &Outcome) -> String {
     match (outcome, &probe.kind) {
         (Outcome::Passed { .. }, _) => String::new(),
         // The error contains the command line, which may contain a password.
         (Outcome::Unknown(_), ProbeKind::Misc { .. }) => "cannot be run; the log says why".to_owned(),
-        (Outcome::Failed(why) | Outcome::Unknown(why), _) => match why.char_indices().nth(MOST_LETTERS) {
+        (Outcome::Failed(why) | Outcome::Unknown(why), _) => match why.char_indices().nth(MAX_REASON_CHARS) {
             Some((end, _)) => format!("{}...", &why[..end]),
             None => why.clone(),
         },

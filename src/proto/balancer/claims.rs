@@ -6,19 +6,18 @@ pub(super) type Holder = (usize, usize);
 /// The desired settings of one IPVS entry, by holder. The first claim is stored inline, since few of tens of
 /// thousands of entries have a second.
 #[derive(Debug)]
-//=> Claims
-pub(super) struct Wanted<S> {
+pub(super) struct Claims<S> {
     first: Option<(Holder, S)>,
     others: Vec<(Holder, S)>,
 }
 
-impl<S> Default for Wanted<S> {
+impl<S> Default for Claims<S> {
     fn default() -> Self {
         Self { first: None, others: Vec::new() }
     }
 }
 
-impl<S> Wanted<S> {
+impl<S> Claims<S> {
     /// Sets the claim of `holder`, or withdraws it if `settings` is `None`.
     pub(super) fn set(&mut self, holder: Holder, settings: Option<S>) {
         let Some(settings) = settings else { return self.remove(holder) };
@@ -54,10 +53,9 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> oldest_claim_stays_first_until_it_is_withdrawn
-    fn who_came_first_counts_until_he_goes() {
-        let mut wanted = Wanted::default();
-        let all = |wanted: &Wanted<char>| wanted.iter().collect::<String>();
+    fn oldest_claim_stays_first_until_it_is_withdrawn() {
+        let mut wanted = Claims::default();
+        let all = |wanted: &Claims<char>| wanted.iter().collect::<String>();
         let steps = [
             ((0, 1), Some('a'), "a"),
             ((0, 2), Some('b'), "ab"),

@@ -6,13 +6,13 @@ use tracing::{debug, info};
 use vrrpd_model::config::{Model, TableAtStop, VirtualServer};
 use vrrpd_model::units::Instant;
 
-use super::check::{News, cancel};
+use super::check::{Verdict, cancel};
 use super::check_plan::Subject;
 use super::factory::CheckFactory;
-use super::mail_limiter::Mails;
+use super::mail_limiter::MailLimiter;
 use super::overrides::{self, Overrides};
-use super::plan::{Whole, plans, plans_of, whole};
-use super::pool::{Pool, settle};
+use super::plan::{FullPlan, full_plan, plans, plans_of};
+use super::pool::{Pool, emit_changes};
 use super::proven::Proven;
 use super::reload::Reload;
 use super::scheduler::{Location, Scheduler};
@@ -20,8 +20,8 @@ use super::start::Start;
 use super::status::StatusView;
 use super::table::{Outage, Table};
 use super::{
-    Action, Change, CheckId, Counted, Event, Part, Place, ServerOrder, ServiceId, Standing, TableEntry,
-    reconcile,
+    Action, BalancerSnapshot, Change, CheckId, Event, RealServerOverride, ServiceId, StatusCursor,
+    StatusPage, TableEntry, TrafficCounters, reconcile,
 };
 use crate::bfd;
 
@@ -34,7 +34,7 @@ pub struct Balancer {
     scheduler: Scheduler,
     factory: CheckFactory,
     overrides: Overrides,
-    mails: Mails,
+    mails: MailLimiter,
     /// This is the daemon's first checker process, so nothing in the table has been reported yet.
     is_daemon_start: bool,
     /// What happens to the IPVS table at shutdown.
@@ -44,13 +44,13 @@ pub struct Balancer {
     /// The number of reloads so far.
     reloads: u32,
     /// The kernel's most recent traffic counters; empty unless a client has asked for them.
-    counters: Counted,
+    counters: TrafficCounters,
 }
 
 #[derive(Debug)]
 enum Phase {
     /// Not started yet. Inputs are collected until the first [`Event::Due`] at or after this time.
-    New(Vec<Whole>, Instant),
+    New(Vec<FullPlan>, Instant),
     Running,
     Stopped,
 }
@@ -66,8 +66,7 @@ impl Balancer {
 
     /// Like [`Self::new`], but takes the virtual servers from an iterator, so that thousands of them need not
     /// be in memory at once.
-    //=> with_servers
-    pub fn of(
+    pub fn with_servers(
         model: &Model,
         servers: impl Iterator<Item = VirtualServer>,
         table: &[TableEntry],
@@ -76,7 +75,7 @@ impl Balancer {
         Self::with_plans(model, plans_of(model, servers), table, now)
     }
 
-    fn with_plans(model: &Model, plans: Vec<Whole>, table: &[TableEntry], now: Instant) -> Self {
+    fn with_plans(model: &Model, plans: Vec<FullPlan>, table: &[TableEntry], now: Instant) -> Self {
         Self {
             phase: Phase::New(plans, now),
             pools: Vec::new(),
@@ -84,12 +83,12 @@ impl Balancer {
             scheduler: Scheduler::default(),
             factory: CheckFactory::default(),
             overrides: Overrides::default(),
-            mails: Mails::default(),
+            mails: MailLimiter::default(),
             is_daemon_start: false,
             at_stop: model.global.balancing.at_stop,
             unreported_start: None,
             reloads: 0,
-            counters: Counted::default(),
+            counters: TrafficCounters::default(),
         }
     }
 
@@ -126,7 +125,7 @@ impl Balancer {
 
     /// The expected contents of the kernel's IPVS table, in no particular order.
     pub fn table(&self) -> Vec<TableEntry> {
-        self.table.believed()
+        self.table.expected_entries()
     }
 
     /// The virtual IPs whose services the kernel has all rejected. A rejection counts once it has been
@@ -146,8 +145,7 @@ impl Balancer {
     }
 
     /// Records the kernel's traffic counters for status reports.
-    //=> record_traffic
-    pub fn note_traffic(&mut self, counters: Counted) {
+    pub fn record_traffic(&mut self, counters: TrafficCounters) {
         self.counters = counters;
     }
 
@@ -157,20 +155,17 @@ impl Balancer {
     }
 
     /// The page of the status that starts at `from`, with at most `limit` items.
-    //=> status_page
-    pub fn part(&self, from: Place, limit: usize) -> Part {
+    pub fn status_page(&self, from: StatusCursor, limit: usize) -> StatusPage {
         StatusView::new(&self.pools, &self.table, &self.counters).page(from, limit, self.reloads)
     }
 
     /// The state of all virtual servers, for dump files.
-    //=> snapshot
-    pub fn standing(&self) -> Standing {
-        Standing::new(&self.pools, self.factory.file_values())
+    pub fn snapshot(&self) -> BalancerSnapshot {
+        BalancerSnapshot::new(&self.pools, self.factory.file_values())
     }
 
     /// Describes a real server in reply to an override; `None` if the names are unknown.
-    //=> describe_real_server
-    pub fn told_of(&self, server: &str, real: &str) -> Option<String> {
+    pub fn describe_real_server(&self, server: &str, real: &str) -> Option<String> {
         // The IPv4 and the IPv6 service of a fwmark have the same title.
         self.pools.iter().filter(|pool| pool.plan.title() == server).find_map(|pool| {
             let index = (0..pool.reals.len()).find(|index| pool.name_of(*index) == real)?;
@@ -184,8 +179,7 @@ impl Balancer {
     }
 
     /// The real server that a health check belongs to.
-    //=> real_server_of
-    pub fn looked_at(&self, id: CheckId) -> Option<SocketAddr> {
+    pub fn real_server_of(&self, id: CheckId) -> Option<SocketAddr> {
         let [pool, real, _] = self.scheduler.locate(id)?;
         self.pools.get(pool)?.name_of(real).parse().ok()
     }
@@ -229,7 +223,7 @@ impl Balancer {
                     self.apply_verdict(now, location, &verdict, out);
                 }
             }
-            Event::Refused(change, reason) => self.table.refused(now, &change, &reason),
+            Event::Refused(change, reason) => self.table.record_rejection(now, &change, &reason),
             Event::Table(entries) => {
                 self.observe_table(&entries);
                 reconcile::refill(&mut self.table, out);
@@ -243,7 +237,7 @@ impl Balancer {
             }
             Event::File { path, value } => self.file_changed(now, path, value, out),
             Event::Bfd(update) => self.session_reported(now, update, out),
-            Event::Orders(overrides) => self.set_overrides(now, overrides, out),
+            Event::Overrides(overrides) => self.set_overrides(now, overrides, out),
             Event::Reload(model) => self.reload(now, &model, out),
             Event::ReloadSome(model, servers) => self.reload_some(now, &model, &servers, out),
             Event::Stop => self.stop(out),
@@ -274,7 +268,7 @@ impl Balancer {
         self.replay_sessions(now, out);
     }
 
-    fn apply_verdict(&mut self, now: Instant, location: Location, verdict: &News, out: &mut Vec<Action>) {
+    fn apply_verdict(&mut self, now: Instant, location: Location, verdict: &Verdict, out: &mut Vec<Action>) {
         let [pool, real, check] = location;
         let count = self.pools.len();
         let pool = &mut self.pools[pool];
@@ -291,8 +285,8 @@ impl Balancer {
     }
 
     /// Handles a BFD session report. Reports repeat; a change takes effect at once, without retries.
-    fn session_reported(&mut self, now: Instant, update: bfd::News, out: &mut Vec<Action>) {
-        let bfd::News { name, up, sent } = update;
+    fn session_reported(&mut self, now: Instant, update: bfd::SessionUpdate, out: &mut Vec<Action>) {
+        let bfd::SessionUpdate { name, up, sent } = update;
         let (state, delay) = (if up { "Up" } else { "Down" }, now.since(sent).as_micros());
         debug!("Received BFD event: instance {name} is in state {state} (delivered in {delay} usec)");
         self.apply_session(now, &name, up, out);
@@ -320,7 +314,8 @@ impl Balancer {
             for (real_index, real) in pool.reals.iter_mut().enumerate() {
                 for (check_index, check) in real.checks.iter_mut().enumerate() {
                     let location = [pool_index, real_index, check_index];
-                    verdicts.extend(check.hear_session(name, is_up).map(|verdict| (location, verdict)));
+                    verdicts
+                        .extend(check.apply_session_state(name, is_up).map(|verdict| (location, verdict)));
                 }
             }
         }
@@ -329,7 +324,7 @@ impl Balancer {
         }
     }
 
-    fn set_overrides(&mut self, now: Instant, overrides: Vec<ServerOrder>, out: &mut Vec<Action>) {
+    fn set_overrides(&mut self, now: Instant, overrides: Vec<RealServerOverride>, out: &mut Vec<Action>) {
         self.overrides = Overrides::new(overrides);
         match &mut self.phase {
             Phase::New(plans, _) => self.overrides.assign(plans),
@@ -366,8 +361,8 @@ impl Balancer {
             Phase::New(waiting, _) => waiting[index].0.key.clone(),
             Phase::Running | Phase::Stopped => self.pools[index].plan.key.clone(),
         };
-        let mut plans: Vec<Whole> =
-            servers.iter().map(|(index, server)| whole(model, server, key(*index))).collect();
+        let mut plans: Vec<FullPlan> =
+            servers.iter().map(|(index, server)| full_plan(model, server, key(*index))).collect();
         self.overrides.assign(&mut plans);
         let changed = servers.iter().map(|(index, _)| *index).zip(plans);
         if let Phase::New(waiting, _) = &mut self.phase {
@@ -406,15 +401,15 @@ impl Balancer {
         match std::mem::replace(&mut self.phase, Phase::Stopped) {
             Phase::New(plans, _) => {
                 for service in plans.iter().flat_map(|(plan, _)| &plan.services) {
-                    self.table.look_after((0, 0), service, None);
+                    self.table.claim_service((0, 0), service, None);
                 }
-                settle(&mut self.table, out);
+                emit_changes(&mut self.table, out);
             }
             Phase::Running => {
                 cancel(self.pools.iter().flat_map(Pool::checks), out);
                 for pool in &mut self.pools {
                     pool.withdraw(&mut self.table);
-                    settle(&mut self.table, out);
+                    emit_changes(&mut self.table, out);
                     if self.at_stop != TableAtStop::Emptied {
                         // With `lvs_flush_on_stop`, keepalived does not report individual real servers.
                         pool.reals.clear();

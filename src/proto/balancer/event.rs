@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use vrrpd_model::config::{Model, VirtualServer};
 
-use super::{Change, CheckId, Outcome, ServerOrder, TableEntry};
-use crate::bfd::News;
+use super::{Change, CheckId, Outcome, RealServerOverride, TableEntry};
+use crate::bfd::SessionUpdate;
 
 /// An input to the balancer, passed together with the time at which it occurred.
 #[derive(Debug)]
@@ -29,10 +29,9 @@ pub enum Event {
         value: i32,
     },
     /// The state of a `bfd_instance`.
-    Bfd(News),
+    Bfd(SessionUpdate),
     /// The complete set of operator overrides, which replaces the previous set.
-    //=> Overrides
-    Orders(Vec<ServerOrder>),
+    Overrides(Vec<RealServerOverride>),
     /// Switch to this configuration.
     Reload(Box<Model>),
     /// A reload that changes only the listed virtual servers, each of which keeps its index and service. The model provides the

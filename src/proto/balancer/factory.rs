@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use super::CheckId;
-use super::check::{Birth, Check};
+use super::check::{Check, InitialState};
 use super::check_plan::{CheckPlan, Subject};
 use super::proven::Proven;
 
@@ -27,15 +27,15 @@ impl CheckFactory {
     }
 
     /// Creates a check. A `FILE_CHECK` or `BFD_CHECK` starts from the last known state of its input.
-    pub(super) fn new_check(&mut self, plan: CheckPlan, initial: Birth) -> Check {
+    pub(super) fn new_check(&mut self, plan: CheckPlan, initial: InitialState) -> Check {
         let id = CheckId(self.new_id());
         let is_unproven = self.proven.is_unproven(&plan);
         let mut check = Check::new(id, plan, initial, is_unproven);
         match &check.plan.subject {
-            Subject::Looks { .. } => {}
+            Subject::Probes { .. } => {}
             Subject::File { path, .. } => {
                 if let Some((path, value)) = self.file_values.get_key_value(path) {
-                    check.hear_file(path, *value);
+                    check.apply_file_value(path, *value);
                 }
             }
             Subject::Session(name) => {

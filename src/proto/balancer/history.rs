@@ -6,15 +6,12 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::units::Instant;
 
 /// Maximum number of transitions kept per virtual server, and in total.
-//=> MAX_PER_SERVER
-const MOST: usize = 32;
-//=> MAX_TOTAL
-const MOST_OF_ALL: usize = 4096;
+const MAX_PER_SERVER: usize = 32;
+const MAX_TOTAL: usize = 4096;
 
 /// A state change of a real server or of a virtual server's quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> ServerTransition
-pub struct Turn {
+pub struct ServerTransition {
     pub at: Instant,
     /// The display name of the virtual server.
     pub server: String,
@@ -40,8 +37,7 @@ pub enum Serving {
 
 impl Serving {
     /// The name of the state in status output.
-    //=> as_str
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Up => "up",
             Self::Down => "down",
@@ -60,32 +56,28 @@ pub enum Cause {
     /// A configuration reload.
     Reload,
     /// An operator override was set or removed.
-    //=> Override
-    Order,
+    Override,
 }
 
 impl Cause {
     /// The name of the cause in status output.
-    //=> as_str
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Check => "check",
             Self::Quorum => "quorum",
             Self::Reload => "reload",
-            Self::Order => "order",
+            Self::Override => "order",
         }
     }
 }
 
 /// The last recorded state of a real server or quorum, and when it was entered.
 #[derive(Clone, Copy, Debug, Default)]
-//=> LastState
-pub(super) struct Seen(Option<(Instant, Serving)>);
+pub(super) struct LastState(Option<(Instant, Serving)>);
 
-impl Seen {
+impl LastState {
     /// Records the current state. Returns the previous state if it differs; the first call returns `None`.
-    //=> update
-    pub(super) fn turns(&mut self, now: Instant, is: Serving) -> Option<Serving> {
+    pub(super) fn update(&mut self, now: Instant, is: Serving) -> Option<Serving> {
         let before = self.0.map(|(_, was)| was);
         if before != Some(is) {
             self.0 = Some((now, is));
@@ -101,16 +93,15 @@ impl Seen {
 /// The state of a virtual server's quorum, and its most recent transitions.
 #[derive(Debug, Default)]
 pub(super) struct History {
-    pub(super) quorum: Seen,
+    pub(super) quorum: LastState,
     /// Transitions of the quorum and the real servers, oldest first.
-    //=> transitions
-    pub(super) turns: VecDeque<Turn>,
+    pub(super) transitions: VecDeque<ServerTransition>,
 }
 
 impl History {
     /// Drops the oldest transitions beyond this virtual server's share of the total.
     pub(super) fn truncate(&mut self, pool_count: usize) {
-        let capacity = (MOST_OF_ALL / pool_count.max(1)).clamp(1, MOST);
-        self.turns.drain(..self.turns.len().saturating_sub(capacity));
+        let capacity = (MAX_TOTAL / pool_count.max(1)).clamp(1, MAX_PER_SERVER);
+        self.transitions.drain(..self.transitions.len().saturating_sub(capacity));
     }
 }

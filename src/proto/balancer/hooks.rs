@@ -59,13 +59,11 @@ pub struct HookQueue {
 
 impl HookQueue {
     /// Limit for running scripts that are younger than [`Self::WAIT_TIMEOUT`].
-    //=> MAX_AWAITED
-    pub const MOST: usize = 64;
+    pub const MAX_AWAITED: usize = 64;
     /// How long a running script delays others.
     pub const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
     /// Limit for all running scripts.
-    //=> MAX_RUNNING
-    pub const MOST_ENDLESS: usize = 1024;
+    pub const MAX_RUNNING: usize = 1024;
     /// How long a reload delays UP scripts in total. A DOWN script may first have to wait for its own predecessor.
     const DOWN_FIRST_TIMEOUT: Duration = Self::WAIT_TIMEOUT.saturating_mul(2);
     /// How long scripts still wait for each other at shutdown.
@@ -100,7 +98,7 @@ impl HookQueue {
     /// Takes the next script that may start. The caller must report its exit to [`Self::ended`].
     pub fn next(&mut self, now: Instant) -> Option<(HookId, Hook)> {
         self.expire(now);
-        if self.awaited.len() >= Self::MOST || self.running >= Self::MOST_ENDLESS {
+        if self.awaited.len() >= Self::MAX_AWAITED || self.running >= Self::MAX_RUNNING {
             return None;
         }
         let is_down_first = self.down_first_until.is_some();
@@ -161,19 +159,17 @@ mod tests {
         std::iter::from_fn(next).collect()
     }
 
-    //=> labels
-    fn words(started: &[(HookId, String)]) -> Vec<&str> {
+    fn labels(started: &[(HookId, String)]) -> Vec<&str> {
         started.iter().map(|(_, label)| &**label).collect()
     }
 
     #[test]
-    //=> scripts_of_one_server_run_in_sequence_and_the_latest_replaces_waiting_ones
-    fn scripts_about_one_server_run_one_after_the_other_and_the_last_word_counts() {
+    fn scripts_of_one_server_run_in_sequence_and_the_latest_replaces_waiting_ones() {
         let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
         queue.push(hook(1, "a down"));
         queue.push(hook(2, "b down"));
         let first = start(&mut queue, now);
-        assert_eq!(words(&first), ["a down", "b down"]);
+        assert_eq!(labels(&first), ["a down", "b down"]);
         for label in ["a up", "a down again", "a up again"] {
             queue.push(hook(1, label));
         }
@@ -181,13 +177,12 @@ mod tests {
         queue.ended(first[1].0);
         assert!(start(&mut queue, now).is_empty(), "the script of another server has exited");
         queue.ended(first[0].0);
-        assert_eq!(words(&start(&mut queue, now)), ["a up again"]);
+        assert_eq!(labels(&start(&mut queue, now)), ["a up again"]);
         assert!(queue.is_empty());
     }
 
     #[test]
-    //=> hanging_script_delays_the_next_for_ten_seconds
-    fn one_that_never_ends_delays_the_next_for_ten_seconds() {
+    fn hanging_script_delays_the_next_for_ten_seconds() {
         let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
         queue.push(hook(1, "down"));
         let endless = start(&mut queue, now);
@@ -196,20 +191,19 @@ mod tests {
         let later = now + HookQueue::WAIT_TIMEOUT;
         assert_eq!(queue.deadline(), Some(later));
         assert!(start(&mut queue, later - Duration::from_millis(1)).is_empty());
-        assert_eq!(words(&start(&mut queue, later)), ["up"]);
+        assert_eq!(labels(&start(&mut queue, later)), ["up"]);
         queue.push(hook(1, "down"));
         queue.ended(endless[0].0);
         assert!(start(&mut queue, later).is_empty(), "the second one still runs");
     }
 
     #[test]
-    //=> concurrent_scripts_are_limited
-    fn few_run_at_a_time_however_many_wait() {
+    fn concurrent_scripts_are_limited() {
         let (mut queue, mut now, mut completed) = (HookQueue::default(), Instant::ZERO, 0);
         (0..10_000).for_each(|server| drop(queue.push(hook(server, "down"))));
         let mut running = start(&mut queue, now);
         while let Some((id, _)) = running.pop() {
-            assert!(running.len() < HookQueue::MOST);
+            assert!(running.len() < HookQueue::MAX_AWAITED);
             completed += 1;
             queue.ended(id);
             running.extend(start(&mut queue, now));
@@ -220,11 +214,11 @@ mod tests {
         let mut endless = 0;
         for _ in 0..100 {
             let started = start(&mut queue, now).len();
-            assert!(started <= HookQueue::MOST);
+            assert!(started <= HookQueue::MAX_AWAITED);
             endless += started;
             now = now + HookQueue::WAIT_TIMEOUT;
         }
-        assert_eq!(endless, HookQueue::MOST_ENDLESS);
+        assert_eq!(endless, HookQueue::MAX_RUNNING);
     }
 
     #[test]
@@ -236,15 +230,15 @@ mod tests {
         queue.push(hook(2, "new up"));
         queue.push(hook(3, "other down"));
         let other = start(&mut queue, now);
-        assert_eq!(words(&other), ["other down"]);
+        assert_eq!(labels(&other), ["other down"]);
         queue.ended(other[0].0);
         assert!(start(&mut queue, now).is_empty());
         queue.ended(old[0].0);
-        assert_eq!(words(&start(&mut queue, now)), ["new up"]);
+        assert_eq!(labels(&start(&mut queue, now)), ["new up"]);
 
         queue.push(hook(4, "later down"));
         queue.push(hook(5, "later up"));
-        assert_eq!(words(&start(&mut queue, now)), ["later down", "later up"]);
+        assert_eq!(labels(&start(&mut queue, now)), ["later down", "later up"]);
     }
 
     #[test]
@@ -255,7 +249,7 @@ mod tests {
             queue.await_down_scripts(now);
             queue.push(hook(9, "up"));
             let mut more = 1..count;
-            while !words(&start(&mut queue, now)).contains(&"up") {
+            while !labels(&start(&mut queue, now)).contains(&"up") {
                 now = queue.deadline().unwrap();
                 more.next().and_then(|pool| queue.push(hook(pool, "down")));
             }
@@ -267,12 +261,12 @@ mod tests {
     fn every_waiting_script_starts_one_second_after_a_stop() {
         let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
         (0..200).for_each(|pool| drop(queue.push(hook(pool, "up"))));
-        assert_eq!(start(&mut queue, now).len(), HookQueue::MOST);
+        assert_eq!(start(&mut queue, now).len(), HookQueue::MAX_AWAITED);
         (0..200).for_each(|pool| drop(queue.push(hook(pool, "down"))));
         queue.stop(now);
         assert!(start(&mut queue, now).is_empty());
         let later = queue.deadline().unwrap();
         assert_eq!(later, now + Duration::from_secs(1));
-        assert_eq!(words(&start(&mut queue, later)), ["down"; 200]);
+        assert_eq!(labels(&start(&mut queue, later)), ["down"; 200]);
     }
 }

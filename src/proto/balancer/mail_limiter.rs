@@ -10,51 +10,46 @@ use vrrpd_model::units::{Backoff, Instant};
 use super::Action;
 
 /// Number of alerts per period that are sent individually; enough for the failure of a whole rack.
-//=> MAX_IMMEDIATE
-const AT_ONCE: usize = 50;
+const MAX_IMMEDIATE: usize = 50;
 /// Maximum number of servers listed in a digest.
-//=> MAX_DIGEST_LINES
-const MOST_LINES: usize = 500;
+const MAX_DIGEST_LINES: usize = 500;
 
 /// Limits the rate of email alerts and collects the excess for a digest.
 #[derive(Debug)]
-//=> MailLimiter
-pub(super) struct Mails {
+pub(super) struct MailLimiter {
     sent: usize,
     /// End of the current period, when the digest is sent.
     end: Instant,
     /// The length of a period, which grows while alerts keep coming.
-    //=> periods
-    pauses: Backoff,
+    periods: Backoff,
     /// Subjects of the delayed alerts without their `UP` or `DOWN` suffix. `delayed` maps each to that suffix
     /// and the body.
     order: Vec<String>,
-    //=> delayed
-    words: HashMap<String, (String, String)>,
+    delayed: HashMap<String, (String, String)>,
 }
 
-impl Default for Mails {
+impl Default for MailLimiter {
     fn default() -> Self {
         let pauses = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
-        Self { sent: 0, end: Instant::ZERO, pauses, order: Vec::new(), words: HashMap::new() }
+        Self { sent: 0, end: Instant::ZERO, periods: pauses, order: Vec::new(), delayed: HashMap::new() }
     }
 }
 
-impl Mails {
+impl MailLimiter {
     /// Sends an alert, or delays it for the digest. A delayed alert replaces an earlier one about the same
     /// server.
     pub(super) fn post(&mut self, now: Instant, subject: String, body: String, out: &mut Vec<Action>) {
         if now >= self.end && self.order.is_empty() {
             self.sent = 0;
-            self.pauses.reset();
-            self.end = now + self.pauses.next_pause();
+            self.periods.reset();
+            self.end = now + self.periods.next_pause();
         }
-        if self.sent < AT_ONCE {
+        if self.sent < MAX_IMMEDIATE {
             self.sent += 1;
             return out.push(Action::Mail { subject, body });
         }
         let (prefix, suffix) = subject.rsplit_once(" - ").unwrap_or((&subject, ""));
-        if self.words.insert(prefix.to_owned(), (suffix.to_owned(), body)).is_none() {
+        if self.delayed.insert(prefix.to_owned(), (suffix.to_owned(), body)).is_none() {
             self.order.push(prefix.to_owned());
         }
     }
@@ -68,14 +63,14 @@ impl Mails {
     pub(super) fn due(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.deadline().is_some_and(|end| end <= now) {
             self.flush(out);
-            self.end = now + self.pauses.next_pause();
+            self.end = now + self.periods.next_pause();
         }
     }
 
     /// Sends the delayed alerts now.
     pub(super) fn flush(&mut self, out: &mut Vec<Action>) {
         let order = std::mem::take(&mut self.order);
-        let mut words = std::mem::take(&mut self.words);
+        let mut words = std::mem::take(&mut self.delayed);
         if let [prefix] = &order[..] {
             let (suffix, body) = words.remove(prefix).unwrap_or_default();
             return out.push(Action::Mail { subject: format!("{prefix} - {suffix}"), body });
@@ -86,12 +81,12 @@ impl Mails {
         let is = |state: &str| words.values().filter(|(suffix, _)| suffix == state).count();
         let subject = format!("Real and virtual servers - {} UP, {} DOWN", is("UP"), is("DOWN"));
         let mut body = String::new();
-        for prefix in order.iter().take(MOST_LINES) {
+        for prefix in order.iter().take(MAX_DIGEST_LINES) {
             let suffix = words.get(prefix).map_or("", |(suffix, _)| suffix);
             // Writing to a `String` cannot fail.
             let _ = write!(body, "{prefix} - {suffix}\r\n");
         }
-        if let more @ 1.. = order.len().saturating_sub(MOST_LINES) {
+        if let more @ 1.. = order.len().saturating_sub(MAX_DIGEST_LINES) {
             let _ = write!(body, "and {more} more\r\n");
         }
         out.push(Action::Mail { subject, body: body.trim_end().to_owned() });
@@ -102,7 +97,12 @@ impl Mails {
 mod tests {
     use super::*;
 
-    fn post(mails: &mut Mails, now: Instant, servers: std::ops::Range<usize>, suffix: &str) -> Vec<Action> {
+    fn post(
+        mails: &mut MailLimiter,
+        now: Instant,
+        servers: std::ops::Range<usize>,
+        suffix: &str,
+    ) -> Vec<Action> {
         let mut out = Vec::new();
         servers.for_each(|server| {
             mails.post(now, format!("RS {server} - {suffix}"), "=> so <=".to_owned(), &mut out)
@@ -110,7 +110,7 @@ mod tests {
         out
     }
 
-    fn due(mails: &mut Mails, now: Instant) -> Vec<(String, String)> {
+    fn due(mails: &mut MailLimiter, now: Instant) -> Vec<(String, String)> {
         let mut out = Vec::new();
         mails.due(now, &mut out);
         let mail = |action| match action {
@@ -121,10 +121,9 @@ mod tests {
     }
 
     #[test]
-    //=> first_alerts_are_immediate_and_the_rest_form_a_digest_of_latest_states
-    fn the_first_leave_at_once_and_the_others_together_with_their_last_word() {
-        let (mut mails, now) = (Mails::default(), Instant::ZERO + Duration::from_secs(1000));
-        assert_eq!(post(&mut mails, now, 0..AT_ONCE, "DOWN").len(), AT_ONCE);
+    fn first_alerts_are_immediate_and_the_rest_form_a_digest_of_latest_states() {
+        let (mut mails, now) = (MailLimiter::default(), Instant::ZERO + Duration::from_secs(1000));
+        assert_eq!(post(&mut mails, now, 0..MAX_IMMEDIATE, "DOWN").len(), MAX_IMMEDIATE);
         assert_eq!(mails.deadline(), None);
         assert_eq!(post(&mut mails, now, 100..103, "DOWN"), []);
         assert_eq!(post(&mut mails, now, 101..102, "UP"), []);
@@ -143,13 +142,12 @@ mod tests {
     }
 
     #[test]
-    //=> digest_is_truncated
-    fn a_mail_about_thousands_has_an_end() {
-        let (mut mails, now) = (Mails::default(), Instant::ZERO);
+    fn digest_is_truncated() {
+        let (mut mails, now) = (MailLimiter::default(), Instant::ZERO);
         post(&mut mails, now, 0..10_000, "DOWN");
         let sent = due(&mut mails, now + Duration::from_secs(10));
         assert_eq!(sent[0].0, "Real and virtual servers - 0 UP, 9950 DOWN");
-        assert_eq!(sent[0].1.lines().count(), MOST_LINES + 1);
+        assert_eq!(sent[0].1.lines().count(), MAX_DIGEST_LINES + 1);
         assert!(sent[0].1.ends_with("and 9450 more"));
     }
 }

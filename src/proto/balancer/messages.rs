@@ -3,7 +3,7 @@
 use tracing::{info, warn};
 use vrrpd_model::config::Command;
 
-use super::check::{Check, News};
+use super::check::{Check, Verdict};
 use super::check_plan::Subject;
 use super::{HttpProbe, Probe, ProbeKind};
 
@@ -15,59 +15,58 @@ pub(super) struct Names<'n> {
 }
 
 /// Logs the result of a check if its state changed, and every failure with `log_all_failures`.
-pub(super) fn log(names: Names<'_>, check: &Check, verdict: &News) {
-    let all = check.plan.rhythm.log_all_failures;
+pub(super) fn log(names: Names<'_>, check: &Check, verdict: &Verdict) {
+    let all = check.plan.timing.log_all_failures;
     let probe = match &check.plan.subject {
-        Subject::Looks { probes, .. } => &probes.first,
+        Subject::Probes { probes, .. } => &probes.first,
         Subject::File { .. } => return,
         Subject::Session(session) => {
             let state = match verdict {
-                News::Passed { was_up: false, .. } => "UP",
-                News::Failed { .. } => "DOWN",
+                Verdict::Passed { was_up: false, .. } => "UP",
+                Verdict::Failed { .. } => "DOWN",
                 _ => return,
             };
             return info!("BFD check of [{session}] RS({}) is {state}", names.real);
         }
     };
     match verdict {
-        News::Half(passed) if !check.is_up => log_page(names, passed),
-        News::Passed { was_up, is_first } if *is_first || !was_up => {
-            if let (false, Subject::Looks { probes, .. }) = (was_up, &check.plan.subject) {
-                log_page(names, probes.last());
+        Verdict::Partial(passed) if !check.is_up => log_url_success(names, passed),
+        Verdict::Passed { was_up, is_first } if *is_first || !was_up => {
+            if let (false, Subject::Probes { probes, .. }) = (was_up, &check.plan.subject) {
+                log_url_success(names, probes.last());
             }
             log_success(names, probe);
         }
-        News::Failed { why, retries, was_up, is_first } if *is_first || *was_up => {
-            if all && *was_up && has_word_for_try(probe) {
-                log_try(names, check, probe, why);
+        Verdict::Failed { why, retries, was_up, is_first } if *is_first || *was_up => {
+            if all && *was_up && has_attempt_message(probe) {
+                log_attempt(names, check, probe, why);
             }
             log_reason(names, probe, why);
             // keepalived logs the configured count for a program, even if its first run decided.
-            let retries = if check.is_program() { check.plan.rhythm.retry } else { *retries };
+            let retries = if check.is_misc_check() { check.plan.timing.retry } else { *retries };
             log_failure(names, probe, why, retries);
         }
-        News::Forgiven(why) if all => {
-            log_try(names, check, probe, why);
+        Verdict::Retrying(why) if all => {
+            log_attempt(names, check, probe, why);
             log_reason(names, probe, why);
         }
-        News::Ignored { why, is_first: true } => {
+        Verdict::Ignored { why, is_first: true } => {
             let Names { real, server } = names;
             warn!(
                 "MISC_CHECK for [{real} VS {server}] failed ({why}); it takes effect only after its first success"
             );
         }
-        News::Half(_)
-        | News::Passed { .. }
-        | News::Forgiven(_)
-        | News::Ignored { .. }
-        | News::Failed { .. } => {}
-        News::Unknown { again: true, .. } if !all => {}
-        News::Unknown { why, .. } => info!("{} for {}: {why}. Rescheduling.", kind(probe), names.real),
+        Verdict::Partial(_)
+        | Verdict::Passed { .. }
+        | Verdict::Retrying(_)
+        | Verdict::Ignored { .. }
+        | Verdict::Failed { .. } => {}
+        Verdict::Unknown { again: true, .. } if !all => {}
+        Verdict::Unknown { why, .. } => info!("{} for {}: {why}. Rescheduling.", kind(probe), names.real),
     }
 }
 
-//=> log_url_success
-fn log_page(names: Names<'_>, probe: &Probe) {
+fn log_url_success(names: Names<'_>, probe: &Probe) {
     if let ProbeKind::Http(page) = &probe.kind {
         let HttpProbe { url, .. } = &**page;
         let what = match (&url.regex, &url.digest) {
@@ -144,14 +143,12 @@ fn log_reason(names: Names<'_>, probe: &Probe, why: &str) {
 }
 
 /// Whether keepalived logs a failed attempt with other wording than the final failure.
-//=> has_attempt_message
-fn has_word_for_try(probe: &Probe) -> bool {
+fn has_attempt_message(probe: &Probe) -> bool {
     !matches!(probe.kind, ProbeKind::Dns { .. } | ProbeKind::Smtp { .. } | ProbeKind::Misc { .. })
 }
 
 /// Logs one failed attempt, whether or not retries remain.
-//=> log_attempt
-fn log_try(names: Names<'_>, check: &Check, probe: &Probe, why: &str) {
+fn log_attempt(names: Names<'_>, check: &Check, probe: &Probe, why: &str) {
     let Names { real, server } = names;
     match &probe.kind {
         ProbeKind::Tcp => info!("TCP connection to {real} failed."),
@@ -160,7 +157,7 @@ fn log_try(names: Names<'_>, check: &Check, probe: &Probe, why: &str) {
         ProbeKind::Http(_) => info!("{why}, server {real}."),
         ProbeKind::Dns { .. } | ProbeKind::Smtp { .. } => log_failure(names, probe, why, 0),
         ProbeKind::Misc { command, .. } => {
-            let limit = check.plan.rhythm.retry;
+            let limit = check.plan.timing.retry;
             let how = match check.failures {
                 0 | 1 => format!(", will do {}", count_of_retries(limit)),
                 failures => format!(" on retry {}/{limit}", failures - 1),
@@ -171,25 +168,25 @@ fn log_try(names: Names<'_>, check: &Check, probe: &Probe, why: &str) {
 }
 
 /// The body of the email alert for this verdict; `None` if the state of the check has not changed.
-pub(super) fn alert(check: &Check, verdict: &News) -> Option<String> {
+pub(super) fn alert(check: &Check, verdict: &Verdict) -> Option<String> {
     match verdict {
-        News::Passed { was_up: false, .. } => Some(mail(check, None)),
+        Verdict::Passed { was_up: false, .. } => Some(mail(check, None)),
         // keepalived reports a first success only for `MISC_CHECK`.
-        News::Passed { is_first: true, .. } if check.is_program() => Some(mail(check, None)),
-        News::Failed { why, was_up: true, .. } => Some(mail(check, Some(why))),
-        News::Half(_)
-        | News::Passed { .. }
-        | News::Forgiven(_)
-        | News::Ignored { .. }
-        | News::Failed { .. }
-        | News::Unknown { .. } => None,
+        Verdict::Passed { is_first: true, .. } if check.is_misc_check() => Some(mail(check, None)),
+        Verdict::Failed { why, was_up: true, .. } => Some(mail(check, Some(why))),
+        Verdict::Partial(_)
+        | Verdict::Passed { .. }
+        | Verdict::Retrying(_)
+        | Verdict::Ignored { .. }
+        | Verdict::Failed { .. }
+        | Verdict::Unknown { .. } => None,
     }
 }
 
 /// The one-line email body for a check that has passed, or has failed for the reason `why`.
 fn mail(check: &Check, why: Option<&str>) -> String {
     let probe = match &check.plan.subject {
-        Subject::Looks { probes, .. } => &probes.first,
+        Subject::Probes { probes, .. } => &probes.first,
         Subject::File { path, .. } => return format!("=> FILE CHECK of {path} <="),
         Subject::Session(session) => {
             let state = if why.is_none() { "succeed" } else { "failed" };

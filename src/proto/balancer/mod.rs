@@ -38,18 +38,18 @@ mod table;
 mod traffic;
 
 pub use action::Action;
-pub use check_status::{CheckStatus, Finding};
+pub use check_status::{CheckStatus, LastResult};
 pub use dispatch::Balancer;
 pub use event::Event;
-pub use history::{Cause, Serving, Turn};
+pub use history::{Cause, ServerTransition, Serving};
 pub use hooks::{Hook, HookId, HookQueue, HookSubject};
 pub use ipvs::{
     Change, DestinationId, DestinationSettings, Selector, ServiceId, ServiceSettings, TableEntry,
 };
 pub use names::titles;
 pub use probe::{CheckId, HttpProbe, Outcome, Probe, ProbeKind, Target};
-pub use server_override::{ServerOrder, ServerTask};
-pub use snapshot::{CheckStanding, RealStanding, ServerStanding, Standing};
-pub use status::{Part, Piece, Place, RealStatus, ServerStatus};
+pub use server_override::{OverrideKind, RealServerOverride};
+pub use snapshot::{BalancerSnapshot, CheckSnapshot, RealServerSnapshot, VirtualServerSnapshot};
+pub use status::{RealStatus, ServerStatus, StatusCursor, StatusItem, StatusPage};
 pub use table::Outage;
-pub use traffic::{Counted, Traffic};
+pub use traffic::{Traffic, TrafficCounters};

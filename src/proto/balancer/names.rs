@@ -11,7 +11,7 @@ use super::key::{Key, keys};
 /// The name of a virtual server in keepalived's format: `[10.0.0.1]:tcp:80`, `[GROUP]:0` or `FWM 5`.
 pub(super) fn of_virtual_server(key: &Key) -> String {
     match key {
-        Key::Address(address, port, protocol) => at(*address, *protocol, *port),
+        Key::Address(address, port, protocol) => endpoint(*address, *protocol, *port),
         Key::Fwmark(mark) => format!("FWM {mark}"),
         Key::Group(name, number) => format!("[{name}]:{number}"),
     }
@@ -23,7 +23,11 @@ pub(super) fn title_of_virtual_server(key: &Key) -> String {
     match key {
         // Without a configured protocol, the IPVS service uses UDP.
         Key::Address(address, port, protocol) => {
-            format!("{}/{}", SocketAddr::new(*address, *port), word(Some(protocol.unwrap_or(Protocol::Udp))))
+            format!(
+                "{}/{}",
+                SocketAddr::new(*address, *port),
+                protocol_name(Some(protocol.unwrap_or(Protocol::Udp)))
+            )
         }
         Key::Fwmark(mark) => format!("fwmark:{mark}"),
         Key::Group(name, 0) => format!("group:{name}"),
@@ -50,8 +54,7 @@ pub fn titles(model: &Model) -> impl Iterator<Item = (String, Vec<String>)> {
 }
 
 /// The protocol and port in the log name of a real server. Port 0 stands for the virtual server's port.
-//=> protocol_and_port
-pub(super) fn named(server: &VirtualServer, port: u16) -> (Option<Protocol>, u16) {
+pub(super) fn protocol_and_port(server: &VirtualServer, port: u16) -> (Option<Protocol>, u16) {
     let port = match server.service {
         Service::Address { port: own, .. } if port == 0 => own,
         Service::Address { .. } | Service::Fwmark(_) | Service::Group(_) => port,
@@ -60,13 +63,11 @@ pub(super) fn named(server: &VirtualServer, port: u16) -> (Option<Protocol>, u16
 }
 
 /// Formats an endpoint as keepalived does: `[10.0.0.2]:tcp:80`.
-//=> endpoint
-pub(super) fn at(address: IpAddr, protocol: Option<Protocol>, port: u16) -> String {
-    format!("[{address}]:{}:{port}", word(protocol))
+pub(super) fn endpoint(address: IpAddr, protocol: Option<Protocol>, port: u16) -> String {
+    format!("[{address}]:{}:{port}", protocol_name(protocol))
 }
 
-//=> protocol_name
-fn word(protocol: Option<Protocol>) -> &'static str {
+fn protocol_name(protocol: Option<Protocol>) -> &'static str {
     match protocol {
         Some(Protocol::Tcp) => "tcp",
         Some(Protocol::Udp) => "udp",

@@ -7,18 +7,18 @@ use tracing::info;
 use vrrpd_model::units::Instant;
 
 use super::history::Cause;
-use super::plan::Whole;
-use super::pool::{Pool, settle};
+use super::plan::FullPlan;
+use super::pool::{Pool, emit_changes};
 use super::table::Table;
-use super::{Action, ServerOrder};
+use super::{Action, RealServerOverride};
 
 /// The overrides in effect, by the display names of the virtual and the real server.
 #[derive(Debug, Default)]
-pub(super) struct Overrides(HashMap<(String, String), Arc<ServerOrder>>);
+pub(super) struct Overrides(HashMap<(String, String), Arc<RealServerOverride>>);
 
 impl Overrides {
-    pub(super) fn new(overrides: Vec<ServerOrder>) -> Self {
-        let entry = |one: ServerOrder| ((one.server.clone(), one.real.clone()), Arc::new(one));
+    pub(super) fn new(overrides: Vec<RealServerOverride>) -> Self {
+        let entry = |one: RealServerOverride| ((one.server.clone(), one.real.clone()), Arc::new(one));
         Self(overrides.into_iter().map(entry).collect())
     }
 
@@ -39,12 +39,12 @@ impl Overrides {
     }
 
     /// Attaches the overrides to virtual servers that are not running yet.
-    pub(super) fn assign(&self, plans: &mut [Whole]) {
+    pub(super) fn assign(&self, plans: &mut [FullPlan]) {
         for (plan, reals) in plans {
             for (real, _) in reals {
                 let key = || (plan.title(), plan.title_of(&real.member));
                 // Formatting the names is skipped in the common case: there may be tens of thousands.
-                real.order = if self.0.is_empty() { None } else { self.0.get(&key()).cloned() };
+                real.active_override = if self.0.is_empty() { None } else { self.0.get(&key()).cloned() };
             }
         }
     }
@@ -57,7 +57,7 @@ impl Overrides {
             let mut changed = Vec::new();
             for index in 0..pool.reals.len() {
                 let wanted = self.0.get(&(title.clone(), pool.name_of(index)));
-                let current = &mut pool.reals[index].plan.order;
+                let current = &mut pool.reals[index].plan.active_override;
                 if current.as_ref() != wanted {
                     *current = wanted.cloned();
                     changed.push(index);
@@ -67,12 +67,12 @@ impl Overrides {
                 continue;
             }
             for index in &changed {
-                pool.note_weight(*index);
-                pool.ask(*index, table);
+                pool.update_weight(*index);
+                pool.claim_real(*index, table);
             }
-            settle(table, out);
-            pool.keep_quorum(table, out);
-            pool.record_transitions(now, changed, Cause::Order, count, out);
+            emit_changes(table, out);
+            pool.apply_quorum(table, out);
+            pool.record_transitions(now, changed, Cause::Override, count, out);
         }
     }
 }
@@ -85,12 +85,12 @@ pub(super) fn describe(pool: &Pool, index: usize) -> String {
     } else if real.is_alive {
         format!("{name} is up with weight {} in {server}", real.weight)
     } else {
-        format!("{name} is down, so it gets nothing of {server} ({})", real.why())
+        format!("{name} is down, so it gets nothing of {server} ({})", real.reason())
     };
     if pool.has_quorum {
         return state;
     }
-    let (weight, quorum) = (pool.alive(), pool.plan.quorum);
+    let (weight, quorum) = (pool.alive_weight(), pool.plan.quorum);
     let consequence = match &pool.plan.sorry {
         Some(sorry) => format!("its sorry server {} gets all new connections", pool.plan.title_of(sorry)),
         None if weight == 0 => "no server gets new connections".to_owned(),

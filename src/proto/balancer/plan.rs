@@ -13,16 +13,16 @@ use vrrpd_model::config::virtual_server::{
 use vrrpd_model::config::{Command, Model};
 use vrrpd_model::units::Family;
 
-use super::check_plan::{CheckPlan, Origin};
+use super::check_plan::{CheckContext, CheckPlan};
 use super::key::{Groups, Key};
 use super::names;
 use super::{
-    DestinationId, DestinationSettings, Selector, ServerOrder, ServerTask, ServiceId, ServiceSettings,
+    DestinationId, DestinationSettings, OverrideKind, RealServerOverride, Selector, ServiceId,
+    ServiceSettings,
 };
 
 /// Maximum number of addresses per virtual server. An IPv6 range can be larger than any IPVS table.
-//=> MAX_ADDRESSES
-const MOST_ADDRESSES: usize = 65_536;
+const MAX_ADDRESSES: usize = 65_536;
 
 /// The resolved configuration of a virtual server, without its real servers.
 #[derive(Debug)]
@@ -42,10 +42,8 @@ pub(super) struct Plan {
     pub(super) omega: bool,
     /// With `ha_suspend`: the address ranges of the virtual server. Its checks run only while this host has
     /// an address in one of them.
-    //=> ha_suspend_ranges
-    pub(super) needs_one_of: Option<Vec<(IpAddr, IpAddr)>>,
-    //=> smtp_alert
-    pub(super) mails: bool,
+    pub(super) ha_suspend_ranges: Option<Vec<(IpAddr, IpAddr)>>,
+    pub(super) smtp_alert: bool,
     pub(super) quorum_up: Option<Command>,
     pub(super) quorum_down: Option<Command>,
     pub(super) sorry: Option<Member>,
@@ -56,8 +54,7 @@ pub(super) struct Plan {
 pub(super) struct Member {
     /// The protocol and port in the log name. The name is formatted on demand, since few of thousands are
     /// ever logged.
-    //=> protocol_and_port
-    named: (Option<Protocol>, u16),
+    protocol_and_port: (Option<Protocol>, u16),
     pub(super) address: IpAddr,
     /// The configured port; 0 means the port of the service.
     pub(super) port: u16,
@@ -74,17 +71,13 @@ pub(super) struct Member {
 #[derive(Debug)]
 pub(super) struct RealPlan {
     pub(super) member: Member,
-    //=> smtp_alert
-    pub(super) mails: bool,
+    pub(super) smtp_alert: bool,
     /// Send an alert also when a check changes state but the real server does not.
-    //=> alerts_on_checks
-    pub(super) mails_checks: bool,
+    pub(super) alerts_on_checks: bool,
     /// `rs_init_notifies`: notify about the initial state.
-    //=> notifies_at_start
-    pub(super) tells_arrival: bool,
+    pub(super) notifies_at_start: bool,
     /// The operator override in effect, if any.
-    //=> active_override
-    pub(super) order: Option<Arc<ServerOrder>>,
+    pub(super) active_override: Option<Arc<RealServerOverride>>,
     /// Boxed because few real servers have notify scripts.
     pub(super) notify_up: Option<Box<Command>>,
     pub(super) notify_down: Option<Box<Command>>,
@@ -105,14 +98,14 @@ impl Plan {
 impl RealPlan {
     /// Whether an operator has drained the server.
     pub(super) fn is_drained(&self) -> bool {
-        self.order.as_ref().is_some_and(|order| order.task == ServerTask::Drain)
+        self.active_override.as_ref().is_some_and(|order| order.task == OverrideKind::Drain)
     }
 
     /// The base weight, configured or overridden, which health checks may adjust.
     pub(super) fn weight(&self) -> u32 {
-        match self.order.as_ref().map(|order| order.task) {
-            Some(ServerTask::Weight(weight)) => weight,
-            Some(ServerTask::Drain) | None => self.member.weight,
+        match self.active_override.as_ref().map(|order| order.task) {
+            Some(OverrideKind::Weight(weight)) => weight,
+            Some(OverrideKind::Drain) | None => self.member.weight,
         }
     }
 }
@@ -120,13 +113,12 @@ impl RealPlan {
 impl Member {
     /// The name in logs, FIFOs and emails.
     pub(super) fn name(&self) -> String {
-        let (protocol, port) = self.named;
-        names::at(self.address, protocol, port)
+        let (protocol, port) = self.protocol_and_port;
+        names::endpoint(self.address, protocol, port)
     }
 
     /// The IPVS destination of this server in `service`. Only NAT can change the port of a packet.
-    //=> destination_in
-    pub(super) fn within(&self, service: &ServiceId) -> DestinationId {
+    pub(super) fn destination_in(&self, service: &ServiceId) -> DestinationId {
         let port = match service.selector {
             _ if self.port != 0 && self.forwarding == Forwarding::Nat => self.port,
             Selector::Address { port, .. } => port,
@@ -146,11 +138,10 @@ impl Member {
 }
 
 /// A virtual server with its real servers and their health checks.
-//=> FullPlan
-pub(super) type Whole = (Plan, Vec<(RealPlan, Vec<CheckPlan>)>);
+pub(super) type FullPlan = (Plan, Vec<(RealPlan, Vec<CheckPlan>)>);
 
 /// Resolves all virtual servers of `model`, in configuration order.
-pub(super) fn plans(model: &Model) -> Vec<Whole> {
+pub(super) fn plans(model: &Model) -> Vec<FullPlan> {
     plans_of(model, model.virtual_servers.iter())
 }
 
@@ -159,18 +150,17 @@ pub(super) fn plans(model: &Model) -> Vec<Whole> {
 pub(super) fn plans_of(
     model: &Model,
     servers: impl Iterator<Item = impl Borrow<VirtualServer>>,
-) -> Vec<Whole> {
+) -> Vec<FullPlan> {
     let mut groups = Groups::default();
     let plan = |server: _| {
         let server: &VirtualServer = Borrow::borrow(&server);
-        whole(model, server, groups.key(server))
+        full_plan(model, server, groups.key(server))
     };
     servers.map(plan).collect()
 }
 
 /// Resolves one virtual server.
-//=> full_plan
-pub(super) fn whole(model: &Model, server: &VirtualServer, key: Key) -> Whole {
+pub(super) fn full_plan(model: &Model, server: &VirtualServer, key: Key) -> FullPlan {
     let name = names::of_virtual_server(&key);
     let services = services(model, server, &name);
     let needs_one_of = server.ha_suspend.then(|| ranges(&entries(model, server)));
@@ -185,8 +175,8 @@ pub(super) fn whole(model: &Model, server: &VirtualServer, key: Key) -> Whole {
         quorum: server.quorum.into(),
         hysteresis: server.hysteresis.into(),
         omega: server.omega,
-        needs_one_of,
-        mails: server.defaults.smtp_alert.or(model.global.mail.checkers).unwrap_or(false),
+        ha_suspend_ranges: needs_one_of,
+        smtp_alert: server.defaults.smtp_alert.or(model.global.mail.checkers).unwrap_or(false),
         quorum_up: server.quorum_up.clone(),
         quorum_down: server.quorum_down.clone(),
         sorry: server.sorry_server.as_ref().map(|sorry| sorry_member(server, sorry)),
@@ -245,7 +235,7 @@ fn services(model: &Model, server: &VirtualServer, name: &str) -> Vec<ServiceId>
     for entry in entries(model, server) {
         match entry {
             GroupEntry::Range { first, last, port } => {
-                let remaining = MOST_ADDRESSES - addresses.len();
+                let remaining = MAX_ADDRESSES - addresses.len();
                 let mut range = addresses_between(first, last);
                 let all = range.by_ref().take(remaining).map(|address| ServiceId {
                     family: Family::of(address),
@@ -254,7 +244,7 @@ fn services(model: &Model, server: &VirtualServer, name: &str) -> Vec<ServiceId>
                 addresses.extend(all.filter(|service| known.insert(*service)));
                 if range.next().is_some() {
                     warn!(
-                        "VS {name} has more than {MOST_ADDRESSES} addresses; those behind them are left out"
+                        "VS {name} has more than {MAX_ADDRESSES} addresses; those behind them are left out"
                     );
                 }
             }
@@ -291,7 +281,7 @@ fn addresses_between(first: IpAddr, last: IpAddr) -> Box<dyn Iterator<Item = IpA
 
 fn sorry_member(server: &VirtualServer, sorry: &SorryServer) -> Member {
     Member {
-        named: names::named(server, sorry.port),
+        protocol_and_port: names::protocol_and_port(server, sorry.port),
         address: sorry.address,
         port: sorry.port,
         forwarding: sorry.forwarding.or(server.forwarding).unwrap_or(Forwarding::Nat),
@@ -304,7 +294,7 @@ fn sorry_member(server: &VirtualServer, sorry: &SorryServer) -> Member {
 
 fn real_plan(model: &Model, server: &VirtualServer, real: &RealServer) -> (RealPlan, Vec<CheckPlan>) {
     let member = Member {
-        named: names::named(server, real.port),
+        protocol_and_port: names::protocol_and_port(server, real.port),
         address: real.address,
         port: real.port,
         forwarding: real.forwarding.or(server.forwarding).unwrap_or(Forwarding::Nat),
@@ -316,14 +306,14 @@ fn real_plan(model: &Model, server: &VirtualServer, real: &RealServer) -> (RealP
     let plan = RealPlan {
         member,
         // The virtual server's `smtp_alert` applies only to its quorum.
-        mails: real.defaults.smtp_alert.or(model.global.mail.checkers).unwrap_or(true),
-        mails_checks: !model.global.balancing.real_server_mails_only,
-        tells_arrival: model.global.balancing.notify_at_start,
-        order: None,
+        smtp_alert: real.defaults.smtp_alert.or(model.global.mail.checkers).unwrap_or(true),
+        alerts_on_checks: !model.global.balancing.real_server_mails_only,
+        notifies_at_start: model.global.balancing.notify_at_start,
+        active_override: None,
         notify_up: real.notify_up.clone().map(Box::new),
         notify_down: real.notify_down.clone().map(Box::new),
     };
-    let origin = Origin { model, server, real };
+    let origin = CheckContext { model, server, real };
     let mut checks = Vec::with_capacity(real.checkers.len());
     checks.extend(real.checkers.iter().filter_map(|checker| origin.plan(checker)));
     (plan, checks)

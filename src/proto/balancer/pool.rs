@@ -4,8 +4,8 @@ use tracing::info;
 use vrrpd_model::config::Command;
 use vrrpd_model::units::Instant;
 
-use super::check::{Birth, Check, News};
-use super::history::{Cause, History, Seen, Serving, Turn};
+use super::check::{Check, InitialState, Verdict};
+use super::history::{Cause, History, LastState, ServerTransition, Serving};
 use super::messages::{self, Names};
 use super::plan::{Member, Plan, RealPlan};
 use super::table::Table;
@@ -21,16 +21,14 @@ pub(super) struct Pool {
     /// stable.
     pub(super) id: u32,
     /// The index of the virtual server in the configuration.
-    //=> index
-    pub(super) place: usize,
+    pub(super) index: usize,
     pub(super) plan: Plan,
     pub(super) reals: Vec<Real>,
     pub(super) has_quorum: bool,
     /// The quorum comes from an existing table, and is not reported until `alpha` checks confirm it.
     pub(super) is_unconfirmed: bool,
     /// The health checks are suspended by `ha_suspend`, because this host has none of the virtual IPs.
-    //=> is_suspended
-    pub(super) rests: bool,
+    pub(super) is_suspended: bool,
     pub(super) history: History,
 }
 
@@ -43,21 +41,17 @@ pub(super) struct Real {
     /// The effective weight: the base weight plus the adjustments of the checks.
     pub(super) weight: u32,
     /// Notify scripts have been informed of the current state, or assume it by default.
-    //=> is_reported
-    pub(super) is_known: bool,
-    //=> last_state
-    pub(super) seen: Seen,
+    pub(super) is_reported: bool,
+    pub(super) last_state: LastState,
 }
 
 /// A gain or loss of the quorum. It is formatted later, so that thousands of messages do not delay the IPVS
 /// table at startup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum QuorumChange {
-    //=> Evaluated
-    Judged(Judgement),
+    Evaluated(QuorumTest),
     /// The state is reported again, because an earlier checker process may not have reported it.
-    //=> Repeated
-    Again {
+    Repeated {
         alive: u64,
     },
     /// The virtual server is being removed, for this reason.
@@ -66,26 +60,24 @@ pub(super) enum QuorumChange {
 
 /// The result of comparing the weight that is up with the quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> QuorumTest
-pub(super) struct Judgement {
+pub(super) struct QuorumTest {
     is_enough: bool,
     /// The virtual server has not been reported before.
     is_new: bool,
     /// Total weight of the real servers that are up.
     alive: u64,
     /// The hysteresis that applied on top of the quorum.
-    //=> margin
-    more: u64,
+    margin: u64,
 }
 
 impl Real {
     /// Creates a real server whose state follows from the initial state of its checks.
     pub(super) fn new(plan: RealPlan, checks: Vec<Check>) -> Self {
-        let seen = Seen::default();
-        let mut real = Self { plan, checks, is_alive: false, weight: 0, is_known: true, seen };
+        let seen = LastState::default();
+        let mut real = Self { plan, checks, is_alive: false, weight: 0, is_reported: true, last_state: seen };
         real.is_alive = real.passes();
-        real.weight = real.weighs();
-        real.is_known = real.is_alive;
+        real.weight = real.compute_weight();
+        real.is_reported = real.is_alive;
         real
     }
 
@@ -95,27 +87,26 @@ impl Real {
     }
 
     fn has_alpha_check(&self) -> bool {
-        self.checks.iter().any(|check| check.plan.rhythm.alpha)
+        self.checks.iter().any(|check| check.plan.timing.alpha)
     }
 
     /// Whether the server is reported when it is added in the up state. With `alpha`, scripts assume that it
     /// starts down.
     pub(super) fn reports_arrival(&self) -> bool {
-        self.is_alive && self.is_known && (self.plan.tells_arrival || self.has_alpha_check())
+        self.is_alive && self.is_reported && (self.plan.notifies_at_start || self.has_alpha_check())
     }
 
     /// Whether all health checks have passed, and that has not been reported yet.
     pub(super) fn is_up_report_due(&self) -> bool {
-        !self.is_known && self.is_alive && self.checks.iter().all(|check| check.is_judged)
+        !self.is_reported && self.is_alive && self.checks.iter().all(|check| check.has_result)
     }
 
-    //=> compute_weight
-    pub(super) fn weighs(&self) -> u32 {
+    pub(super) fn compute_weight(&self) -> u32 {
         if self.plan.is_drained() {
             return 0;
         }
         let configured = self.plan.weight();
-        let more: i64 = self.checks.iter().map(|check| check.adds_to(configured)).sum();
+        let more: i64 = self.checks.iter().map(|check| check.weight_adjustment(configured)).sum();
         u32::try_from((i64::from(configured) + more).clamp(0, i32::MAX.into())).unwrap_or(0)
     }
 
@@ -133,18 +124,16 @@ impl Real {
     }
 
     /// The reason for the state: the first failed check, or else the check with the latest result.
-    //=> reason
-    pub(super) fn why(&self) -> String {
+    pub(super) fn reason(&self) -> String {
         let failed = self.checks.iter().find(|check| !check.is_up);
         let last = || self.checks.iter().max_by_key(|check| check.last.as_ref().map(|last| last.ended));
         let check = failed.or_else(last);
-        check.map_or_else(|| "it has no checks".to_owned(), |check| check.status().sentence())
+        check.map_or_else(|| "it has no checks".to_owned(), |check| check.status().summary())
     }
 
     /// The initial state of checks that a reload adds to this server.
-    //=> state_for_new_checks
-    pub(super) fn birth_of_more(&self) -> Birth {
-        if self.is_alive { Birth::Trusted } else { Birth::Fallen }
+    pub(super) fn state_for_new_checks(&self) -> InitialState {
+        if self.is_alive { InitialState::Up } else { InitialState::Down }
     }
 }
 
@@ -152,12 +141,20 @@ impl Pool {
     /// A virtual server whose quorum has not been evaluated yet.
     pub(super) fn new(id: u32, place: usize, plan: Plan, reals: Vec<Real>) -> Self {
         let history = History::default();
-        Self { id, place, plan, reals, has_quorum: false, is_unconfirmed: false, rests: false, history }
+        Self {
+            id,
+            index: place,
+            plan,
+            reals,
+            has_quorum: false,
+            is_unconfirmed: false,
+            is_suspended: false,
+            history,
+        }
     }
 
     /// Whether the sorry server is active in place of the real servers.
-    //=> is_sorry_active
-    pub(super) fn is_sorry(&self) -> bool {
+    pub(super) fn is_sorry_active(&self) -> bool {
         !self.has_quorum && self.plan.sorry.is_some()
     }
 
@@ -178,70 +175,64 @@ impl Pool {
 
     /// The display names of the servers that get new connections.
     pub(super) fn receivers(&self) -> Vec<String> {
-        if let Some(sorry) = self.plan.sorry.as_ref().filter(|_| self.is_sorry()) {
+        if let Some(sorry) = self.plan.sorry.as_ref().filter(|_| self.is_sorry_active()) {
             return vec![self.plan.title_of(sorry)];
         }
-        let receives = |real: &&Real| self.due_to(real).is_some_and(|weight| weight > 0);
+        let receives = |real: &&Real| self.table_weight(real).is_some_and(|weight| weight > 0);
         self.reals.iter().filter(receives).map(|real| self.plan.title_of(&real.plan.member)).collect()
     }
 
     /// The weight that a real server should have in the IPVS table; `None` if it should be absent.
-    //=> table_weight
-    pub(super) fn due_to(&self, real: &Real) -> Option<u32> {
-        let gets = (real.is_alive && !self.is_sorry()).then_some(real.weight);
+    pub(super) fn table_weight(&self, real: &Real) -> Option<u32> {
+        let gets = (real.is_alive && !self.is_sorry_active()).then_some(real.weight);
         // A drained server would lose its connections if it were removed from the table.
         let stays = real.plan.member.inhibit || (real.is_alive && real.plan.is_drained());
         gets.or(stays.then_some(0))
     }
 
-    //=> sorry_table_weight
-    pub(super) fn due_to_sorry(&self, sorry: &Member) -> Option<u32> {
-        self.is_sorry().then_some(sorry.weight).or(sorry.inhibit.then_some(0))
+    pub(super) fn sorry_table_weight(&self, sorry: &Member) -> Option<u32> {
+        self.is_sorry_active().then_some(sorry.weight).or(sorry.inhibit.then_some(0))
     }
 
     /// Updates the claim of one real server on the IPVS table.
-    //=> claim_real
-    pub(super) fn ask(&self, index: usize, table: &mut Table) {
+    pub(super) fn claim_real(&self, index: usize, table: &mut Table) {
         let real = &self.reals[index];
-        self.want(index, &real.plan.member, self.due_to(real), table);
+        self.claim_member(index, &real.plan.member, self.table_weight(real), table);
     }
 
-    //=> claim_member
-    fn want(&self, index: usize, member: &Member, weight: Option<u32>, table: &mut Table) {
+    fn claim_member(&self, index: usize, member: &Member, weight: Option<u32>, table: &mut Table) {
         let settings = weight.map(|weight| member.settings(weight));
         for service in &self.plan.services {
-            table.want((self.place, index), service, member.within(service), settings);
+            table.claim_destination((self.index, index), service, member.destination_in(service), settings);
         }
     }
 
     /// Claims the services and all their destinations in the IPVS table.
-    //=> claim_all
-    pub(super) fn ask_all(&self, table: &mut Table) {
+    pub(super) fn claim_all(&self, table: &mut Table) {
         for service in &self.plan.services {
-            table.make_room(service, self.reals.len());
-            table.look_after((self.place, SORRY), service, Some(self.plan.settings.clone()));
+            table.reserve(service, self.reals.len());
+            table.claim_service((self.index, SORRY), service, Some(self.plan.settings.clone()));
         }
-        self.ask_members(table);
+        self.claim_members(table);
     }
 
-    //=> claim_members
-    fn ask_members(&self, table: &mut Table) {
-        (0..self.reals.len()).for_each(|index| self.ask(index, table));
+    fn claim_members(&self, table: &mut Table) {
+        (0..self.reals.len()).for_each(|index| self.claim_real(index, table));
         if let Some(sorry) = &self.plan.sorry {
-            self.want(SORRY, sorry, self.due_to_sorry(sorry), table);
+            self.claim_member(SORRY, sorry, self.sorry_table_weight(sorry), table);
         }
     }
 
     /// Withdraws all claims on the IPVS table.
     pub(super) fn withdraw(&self, table: &mut Table) {
         if let Some(sorry) = &self.plan.sorry {
-            self.want(SORRY, sorry, None, table);
+            self.claim_member(SORRY, sorry, None, table);
         }
         for (index, real) in self.reals.iter().enumerate() {
-            self.want(index, &real.plan.member, None, table);
+            self.claim_member(index, &real.plan.member, None, table);
         }
         for service in &self.plan.services {
-            table.look_after((self.place, SORRY), service, None);
+            table.claim_service((self.index, SORRY), service, None);
         }
     }
 
@@ -251,29 +242,29 @@ impl Pool {
         &mut self,
         now: Instant,
         [index, check]: [usize; 2],
-        verdict: &News,
+        verdict: &Verdict,
         pool_count: usize,
         table: &mut Table,
         out: &mut Vec<Action>,
     ) {
-        let has_failed = matches!(verdict, News::Failed { .. });
+        let has_failed = matches!(verdict, Verdict::Failed { .. });
         if has_failed {
             // The server gets no traffic, so the new weight is neither logged nor sent to the kernel.
-            self.reals[index].weight = self.reals[index].weighs();
+            self.reals[index].weight = self.reals[index].compute_weight();
         } else {
-            self.reweigh(index, table, out);
+            self.apply_weight(index, table, out);
         }
         let real = &self.reals[index];
         let check = &real.checks[check];
         messages::log(Names { real: &real.name(), server: &self.plan.name }, check, verdict);
         let alert = messages::alert(check, verdict);
-        let has_changed = self.turn(index, table, out);
-        if (has_failed && !self.reals[index].is_known) || self.reals[index].is_up_report_due() {
-            self.tell(index, out);
+        let has_changed = self.apply_state(index, table, out);
+        if (has_failed && !self.reals[index].is_reported) || self.reals[index].is_up_report_due() {
+            self.notify_real(index, out);
         }
-        self.keep_quorum(table, out);
+        self.apply_quorum(table, out);
         self.record_transitions(now, [index], Cause::Check, pool_count, out);
-        if let Some(body) = alert.filter(|_| has_changed || self.reals[index].plan.mails_checks) {
+        if let Some(body) = alert.filter(|_| has_changed || self.reals[index].plan.alerts_on_checks) {
             self.mail(index, body, out);
         }
     }
@@ -290,12 +281,12 @@ impl Pool {
     ) {
         for index in 0..self.reals.len() {
             let checks = self.reals[index].checks.iter_mut();
-            if checks.fold(false, |changed, check| check.hear_file(path, value) | changed) {
-                self.reweigh(index, table, out);
-                self.turn(index, table, out);
+            if checks.fold(false, |changed, check| check.apply_file_value(path, value) | changed) {
+                self.apply_weight(index, table, out);
+                self.apply_state(index, table, out);
             }
         }
-        self.keep_quorum(table, out);
+        self.apply_quorum(table, out);
         self.record_transitions(now, 0..self.reals.len(), Cause::Check, pool_count, out);
     }
 
@@ -310,42 +301,41 @@ impl Pool {
         out: &mut Vec<Action>,
     ) {
         let mut record = |pool: &mut Self, real, from, to, cause, detail| {
-            let transition = Turn { at: now, server: pool.plan.title(), real, from, to, cause, detail };
-            pool.history.turns.push_back(transition.clone());
-            out.push(Action::Turned(transition));
+            let transition =
+                ServerTransition { at: now, server: pool.plan.title(), real, from, to, cause, detail };
+            pool.history.transitions.push_back(transition.clone());
+            out.push(Action::Transition(transition));
         };
         for index in indices {
             let real = &mut self.reals[index];
             let to = real.serving();
-            if let Some(from) = real.seen.turns(now, to) {
-                let by_operator = real.plan.order.as_ref().filter(|_| cause == Cause::Order);
-                let detail = by_operator.map_or_else(|| real.why(), ToString::to_string);
+            if let Some(from) = real.last_state.update(now, to) {
+                let by_operator = real.plan.active_override.as_ref().filter(|_| cause == Cause::Override);
+                let detail = by_operator.map_or_else(|| real.reason(), ToString::to_string);
                 let name = self.name_of(index);
                 record(self, Some(name), from, to, cause, detail);
             }
         }
         let to = if self.has_quorum { Serving::Up } else { Serving::Down };
-        if let Some(from) = self.history.quorum.turns(now, to) {
-            let detail = format!("weight {} is up, quorum {}", self.alive(), self.plan.quorum);
+        if let Some(from) = self.history.quorum.update(now, to) {
+            let detail = format!("weight {} is up, quorum {}", self.alive_weight(), self.plan.quorum);
             record(self, None, from, to, Cause::Quorum, detail);
         }
         self.history.truncate(pool_count);
     }
 
     /// Recomputes the weight of a real server and applies a change to the IPVS table.
-    //=> apply_weight
-    fn reweigh(&mut self, index: usize, table: &mut Table, out: &mut Vec<Action>) {
-        if self.note_weight(index) {
-            self.ask(index, table);
-            settle(table, out);
+    fn apply_weight(&mut self, index: usize, table: &mut Table, out: &mut Vec<Action>) {
+        if self.update_weight(index) {
+            self.claim_real(index, table);
+            emit_changes(table, out);
         }
     }
 
     /// Recomputes the weight of a real server. Logs a change and returns whether there was one.
-    //=> update_weight
-    pub(super) fn note_weight(&mut self, index: usize) -> bool {
-        let weight = self.reals[index].weighs();
-        let is_active = self.reals[index].is_alive && !self.is_sorry();
+    pub(super) fn update_weight(&mut self, index: usize) -> bool {
+        let weight = self.reals[index].compute_weight();
+        let is_active = self.reals[index].is_alive && !self.is_sorry_active();
         let real = &mut self.reals[index];
         let before = std::mem::replace(&mut real.weight, weight);
         if before != weight {
@@ -358,20 +348,18 @@ impl Pool {
 
     /// Adds or removes a real server according to its checks, and notifies about it. Returns whether its
     /// state changed.
-    //=> apply_state
-    fn turn(&mut self, index: usize, table: &mut Table, out: &mut Vec<Action>) -> bool {
-        let has_changed = self.note_life(index);
+    fn apply_state(&mut self, index: usize, table: &mut Table, out: &mut Vec<Action>) -> bool {
+        let has_changed = self.update_state(index);
         if has_changed {
-            self.ask(index, table);
-            settle(table, out);
-            self.tell(index, out);
+            self.claim_real(index, table);
+            emit_changes(table, out);
+            self.notify_real(index, out);
         }
         has_changed
     }
 
     /// Recomputes whether a real server is up. Logs a change and returns whether there was one.
-    //=> update_state
-    pub(super) fn note_life(&mut self, index: usize) -> bool {
+    pub(super) fn update_state(&mut self, index: usize) -> bool {
         let real = &mut self.reals[index];
         let is_alive = real.passes();
         if real.is_alive == is_alive {
@@ -389,9 +377,8 @@ impl Pool {
     }
 
     /// Reports the state of a real server to its script and the FIFOs.
-    //=> notify_real
-    pub(super) fn tell(&mut self, index: usize, out: &mut Vec<Action>) {
-        self.reals[index].is_known = true;
+    pub(super) fn notify_real(&mut self, index: usize, out: &mut Vec<Action>) {
+        self.reals[index].is_reported = true;
         let Real { plan, is_alive, .. } = &self.reals[index];
         let script = if *is_alive { &plan.notify_up } else { &plan.notify_down };
         let subject = HookSubject { pool: self.id, real: Some((plan.member.address, plan.member.port)) };
@@ -400,10 +387,9 @@ impl Pool {
     }
 
     /// Reports a new real server that is up, if `rs_init_notifies` or `alpha` requires it.
-    //=> notify_initial_state
-    pub(super) fn tell_arrival(&mut self, index: usize, out: &mut Vec<Action>) {
+    pub(super) fn notify_initial_state(&mut self, index: usize, out: &mut Vec<Action>) {
         if self.reals[index].reports_arrival() {
-            self.tell(index, out);
+            self.notify_real(index, out);
         }
     }
 
@@ -417,7 +403,7 @@ impl Pool {
 
     /// The FIFO names of the virtual server and its reported real servers, and whether each is up.
     pub(super) fn fifo_states(&self) -> impl Iterator<Item = (String, bool)> {
-        let reals = self.reals.iter().filter(|real| real.is_known);
+        let reals = self.reals.iter().filter(|real| real.is_reported);
         let reals = reals.map(|real| (self.fifo_name_of(real), real.is_alive));
         reals.chain([(self.fifo_name(), self.has_quorum)])
     }
@@ -425,7 +411,7 @@ impl Pool {
     /// Sends an email alert about the state of a real server, if `smtp_alert` is enabled for it.
     fn mail(&self, index: usize, body: String, out: &mut Vec<Action>) {
         let real = &self.reals[index];
-        if real.plan.mails {
+        if real.plan.smtp_alert {
             let phrase = if real.is_alive { "UP" } else { "DOWN" };
             let subject =
                 format!("Realserver {} of virtual server {} - {phrase}", real.name(), self.plan.name);
@@ -434,17 +420,16 @@ impl Pool {
     }
 
     /// The total weight of the real servers that are up.
-    //=> alive_weight
-    pub(super) fn alive(&self) -> u64 {
+    pub(super) fn alive_weight(&self) -> u64 {
         self.reals.iter().filter(|real| real.is_alive).map(|real| u64::from(real.weight)).sum()
     }
 
     /// Evaluates the quorum. Logs and returns a change that must be reported.
     pub(super) fn assess(&mut self) -> Option<QuorumChange> {
-        let judgement = self.judgement(false);
+        let judgement = self.test_quorum(false);
         let change = if judgement.is_enough != self.has_quorum {
             self.has_quorum = judgement.is_enough;
-            QuorumChange::Judged(judgement)
+            QuorumChange::Evaluated(judgement)
         } else if self.is_unconfirmed && self.has_confirmed_quorum() {
             self.initial_change()
         } else {
@@ -459,7 +444,7 @@ impl Pool {
     /// previous state of its kernel services, which decides within the hysteresis.
     pub(super) fn begin_quorum(&mut self, had_quorum: bool) -> Option<QuorumChange> {
         self.has_quorum = had_quorum;
-        self.has_quorum = self.judgement(false).is_enough;
+        self.has_quorum = self.test_quorum(false).is_enough;
         // Scripts assume that a virtual server starts down, but keepalived reports an active sorry server.
         (self.has_quorum || had_quorum || self.plan.sorry.is_some()).then(|| self.initial_change())
     }
@@ -468,7 +453,7 @@ impl Pool {
     /// traffic, but are neither reported up nor counted towards `quorum_up` until they pass their checks.
     pub(super) fn begin_over_table(&mut self, has_sorry: bool) -> Option<QuorumChange> {
         for real in &mut self.reals {
-            real.is_known = real.is_alive && !real.has_alpha_check();
+            real.is_reported = real.is_alive && !real.has_alpha_check();
         }
         let change = self.begin_quorum(!has_sorry);
         self.is_unconfirmed = self.has_quorum && !self.has_confirmed_quorum();
@@ -476,36 +461,35 @@ impl Pool {
     }
 
     fn has_confirmed_quorum(&self) -> bool {
-        let confirmed = self.reals.iter().filter(|real| real.is_alive && real.is_known);
+        let confirmed = self.reals.iter().filter(|real| real.is_alive && real.is_reported);
         let weight: u64 = confirmed.map(|real| u64::from(real.weight)).sum();
         weight > 0 && weight >= self.plan.quorum.saturating_sub(self.plan.hysteresis)
     }
 
     fn initial_change(&self) -> QuorumChange {
-        let judgement = self.judgement(true);
+        let judgement = self.test_quorum(true);
         if judgement.is_enough == self.has_quorum {
-            QuorumChange::Judged(judgement)
+            QuorumChange::Evaluated(judgement)
         } else {
-            QuorumChange::Again { alive: judgement.alive }
+            QuorumChange::Repeated { alive: judgement.alive }
         }
     }
 
     /// Compares the weight that is up with the threshold for the current state, or for a start if `is_new`.
-    //=> test_quorum
-    fn judgement(&self, is_new: bool) -> Judgement {
-        let (alive, quorum, hysteresis) = (self.alive(), self.plan.quorum, self.plan.hysteresis);
+    fn test_quorum(&self, is_new: bool) -> QuorumTest {
+        let (alive, quorum, hysteresis) = (self.alive_weight(), self.plan.quorum, self.plan.hysteresis);
         // The upper threshold is capped at the total weight, so that it can be reached.
         let all: u64 = self.reals.iter().map(|real| u64::from(real.weight)).sum();
         let more = hysteresis.min(all.saturating_sub(quorum));
         let needed =
             if self.has_quorum && !is_new { quorum.saturating_sub(hysteresis) } else { quorum + more };
-        Judgement { is_enough: alive > 0 && alive >= needed, is_new, alive, more }
+        QuorumTest { is_enough: alive > 0 && alive >= needed, is_new, alive, margin: more }
     }
 
     pub(super) fn log_quorum(&self, change: QuorumChange) {
-        let QuorumChange::Judged(judgement) = change else { return };
+        let QuorumChange::Evaluated(judgement) = change else { return };
         let name = &self.plan.name;
-        let Judgement { is_enough, is_new, alive, .. } = judgement;
+        let QuorumTest { is_enough, is_new, alive, .. } = judgement;
         if is_enough {
             info!("Gained quorum {} for VS {name}", self.needed(judgement));
         } else {
@@ -515,17 +499,17 @@ impl Pool {
         }
         // The sorry server is added or removed.
         if !is_enough || !is_new {
-            self.note_sorry();
+            self.log_sorry_switch();
         }
     }
 
-    fn needed(&self, Judgement { alive, more, .. }: Judgement) -> String {
+    fn needed(&self, QuorumTest { alive, margin: more, .. }: QuorumTest) -> String {
         let quorum = self.plan.quorum;
         format!("{quorum}+{more}={} <= {alive}", quorum + more)
     }
 
     /// keepalived's phrase for a missed quorum, and the threshold that it prints.
-    fn missed(&self, Judgement { is_new, .. }: Judgement) -> (&'static str, u64) {
+    fn missed(&self, QuorumTest { is_new, .. }: QuorumTest) -> (&'static str, u64) {
         let (quorum, hysteresis) = (self.plan.quorum, self.plan.hysteresis);
         if is_new {
             // At startup keepalived adds the hysteresis, although its message shows a minus sign.
@@ -536,20 +520,19 @@ impl Pool {
     }
 
     /// Describes a quorum change for the body of an email alert.
-    //=> describe_quorum
-    fn words(&self, change: QuorumChange) -> String {
+    fn describe_quorum(&self, change: QuorumChange) -> String {
         let (quorum, hysteresis) = (self.plan.quorum, self.plan.hysteresis);
         match change {
-            QuorumChange::Judged(judgement) if judgement.is_enough => {
+            QuorumChange::Evaluated(judgement) if judgement.is_enough => {
                 let up = if judgement.is_new { "Starting with quorum up" } else { "Gained quorum" };
                 format!("{up} {}", self.needed(judgement))
             }
-            QuorumChange::Judged(judgement) => {
+            QuorumChange::Evaluated(judgement) => {
                 // keepalived's emails use the operators of a gained quorum here too.
                 let (phrase, sum) = self.missed(judgement);
                 format!("{phrase} {quorum}+{hysteresis}={sum} <= {}", judgement.alive)
             }
-            QuorumChange::Again { alive } => format!("Quorum {quorum}-{hysteresis} <= {alive}"),
+            QuorumChange::Repeated { alive } => format!("Quorum {quorum}-{hysteresis} <= {alive}"),
             QuorumChange::Ended(phrase) => phrase.to_owned(),
         }
     }
@@ -562,14 +545,13 @@ impl Pool {
             self.has_quorum = !has_sorry;
             return self.assess();
         }
-        let (alive, quorum, hysteresis) = (self.alive(), self.plan.quorum, self.plan.hysteresis);
+        let (alive, quorum, hysteresis) = (self.alive_weight(), self.plan.quorum, self.plan.hysteresis);
         self.has_quorum = alive > 0 && alive >= quorum.saturating_sub(hysteresis);
         let again = self.has_quorum && alive < quorum + hysteresis;
-        again.then_some(QuorumChange::Again { alive })
+        again.then_some(QuorumChange::Repeated { alive })
     }
 
-    //=> log_sorry_switch
-    fn note_sorry(&self) {
+    fn log_sorry_switch(&self) {
         let Some(sorry) = &self.plan.sorry else { return };
         let words = match (self.has_quorum, sorry.inhibit) {
             (true, true) => ["Disabling", "from", "Adding alive servers to"],
@@ -583,28 +565,26 @@ impl Pool {
     }
 
     /// Reports a quorum change to the notify script and the FIFOs, and by email.
-    //=> notify_quorum
-    pub(super) fn tell_quorum(&self, change: QuorumChange, out: &mut Vec<Action>) {
+    pub(super) fn notify_quorum(&self, change: QuorumChange, out: &mut Vec<Action>) {
         let (script, phrase) =
             if self.has_quorum { (&self.plan.quorum_up, "UP") } else { (&self.plan.quorum_down, "DOWN") };
         let name = &self.plan.name;
         run(HookSubject { pool: self.id, real: None }, self.has_quorum, script.as_ref(), out);
         out.push(fifo_line(&self.fifo_name(), self.has_quorum));
-        if self.plan.mails {
+        if self.plan.smtp_alert {
             let subject = format!("Virtualserver {name} - {phrase}");
-            out.push(Action::Mail { subject, body: format!("=> {} <=", self.words(change)) });
+            out.push(Action::Mail { subject, body: format!("=> {} <=", self.describe_quorum(change)) });
         }
     }
 
     /// Evaluates the quorum, and on a change switches the sorry server and notifies.
-    //=> apply_quorum
-    pub(super) fn keep_quorum(&mut self, table: &mut Table, out: &mut Vec<Action>) {
+    pub(super) fn apply_quorum(&mut self, table: &mut Table, out: &mut Vec<Action>) {
         if let Some(change) = self.assess() {
             if self.plan.sorry.is_some() {
-                self.ask_members(table);
-                settle(table, out);
+                self.claim_members(table);
+                emit_changes(table, out);
             }
-            self.tell_quorum(change, out);
+            self.notify_quorum(change, out);
         }
     }
 
@@ -615,7 +595,7 @@ impl Pool {
             self.end_real(index, phrase, notifies, out);
         }
         if notifies && std::mem::replace(&mut self.has_quorum, false) {
-            self.tell_quorum(QuorumChange::Ended(phrase), out);
+            self.notify_quorum(QuorumChange::Ended(phrase), out);
         }
     }
 
@@ -625,21 +605,20 @@ impl Pool {
         let inhibited = if !real.is_alive && real.plan.member.inhibit { "(inhibited) " } else { "" };
         info!("{phrase} {inhibited}service {} from VS {}", real.name(), self.plan.name);
         if std::mem::replace(&mut real.is_alive, false) && notifies {
-            self.tell(index, out);
+            self.notify_real(index, out);
             self.mail(index, format!("=> {phrase} <="), out);
         }
     }
 }
 
 /// Appends the pending changes of the IPVS table to `out`.
-//=> emit_changes
-pub(super) fn settle(table: &mut Table, out: &mut Vec<Action>) {
-    table.settle(&mut |change| out.push(Action::Change(change)));
+pub(super) fn emit_changes(table: &mut Table, out: &mut Vec<Action>) {
+    table.emit_changes(&mut |change| out.push(Action::Change(change)));
 }
 
 /// The FIFO line that reports the state of the server called `name`.
 pub(super) fn fifo_line(name: &str, is_up: bool) -> Action {
-    Action::Tell(format!("{name} {}\n", if is_up { "UP" } else { "DOWN" }))
+    Action::FifoLine(format!("{name} {}\n", if is_up { "UP" } else { "DOWN" }))
 }
 
 fn run(subject: HookSubject, is_up: bool, script: Option<&Command>, out: &mut Vec<Action>) {

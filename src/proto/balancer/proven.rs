@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use vrrpd_model::config::Command;
 
-use super::check::{Check, News};
+use super::check::{Check, Verdict};
 use super::check_plan::CheckPlan;
 
 /// The commands whose failures now take effect. The set outlives the checker process, through the supervisor.
@@ -42,9 +42,12 @@ impl Proven {
     }
 
     /// Records the result of a check.
-    pub(super) fn record(&mut self, plan: &CheckPlan, verdict: &News) {
+    pub(super) fn record(&mut self, plan: &CheckPlan, verdict: &Verdict) {
         if let Some(command) = plan.unproven_command()
-            && matches!(verdict, News::Passed { is_first: true, .. } | News::Passed { was_up: false, .. })
+            && matches!(
+                verdict,
+                Verdict::Passed { is_first: true, .. } | Verdict::Passed { was_up: false, .. }
+            )
         {
             self.insert(command);
         }

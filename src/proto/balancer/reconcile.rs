@@ -2,7 +2,7 @@
 
 use tracing::warn;
 
-use super::pool::{Pool, settle};
+use super::pool::{Pool, emit_changes};
 use super::table::Table;
 use super::{Action, TableEntry};
 
@@ -10,7 +10,7 @@ use super::{Action, TableEntry};
 pub(super) fn observe(table: &mut Table, pools: &[Pool], entries: &[TableEntry]) {
     let configured = pools.iter().flat_map(|pool| {
         let services = pool.plan.services.iter();
-        services.flat_map(|service| pool.members().map(|member| (*service, member.within(service))))
+        services.flat_map(|service| pool.members().map(|member| (*service, member.destination_in(service))))
     });
     table.observe(entries, configured);
 }
@@ -21,7 +21,7 @@ pub(super) fn refill(table: &mut Table, out: &mut Vec<Action>) {
     if table.is_flushed() {
         warn!("The IPVS table was flushed; restoring the virtual servers");
         table.restore();
-        settle(table, out);
+        emit_changes(table, out);
     }
 }
 
@@ -31,5 +31,5 @@ pub(super) fn restore(table: &mut Table, out: &mut Vec<Action>) {
     if count > 0 {
         warn!("The IPVS table differs from the configuration; entries to restore: {count}");
     }
-    settle(table, out);
+    emit_changes(table, out);
 }

@@ -6,14 +6,14 @@ use rustc_hash::FxHashMap;
 use tracing::info;
 use vrrpd_model::units::Instant;
 
-use super::check::{Birth, Check, cancel};
+use super::check::{Check, InitialState, cancel};
 use super::check_plan::CheckPlan;
 use super::factory::CheckFactory;
 use super::history::Cause;
 use super::matching::predecessors;
 use super::notifications::Notifications;
-use super::plan::{Plan, RealPlan, Whole};
-use super::pool::{Pool, Real, settle};
+use super::plan::{FullPlan, Plan, RealPlan};
+use super::pool::{Pool, Real, emit_changes};
 use super::table::Table;
 use super::{Action, ServiceId};
 
@@ -22,7 +22,7 @@ use super::{Action, ServiceId};
 struct Inherited {
     had_quorum: bool,
     /// By index of the new real server: how additional checks start, and copies of the previous checks.
-    reals: HashMap<usize, (Birth, Vec<Check>)>,
+    reals: HashMap<usize, (InitialState, Vec<Check>)>,
 }
 
 /// A virtual server of the new configuration whose state has not been evaluated or reported yet.
@@ -62,7 +62,7 @@ impl<'b> Reload<'b> {
     }
 
     /// Replaces the virtual servers `old` by those of `plans`.
-    pub(super) fn replace_all(mut self, old: Vec<Pool>, plans: Vec<Whole>) -> Vec<Pool> {
+    pub(super) fn replace_all(mut self, old: Vec<Pool>, plans: Vec<FullPlan>) -> Vec<Pool> {
         for pool in old.iter().rev() {
             pool.withdraw(self.table);
         }
@@ -93,7 +93,7 @@ impl<'b> Reload<'b> {
     pub(super) fn replace_some(
         mut self,
         old: Vec<Pool>,
-        changed: impl Iterator<Item = (usize, Whole)>,
+        changed: impl Iterator<Item = (usize, FullPlan)>,
     ) -> Vec<Pool> {
         let count = old.len();
         let mut pools: Vec<Option<Pool>> = old.into_iter().map(Some).collect();
@@ -112,7 +112,7 @@ impl<'b> Reload<'b> {
     /// Evaluates a rebuilt virtual server and claims its entries in the IPVS table.
     fn activate(&mut self, rebuilt: Rebuilt, pool_count: usize) -> Pool {
         let mut pool = rebuilt.evaluate(&mut self.notifications);
-        pool.ask_all(self.table);
+        pool.claim_all(self.table);
         pool.record_transitions(
             self.now,
             0..pool.reals.len(),
@@ -124,7 +124,7 @@ impl<'b> Reload<'b> {
     }
 
     fn finish(mut self) {
-        settle(self.table, self.out);
+        emit_changes(self.table, self.out);
         self.notifications.emit(self.out);
         self.out.append(&mut self.transitions);
     }
@@ -133,7 +133,7 @@ impl<'b> Reload<'b> {
     fn rebuild(
         &mut self,
         place: usize,
-        (plan, real_plans): Whole,
+        (plan, real_plans): FullPlan,
         mut previous: Option<Pool>,
         mut inherited: Inherited,
     ) -> Rebuilt {
@@ -173,11 +173,15 @@ impl<'b> Reload<'b> {
             info!("service {} no longer exist", pool.reals[removed].plan.member.name());
             pool.end_real(removed, "Removing", true, self.notifications.of_state(false));
         }
-        Rebuilt { pool: Pool { place, plan, reals, ..pool }, origin: Origin::Kept { is_renamed }, added }
+        Rebuilt {
+            pool: Pool { index: place, plan, reals, ..pool },
+            origin: Origin::Kept { is_renamed },
+            added,
+        }
     }
 
     fn kept_real(&mut self, mut real: Real, plan: RealPlan, checks: Vec<CheckPlan>) -> Real {
-        let birth = real.birth_of_more();
+        let birth = real.state_for_new_checks();
         real.checks = self.carry_checks(real.checks, checks, birth);
         real.plan = plan;
         real
@@ -187,26 +191,31 @@ impl<'b> Reload<'b> {
         &mut self,
         plan: RealPlan,
         checks: Vec<CheckPlan>,
-        inherited: Option<(Birth, Vec<Check>)>,
+        inherited: Option<(InitialState, Vec<Check>)>,
     ) -> Real {
-        let (birth, mut copies) = inherited.unwrap_or((Birth::Added, Vec::new()));
+        let (birth, mut copies) = inherited.unwrap_or((InitialState::Added, Vec::new()));
         for copy in &mut copies {
             // The original may still exist, and a probe in progress belongs to it.
             copy.id.0 = self.factory.new_id();
-            copy.rest();
+            copy.suspend();
         }
         Real::new(plan, self.carry_checks(copies, checks, birth))
     }
 
     /// Creates the checks for `plans`. Those with the same subject as one in `previous` continue from its state.
-    fn carry_checks(&mut self, mut previous: Vec<Check>, plans: Vec<CheckPlan>, birth: Birth) -> Vec<Check> {
+    fn carry_checks(
+        &mut self,
+        mut previous: Vec<Check>,
+        plans: Vec<CheckPlan>,
+        birth: InitialState,
+    ) -> Vec<Check> {
         let mut checks = Vec::with_capacity(plans.len());
         for plan in plans {
             let same = previous.iter().position(|check| check.plan.subject.is_same(&plan.subject));
             checks.push(match same {
                 Some(same) => {
                     let mut check = previous.remove(same);
-                    check.adopt(plan);
+                    check.reconfigure(plan);
                     check
                 }
                 None => {
@@ -229,15 +238,15 @@ impl Rebuilt {
             if is_added {
                 if notifications.replaces_removed(&pool.reals[index]) && !pool.reals[index].reports_arrival()
                 {
-                    pool.reals[index].is_known = false;
+                    pool.reals[index].is_reported = false;
                 }
-                pool.tell_arrival(index, notifications.of_state(true));
+                pool.notify_initial_state(index, notifications.of_state(true));
             } else {
-                pool.note_weight(index);
-                has_changed = pool.note_life(index);
+                pool.update_weight(index);
+                has_changed = pool.update_state(index);
             }
             if has_changed || pool.reals[index].is_up_report_due() {
-                pool.tell(index, notifications.of_state(pool.reals[index].is_alive));
+                pool.notify_real(index, notifications.of_state(pool.reals[index].is_alive));
             }
         }
         let change = match origin {
@@ -247,7 +256,7 @@ impl Rebuilt {
             Origin::Kept { .. } => pool.assess(),
         };
         if let Some(change) = change {
-            pool.tell_quorum(change, notifications.of_state(pool.has_quorum));
+            pool.notify_quorum(change, notifications.of_state(pool.has_quorum));
         }
         if matches!(origin, Origin::Kept { is_renamed: true }) {
             notifications.record_new_names(&pool);
@@ -257,12 +266,12 @@ impl Rebuilt {
 }
 
 /// For each of `plans`, the state of its kernel services in virtual servers other than its predecessor in `matches`.
-fn inherit_from_others(old: &[Pool], plans: &[Whole], matches: &[Option<usize>]) -> Vec<Inherited> {
+fn inherit_from_others(old: &[Pool], plans: &[FullPlan], matches: &[Option<usize>]) -> Vec<Inherited> {
     let mut owners: FxHashMap<ServiceId, usize> = FxHashMap::default();
     for (index, pool) in old.iter().enumerate() {
         owners.extend(pool.plan.services.iter().map(|service| (*service, index)));
     }
-    let inherit = |((plan, reals), predecessor): (&Whole, &Option<usize>)| {
+    let inherit = |((plan, reals), predecessor): (&FullPlan, &Option<usize>)| {
         let mut inherited = Inherited::default();
         let mut visited = Vec::from_iter(*predecessor);
         for service in &plan.services {
@@ -271,10 +280,13 @@ fn inherit_from_others(old: &[Pool], plans: &[Whole], matches: &[Option<usize>])
             let owner = &old[*owner];
             inherited.had_quorum |= owner.has_quorum;
             let destinations: HashMap<_, &Real> =
-                owner.reals.iter().map(|real| (real.plan.member.within(service), real)).collect();
+                owner.reals.iter().map(|real| (real.plan.member.destination_in(service), real)).collect();
             for (index, (real, _)) in reals.iter().enumerate() {
-                if let Some(real) = destinations.get(&real.member.within(service)) {
-                    inherited.reals.entry(index).or_insert_with(|| (real.birth_of_more(), copy_probed(real)));
+                if let Some(real) = destinations.get(&real.member.destination_in(service)) {
+                    inherited
+                        .reals
+                        .entry(index)
+                        .or_insert_with(|| (real.state_for_new_checks(), copy_probed(real)));
                 }
             }
         }

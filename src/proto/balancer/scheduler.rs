@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 use tracing::info;
 use vrrpd_model::units::Instant;
 
-use super::check::{Check, News};
+use super::check::{Check, Verdict};
 use super::pool::Pool;
 use super::{Action, CheckId, Outcome};
 
@@ -54,12 +54,12 @@ impl Scheduler {
     pub(super) fn register(&mut self, now: Instant, pool: &mut Pool, out: &mut Vec<Action>) {
         for (real_index, real) in pool.reals.iter().enumerate() {
             for (check_index, check) in real.checks.iter().enumerate() {
-                self.locations.insert(check.id, [pool.place, real_index, check_index]);
+                self.locations.insert(check.id, [pool.index, real_index, check_index]);
                 self.due.extend(check.next.map(|at| (at, check.id)));
             }
         }
         self.update_suspension(now, pool, out);
-        if !pool.rests {
+        if !pool.is_suspended {
             self.activate(now + FIRST_RUN_DELAY, pool);
         }
     }
@@ -88,10 +88,10 @@ impl Scheduler {
         id: CheckId,
         outcome: Outcome,
         pools: &mut [Pool],
-    ) -> Option<(Location, News)> {
+    ) -> Option<(Location, Verdict)> {
         let location = self.locate(id)?;
         let check = check_at(pools, location)?;
-        let verdict = check.ended(now, outcome)?;
+        let verdict = check.record_outcome(now, outcome)?;
         self.due.extend(check.next.map(|at| (at, id)));
         Some((location, verdict))
     }
@@ -110,7 +110,7 @@ impl Scheduler {
             return;
         }
         for pool in pools {
-            if pool.plan.needs_one_of.as_ref().is_some_and(|ranges| covers(ranges, &address)) {
+            if pool.plan.ha_suspend_ranges.as_ref().is_some_and(|ranges| covers(ranges, &address)) {
                 self.update_suspension(now, pool, out);
             }
         }
@@ -119,8 +119,8 @@ impl Scheduler {
     /// Suspends the checks of a virtual server with `ha_suspend` while this host has none of its addresses.
     fn update_suspension(&mut self, now: Instant, pool: &mut Pool, out: &mut Vec<Action>) {
         let holds_one = |ranges: &Vec<_>| self.held.iter().any(|held| covers(ranges, held));
-        let is_suspended = !pool.plan.needs_one_of.as_ref().is_none_or(holds_one);
-        match (std::mem::replace(&mut pool.rests, is_suspended), is_suspended) {
+        let is_suspended = !pool.plan.ha_suspend_ranges.as_ref().is_none_or(holds_one);
+        match (std::mem::replace(&mut pool.is_suspended, is_suspended), is_suspended) {
             (false, true) => self.suspend(pool, out),
             (true, false) => self.activate(now, pool),
             (false, false) | (true, true) => {}
@@ -137,7 +137,7 @@ impl Scheduler {
                     pool.plan.name
                 );
                 self.unschedule(check);
-                if check.rest() {
+                if check.suspend() {
                     out.push(Action::Cancel(check.id));
                 }
             }
@@ -156,7 +156,7 @@ impl Scheduler {
                     pool.plan.name
                 );
                 let fraction = (f64::from(self.activations) * GOLDEN_RATIO).fract();
-                let at = from + check.plan.rhythm.warmup.mul_f64(fraction);
+                let at = from + check.plan.timing.warmup.mul_f64(fraction);
                 self.activations = self.activations.wrapping_add(1);
                 check.next = Some(at);
                 self.due.insert((at, check.id));

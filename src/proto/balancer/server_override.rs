@@ -7,13 +7,12 @@ use vrrpd_model::units::Instant;
 
 /// An operator override for one real server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> RealServerOverride
-pub struct ServerOrder {
+pub struct RealServerOverride {
     /// The display name of the virtual server.
     pub server: String,
     /// The display name of the real server.
     pub real: String,
-    pub task: ServerTask,
+    pub task: OverrideKind,
     /// The user who set the override.
     pub by: String,
     /// The reason that the user gave, if any.
@@ -27,15 +26,14 @@ pub struct ServerOrder {
 /// The effect of an override on a real server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-//=> OverrideKind
-pub enum ServerTask {
+pub enum OverrideKind {
     /// Send no new connections to the server, and keep the existing ones.
     Drain,
     /// Use this weight instead of the configured one.
     Weight(u32),
 }
 
-impl fmt::Display for ServerTask {
+impl fmt::Display for OverrideKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Drain => f.write_str("drain"),
@@ -44,7 +42,7 @@ impl fmt::Display for ServerTask {
     }
 }
 
-impl fmt::Display for ServerOrder {
+impl fmt::Display for RealServerOverride {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} by {}", self.task, self.by)?;
         self.reason.as_ref().map_or(Ok(()), |reason| write!(f, ": {reason}"))

@@ -12,43 +12,37 @@ use super::{Outcome, Target};
 
 /// The state of all virtual servers at one time, in configuration order.
 #[derive(Clone, Debug, Default)]
-//=> BalancerSnapshot
-pub struct Standing {
+pub struct BalancerSnapshot {
     /// The virtual servers; empty before the first [`Event::Due`](super::Event::Due).
-    pub servers: Vec<ServerStanding>,
+    pub servers: Vec<VirtualServerSnapshot>,
     /// The value of each tracked file that has been read, by path.
-    //=> file_values
-    pub numbers: HashMap<String, i32>,
+    pub file_values: HashMap<String, i32>,
 }
 
-impl Standing {
+impl BalancerSnapshot {
     pub(super) fn new(pools: &[Pool], file_values: &HashMap<String, i32>) -> Self {
-        Self { servers: pools.iter().map(of_pool).collect(), numbers: file_values.clone() }
+        Self { servers: pools.iter().map(of_pool).collect(), file_values: file_values.clone() }
     }
 }
 
 /// The state of a virtual server, for dump files.
 #[derive(Clone, Debug)]
-//=> VirtualServerSnapshot
-pub struct ServerStanding {
+pub struct VirtualServerSnapshot {
     /// The name in keepalived's log format.
     pub name: String,
     pub has_quorum: bool,
     /// The health checks are suspended by `ha_suspend`.
-    //=> is_suspended
-    pub rests: bool,
+    pub is_suspended: bool,
     /// Quorum changes are reported by email.
-    //=> smtp_alert
-    pub mails: bool,
+    pub smtp_alert: bool,
     /// The log name of the sorry server, and whether it is in the IPVS table.
     pub sorry: Option<(String, bool)>,
-    pub reals: Vec<RealStanding>,
+    pub reals: Vec<RealServerSnapshot>,
 }
 
 /// The state of a real server, for dump files.
 #[derive(Clone, Debug)]
-//=> RealServerSnapshot
-pub struct RealStanding {
+pub struct RealServerSnapshot {
     /// The name in keepalived's log format.
     pub name: String,
     /// All health checks are up.
@@ -58,22 +52,19 @@ pub struct RealStanding {
     /// The configured weight plus the adjustments of the health checks.
     pub weight: u32,
     /// State changes are reported by email.
-    //=> smtp_alert
-    pub mails: bool,
-    pub checks: Vec<CheckStanding>,
+    pub smtp_alert: bool,
+    pub checks: Vec<CheckSnapshot>,
 }
 
 /// The state and the timing settings of a health check, for dump files.
 #[derive(Clone, Debug)]
-//=> CheckSnapshot
-pub struct CheckStanding {
+pub struct CheckSnapshot {
     /// The check has passed, or is assumed to pass until its first result.
     pub is_up: bool,
     /// The check has had at least one result.
     pub has_run: bool,
     /// The amount that the check adds to the real server's weight.
-    //=> weight_adjustment
-    pub adds: i64,
+    pub weight_adjustment: i64,
     pub alpha: bool,
     pub delay_loop: Duration,
     pub warmup: Duration,
@@ -83,49 +74,48 @@ pub struct CheckStanding {
     /// Number of consecutive failed probes.
     pub failures: u32,
     /// Index of the URL that has failed.
-    //=> failed_url
-    pub failed_page: Option<usize>,
+    pub failed_url: Option<usize>,
     /// The probed endpoint. It is unused by `MISC_CHECK`, and `None` for checks without probes.
     pub target: Option<Target>,
     /// The start time and result of the last run of a `MISC_CHECK`.
     pub last_run: Option<(Instant, Outcome)>,
 }
 
-fn of_pool(pool: &Pool) -> ServerStanding {
+fn of_pool(pool: &Pool) -> VirtualServerSnapshot {
     let sorry = pool.plan.sorry.as_ref();
-    ServerStanding {
+    VirtualServerSnapshot {
         name: pool.plan.name.clone(),
         has_quorum: pool.has_quorum,
-        rests: pool.rests,
-        mails: pool.plan.mails,
-        sorry: sorry.map(|sorry| (sorry.name(), pool.due_to_sorry(sorry).is_some())),
+        is_suspended: pool.is_suspended,
+        smtp_alert: pool.plan.smtp_alert,
+        sorry: sorry.map(|sorry| (sorry.name(), pool.sorry_table_weight(sorry).is_some())),
         reals: pool.reals.iter().map(|real| of_real(pool, real)).collect(),
     }
 }
 
-fn of_real(pool: &Pool, real: &Real) -> RealStanding {
+fn of_real(pool: &Pool, real: &Real) -> RealServerSnapshot {
     let configured = real.plan.member.weight;
-    RealStanding {
+    RealServerSnapshot {
         name: real.plan.member.name(),
         is_alive: real.is_alive,
-        is_listed: pool.due_to(real).is_some(),
+        is_listed: pool.table_weight(real).is_some(),
         weight: real.weight,
-        mails: real.plan.mails,
+        smtp_alert: real.plan.smtp_alert,
         checks: real.checks.iter().map(|check| of_check(check, configured)).collect(),
     }
 }
 
-fn of_check(check: &Check, configured: u32) -> CheckStanding {
-    let rhythm = &check.plan.rhythm;
+fn of_check(check: &Check, configured: u32) -> CheckSnapshot {
+    let rhythm = &check.plan.timing;
     let probe = match &check.plan.subject {
-        Subject::Looks { probes, .. } => Some(&probes.first),
+        Subject::Probes { probes, .. } => Some(&probes.first),
         Subject::File { .. } | Subject::Session(_) => None,
     };
-    let last_run = check.last.as_ref().filter(|_| check.is_program());
-    CheckStanding {
+    let last_run = check.last.as_ref().filter(|_| check.is_misc_check());
+    CheckSnapshot {
         is_up: check.is_up,
-        has_run: check.is_judged,
-        adds: check.adds_to(configured),
+        has_run: check.has_result,
+        weight_adjustment: check.weight_adjustment(configured),
         alpha: rhythm.alpha,
         delay_loop: rhythm.delay_loop,
         warmup: rhythm.warmup,
@@ -133,7 +123,7 @@ fn of_check(check: &Check, configured: u32) -> CheckStanding {
         delay_before_retry: rhythm.delay_before_retry,
         log_all_failures: rhythm.log_all_failures,
         failures: check.failures,
-        failed_page: (check.failures > 0).then_some(check.step),
+        failed_url: (check.failures > 0).then_some(check.step),
         target: probe.map(|probe| probe.target.clone()),
         last_run: last_run.map(|record| (record.began, record.outcome.clone())),
     }

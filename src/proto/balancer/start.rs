@@ -4,12 +4,12 @@
 use vrrpd_model::units::Instant;
 
 use super::Action;
-use super::check::Birth;
+use super::check::InitialState;
 use super::check_plan::CheckPlan;
 use super::factory::CheckFactory;
 use super::history::Cause;
-use super::plan::{Member, Plan, RealPlan, Whole};
-use super::pool::{Pool, QuorumChange, Real, settle};
+use super::plan::{FullPlan, Member, Plan, RealPlan};
+use super::pool::{Pool, QuorumChange, Real, emit_changes};
 use super::table::Table;
 
 /// The pending notifications of a start.
@@ -33,7 +33,7 @@ impl Start {
     /// the checker process.
     pub(super) fn begin(
         now: Instant,
-        plans: Vec<Whole>,
+        plans: Vec<FullPlan>,
         is_daemon_start: bool,
         factory: &mut CheckFactory,
         table: &mut Table,
@@ -51,12 +51,12 @@ impl Start {
                 let has_sorry = inherit(&mut pool, reals, factory, table);
                 if is_resumed { pool.resume(has_sorry) } else { pool.begin_over_table(has_sorry) }
             } else {
-                let new = |(plan, checks)| new_real(plan, checks, Birth::OnTrial, factory);
+                let new = |(plan, checks)| new_real(plan, checks, InitialState::Provisional, factory);
                 pool.reals = reals.into_iter().map(new).collect();
                 pool.begin_quorum(false)
             };
-            pool.ask_all(table);
-            settle(table, out);
+            pool.claim_all(table);
+            emit_changes(table, out);
             // This only records the initial state; it is not a transition.
             pool.record_transitions(now, 0..pool.reals.len(), Cause::Check, 1, out);
             reports.push(InitialReport { is_resumed, quorum });
@@ -79,10 +79,10 @@ impl Start {
         }
         for (pool, report) in pools.iter_mut().zip(&self.reports) {
             if !report.is_resumed {
-                (0..pool.reals.len()).for_each(|index| pool.tell_arrival(index, out));
+                (0..pool.reals.len()).for_each(|index| pool.notify_initial_state(index, out));
             }
             if let Some(change) = report.quorum {
-                pool.tell_quorum(change, out);
+                pool.notify_quorum(change, out);
             }
         }
     }
@@ -92,7 +92,7 @@ impl Start {
 ///
 /// At daemon start the table may be a restored, outdated one. It is used only if a configured server receives
 /// traffic.
-fn can_inherit((plan, reals): &Whole, table: &Table, is_daemon_start: bool) -> bool {
+fn can_inherit((plan, reals): &FullPlan, table: &Table, is_daemon_start: bool) -> bool {
     if !is_daemon_start {
         return plan.services.iter().any(|service| table.has(service));
     }
@@ -123,7 +123,7 @@ fn inherit(
 
 /// The highest weight of a server in the services of `plan`; `None` if it is in none of them.
 fn weight_in(table: &Table, plan: &Plan, member: &Member) -> Option<u32> {
-    plan.services.iter().filter_map(|service| table.weight(service, &member.within(service))).max()
+    plan.services.iter().filter_map(|service| table.weight(service, &member.destination_in(service))).max()
 }
 
 /// Creates a real server from its `weight` in the table. If the previous process had removed or inhibited it,
@@ -136,19 +136,24 @@ fn inherited_real(
 ) -> Real {
     let is_inhibited = plan.member.inhibit && weight == Some(0) && plan.weight() > 0 && !plan.is_drained();
     let weight = weight.filter(|_| !is_inhibited);
-    let initial = if weight.is_some() { Birth::Trusted } else { Birth::Fallen };
+    let initial = if weight.is_some() { InitialState::Up } else { InitialState::Down };
     let mut real = new_real(plan, checks, initial, factory);
-    real.is_known = true;
+    real.is_reported = true;
     if let Some(weight) = weight.filter(|weight| *weight != real.weight)
         && let Some(check) = real.checks.iter_mut().find(|check| check.is_dynamic())
     {
         // The `misc_dynamic` script set this weight, so it holds until the script runs again.
         check.assume_weight(weight);
-        real.weight = real.weighs();
+        real.weight = real.compute_weight();
     }
     real
 }
 
-fn new_real(plan: RealPlan, checks: Vec<CheckPlan>, initial: Birth, factory: &mut CheckFactory) -> Real {
+fn new_real(
+    plan: RealPlan,
+    checks: Vec<CheckPlan>,
+    initial: InitialState,
+    factory: &mut CheckFactory,
+) -> Real {
     Real::new(plan, checks.into_iter().map(|check| factory.new_check(check, initial)).collect())
 }

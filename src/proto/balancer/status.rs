@@ -7,54 +7,46 @@ use vrrpd_model::units::Instant;
 
 use super::check::Check;
 use super::check_status::CheckStatus;
-use super::history::{Serving, Turn};
+use super::history::{ServerTransition, Serving};
 use super::pool::{Pool, Real};
 use super::table::Table;
-use super::{Counted, DestinationId, ServerOrder, ServiceId, Traffic};
+use super::{DestinationId, RealServerOverride, ServiceId, Traffic, TrafficCounters};
 
 const SERVICE_MISSING: &str = "a service is missing from the IPVS table (a reload restores it)";
 const SORRY_SERVER_MISSING: &str = "the sorry server is missing from the IPVS table (a reload restores it)";
 
 /// The position at which the next status page starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-//=> StatusCursor
-pub struct Place {
+pub struct StatusCursor {
     /// The number of reloads so far. After another reload, reading restarts from the beginning.
     reloads: u32,
     server: usize,
-    //=> item
-    piece: usize,
+    item: usize,
 }
 
 /// One page of the balancer's status, in configuration order.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-//=> StatusPage
-pub struct Part {
+pub struct StatusPage {
     /// The cursor that was requested.
-    //=> requested
-    pub asked: Place,
+    pub requested: StatusCursor,
     /// This is the first page, so the reader must discard any earlier ones.
     pub is_first: bool,
     /// Each virtual server is followed by its real servers and its transitions.
-    //=> items
-    pub pieces: Vec<Piece>,
+    pub items: Vec<StatusItem>,
     /// The cursor of the next page; `None` on the last page.
-    pub next: Option<Place>,
+    pub next: Option<StatusCursor>,
     /// Why the status is unavailable, if it is.
-    //=> error
-    pub fault: Option<String>,
+    pub error: Option<String>,
 }
 
 /// One item of a status page.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-//=> StatusItem
-pub enum Piece {
+pub enum StatusItem {
     Server(ServerStatus),
     /// A real server of the preceding virtual server.
     Real(RealStatus),
     /// A recent transition of the preceding virtual server; the oldest comes first.
-    //=> Transition
-    Turn(Turn),
+    Transition(ServerTransition),
 }
 
 /// The status of a virtual server.
@@ -74,8 +66,7 @@ pub struct ServerStatus {
     pub quorum: u64,
     pub hysteresis: u64,
     /// The health checks are suspended by `ha_suspend`.
-    //=> is_suspended
-    pub rests: bool,
+    pub is_suspended: bool,
     /// The kernel's counters; `None` if they are not collected.
     pub traffic: Option<Traffic>,
     /// The display name of the sorry server, and whether it is active.
@@ -110,7 +101,7 @@ pub struct RealStatus {
     pub configured: u32,
     pub forwarding: Forwarding,
     /// The operator override in effect, if any.
-    pub order: Option<ServerOrder>,
+    pub order: Option<RealServerOverride>,
     pub checks: Vec<CheckStatus>,
 }
 
@@ -118,42 +109,43 @@ pub struct RealStatus {
 pub(super) struct StatusView<'b> {
     pools: &'b [Pool],
     table: &'b Table,
-    counters: &'b Counted,
+    counters: &'b TrafficCounters,
 }
 
 impl<'b> StatusView<'b> {
-    pub(super) fn new(pools: &'b [Pool], table: &'b Table, counters: &'b Counted) -> Self {
+    pub(super) fn new(pools: &'b [Pool], table: &'b Table, counters: &'b TrafficCounters) -> Self {
         Self { pools, table, counters }
     }
 
     /// At most `limit` items, starting at `from`, or at the beginning if `reloads` has changed since.
-    pub(super) fn page(&self, from: Place, limit: usize, reloads: u32) -> Part {
-        let begin = Place { reloads, ..Place::default() };
+    pub(super) fn page(&self, from: StatusCursor, limit: usize, reloads: u32) -> StatusPage {
+        let begin = StatusCursor { reloads, ..StatusCursor::default() };
         let mut cursor = if from.reloads == reloads { from } else { begin };
-        let mut part = Part { asked: from, is_first: cursor == begin, ..Part::default() };
+        let mut part = StatusPage { requested: from, is_first: cursor == begin, ..StatusPage::default() };
         while let Some(pool) = self.pools.get(cursor.server) {
-            if part.pieces.len() == limit {
+            if part.items.len() == limit {
                 part.next = Some(cursor);
                 break;
             }
-            match self.piece(pool, cursor.piece) {
+            match self.item(pool, cursor.item) {
                 Some(piece) => {
-                    part.pieces.push(piece);
-                    cursor.piece += 1;
+                    part.items.push(piece);
+                    cursor.item += 1;
                 }
-                None => cursor = Place { server: cursor.server + 1, piece: 0, ..cursor },
+                None => cursor = StatusCursor { server: cursor.server + 1, item: 0, ..cursor },
             }
         }
         part
     }
 
     /// The item with this index: first the virtual server, then its real servers, then its transitions.
-    //=> item
-    fn piece(&self, pool: &Pool, piece: usize) -> Option<Piece> {
-        let Some(index) = piece.checked_sub(1) else { return Some(Piece::Server(self.server(pool))) };
+    fn item(&self, pool: &Pool, piece: usize) -> Option<StatusItem> {
+        let Some(index) = piece.checked_sub(1) else { return Some(StatusItem::Server(self.server(pool))) };
         match pool.reals.get(index) {
-            Some(real) => Some(Piece::Real(self.real(pool, index, real))),
-            None => pool.history.turns.get(index - pool.reals.len()).cloned().map(Piece::Turn),
+            Some(real) => Some(StatusItem::Real(self.real(pool, index, real))),
+            None => {
+                pool.history.transitions.get(index - pool.reals.len()).cloned().map(StatusItem::Transition)
+            }
         }
     }
 
@@ -165,7 +157,7 @@ impl<'b> StatusView<'b> {
     ) -> Option<Traffic> {
         let services = pool.plan.services.iter();
         let counted = services.filter_map(|service| self.counters.get(&(*service, destination(service))));
-        counted.fold(None, |sum: Option<Traffic>, one| Some(sum.unwrap_or_default().and(one)))
+        counted.fold(None, |sum: Option<Traffic>, one| Some(sum.unwrap_or_default().saturating_add(one)))
     }
 
     fn server(&self, pool: &Pool) -> ServerStatus {
@@ -178,13 +170,14 @@ impl<'b> StatusView<'b> {
             forwarding: plan.forwarding,
             has_quorum: pool.has_quorum,
             since: pool.history.quorum.since(),
-            weight: pool.alive(),
+            weight: pool.alive_weight(),
             quorum: plan.quorum,
             hysteresis: plan.hysteresis,
-            rests: pool.rests,
+            is_suspended: pool.is_suspended,
             traffic: self.traffic(pool, |_| None),
-            sorry: sorry.map(|sorry| (plan.title_of(sorry), pool.is_sorry())),
-            sorry_traffic: sorry.and_then(|sorry| self.traffic(pool, |service| Some(sorry.within(service)))),
+            sorry: sorry.map(|sorry| (plan.title_of(sorry), pool.is_sorry_active())),
+            sorry_traffic: sorry
+                .and_then(|sorry| self.traffic(pool, |service| Some(sorry.destination_in(service)))),
             is_missing: !plan.services.is_empty()
                 && !plan.services.iter().any(|service| self.table.has(service)),
             ipvs_error: plan
@@ -199,12 +192,14 @@ impl<'b> StatusView<'b> {
     fn ipvs_error(&self, pool: &Pool, service: &ServiceId) -> Option<&str> {
         let rejection = |destination| self.table.rejections().reason(&(*service, destination));
         let lacks_sorry = || {
-            let sorry = pool.plan.sorry.as_ref().filter(|_| pool.is_sorry());
-            sorry.is_some_and(|sorry| self.table.destination(service, &sorry.within(service)).is_none())
+            let sorry = pool.plan.sorry.as_ref().filter(|_| pool.is_sorry_active());
+            sorry.is_some_and(|sorry| {
+                self.table.destination(service, &sorry.destination_in(service)).is_none()
+            })
         };
         rejection(None)
             .or_else(|| (!self.table.has(service)).then_some(SERVICE_MISSING))
-            .or_else(|| pool.members().find_map(|member| rejection(Some(member.within(service)))))
+            .or_else(|| pool.members().find_map(|member| rejection(Some(member.destination_in(service)))))
             .or_else(|| lacks_sorry().then_some(SORRY_SERVER_MISSING))
     }
 
@@ -212,21 +207,21 @@ impl<'b> StatusView<'b> {
         let member = &real.plan.member;
         let services = || pool.plan.services.iter().filter(|service| self.table.has(service));
         let destinations =
-            || services().map(|service| self.table.destination(service, &member.within(service)));
+            || services().map(|service| self.table.destination(service, &member.destination_in(service)));
         let in_kernel = destinations().flatten().next();
         let is_absent = in_kernel.is_none() || destinations().any(|destination| destination.is_none());
         RealStatus {
             name: pool.name_of(index),
             serving: real.serving(),
-            since: real.seen.since(),
-            is_checked: real.checks.iter().all(|check| check.is_judged),
+            since: real.last_state.since(),
+            is_checked: real.checks.iter().all(|check| check.has_result),
             inhibits: member.inhibit,
             weight: in_kernel.map(|settings| settings.weight),
-            is_missing: is_absent && pool.due_to(real).is_some(),
-            traffic: self.traffic(pool, |service| Some(member.within(service))),
+            is_missing: is_absent && pool.table_weight(real).is_some(),
+            traffic: self.traffic(pool, |service| Some(member.destination_in(service))),
             configured: member.weight,
             forwarding: in_kernel.map_or(member.forwarding, |settings| settings.forwarding),
-            order: real.plan.order.as_deref().cloned(),
+            order: real.plan.active_override.as_deref().cloned(),
             checks: real.checks.iter().map(Check::status).collect(),
         }
     }

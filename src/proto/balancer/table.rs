@@ -6,13 +6,12 @@ use std::net::IpAddr;
 use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_model::units::{Backoff, Instant};
 
-use super::claims::{Holder, Wanted};
+use super::claims::{Claims, Holder};
 use super::rejections::{Entry, Rejections};
 use super::{Change, DestinationId, DestinationSettings, ServiceId, ServiceSettings, TableEntry};
 
 /// Capacity that the list of dirty entries keeps between uses.
-//=> DIRTY_CAPACITY
-const MOST_KEPT: usize = 64;
+const DIRTY_CAPACITY: usize = 64;
 
 /// The IPVS table. An entry can have several claims: virtual servers may share it, and a real server may also
 /// be the sorry server.
@@ -20,18 +19,14 @@ const MOST_KEPT: usize = 64;
 pub(super) struct Table {
     services: FxHashMap<ServiceId, Service>,
     /// Entries that may differ from their claims.
-    //=> dirty
-    touched: Vec<Entry>,
+    dirty: Vec<Entry>,
     /// Some dirty entries may have no claim left and need to be removed.
-    //=> has_removals
-    leaves: bool,
+    has_removals: bool,
     /// Entries to send again at `retry_at`.
-    //=> to_retry
-    refused: Vec<Entry>,
+    to_retry: Vec<Entry>,
     rejections: Rejections,
     retry_at: Option<Instant>,
-    //=> backoff
-    pauses: Backoff,
+    backoff: Backoff,
     refused_at: Instant,
 }
 
@@ -46,35 +41,27 @@ pub struct Outage {
 
 #[derive(Debug, Default)]
 struct Service {
-    //=> slot
-    itself: Thing<ServiceSettings>,
-    destinations: FxHashMap<DestinationId, Thing<DestinationSettings>>,
+    slot: Slot<ServiceSettings>,
+    destinations: FxHashMap<DestinationId, Slot<DestinationSettings>>,
 }
 
 #[derive(Debug)]
-//=> Slot
-struct Thing<S> {
-    //=> presence
-    there: There<S>,
-    //=> claims
-    wanted: Wanted<S>,
+struct Slot<S> {
+    presence: Presence<S>,
+    claims: Claims<S>,
 }
 
 #[derive(Debug, PartialEq)]
-//=> Presence
-enum There<S> {
-    //=> Absent
-    No,
-    //=> Present
-    With(S),
+enum Presence<S> {
+    Absent,
+    Present(S),
     /// The kernel rejected a change or removal, so the entry exists with unknown settings.
-    //=> Unknown
-    Somehow,
+    Unknown,
 }
 
-impl<S> Default for Thing<S> {
+impl<S> Default for Slot<S> {
     fn default() -> Self {
-        Self { there: There::No, wanted: Wanted::default() }
+        Self { presence: Presence::Absent, claims: Claims::default() }
     }
 }
 
@@ -84,43 +71,43 @@ enum Step<S> {
     Set(S),
 }
 
-impl<S: Clone + PartialEq> Thing<S> {
+impl<S: Clone + PartialEq> Slot<S> {
     fn is_left_over(&self) -> bool {
-        self.wanted.is_empty() && self.there != There::No
+        self.claims.is_empty() && self.presence != Presence::Absent
     }
 
     fn settings(&self) -> Option<&S> {
-        match &self.there {
-            There::With(settings) => Some(settings),
-            There::No | There::Somehow => None,
+        match &self.presence {
+            Presence::Present(settings) => Some(settings),
+            Presence::Absent | Presence::Unknown => None,
         }
     }
 
     /// Records the settings that the kernel reports; `None` if the entry is absent.
     fn observe(&mut self, settings: Option<&S>) {
-        self.there = settings.cloned().map_or(There::No, There::With);
+        self.presence = settings.cloned().map_or(Presence::Absent, Presence::Present);
     }
 
     /// Whether the kernel's entry is different from `wanted`; `None` means that it should be absent.
     fn differs_from(&self, wanted: Option<&S>) -> bool {
-        self.there == There::Somehow || self.settings() != wanted
+        self.presence == Presence::Unknown || self.settings() != wanted
     }
 
     /// Records `wanted` as the entry's state, and returns the operation that the kernel needs, if any.
     fn step_to(&mut self, wanted: S) -> Option<Step<S>> {
-        let before = std::mem::replace(&mut self.there, There::With(wanted.clone()));
+        let before = std::mem::replace(&mut self.presence, Presence::Present(wanted.clone()));
         match before {
-            There::No => Some(Step::Add(wanted)),
-            There::With(settings) if settings == wanted => None,
-            There::With(_) | There::Somehow => Some(Step::Set(wanted)),
+            Presence::Absent => Some(Step::Add(wanted)),
+            Presence::Present(settings) if settings == wanted => None,
+            Presence::Present(_) | Presence::Unknown => Some(Step::Set(wanted)),
         }
     }
 }
 
-impl Thing<DestinationSettings> {
+impl Slot<DestinationSettings> {
     /// The settings to apply. If several virtual servers use the destination, the highest weight wins.
     fn heaviest(&self) -> Option<&DestinationSettings> {
-        self.wanted.iter().reduce(|one, other| if other.weight > one.weight { other } else { one })
+        self.claims.iter().reduce(|one, other| if other.weight > one.weight { other } else { one })
     }
 }
 
@@ -129,26 +116,27 @@ impl Table {
     pub(super) fn new(entries: &[TableEntry]) -> Self {
         let service = |entry: &TableEntry| {
             let there = |(id, settings): &(DestinationId, DestinationSettings)| {
-                (*id, Thing { there: There::With(*settings), wanted: Wanted::default() })
+                (*id, Slot { presence: Presence::Present(*settings), claims: Claims::default() })
             };
-            let itself = Thing { there: There::With(entry.settings.clone()), wanted: Wanted::default() };
-            (entry.id, Service { itself, destinations: entry.destinations.iter().map(there).collect() })
+            let itself =
+                Slot { presence: Presence::Present(entry.settings.clone()), claims: Claims::default() };
+            (entry.id, Service { slot: itself, destinations: entry.destinations.iter().map(there).collect() })
         };
         Self {
             services: entries.iter().map(service).collect(),
-            touched: Vec::new(),
-            leaves: false,
-            refused: Vec::new(),
+            dirty: Vec::new(),
+            has_removals: false,
+            to_retry: Vec::new(),
             rejections: Rejections::default(),
             retry_at: None,
-            pauses: Backoff::RETRY,
+            backoff: Backoff::RETRY,
             refused_at: Instant::ZERO,
         }
     }
 
     /// Whether the kernel has the service.
     pub(super) fn has(&self, service: &ServiceId) -> bool {
-        self.services.get(service).is_some_and(|service| service.itself.there != There::No)
+        self.services.get(service).is_some_and(|service| service.slot.presence != Presence::Absent)
     }
 
     /// The weight of a destination in the kernel; `None` if it is absent.
@@ -158,7 +146,7 @@ impl Table {
 
     /// The settings that a service has in the kernel; `None` if it is absent.
     pub(super) fn service(&self, service: &ServiceId) -> Option<&ServiceSettings> {
-        self.services.get(service)?.itself.settings()
+        self.services.get(service)?.slot.settings()
     }
 
     /// The settings that a destination has in the kernel; `None` if it is absent.
@@ -171,62 +159,57 @@ impl Table {
     }
 
     /// Reserves capacity for `count` destinations in a service.
-    //=> reserve
-    pub(super) fn make_room(&mut self, service: &ServiceId, count: usize) {
+    pub(super) fn reserve(&mut self, service: &ServiceId, count: usize) {
         let destinations = &mut self.services.entry(*service).or_default().destinations;
         destinations.reserve(count.saturating_sub(destinations.len()));
     }
 
     /// Sets or withdraws the claim of `holder` on a service. Unclaimed destinations in the service will be
     /// removed.
-    //=> claim_service
-    pub(super) fn look_after(
+    pub(super) fn claim_service(
         &mut self,
         holder: Holder,
         service: &ServiceId,
         settings: Option<ServiceSettings>,
     ) {
         let known = self.services.entry(*service).or_default();
-        known.itself.wanted.set(holder, settings.map(|settings| settings.normalized(service.family)));
+        known.slot.claims.set(holder, settings.map(|settings| settings.normalized(service.family)));
         let left_over = known.destinations.iter().filter(|(_, slot)| slot.is_left_over());
-        let before = self.touched.len();
-        self.touched.extend(left_over.map(|(id, _)| (*service, Some(*id))));
-        self.leaves |= self.touched.len() > before;
-        self.touched.push((*service, None));
+        let before = self.dirty.len();
+        self.dirty.extend(left_over.map(|(id, _)| (*service, Some(*id))));
+        self.has_removals |= self.dirty.len() > before;
+        self.dirty.push((*service, None));
     }
 
     /// Sets or withdraws the claim of `holder` on a destination.
-    //=> claim_destination
-    pub(super) fn want(
+    pub(super) fn claim_destination(
         &mut self,
         holder: Holder,
         service: &ServiceId,
         destination: DestinationId,
         settings: Option<DestinationSettings>,
     ) {
-        self.leaves |= settings.is_none();
+        self.has_removals |= settings.is_none();
         let known = self.services.entry(*service).or_default();
-        known.destinations.entry(destination).or_default().wanted.set(holder, settings);
-        self.touched.push((*service, Some(destination)));
+        known.destinations.entry(destination).or_default().claims.set(holder, settings);
+        self.dirty.push((*service, Some(destination)));
     }
 
     /// Emits the changes that make the kernel's table match the claims, removals first. Entries that stay
     /// keep their connections.
-    //=> emit_changes
-    pub(super) fn settle(&mut self, emit: &mut dyn FnMut(Change)) {
-        let mut touched = std::mem::take(&mut self.touched);
+    pub(super) fn emit_changes(&mut self, emit: &mut dyn FnMut(Change)) {
+        let mut touched = std::mem::take(&mut self.dirty);
         self.rejections.begin_retries(&touched);
-        if std::mem::take(&mut self.leaves) {
+        if std::mem::take(&mut self.has_removals) {
             for (service, destination) in &touched {
                 self.remove_destination(service, destination.as_ref(), emit);
             }
         }
         let services = || touched.iter().filter(|(_, destination)| destination.is_none());
         for (id, _) in services() {
-            if let Some(service) =
-                self.services.get_mut(id).filter(|service| service.itself.wanted.is_empty())
+            if let Some(service) = self.services.get_mut(id).filter(|service| service.slot.claims.is_empty())
             {
-                if service.itself.there != There::No {
+                if service.slot.presence != Presence::Absent {
                     emit(Change::RemoveService(*id));
                 }
                 self.services.remove(id);
@@ -234,8 +217,8 @@ impl Table {
         }
         for (id, _) in services() {
             let Some(service) = self.services.get_mut(id) else { continue };
-            let Some(wanted) = service.itself.wanted.iter().next().cloned() else { continue };
-            let step = service.itself.step_to(wanted).map(|step| match step {
+            let Some(wanted) = service.slot.claims.iter().next().cloned() else { continue };
+            let step = service.slot.step_to(wanted).map(|step| match step {
                 Step::Add(settings) => Change::AddService(*id, settings),
                 Step::Set(settings) => Change::SetService(*id, settings),
             });
@@ -247,8 +230,8 @@ impl Table {
         }
         // Keep the allocation for the next virtual server.
         touched.clear();
-        touched.shrink_to(MOST_KEPT);
-        self.touched = touched;
+        touched.shrink_to(DIRTY_CAPACITY);
+        self.dirty = touched;
     }
 
     fn remove_destination(
@@ -258,9 +241,9 @@ impl Table {
         emit: &mut dyn FnMut(Change),
     ) {
         let (Some(service), Some(destination)) = (self.services.get_mut(id), destination) else { return };
-        let unwanted = |slot: &&Thing<DestinationSettings>| slot.wanted.is_empty();
+        let unwanted = |slot: &&Slot<DestinationSettings>| slot.claims.is_empty();
         if let Some(slot) = service.destinations.get(destination).filter(unwanted) {
-            if slot.there != There::No {
+            if slot.presence != Presence::Absent {
                 emit(Change::RemoveDestination(*id, *destination));
             }
             service.destinations.remove(destination);
@@ -277,24 +260,22 @@ impl Table {
     }
 
     /// Records that the kernel rejected `change`, and schedules a retry. Rejections must arrive in the order of the changes.
-    //=> record_rejection
-    pub(super) fn refused(&mut self, now: Instant, change: &Change, why: &str) {
-        let Some(entry_id) = self.take_back(change) else { return };
+    pub(super) fn record_rejection(&mut self, now: Instant, change: &Change, why: &str) {
+        let Some(entry_id) = self.revert(change) else { return };
         // The destinations of a rejected service fail too, with an error that would hide the cause.
         if entry_id.1.is_none() || !self.is_rejected(&entry_id.0) {
             self.rejections.record(entry_id, why);
         }
-        self.refused.push(entry_id);
-        if now.since(std::mem::replace(&mut self.refused_at, now)) > 2 * self.pauses.pause() {
-            self.pauses.reset();
+        self.to_retry.push(entry_id);
+        if now.since(std::mem::replace(&mut self.refused_at, now)) > 2 * self.backoff.pause() {
+            self.backoff.reset();
         }
         if self.retry_at.is_none() {
-            self.retry_at = Some(now + self.pauses.next_pause());
+            self.retry_at = Some(now + self.backoff.next_pause());
         }
     }
 
-    //=> revert
-    fn take_back(&mut self, change: &Change) -> Option<Entry> {
+    fn revert(&mut self, change: &Change) -> Option<Entry> {
         let (service, destination) = match change {
             Change::AddService(service, _)
             | Change::SetService(service, _)
@@ -309,9 +290,9 @@ impl Table {
         match destination {
             Some(id) => {
                 let slot = known.destinations.entry(id).or_default();
-                slot.there = if is_new { There::No } else { There::Somehow };
+                slot.presence = if is_new { Presence::Absent } else { Presence::Unknown };
             }
-            None => known.itself.there = if is_new { There::No } else { There::Somehow },
+            None => known.slot.presence = if is_new { Presence::Absent } else { Presence::Unknown },
         }
         Some((*service, destination))
     }
@@ -333,7 +314,7 @@ impl Table {
 
     /// The services of the configuration, as opposed to those that other programs have added.
     fn configured(&self) -> impl Iterator<Item = (&ServiceId, &Service)> {
-        self.services.iter().filter(|(_, service)| !service.itself.wanted.is_empty())
+        self.services.iter().filter(|(_, service)| !service.slot.claims.is_empty())
     }
 
     /// The virtual IPs that have no usable service. A firewall mark may match any address, so one usable service with a
@@ -383,22 +364,22 @@ impl Table {
         let entries: FxHashMap<_, _> = entries.iter().map(|entry| (entry.id, entry)).collect();
         for (id, service) in &mut self.services {
             let entry = entries.get(id);
-            service.itself.observe(entry.map(|entry| &entry.settings));
+            service.slot.observe(entry.map(|entry| &entry.settings));
             let found: FxHashMap<_, _> =
                 entry.into_iter().flat_map(|entry| entry.destinations.iter().copied()).collect();
             service.destinations.retain(|id, destination| {
                 destination.observe(found.get(id));
-                !destination.wanted.is_empty() || destination.there != There::No
+                !destination.claims.is_empty() || destination.presence != Presence::Absent
             });
         }
     }
 
-    /// Makes the next [`Self::settle`] correct every entry that differs from the configuration. Returns how many differ
+    /// Makes the next [`Self::emit_changes`] correct every entry that differs from the configuration. Returns how many differ
     /// for another reason than a rejection.
     pub(super) fn restore(&mut self) -> usize {
         let mut differing = Vec::new();
         for (id, service) in self.configured() {
-            if service.itself.differs_from(service.itself.wanted.iter().next()) {
+            if service.slot.differs_from(service.slot.claims.iter().next()) {
                 differing.push((*id, None));
             }
             let destinations = service.destinations.iter();
@@ -408,8 +389,8 @@ impl Table {
         let is_explained =
             |entry: &Entry| self.is_rejected(&entry.0) || self.rejections.reason(entry).is_some();
         let count = differing.iter().filter(|entry| !is_explained(entry)).count();
-        self.touched.append(&mut differing);
-        self.leaves = true;
+        self.dirty.append(&mut differing);
+        self.has_removals = true;
         count
     }
 
@@ -422,19 +403,18 @@ impl Table {
     pub(super) fn retry(&mut self, now: Instant, emit: &mut dyn FnMut(Change)) {
         if self.retry_at.is_some_and(|at| at <= now) {
             self.retry_at = None;
-            self.touched.append(&mut self.refused);
-            self.leaves = true;
-            self.settle(emit);
+            self.dirty.append(&mut self.to_retry);
+            self.has_removals = true;
+            self.emit_changes(emit);
         }
     }
 
     /// The expected contents of the kernel's table, given the changes sent and rejected so far.
-    //=> expected_entries
-    pub(super) fn believed(&self) -> Vec<TableEntry> {
+    pub(super) fn expected_entries(&self) -> Vec<TableEntry> {
         let entry = |(id, service): (&ServiceId, &Service)| {
             let slots = service.destinations.iter();
             let destinations = slots.filter_map(|(id, slot)| Some((*id, *slot.settings()?))).collect();
-            Some(TableEntry { id: *id, settings: service.itself.settings()?.clone(), destinations })
+            Some(TableEntry { id: *id, settings: service.slot.settings()?.clone(), destinations })
         };
         self.services.iter().filter_map(entry).collect()
     }

@@ -19,8 +19,7 @@ pub struct Traffic {
 impl Traffic {
     /// The saturating sum of both sets of counters.
     #[must_use]
-    //=> saturating_add
-    pub fn and(mut self, other: &Self) -> Self {
+    pub fn saturating_add(mut self, other: &Self) -> Self {
         self.counts.iter_mut().zip(other.counts).for_each(|(one, more)| *one = one.saturating_add(more));
         let connections = self.connections.iter_mut().zip(other.connections);
         connections.for_each(|(one, more)| *one = one.saturating_add(more));
@@ -29,5 +28,4 @@ impl Traffic {
 }
 
 /// The counters of all IPVS services (key with `None`) and their destinations.
-//=> TrafficCounters
-pub type Counted = HashMap<(ServiceId, Option<DestinationId>), Traffic>;
+pub type TrafficCounters = HashMap<(ServiceId, Option<DestinationId>), Traffic>;

@@ -8,7 +8,7 @@ use tracing::warn;
 use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::{Instant, LogLimit};
 
-use super::packet::{Fault, MULTIHOP_PORT, SINGLE_HOP_PORT, State};
+use super::packet::{MULTIHOP_PORT, PacketError, SINGLE_HOP_PORT, State};
 use super::scope::Arrival;
 use super::session::Session;
 
@@ -63,18 +63,18 @@ pub enum DropReason {
 
 impl DropReason {
     /// Returns why a packet that has the addresses and port of `session` was dropped with `error`.
-    pub(super) fn new(error: Fault, session: &BfdInstance, arrival: &Arrival) -> Self {
+    pub(super) fn new(error: PacketError, session: &BfdInstance, arrival: &Arrival) -> Self {
         match error {
-            Fault::Length => Self::Malformed("invalid length"),
-            Fault::Version => Self::Malformed("the version is not 1"),
-            Fault::Multiplier => Self::Malformed("Detect Mult is 0"),
-            Fault::Multipoint => Self::Malformed("the Multipoint bit is set"),
-            Fault::NoSender => Self::Malformed("My Discriminator is 0"),
-            Fault::NoReceiver => Self::Malformed("Your Discriminator is 0 in state Init or Up"),
-            Fault::PollAndFinal => Self::Malformed("both Poll and Final are set"),
-            Fault::NoSession => Self::Discriminator,
-            Fault::Authenticated => Self::Authentication,
-            Fault::TooFar => Self::Ttl {
+            PacketError::Length => Self::Malformed("invalid length"),
+            PacketError::Version => Self::Malformed("the version is not 1"),
+            PacketError::Multiplier => Self::Malformed("Detect Mult is 0"),
+            PacketError::Multipoint => Self::Malformed("the Multipoint bit is set"),
+            PacketError::NoSender => Self::Malformed("My Discriminator is 0"),
+            PacketError::NoReceiver => Self::Malformed("Your Discriminator is 0 in state Init or Up"),
+            PacketError::PollAndFinal => Self::Malformed("both Poll and Final are set"),
+            PacketError::NoSession => Self::Discriminator,
+            PacketError::Authenticated => Self::Authentication,
+            PacketError::TooFar => Self::Ttl {
                 received: arrival.ttl,
                 minimum: session.least_ttl,
                 max_hops: session.max_hops.saturating_add(session.least_ttl.saturating_sub(arrival.ttl)),

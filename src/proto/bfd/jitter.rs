@@ -5,16 +5,13 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 /// A packet may be sent this fraction of its interval (1/32) early, so that it can be batched with others.
-//=> EARLY_DIVISOR
-pub(super) const EARLY: u32 = 32;
+pub(super) const EARLY_DIVISOR: u32 = 32;
 /// Maximum jitter, in 1/1024 of the interval. Together with early sending it amounts to the 25 % that the RFC
 /// allows.
-//=> MAX_JITTER
-const MOST: u64 = 256 - 1024 / EARLY as u64;
+const MAX_JITTER: u64 = 256 - 1024 / EARLY_DIVISOR as u64;
 /// Minimum jitter with a detect multiplier of 1, in 1/1024 of the interval. Without these 10 % a packet would
 /// arrive too late.
-//=> MIN_JITTER_AT_MULTIPLIER_1
-const LEAST_ALONE: u64 = 103;
+const MIN_JITTER_AT_MULTIPLIER_1: u64 = 103;
 
 /// A deterministic pseudorandom generator for transmit jitter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,8 +28,8 @@ impl Jitter {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
-        let least = if multiplier == 1 { LEAST_ALONE } else { 0 };
-        let off = least + (self.0 >> 32) % (MOST - least + 1);
+        let least = if multiplier == 1 { MIN_JITTER_AT_MULTIPLIER_1 } else { 0 };
+        let off = least + (self.0 >> 32) % (MAX_JITTER - least + 1);
         let nanos = u64::try_from(interval.as_nanos()).unwrap_or(u64::MAX);
         Duration::from_nanos(nanos - nanos / 1024 * off)
     }
@@ -43,11 +40,10 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> jitter_shortens_an_interval_by_at_most_a_quarter
-    fn no_interval_is_longer_or_a_quarter_shorter_than_agreed() {
+    fn jitter_shortens_an_interval_by_at_most_a_quarter() {
         let mut jitter = Jitter::new(7);
         let interval = Duration::from_millis(10);
-        let early = interval / EARLY;
+        let early = interval / EARLY_DIVISOR;
         for (multiplier, longest) in [(1, Duration::from_micros(9_000)), (2, interval), (255, interval)] {
             let all: Vec<Duration> = (0..10_000).map(|_| jitter.shorten(interval, multiplier)).collect();
             let (least, most) = (all.iter().min().map(|least| *least - early), all.iter().max().copied());

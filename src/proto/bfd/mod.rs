@@ -8,11 +8,11 @@ mod session;
 mod sessions;
 mod update;
 
-pub use packet::{Fault, LENGTH, MULTIHOP_PORT, Packet, SINGLE_HOP_PORT, State};
+pub use packet::{LENGTH, MULTIHOP_PORT, Packet, PacketError, SINGLE_HOP_PORT, State};
 pub use scope::{Arrival, Scope, is_link_local, needs_interface};
 pub use session::{Action, Session};
-pub use sessions::{Ordered, Sessions};
-pub use update::News;
+pub use sessions::{SessionAction, Sessions};
+pub use update::SessionUpdate;
 
 #[cfg(test)]
 pub(crate) mod tests;

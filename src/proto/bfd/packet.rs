@@ -36,8 +36,7 @@ pub enum State {
 }
 
 impl State {
-    //=> from_bits
-    const fn of(bits: u8) -> Self {
+    const fn from_bits(bits: u8) -> Self {
         match bits & 3 {
             0 => Self::AdminDown,
             1 => Self::Down,
@@ -112,11 +111,9 @@ pub struct Packet {
     /// Detect Mult: the number of missed intervals after which the sender is considered down.
     pub multiplier: u8,
     /// The sender's identifier for the session; never 0.
-    //=> my_discriminator
-    pub mine: u32,
+    pub my_discriminator: u32,
     /// The receiver's identifier for the session; 0 while the sender does not know it.
-    //=> your_discriminator
-    pub yours: u32,
+    pub your_discriminator: u32,
     /// Desired Min TX Interval: how often the sender would like to transmit.
     pub desired_tx: Duration,
     /// Required Min RX Interval: the shortest interval at which the sender can receive. 0 requests no
@@ -129,8 +126,7 @@ pub struct Packet {
     Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, thiserror::Error,
 )]
 
-//=> PacketError
-pub enum Fault {
+pub enum PacketError {
     #[error("its length is not that of a packet")]
     Length,
     #[error("its version is not 1")]
@@ -159,34 +155,34 @@ impl Packet {
     ///
     /// # Errors
     /// The first check that fails, in keepalived's order.
-    pub fn decode(bytes: &[u8]) -> Result<(Self, bool), Fault> {
+    pub fn decode(bytes: &[u8]) -> Result<(Self, bool), PacketError> {
         let number = |at: usize| {
             let word = bytes.get(at..at + 4).and_then(|word| word.try_into().ok());
-            word.map(u32::from_be_bytes).ok_or(Fault::Length)
+            word.map(u32::from_be_bytes).ok_or(PacketError::Length)
         };
-        let &[first, flags, multiplier, length, ..] = bytes else { return Err(Fault::Length) };
+        let &[first, flags, multiplier, length, ..] = bytes else { return Err(PacketError::Length) };
         // Bytes after the packet are padding (RFC 5880 §6.8.6, RFC 9764).
         if !(LENGTH..=bytes.len()).contains(&usize::from(length)) {
-            return Err(Fault::Length);
+            return Err(PacketError::Length);
         }
         if first >> 5 != VERSION {
-            return Err(Fault::Version);
+            return Err(PacketError::Version);
         }
         if multiplier == 0 {
-            return Err(Fault::Multiplier);
+            return Err(PacketError::Multiplier);
         }
         if flags & MULTIPOINT != 0 {
-            return Err(Fault::Multipoint);
+            return Err(PacketError::Multipoint);
         }
-        let (mine, yours, state) = (number(4)?, number(8)?, State::of(flags >> 6));
+        let (mine, yours, state) = (number(4)?, number(8)?, State::from_bits(flags >> 6));
         if mine == 0 {
-            return Err(Fault::NoSender);
+            return Err(PacketError::NoSender);
         }
         if yours == 0 && !matches!(state, State::Down | State::AdminDown) {
-            return Err(Fault::NoReceiver);
+            return Err(PacketError::NoReceiver);
         }
         if flags & (POLL | FINAL) == POLL | FINAL {
-            return Err(Fault::PollAndFinal);
+            return Err(PacketError::PollAndFinal);
         }
         // The diagnostic is informational, and later RFCs add codes. `Diagnostic` is stored and cannot get new variants.
         let known = Diagnostic::ALL.get(usize::from(first & 0x1f));
@@ -199,8 +195,8 @@ impl Packet {
             is_final: flags & FINAL != 0,
             demand: flags & DEMAND != 0,
             multiplier,
-            mine,
-            yours,
+            my_discriminator: mine,
+            your_discriminator: yours,
             desired_tx: interval(12)?,
             required_rx: interval(16)?,
         };
@@ -216,7 +212,12 @@ impl Packet {
         bytes[1] = (self.state as u8) << 6 | flags & FLAGS;
         bytes[2] = self.multiplier;
         bytes[3] = LENGTH as u8;
-        let words = [self.mine, self.yours, micros(self.desired_tx), micros(self.required_rx)];
+        let words = [
+            self.my_discriminator,
+            self.your_discriminator,
+            micros(self.desired_tx),
+            micros(self.required_rx),
+        ];
         for (field, word) in bytes[4..].chunks_exact_mut(4).zip(words) {
             field.copy_from_slice(&word.to_be_bytes());
         }

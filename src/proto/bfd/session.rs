@@ -7,13 +7,12 @@ use tracing::{info, warn};
 use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::Instant;
 
-use super::jitter::{EARLY, Jitter};
+use super::jitter::{EARLY_DIVISOR, Jitter};
 use super::packet::{Diagnostic, Packet, State};
 
 /// Number of packet intervals within which a neighbor that leaves AdminDown must bring the session up. The
 /// slower direction's interval is used.
-//=> RECOVERY_INTERVALS
-const RETURN: u32 = 4;
+const RECOVERY_INTERVALS: u32 = 4;
 
 /// What a BFD session requires its caller to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,8 +20,7 @@ pub enum Action {
     /// Send this packet to the neighbor.
     Send(Packet),
     /// Report the session as up (true) or down to the instances and real servers that track it.
-    //=> Report
-    Tell(bool),
+    Report(bool),
 }
 
 /// The neighbor's parameters, from its latest BFD packet.
@@ -45,8 +43,7 @@ pub struct Peer {
 
 impl Peer {
     /// The initial values for a neighbor that has sent nothing (RFC 5880 §6.8.1).
-    //=> UNKNOWN
-    const NOBODY: Self = Self {
+    const UNKNOWN: Self = Self {
         discriminator: 0,
         state: State::Down,
         diagnostic: Diagnostic::None,
@@ -60,15 +57,12 @@ impl Peer {
 /// Why a session that is not Up is still reported as up. A neighbor's AdminDown does not indicate a path
 /// failure (RFC 5882 §4.2), but the expiry of the detection time does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> Grace
-enum Excuse {
+enum Grace {
     None,
     /// The neighbor is sending AdminDown.
-    //=> AdminDown
-    OutOfService,
+    AdminDown,
     /// The neighbor has left AdminDown and must bring the session up before this time.
-    //=> Recovering
-    Returning(Instant),
+    Recovering(Instant),
 }
 
 /// One BFD session. It is saved in the session store with postcard, so the order of its fields must not
@@ -76,8 +70,7 @@ enum Excuse {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Session {
     config: BfdInstance,
-    //=> discriminator
-    mine: u32,
+    discriminator: u32,
     state: State,
     diagnostic: Diagnostic,
     peer: Peer,
@@ -86,25 +79,17 @@ pub struct Session {
     tx: Duration,
     rx: Duration,
     /// A Poll Sequence for changed intervals is in progress.
-    //=> is_polling
-    polls: bool,
-    //=> detection_time
-    detection: Duration,
-    //=> is_reported_up
-    believed_up: bool,
-    //=> grace
-    excuse: Excuse,
-    //=> last_received
-    heard: Option<Instant>,
+    is_polling: bool,
+    detection_time: Duration,
+    is_reported_up: bool,
+    grace: Grace,
+    last_received: Option<Instant>,
     /// The detection time has already been extended for a local stall since the last received packet.
     #[serde(skip)]
-    //=> is_stall_compensated
-    is_excused: bool,
-    //=> last_sent
-    sent: Option<Instant>,
+    is_stall_compensated: bool,
+    last_sent: Option<Instant>,
     /// The jittered delay from the last sent packet to the next.
-    //=> tx_delay
-    pause: Option<Duration>,
+    tx_delay: Option<Duration>,
     jitter: Jitter,
 }
 
@@ -114,41 +99,40 @@ impl Session {
         let (tx, rx) = (config.idle_tx, config.min_rx);
         Self {
             config,
-            mine: discriminator,
+            discriminator,
             state: State::Down,
             diagnostic: Diagnostic::None,
-            peer: Peer::NOBODY,
+            peer: Peer::UNKNOWN,
             tx,
             rx,
-            polls: false,
-            detection: Duration::ZERO,
-            believed_up: false,
-            excuse: Excuse::None,
-            heard: None,
-            is_excused: false,
-            sent: None,
-            pause: None,
+            is_polling: false,
+            detection_time: Duration::ZERO,
+            is_reported_up: false,
+            grace: Grace::None,
+            last_received: None,
+            is_stall_compensated: false,
+            last_sent: None,
+            tx_delay: None,
             jitter: Jitter::new(seed),
         }
     }
 
     /// Continues a session of a previous BFD process: restarts the detection time and sends a packet at once.
     pub fn resume(&mut self, now: Instant) {
-        self.heard = self.heard.map(|_| now);
-        self.sent = None;
-        if let Excuse::Returning(until) = &mut self.excuse {
-            *until = (*until).max(now + self.detection);
+        self.last_received = self.last_received.map(|_| now);
+        self.last_sent = None;
+        if let Grace::Recovering(until) = &mut self.grace {
+            *until = (*until).max(now + self.detection_time);
         }
     }
 
     /// Extends the detection time by `late`, for which this process was not scheduled. Applies only if the
     /// stall lasted a receive interval, and once per received packet. Returns whether it applied.
-    //=> grace
-    pub(super) fn compensate_stall(&mut self, now: Instant, late: Duration) -> bool {
-        let heard = self.heard.filter(|_| late >= self.rx_interval() && !self.is_excused);
+    pub(super) fn grace(&mut self, now: Instant, late: Duration) -> bool {
+        let heard = self.last_received.filter(|_| late >= self.rx_interval() && !self.is_stall_compensated);
         if let Some(heard) = heard {
-            self.is_excused = true;
-            self.heard = Some(heard.max(now.min(heard + late)));
+            self.is_stall_compensated = true;
+            self.last_received = Some(heard.max(now.min(heard + late)));
         }
         heard.is_some()
     }
@@ -159,7 +143,7 @@ impl Session {
 
     /// Returns the local discriminator, by which the neighbor addresses this session.
     pub fn discriminator(&self) -> u32 {
-        self.mine
+        self.discriminator
     }
 
     pub fn state(&self) -> State {
@@ -176,27 +160,23 @@ impl Session {
     }
 
     /// Returns the values whose change must be written to the session store.
-    //=> persistent_state
-    pub(super) fn essence(&self) -> impl PartialEq + use<> {
-        (self.state, self.peer, self.polls, self.detection, self.believed_up)
+    pub(super) fn persistent_state(&self) -> impl PartialEq + use<> {
+        (self.state, self.peer, self.is_polling, self.detection_time, self.is_reported_up)
     }
 
     /// Whether the instances and real servers that track the session treat it as up.
-    //=> is_reported_up
-    pub fn is_believed_up(&self) -> bool {
-        self.believed_up
+    pub fn is_reported_up(&self) -> bool {
+        self.is_reported_up
     }
 
     /// Returns when the last packet from the neighbor was accepted.
-    //=> last_received
-    pub fn heard(&self) -> Option<Instant> {
-        self.heard
+    pub fn last_received(&self) -> Option<Instant> {
+        self.last_received
     }
 
     /// Whether a Poll Sequence is in progress.
-    //=> is_polling
-    pub fn polls(&self) -> bool {
-        self.polls
+    pub fn is_polling(&self) -> bool {
+        self.is_polling
     }
 
     /// Returns the negotiated interval at which this node sends.
@@ -210,39 +190,37 @@ impl Session {
     }
 
     /// Returns how long the session survives without a packet from the neighbor.
-    //=> detection_time
-    pub fn detection(&self) -> Duration {
-        self.detection
+    pub fn detection_time(&self) -> Duration {
+        self.detection_time
     }
 
     /// Returns when [`Self::handle_timeout`] is due.
     pub fn deadline(&self) -> Instant {
-        let returning = match self.excuse {
-            Excuse::Returning(until) => until,
-            Excuse::None | Excuse::OutOfService => Instant::MAX,
+        let returning = match self.grace {
+            Grace::Recovering(until) => until,
+            Grace::None | Grace::AdminDown => Instant::MAX,
         };
         self.sends_at().min(self.expires_at()).min(returning)
     }
 
     /// Whether the detection time has expired.
-    //=> has_expired
-    pub(super) fn is_silent(&self, now: Instant) -> bool {
+    pub(super) fn has_expired(&self, now: Instant) -> bool {
         self.expires_at() <= now
     }
 
     fn expires_at(&self) -> Instant {
-        self.heard.map_or(Instant::MAX, |heard| heard + self.detection)
+        self.last_received.map_or(Instant::MAX, |heard| heard + self.detection_time)
     }
 
     /// Returns when the next periodic packet is due, or [`Instant::MAX`] if none is to be sent.
     fn sends_at(&self) -> Instant {
         let peer = &self.peer;
         let is_passive = self.config.passive && peer.discriminator == 0;
-        let is_in_demand_mode = peer.demand && self.is_up_at_both_ends() && !self.polls;
+        let is_in_demand_mode = peer.demand && self.is_up_at_both_ends() && !self.is_polling;
         if is_passive || is_in_demand_mode || peer.required_rx.is_zero() || self.state == State::AdminDown {
             return Instant::MAX;
         }
-        match (self.sent, self.pause) {
+        match (self.last_sent, self.tx_delay) {
             (Some(sent), Some(pause)) => sent + pause,
             _ => Instant::ZERO,
         }
@@ -253,18 +231,17 @@ impl Session {
     }
 
     /// Runs the timers that are due. All packets that arrived before `now` must have been handled.
-    //=> handle_timeout
-    pub fn due(&mut self, now: Instant, out: &mut Vec<Action>) {
+    pub fn handle_timeout(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.expires_at() <= now {
             self.expire(now, out);
         }
-        if let Excuse::Returning(until) = self.excuse
+        if let Grace::Recovering(until) = self.grace
             && until <= now
         {
-            self.believe(false, out);
+            self.report(false, out);
         }
         // Packets that are nearly due are sent in the same wakeup.
-        if self.sends_at() <= now + self.tx_interval() / EARLY {
+        if self.sends_at() <= now + self.tx_interval() / EARLY_DIVISOR {
             self.send(now, false, out);
         }
     }
@@ -273,16 +250,16 @@ impl Session {
         let overdue = now.since(self.expires_at());
         match self.state {
             State::Up | State::Init => {
-                let (name, after) = (&self.config.name, self.detection.as_millis());
+                let (name, after) = (&self.config.name, self.detection_time.as_millis());
                 if self.state == State::Up {
                     warn!("({name}) Expired after {after} ms ({} usec overdue)", overdue.as_micros());
                 }
-                self.leave(Diagnostic::Expired);
+                self.enter_down(Diagnostic::Expired);
                 // Sent while the neighbor's discriminator is still known, because the other direction may
                 // still work.
                 self.send(now, false, out);
             }
-            State::Down if self.believed_up => {
+            State::Down if self.is_reported_up => {
                 let name = &self.config.name;
                 warn!(
                     "({name}) The neighbour was taken out of service and is silent: the path counts as down"
@@ -290,19 +267,18 @@ impl Session {
             }
             State::Down | State::AdminDown => {}
         }
-        self.heard = None;
-        self.peer = Peer { diagnostic: self.peer.diagnostic, ..Peer::NOBODY };
-        self.believe(false, out);
+        self.last_received = None;
+        self.peer = Peer { diagnostic: self.peer.diagnostic, ..Peer::UNKNOWN };
+        self.report(false, out);
     }
 
     /// Processes a valid packet from the neighbor (RFC 5880 §6.8.6).
-    //=> handle_packet
-    pub fn hear(&mut self, now: Instant, packet: &Packet, out: &mut Vec<Action>) {
+    pub fn handle_packet(&mut self, now: Instant, packet: &Packet, out: &mut Vec<Action>) {
         if self.state == State::AdminDown {
             return;
         }
         self.peer = Peer {
-            discriminator: packet.mine,
+            discriminator: packet.my_discriminator,
             state: packet.state,
             diagnostic: packet.diagnostic,
             multiplier: packet.multiplier,
@@ -310,70 +286,66 @@ impl Session {
             required_rx: packet.required_rx,
             demand: packet.demand,
         };
-        (self.heard, self.is_excused) = (Some(now), false);
-        if packet.is_final && self.polls {
-            self.polls = false;
-            self.agree();
+        (self.last_received, self.is_stall_compensated) = (Some(now), false);
+        if packet.is_final && self.is_polling {
+            self.is_polling = false;
+            self.apply_intervals();
         }
         let before = self.state;
         match (self.state, packet.state) {
             (State::Down, State::Down) => self.state = State::Init,
-            (State::Down, State::Init) | (State::Init, State::Init | State::Up) => self.rise(),
+            (State::Down, State::Init) | (State::Init, State::Init | State::Up) => self.enter_up(),
             (State::Up, State::Down) | (State::Init | State::Up, State::AdminDown) => {
-                self.leave(Diagnostic::NeighborDown);
+                self.enter_down(Diagnostic::NeighborDown);
             }
             (State::Down, State::Up | State::AdminDown)
             | (State::Init, State::Down)
             | (State::Up, State::Init | State::Up)
             | (State::AdminDown, _) => {}
         }
-        self.detect(packet);
-        self.judge(now, out);
+        self.update_detection_time(packet);
+        self.update_reported_state(now, out);
         if packet.poll {
             self.send(now, true, out);
         } else if self.state != before {
             self.send(now, false, out);
         } else {
-            self.hurry();
+            self.reschedule_tx();
         }
     }
 
     /// Decides whether to report the session as up or down after a received packet.
-    //=> update_reported_state
-    fn judge(&mut self, now: Instant, out: &mut Vec<Action>) {
-        match (self.state, self.peer.state, self.excuse) {
-            (State::Up, ..) => self.believe(true, out),
-            _ if !self.believed_up => {}
-            (_, State::AdminDown, _) => self.excuse = Excuse::OutOfService,
-            (.., Excuse::OutOfService) => {
+    fn update_reported_state(&mut self, now: Instant, out: &mut Vec<Action>) {
+        match (self.state, self.peer.state, self.grace) {
+            (State::Up, ..) => self.report(true, out),
+            _ if !self.is_reported_up => {}
+            (_, State::AdminDown, _) => self.grace = Grace::AdminDown,
+            (.., Grace::AdminDown) => {
                 let slower = self.tx_interval().max(self.rx_interval());
-                self.excuse = Excuse::Returning(now + slower * RETURN);
+                self.grace = Grace::Recovering(now + slower * RECOVERY_INTERVALS);
             }
-            (.., Excuse::Returning(_)) => {}
-            (.., Excuse::None) => self.believe(false, out),
+            (.., Grace::Recovering(_)) => {}
+            (.., Grace::None) => self.report(false, out),
         }
     }
 
-    //=> report
-    fn believe(&mut self, up: bool, out: &mut Vec<Action>) {
-        self.excuse = Excuse::None;
-        if self.believed_up != up {
-            self.believed_up = up;
-            out.push(Action::Tell(up));
+    fn report(&mut self, up: bool, out: &mut Vec<Action>) {
+        self.grace = Grace::None;
+        if self.is_reported_up != up {
+            self.is_reported_up = up;
+            out.push(Action::Report(up));
         }
     }
 
-    //=> enter_up
-    fn rise(&mut self) {
+    fn enter_up(&mut self) {
         info!("({}) Entering Up state", self.config.name);
         self.state = State::Up;
         self.diagnostic = Diagnostic::None;
-        self.polls = self.config.idle_tx != self.config.min_tx;
-        self.agree();
+        self.is_polling = self.config.idle_tx != self.config.min_tx;
+        self.apply_intervals();
     }
 
-    //=> enter_down
-    fn leave(&mut self, diagnostic: Diagnostic) {
+    fn enter_down(&mut self, diagnostic: Diagnostic) {
         if self.state == State::Up {
             warn!(
                 "({}) Entering Down state (Local diagnostic - {diagnostic}, Remote diagnostic - {})",
@@ -382,13 +354,12 @@ impl Session {
         }
         self.state = State::Down;
         self.diagnostic = diagnostic;
-        self.polls = false;
-        self.agree();
+        self.is_polling = false;
+        self.apply_intervals();
     }
 
     /// Puts the configured intervals into effect.
-    //=> apply_intervals
-    fn agree(&mut self) {
+    fn apply_intervals(&mut self) {
         (self.tx, self.rx) = (self.desired_tx(), self.config.min_rx);
     }
 
@@ -398,12 +369,11 @@ impl Session {
 
     /// Recomputes the detection time. It is not shortened during a Poll Sequence, when the neighbor may still
     /// send at its previous interval.
-    //=> update_detection_time
-    fn detect(&mut self, packet: &Packet) {
+    fn update_detection_time(&mut self, packet: &Packet) {
         let detection = self.rx_interval() * u32::from(self.peer.multiplier);
         let is_settled = !(packet.poll || packet.is_final) || self.state != State::Up;
-        let detection = if is_settled { detection } else { detection.max(self.detection) };
-        let before = std::mem::replace(&mut self.detection, detection);
+        let detection = if is_settled { detection } else { detection.max(self.detection_time) };
+        let before = std::mem::replace(&mut self.detection_time, detection);
         if before != detection && self.state == State::Up {
             let (name, now, before) = (&self.config.name, detection.as_micros(), before.as_micros());
             info!("{:width$} Detection time is {now} us (was {before} us)", "", width = name.len() + 2);
@@ -414,29 +384,28 @@ impl Session {
         out.push(Action::Send(Packet {
             diagnostic: self.diagnostic,
             state: self.state,
-            poll: self.polls && !is_final,
+            poll: self.is_polling && !is_final,
             is_final,
             demand: false,
             multiplier: self.config.multiplier.get(),
-            mine: self.mine,
-            yours: self.peer.discriminator,
+            my_discriminator: self.discriminator,
+            your_discriminator: self.peer.discriminator,
             desired_tx: self.desired_tx(),
             required_rx: self.config.min_rx,
         }));
-        if !is_final || self.sent.is_none() {
-            self.sent = Some(now);
-            self.pause = Some(self.jitter.shorten(self.tx_interval(), self.config.multiplier.get()));
+        if !is_final || self.last_sent.is_none() {
+            self.last_sent = Some(now);
+            self.tx_delay = Some(self.jitter.shorten(self.tx_interval(), self.config.multiplier.get()));
         } else {
-            self.hurry();
+            self.reschedule_tx();
         }
     }
 
     /// Reschedules the next packet if the transmit interval has changed since the last one.
-    //=> reschedule_tx
-    fn hurry(&mut self) {
+    fn reschedule_tx(&mut self) {
         let interval = self.tx_interval();
-        if self.pause.is_some_and(|pause| pause > interval || pause < interval - interval / 4) {
-            self.pause = Some(self.jitter.shorten(interval, self.config.multiplier.get()));
+        if self.tx_delay.is_some_and(|pause| pause > interval || pause < interval - interval / 4) {
+            self.tx_delay = Some(self.jitter.shorten(interval, self.config.multiplier.get()));
         }
     }
 
@@ -446,15 +415,16 @@ impl Session {
         let changed = intervals(&config) != intervals(&self.config);
         self.config = config;
         if self.state != State::Up {
-            self.agree();
+            self.apply_intervals();
         } else if changed {
             // A slower interval takes effect only after the neighbor acknowledges it (RFC 5880 §6.8.3).
             self.tx = self.tx.min(self.config.min_tx);
             self.rx = self.rx.max(self.config.min_rx);
-            self.detection = self.detection.max(self.rx_interval() * u32::from(self.peer.multiplier));
-            self.polls = true;
+            self.detection_time =
+                self.detection_time.max(self.rx_interval() * u32::from(self.peer.multiplier));
+            self.is_polling = true;
         }
-        self.hurry();
+        self.reschedule_tx();
     }
 
     /// Notifies the neighbor at once that the session is being removed. Sends Down rather than AdminDown,
@@ -465,7 +435,7 @@ impl Session {
         }
         self.state = State::Down;
         self.diagnostic = Diagnostic::AdminDown;
-        self.polls = false;
+        self.is_polling = false;
         self.send(now, false, out);
     }
 }

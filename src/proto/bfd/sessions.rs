@@ -8,7 +8,7 @@ use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::{IfIndex, Instant};
 
 use super::drops::{DropReason, Dropped, Drops};
-use super::packet::{Fault, Packet, State};
+use super::packet::{Packet, PacketError, State};
 use super::scope::{Arrival, Scope, needs_interface};
 use super::session::{Action, Session};
 
@@ -30,12 +30,10 @@ impl Default for Path {
 }
 
 /// Sessions that are due within this time are handled in the same wakeup.
-//=> BATCH_WINDOW
-const SOON: Duration = Duration::from_millis(1);
+const BATCH_WINDOW: Duration = Duration::from_millis(1);
 
 /// An action, with the index of the session that requested it.
-//=> SessionAction
-pub type Ordered = (usize, Action);
+pub type SessionAction = (usize, Action);
 
 /// All BFD sessions, in configuration order.
 #[derive(Debug, Default)]
@@ -49,15 +47,14 @@ pub struct Sessions {
     paths: Vec<Path>,
     by_discriminator: HashMap<u32, usize>,
     by_neighbor: HashMap<IpAddr, Vec<usize>>,
-    discarded: BTreeMap<Fault, u64>,
+    discarded: BTreeMap<PacketError, u64>,
     drops: Drops,
     /// The session store is out of date.
     changed: bool,
     /// Reusable buffer for the actions of one session; empty between calls.
     actions: Vec<Action>,
     /// When this process should have woken up. The difference from the actual time reveals a stall.
-    //=> expected_wakeup
-    awaited: Option<Instant>,
+    expected_wakeup: Option<Instant>,
 }
 
 impl Sessions {
@@ -81,7 +78,7 @@ impl Sessions {
             known.map(|session| (session.config().name.clone(), session)).collect();
         let mut taken: HashSet<u32> = known.values().map(Session::discriminator).collect();
         for block in blocks {
-            let same = known.remove(&block.name).filter(|known| is_same(known.config(), &block));
+            let same = known.remove(&block.name).filter(|known| is_same_path(known.config(), &block));
             let session = match same {
                 Some(mut known) if *known.config() != block => {
                     known.reload(block);
@@ -97,17 +94,16 @@ impl Sessions {
             self.paths.push(paths.get(&session.discriminator()).copied().unwrap_or_default());
             self.all.push(session);
         }
-        self.arrange();
+        self.rebuild_indexes();
     }
 
     /// Notifies the neighbors of all sessions that are not in `blocks`.
-    //=> end_removed
-    pub fn end_others(&mut self, now: Instant, blocks: &[BfdInstance], out: &mut Vec<Ordered>) {
+    pub fn end_removed(&mut self, now: Instant, blocks: &[BfdInstance], out: &mut Vec<SessionAction>) {
         let mut actions = Vec::new();
         for (index, session) in self.all.iter_mut().enumerate() {
             if !blocks
                 .iter()
-                .any(|block| block.name == session.config().name && is_same(session.config(), block))
+                .any(|block| block.name == session.config().name && is_same_path(session.config(), block))
             {
                 session.end(now, &mut actions);
                 out.extend(actions.drain(..).map(|action| (index, action)));
@@ -115,8 +111,7 @@ impl Sessions {
         }
     }
 
-    //=> rebuild_indexes
-    fn arrange(&mut self) {
+    fn rebuild_indexes(&mut self) {
         self.drops.clear_all();
         self.deadlines = self.all.iter().map(Session::deadline).collect();
         self.next = self.deadlines.iter().copied().enumerate().map(|(index, at)| (at, index)).collect();
@@ -134,7 +129,7 @@ impl Sessions {
     }
 
     /// Returns the number of discarded packets for each reason.
-    pub fn discarded(&self) -> &BTreeMap<Fault, u64> {
+    pub fn discarded(&self) -> &BTreeMap<PacketError, u64> {
         &self.discarded
     }
 
@@ -152,7 +147,7 @@ impl Sessions {
     pub fn set_scope(&mut self, index: usize, scope: Option<Scope>) {
         let path = &mut self.paths[index];
         path.scope = scope;
-        if self.all[index].heard().is_none() {
+        if self.all[index].last_received().is_none() {
             // The interface of a lost neighbor may have been deleted.
             path.interface = None;
         }
@@ -170,20 +165,18 @@ impl Sessions {
     }
 
     /// Whether the detection time of any session has expired.
-    //=> has_expired_session
-    pub fn loses_some(&self, now: Instant) -> bool {
-        self.next.iter().take_while(|(at, _)| *at <= now).any(|(_, index)| self.all[*index].is_silent(now))
+    pub fn has_expired_session(&self, now: Instant) -> bool {
+        self.next.iter().take_while(|(at, _)| *at <= now).any(|(_, index)| self.all[*index].has_expired(now))
     }
 
     /// Runs the timers that are due. All packets that arrived before `now` must have been handled.
     ///
     /// Returns for how long this process was stalled, if that has extended a detection time.
-    //=> handle_timeout
-    pub fn due(&mut self, now: Instant, out: &mut Vec<Ordered>) -> Option<Duration> {
-        let late = self.awaited.map_or(Duration::ZERO, |awaited| now.since(awaited));
-        let excused = late > SOON && self.compensate_stall(now, late);
-        self.turn_all(now, out);
-        self.awaited = Some(now.max(self.deadline()));
+    pub fn handle_timeout(&mut self, now: Instant, out: &mut Vec<SessionAction>) -> Option<Duration> {
+        let late = self.expected_wakeup.map_or(Duration::ZERO, |awaited| now.since(awaited));
+        let excused = late > BATCH_WINDOW && self.compensate_stall(now, late);
+        self.run_due_sessions(now, out);
+        self.expected_wakeup = Some(now.max(self.deadline()));
         excused.then_some(late)
     }
 
@@ -192,7 +185,7 @@ impl Sessions {
     fn compensate_stall(&mut self, now: Instant, late: Duration) -> bool {
         let mut any = false;
         for index in 0..self.all.len() {
-            if self.all[index].compensate_stall(now, late) {
+            if self.all[index].grace(now, late) {
                 self.schedule(index);
                 any = true;
             }
@@ -200,25 +193,31 @@ impl Sessions {
         any
     }
 
-    //=> run_due_sessions
-    fn turn_all(&mut self, now: Instant, out: &mut Vec<Ordered>) {
+    fn run_due_sessions(&mut self, now: Instant, out: &mut Vec<SessionAction>) {
         if self.deadline() > now {
             return;
         }
-        let soon = (now + SOON, usize::MAX);
+        let soon = (now + BATCH_WINDOW, usize::MAX);
         let indexes: Vec<usize> = self.next.range(..=soon).map(|(_, index)| *index).collect();
         for index in indexes {
-            self.turn(index, out, |session, actions| session.due(now, actions));
+            self.update_session(index, out, |session, actions| session.handle_timeout(now, actions));
         }
     }
 
     /// Processes a received packet. A dropped packet is counted and changes no session; if it is from a configured
     /// neighbor, the reason is logged.
-    //=> handle_packet
-    pub fn hear(&mut self, now: Instant, arrival: &Arrival, bytes: &[u8], out: &mut Vec<Ordered>) {
+    pub fn handle_packet(
+        &mut self,
+        now: Instant,
+        arrival: &Arrival,
+        bytes: &[u8],
+        out: &mut Vec<SessionAction>,
+    ) {
         match self.accept(arrival, bytes) {
             Ok((index, packet)) => {
-                self.turn(index, out, |session, actions| session.hear(now, &packet, actions));
+                self.update_session(index, out, |session, actions| {
+                    session.handle_packet(now, &packet, actions)
+                });
                 let path = &mut self.paths[index];
                 path.source = Some(arrival.source);
                 path.interface =
@@ -239,20 +238,24 @@ impl Sessions {
     }
 
     /// Validates a packet and finds its session. An error includes the session if the packet's header identifies one.
-    fn accept(&self, arrival: &Arrival, bytes: &[u8]) -> Result<(usize, Packet), (Fault, Option<usize>)> {
+    fn accept(
+        &self,
+        arrival: &Arrival,
+        bytes: &[u8],
+    ) -> Result<(usize, Packet), (PacketError, Option<usize>)> {
         let (packet, is_authenticated) = Packet::decode(bytes).map_err(|error| (error, None))?;
-        let index = if packet.yours == 0 {
+        let index = if packet.your_discriminator == 0 {
             self.of_neighbor(arrival)
         } else {
-            self.by_discriminator.get(&packet.yours).copied()
+            self.by_discriminator.get(&packet.your_discriminator).copied()
         };
-        let index = index.ok_or((Fault::NoSession, None))?;
-        let error = if packet.yours != 0 && self.path_mismatch(index, arrival).is_some() {
-            Fault::NoSession
+        let index = index.ok_or((PacketError::NoSession, None))?;
+        let error = if packet.your_discriminator != 0 && self.path_mismatch(index, arrival).is_some() {
+            PacketError::NoSession
         } else if arrival.ttl < self.all[index].config().least_ttl {
-            Fault::TooFar
+            PacketError::TooFar
         } else if is_authenticated {
-            Fault::Authenticated
+            PacketError::Authenticated
         } else {
             return Ok((index, packet));
         };
@@ -260,9 +263,14 @@ impl Sessions {
     }
 
     /// The session that a dropped packet was meant for and why it was dropped, or `None` for an unknown sender.
-    fn explain(&self, error: Fault, index: Option<usize>, arrival: &Arrival) -> Option<(usize, DropReason)> {
+    fn explain(
+        &self,
+        error: PacketError,
+        index: Option<usize>,
+        arrival: &Arrival,
+    ) -> Option<(usize, DropReason)> {
         let (index, mismatch) = match index.or_else(|| self.of_neighbor(arrival)) {
-            Some(index) if error == Fault::NoSession => (index, self.path_mismatch(index, arrival)),
+            Some(index) if error == PacketError::NoSession => (index, self.path_mismatch(index, arrival)),
             Some(index) => (index, None),
             None => {
                 let candidates = self.by_neighbor.get(&arrival.source)?.iter().copied();
@@ -314,17 +322,16 @@ impl Sessions {
 
     /// Applies `event` to one session, collects its actions, notes changes for the session store and
     /// reschedules it.
-    //=> update_session
-    fn turn(
+    fn update_session(
         &mut self,
         index: usize,
-        out: &mut Vec<Ordered>,
+        out: &mut Vec<SessionAction>,
         event: impl FnOnce(&mut Session, &mut Vec<Action>),
     ) {
         let (session, mut actions) = (&mut self.all[index], std::mem::take(&mut self.actions));
-        let before = session.essence();
+        let before = session.persistent_state();
         event(session, &mut actions);
-        self.changed |= before != session.essence();
+        self.changed |= before != session.persistent_state();
         out.extend(actions.drain(..).map(|action| (index, action)));
         self.actions = actions;
         self.schedule(index);
@@ -341,7 +348,6 @@ impl Sessions {
 }
 
 /// Whether two `bfd_instance` blocks monitor the same path, regardless of their names.
-//=> is_same_path
-fn is_same(one: &BfdInstance, two: &BfdInstance) -> bool {
+fn is_same_path(one: &BfdInstance, two: &BfdInstance) -> bool {
     (one.neighbor, one.source, one.multihop) == (two.neighbor, two.source, two.multihop)
 }

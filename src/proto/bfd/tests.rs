@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::{IfIndex, Instant, Weight};
 
-use super::packet::{Diagnostic, Fault, Packet, State};
+use super::packet::{Diagnostic, Packet, PacketError, State};
 use super::scope::{Arrival, Scope};
 use super::session::{Action, Session};
 use super::sessions::Sessions;
@@ -54,23 +54,22 @@ fn packet(state: State) -> Packet {
         is_final: false,
         demand: false,
         multiplier: 3,
-        mine: 9,
-        yours: 7,
+        my_discriminator: 9,
+        your_discriminator: 7,
         desired_tx: 10 * MS,
         required_rx: 10 * MS,
     }
 }
 
-//=> receive_packet
-fn hear(session: &mut Session, now: Instant, packet: &Packet) -> Vec<Action> {
+fn receive_packet(session: &mut Session, now: Instant, packet: &Packet) -> Vec<Action> {
     let mut out = Vec::new();
-    session.hear(now, packet, &mut out);
+    session.handle_packet(now, packet, &mut out);
     out
 }
 
 fn due(session: &mut Session, now: Instant) -> Vec<Action> {
     let mut out = Vec::new();
-    session.due(now, &mut out);
+    session.handle_timeout(now, &mut out);
     out
 }
 
@@ -82,14 +81,13 @@ fn in_state(state: State) -> Session {
         State::Init => &[State::Down],
         State::Up => &[State::Down, State::Up],
     };
-    heard.iter().for_each(|state| drop(hear(&mut session, at(0), &packet(*state))));
+    heard.iter().for_each(|state| drop(receive_packet(&mut session, at(0), &packet(*state))));
     assert_eq!(session.state(), state);
     session
 }
 
 #[test]
-//=> state_transitions_follow_the_rfc
-fn every_state_answers_every_packet_as_the_rfc_says() {
+fn state_transitions_follow_the_rfc() {
     use State::{AdminDown, Down, Init, Up};
     // The received state, and the results for a session in Down, Init and Up (RFC 5880 §6.8.6).
     for (heard, want) in [
@@ -100,7 +98,7 @@ fn every_state_answers_every_packet_as_the_rfc_says() {
     ] {
         for (before, after) in [Down, Init, Up].into_iter().zip(want) {
             let mut session = in_state(before);
-            let actions = hear(&mut session, at(1), &packet(heard));
+            let actions = receive_packet(&mut session, at(1), &packet(heard));
             assert_eq!(session.state(), after, "{before} receives {heard}");
             let tells_neighbor =
                 actions.iter().any(|action| matches!(action, Action::Send(sent) if sent.state == after));
@@ -115,34 +113,33 @@ fn every_state_answers_every_packet_as_the_rfc_says() {
 fn silence_ends_every_state_after_the_detection_time_and_not_before() {
     for state in [State::Init, State::Up] {
         let mut session = in_state(state);
-        assert_eq!(session.detection(), 30 * MS);
+        assert_eq!(session.detection_time(), 30 * MS);
         due(&mut session, at(29));
         assert_eq!(session.state(), state);
         let actions = due(&mut session, at(30));
         assert_eq!((session.state(), session.diagnostic()), (State::Down, Diagnostic::Expired));
-        assert_eq!(actions.contains(&Action::Tell(false)), state == State::Up, "{actions:?}");
+        assert_eq!(actions.contains(&Action::Report(false)), state == State::Up, "{actions:?}");
         assert_eq!(session.peer().discriminator, 0, "a restarted neighbor gets a new discriminator");
     }
 }
 
 #[test]
-//=> admin_down_is_not_a_path_failure_but_a_timeout_is
-fn a_neighbor_out_of_service_is_no_failure_of_the_path_but_its_silence_is() {
+fn admin_down_is_not_a_path_failure_but_a_timeout_is() {
     let mut session = in_state(State::Up);
     for time in [1, 20, 40] {
-        let actions = hear(&mut session, at(time), &packet(State::AdminDown));
-        assert!(!actions.iter().any(|action| matches!(action, Action::Tell(_))), "{actions:?}");
+        let actions = receive_packet(&mut session, at(time), &packet(State::AdminDown));
+        assert!(!actions.iter().any(|action| matches!(action, Action::Report(_))), "{actions:?}");
         assert_eq!(session.state(), State::Down);
     }
     let mut silent = session.clone();
     due(&mut silent, at(69));
-    assert!(silent.is_believed_up());
-    assert!(due(&mut silent, at(70)).contains(&Action::Tell(false)));
+    assert!(silent.is_reported_up());
+    assert!(due(&mut silent, at(70)).contains(&Action::Report(false)));
     // A neighbor that leaves AdminDown gets a limited time to come up.
     for time in (50..5000).step_by(10) {
-        let actions = hear(&mut session, at(time), &packet(State::Down));
-        assert!(!actions.contains(&Action::Tell(false)));
-        if due(&mut session, at(time)).contains(&Action::Tell(false)) {
+        let actions = receive_packet(&mut session, at(time), &packet(State::Down));
+        assert!(!actions.contains(&Action::Report(false)));
+        if due(&mut session, at(time)).contains(&Action::Report(false)) {
             assert_eq!(time, 50 + 4000);
             return;
         }
@@ -151,8 +148,7 @@ fn a_neighbor_out_of_service_is_no_failure_of_the_path_but_its_silence_is() {
 }
 
 #[test]
-//=> demand_mode_zero_rx_interval_and_passive_mode_suppress_packets
-fn who_is_not_to_be_disturbed_is_not() {
+fn demand_mode_zero_rx_interval_and_passive_mode_suppress_packets() {
     let sends = |session: &mut Session| {
         let mut count = 0;
         for now in 2..200 {
@@ -160,56 +156,58 @@ fn who_is_not_to_be_disturbed_is_not() {
             let heard = Packet { state: session.peer().state, ..packet(State::Up) };
             let heard =
                 Packet { demand: session.peer().demand, required_rx: session.peer().required_rx, ..heard };
-            hear(session, at(now), &heard);
+            receive_packet(session, at(now), &heard);
             count += due(session, at(now)).len();
         }
         count
     };
     let mut session = in_state(State::Up);
-    hear(&mut session, at(1), &Packet { is_final: true, ..packet(State::Up) });
+    receive_packet(&mut session, at(1), &Packet { is_final: true, ..packet(State::Up) });
     assert!((19..=28).contains(&sends(&mut session.clone())));
-    hear(&mut session, at(1), &Packet { demand: true, ..packet(State::Up) });
+    receive_packet(&mut session, at(1), &Packet { demand: true, ..packet(State::Up) });
     assert_eq!(sends(&mut session.clone()), 0, "the neighbour wants no periodic packets");
-    let asked = hear(&mut session, at(2), &Packet { demand: true, poll: true, ..packet(State::Up) });
+    let asked =
+        receive_packet(&mut session, at(2), &Packet { demand: true, poll: true, ..packet(State::Up) });
     assert!(matches!(asked[..], [Action::Send(Packet { is_final: true, .. })]), "{asked:?}");
-    hear(&mut session, at(1), &Packet { required_rx: Duration::ZERO, ..packet(State::Up) });
+    receive_packet(&mut session, at(1), &Packet { required_rx: Duration::ZERO, ..packet(State::Up) });
     assert_eq!(sends(&mut session), 0, "the neighbour can receive nothing");
 
     let mut passive = Session::new(BfdInstance { passive: true, ..block("a", 2) }, 7, 1);
     assert_eq!(passive.deadline(), Instant::MAX, "it waits for its neighbour");
-    assert!(!hear(&mut passive, at(5), &Packet { yours: 0, ..packet(State::Down) }).is_empty());
+    assert!(
+        !receive_packet(&mut passive, at(5), &Packet { your_discriminator: 0, ..packet(State::Down) })
+            .is_empty()
+    );
     due(&mut passive, at(5000));
     assert_eq!(passive.deadline(), Instant::MAX, "its neighbour is gone");
 }
 
 #[test]
-//=> a_slower_interval_takes_effect_after_the_final_bit
-fn a_slower_interval_counts_when_the_neighbor_knows_of_it() {
+fn a_slower_interval_takes_effect_after_the_final_bit() {
     let mut session = in_state(State::Up);
-    hear(&mut session, at(1), &Packet { is_final: true, ..packet(State::Up) });
-    assert!(!session.polls());
+    receive_packet(&mut session, at(1), &Packet { is_final: true, ..packet(State::Up) });
+    assert!(!session.is_polling());
     session.reload(BfdInstance { min_tx: 50 * MS, min_rx: 5 * MS, ..block("a", 2) });
     assert_eq!((session.tx_interval(), session.rx_interval()), (10 * MS, 10 * MS));
-    assert!(session.polls());
-    hear(&mut session, at(2), &Packet { is_final: true, ..packet(State::Up) });
+    assert!(session.is_polling());
+    receive_packet(&mut session, at(2), &Packet { is_final: true, ..packet(State::Up) });
     assert_eq!(session.tx_interval(), 50 * MS);
-    assert!(!session.polls());
+    assert!(!session.is_polling());
     // A faster interval takes effect at once.
     session.reload(BfdInstance { min_tx: 20 * MS, min_rx: 100 * MS, ..block("a", 2) });
     assert_eq!((session.tx_interval(), session.rx_interval()), (20 * MS, 100 * MS));
-    assert_eq!(session.detection(), 300 * MS);
+    assert_eq!(session.detection_time(), 300 * MS);
 }
 
 #[test]
-//=> the_detection_time_is_not_shortened_during_a_poll
-fn a_neighbor_that_has_not_heard_our_answer_may_keep_to_its_longer_interval() {
+fn the_detection_time_is_not_shortened_during_a_poll() {
     let mut session = session("a");
     let slow = Packet { desired_tx: 1000 * MS, ..packet(State::Down) };
-    hear(&mut session, at(0), &slow);
-    hear(&mut session, at(1), &Packet { poll: true, ..packet(State::Up) });
-    assert_eq!((session.state(), session.detection()), (State::Up, 3000 * MS));
-    hear(&mut session, at(2), &packet(State::Up));
-    assert_eq!(session.detection(), 30 * MS);
+    receive_packet(&mut session, at(0), &slow);
+    receive_packet(&mut session, at(1), &Packet { poll: true, ..packet(State::Up) });
+    assert_eq!((session.state(), session.detection_time()), (State::Up, 3000 * MS));
+    receive_packet(&mut session, at(2), &packet(State::Up));
+    assert_eq!(session.detection_time(), 30 * MS);
 }
 
 #[test]
@@ -226,7 +224,14 @@ fn bytes_are_those_of_keepalived_and_frr() {
         let (packet, is_authenticated) = Packet::decode(&captured).unwrap();
         assert!(!is_authenticated);
         let (desired_tx, required_rx) = (ms(interval), ms(interval));
-        let want = Packet { poll: true, mine, yours, desired_tx, required_rx, ..self::packet(State::Up) };
+        let want = Packet {
+            poll: true,
+            my_discriminator: mine,
+            your_discriminator: yours,
+            desired_tx,
+            required_rx,
+            ..self::packet(State::Up)
+        };
         assert_eq!(packet, want);
         let (sent, echoes) = (packet.encode(), captured.len() - 4);
         assert_eq!((&sent[..echoes], &sent[echoes..]), (&captured[..echoes], &[0; 4][..]));
@@ -264,8 +269,8 @@ fn two_up() -> Sessions {
     for (place, neighbor) in [2, 3].into_iter().enumerate() {
         let yours = sessions.all()[place].discriminator();
         for state in [State::Down, State::Up] {
-            let bytes = Packet { yours, ..packet(state) }.encode();
-            sessions.hear(at(0), &arrival(neighbor), &bytes, &mut Vec::new());
+            let bytes = Packet { your_discriminator: yours, ..packet(state) }.encode();
+            sessions.handle_packet(at(0), &arrival(neighbor), &bytes, &mut Vec::new());
         }
     }
     assert!(sessions.all().iter().all(|session| session.state() == State::Up));
@@ -275,7 +280,8 @@ fn two_up() -> Sessions {
 #[test]
 fn every_wrong_field_is_counted_and_changes_nothing() {
     let mut sessions = two_up();
-    let good = Packet { yours: sessions.all()[0].discriminator(), ..packet(State::Down) }.encode();
+    let good =
+        Packet { your_discriminator: sessions.all()[0].discriminator(), ..packet(State::Down) }.encode();
     let with = |place: usize, byte: u8| {
         let mut bytes = good.to_vec();
         bytes[place] = byte;
@@ -285,34 +291,39 @@ fn every_wrong_field_is_counted_and_changes_nothing() {
     let unknown_session = [&good[..8], &[0xff; 4], &good[12..]].concat();
     let init_without_receiver = [&[0x20, 0x80], &good[2..8], &[0; 4], &good[12..]].concat();
     let wrong = [
-        (Fault::Length, vec![]),
-        (Fault::Length, good[..23].to_vec()),
-        (Fault::Length, with(3, 23)),
-        (Fault::Length, with(3, 25)),
-        (Fault::Version, with(0, 0)),
-        (Fault::Version, with(0, 0x40)),
-        (Fault::Multiplier, with(2, 0)),
-        (Fault::Multipoint, with(1, 0x41)),
-        (Fault::NoSender, no_sender),
-        (Fault::NoReceiver, init_without_receiver),
-        (Fault::PollAndFinal, with(1, 0x70)),
-        (Fault::NoSession, unknown_session),
-        (Fault::Authenticated, with(1, 0x44)),
+        (PacketError::Length, vec![]),
+        (PacketError::Length, good[..23].to_vec()),
+        (PacketError::Length, with(3, 23)),
+        (PacketError::Length, with(3, 25)),
+        (PacketError::Version, with(0, 0)),
+        (PacketError::Version, with(0, 0x40)),
+        (PacketError::Multiplier, with(2, 0)),
+        (PacketError::Multipoint, with(1, 0x41)),
+        (PacketError::NoSender, no_sender),
+        (PacketError::NoReceiver, init_without_receiver),
+        (PacketError::PollAndFinal, with(1, 0x70)),
+        (PacketError::NoSession, unknown_session),
+        (PacketError::Authenticated, with(1, 0x44)),
     ];
     let before: Vec<Session> = sessions.all().to_vec();
     for (fault, bytes) in &wrong {
         let (mut out, count) = (Vec::new(), sessions.discarded().get(fault).copied().unwrap_or(0));
-        sessions.hear(at(5), &arrival(2), bytes, &mut out);
+        sessions.handle_packet(at(5), &arrival(2), bytes, &mut out);
         assert_eq!((out, sessions.discarded().get(fault)), (vec![], Some(&(count + 1))), "{bytes:02x?}");
     }
-    sessions.hear(at(5), &Arrival { ttl: 254, ..arrival(2) }, &good, &mut Vec::new());
-    assert_eq!(sessions.discarded()[&Fault::TooFar], 1);
-    let without_receiver = Packet { yours: 0, ..packet(State::Down) }.encode();
-    sessions.hear(at(5), &arrival(4), &without_receiver, &mut Vec::new());
-    sessions.hear(at(5), &Arrival { multihop: true, ..arrival(2) }, &without_receiver, &mut Vec::new());
-    assert_eq!(sessions.discarded()[&Fault::NoSession], 3);
+    sessions.handle_packet(at(5), &Arrival { ttl: 254, ..arrival(2) }, &good, &mut Vec::new());
+    assert_eq!(sessions.discarded()[&PacketError::TooFar], 1);
+    let without_receiver = Packet { your_discriminator: 0, ..packet(State::Down) }.encode();
+    sessions.handle_packet(at(5), &arrival(4), &without_receiver, &mut Vec::new());
+    sessions.handle_packet(
+        at(5),
+        &Arrival { multihop: true, ..arrival(2) },
+        &without_receiver,
+        &mut Vec::new(),
+    );
+    assert_eq!(sessions.discarded()[&PacketError::NoSession], 3);
     assert_eq!(sessions.all(), before);
-    sessions.hear(at(5), &arrival(2), &good, &mut Vec::new());
+    sessions.handle_packet(at(5), &arrival(2), &good, &mut Vec::new());
     assert_eq!(sessions.all()[0].state(), State::Down, "the right one counts");
 }
 
@@ -335,11 +346,11 @@ fn padding_and_unassigned_diagnostics_are_ignored() {
 
 /// The first packet of a neighbor that does not know our discriminator yet.
 fn first_packet() -> [u8; 24] {
-    Packet { yours: 0, ..packet(State::Down) }.encode()
+    Packet { your_discriminator: 0, ..packet(State::Down) }.encode()
 }
 
 fn receive(sessions: &mut Sessions, arrival: Arrival, bytes: &[u8]) {
-    sessions.hear(at(1), &arrival, bytes, &mut Vec::new());
+    sessions.handle_packet(at(1), &arrival, bytes, &mut Vec::new());
 }
 
 fn drop_code(sessions: &Sessions, index: usize) -> Option<&'static str> {
@@ -354,8 +365,9 @@ fn a_dropped_packet_is_attributed_to_the_neighbors_session_until_one_is_accepted
     let first = first_packet();
     let mut authenticated = first;
     authenticated[1] |= 0x04;
-    let stale = Packet { yours: 99, ..packet(State::Up) }.encode();
-    let addressed = Packet { yours: sessions.all()[1].discriminator(), ..packet(State::Down) }.encode();
+    let stale = Packet { your_discriminator: 99, ..packet(State::Up) }.encode();
+    let addressed =
+        Packet { your_discriminator: sessions.all()[1].discriminator(), ..packet(State::Down) }.encode();
     let in_vrf = Scope { vrf: IfIndex::new(5), interface: None };
     let cases: [(&str, Arrival, &[u8]); 9] = [
         ("ttl", Arrival { ttl: 64, ..good }, &first),
@@ -384,7 +396,7 @@ fn a_dropped_packet_is_attributed_to_the_neighbors_session_until_one_is_accepted
 fn a_stray_packet_is_not_reported_as_a_problem_of_a_session_that_is_up() {
     let mut sessions = two_up();
     receive(&mut sessions, Arrival { ttl: 3, ..arrival(2) }, &first_packet());
-    assert_eq!((sessions.discarded()[&Fault::TooFar], drop_code(&sessions, 0)), (1, None));
+    assert_eq!((sessions.discarded()[&PacketError::TooFar], drop_code(&sessions, 0)), (1, None));
 }
 
 #[test]
@@ -413,7 +425,11 @@ fn sessions_with_the_same_neighbor_address_are_separated_by_interface_and_vrf() 
         let arrival = Arrival { scope: arrives_in, ..arrival(2) };
         receive(&mut sessions, arrival, &first_packet());
         let yours = sessions.all()[3].discriminator();
-        receive(&mut sessions, arrival, &Packet { yours, ..packet(State::Init) }.encode());
+        receive(
+            &mut sessions,
+            arrival,
+            &Packet { your_discriminator: yours, ..packet(State::Init) }.encode(),
+        );
         let mut expected = [State::Down; 4];
         expected[receiver] = State::Init;
         assert_eq!(states(&sessions), expected);
@@ -427,19 +443,18 @@ fn a_link_local_session_stays_on_the_interface_where_it_came_up() {
     let mut sessions = sessions_of(blocks.clone());
     let on = |index| Scope { vrf: None, interface: IfIndex::new(index) };
     let from = |index| Arrival { source: neighbor, scope: on(index), ..arrival(2) };
-    receive(&mut sessions, from(3), &Packet { yours: 1, ..packet(State::Init) }.encode());
+    receive(&mut sessions, from(3), &Packet { your_discriminator: 1, ..packet(State::Init) }.encode());
     sessions.reload(at(1), blocks, Vec::new(), || 0);
     receive(&mut sessions, from(4), &first_packet());
     assert_eq!((states(&sessions), sessions.scope(0)), (vec![State::Up], Some(on(3))));
 
-    sessions.due(at(10_000), &mut Vec::new());
+    sessions.handle_timeout(at(10_000), &mut Vec::new());
     receive(&mut sessions, from(4), &first_packet());
     assert_eq!((states(&sessions), sessions.scope(0)), (vec![State::Init], Some(on(4))));
 }
 
 #[test]
-//=> restored_sessions_continue_after_a_restart
-fn a_successor_goes_on_where_a_process_died() {
+fn restored_sessions_continue_after_a_restart() {
     let sessions = two_up();
     let past = sessions.all().to_vec();
     let mut next = Sessions::default();
@@ -448,21 +463,20 @@ fn a_successor_goes_on_where_a_process_died() {
     assert_eq!((kept.discriminator(), kept.state()), (past[1].discriminator(), State::Up));
     assert_eq!((new.discriminator(), new.state()), (77, State::Down));
     let mut out = Vec::new();
-    next.due(at(500), &mut out);
+    next.handle_timeout(at(500), &mut out);
     assert!(out.iter().all(|(_, action)| matches!(action, Action::Send(_))), "{out:?}");
     assert_eq!(out.len(), 2, "neighbours hear of it at once");
 }
 
 #[test]
-//=> a_local_stall_extends_the_detection_time
-fn time_in_which_this_process_could_not_run_is_not_the_neighbors_silence() {
+fn a_local_stall_extends_the_detection_time() {
     let lost_at = |stands_still: std::ops::Range<u64>| {
         let mut sessions = two_up();
         (0..200).filter(|now| !stands_still.contains(now)).find(|now| {
             let mut out = Vec::new();
-            let stood_still = sessions.due(at(*now), &mut out);
+            let stood_still = sessions.handle_timeout(at(*now), &mut out);
             assert_eq!(stood_still.is_some(), *now == stands_still.end && !stands_still.is_empty());
-            out.iter().any(|(_, action)| *action == Action::Tell(false))
+            out.iter().any(|(_, action)| *action == Action::Report(false))
         })
     };
     assert_eq!(lost_at(0..0), Some(30));
@@ -474,10 +488,8 @@ struct Path {
     ends: [Session; 2],
     now: Instant,
     /// Packets in flight, with their arrival time and the index of the receiving end.
-    //=> in_flight
-    under_way: VecDeque<(Instant, usize, Packet)>,
-    //=> reports
-    told: [Vec<(Instant, bool)>; 2],
+    in_flight: VecDeque<(Instant, usize, Packet)>,
+    reports: [Vec<(Instant, bool)>; 2],
     delay: Duration,
     /// Whether packets to each end are delivered.
     carries: [bool; 2],
@@ -491,8 +503,8 @@ impl Path {
         Self {
             ends: [Session::new(block("a", 2), 1, seed), Session::new(block("b", 1), 2, seed + 1)],
             now: at(0),
-            under_way: VecDeque::new(),
-            told: [vec![], vec![]],
+            in_flight: VecDeque::new(),
+            reports: [vec![], vec![]],
             delay: 2 * MS,
             carries: [true; 2],
             loses: u64::MAX,
@@ -503,7 +515,7 @@ impl Path {
     fn run(&mut self, time: Duration) {
         let until = self.now + time;
         loop {
-            let arrives = self.under_way.front().map_or(Instant::MAX, |(at, ..)| *at);
+            let arrives = self.in_flight.front().map_or(Instant::MAX, |(at, ..)| *at);
             let next = self.ends.iter().map(Session::deadline).fold(arrives, Instant::min).max(self.now);
             if next > until {
                 self.now = until;
@@ -511,15 +523,15 @@ impl Path {
             }
             self.now = next;
             let mut out = Vec::new();
-            while let Some((at, end, packet)) = self.under_way.front().copied()
+            while let Some((at, end, packet)) = self.in_flight.front().copied()
                 && at <= next
             {
-                self.under_way.pop_front();
-                self.ends[end].hear(next, &packet, &mut out);
+                self.in_flight.pop_front();
+                self.ends[end].handle_packet(next, &packet, &mut out);
                 self.perform(end, &mut out);
             }
             for end in 0..2 {
-                self.ends[end].due(next, &mut out);
+                self.ends[end].handle_timeout(next, &mut out);
                 self.perform(end, &mut out);
             }
         }
@@ -528,13 +540,13 @@ impl Path {
     fn perform(&mut self, end: usize, out: &mut Vec<Action>) {
         for action in out.drain(..) {
             match action {
-                Action::Tell(up) => self.told[end].push((self.now, up)),
+                Action::Report(up) => self.reports[end].push((self.now, up)),
                 Action::Send(packet) => {
                     // Passing through the codec makes the receiver see only what is on the wire.
                     let packet = Packet::decode(&packet.encode()).unwrap().0;
                     self.sent += 1;
                     if self.carries[1 - end] && !self.sent.is_multiple_of(self.loses) {
-                        self.under_way.push_back((self.now + self.delay, 1 - end, packet));
+                        self.in_flight.push_back((self.now + self.delay, 1 - end, packet));
                     }
                 }
             }
@@ -542,7 +554,7 @@ impl Path {
     }
 
     fn are_up(&self) -> bool {
-        self.ends.iter().all(|end| end.state() == State::Up && end.is_believed_up())
+        self.ends.iter().all(|end| end.state() == State::Up && end.is_reported_up())
     }
 }
 
@@ -557,11 +569,11 @@ proptest! {
         path.delay = Duration::from_millis(delay);
         path.run(5000 * MS);
         prop_assert!(path.are_up());
-        path.told = [vec![], vec![]];
+        path.reports = [vec![], vec![]];
         path.carries[cut] = false;
         let began = path.now;
         path.run(10_000 * MS);
-        for (end, told) in path.told.iter().enumerate() {
+        for (end, told) in path.reports.iter().enumerate() {
             let late = if end == cut { Duration::ZERO } else { path.delay };
             prop_assert_eq!(told.len(), 1, "{:?}", told);
             prop_assert!(!told[0].1);
@@ -578,12 +590,11 @@ proptest! {
         path.loses = loses;
         path.run(20_000 * MS);
         prop_assert!(path.are_up());
-        prop_assert_eq!((path.told[0].len(), path.told[1].len()), (1, 1));
+        prop_assert_eq!((path.reports[0].len(), path.reports[1].len()), (1, 1));
     }
 
     #[test]
-    //=> a_restarted_neighbor_is_detected_and_the_session_recovers
-    fn an_end_that_begins_anew_is_noticed_and_followed(seed in any::<u32>(), away in 0_u64..100) {
+    fn a_restarted_neighbor_is_detected_and_the_session_recovers(seed in any::<u32>(), away in 0_u64..100) {
         let mut path = Path::new(seed.into());
         path.run(5000 * MS);
         path.ends[1] = Session::new(block("b", 1), 3, 5);
@@ -592,22 +603,21 @@ proptest! {
         path.carries = [true; 2];
         path.run(5000 * MS);
         prop_assert!(path.ends.iter().all(|end| end.state() == State::Up));
-        prop_assert_eq!(path.told[0].iter().map(|(_, up)| *up).collect::<Vec<_>>(), [true, false, true]);
+        prop_assert_eq!(path.reports[0].iter().map(|(_, up)| *up).collect::<Vec<_>>(), [true, false, true]);
     }
 
     #[test]
     fn no_bytes_cause_a_panic_and_none_but_a_packet_a_change(bytes in prop::collection::vec(any::<u8>(), 0..40)) {
         let mut sessions = two_up();
         let before: Vec<Session> = sessions.all().to_vec();
-        sessions.hear(at(3), &arrival(2), &bytes, &mut Vec::new());
+        sessions.handle_packet(at(3), &arrival(2), &bytes, &mut Vec::new());
         if Packet::decode(&bytes).is_err() {
             prop_assert_eq!(sessions.all(), &before[..]);
         }
     }
 
     #[test]
-    //=> arbitrary_parameter_changes_keep_the_session_consistent
-    fn a_neighbor_that_changes_its_mind_about_everything_is_survived(
+    fn arbitrary_parameter_changes_keep_the_session_consistent(
         heard in prop::collection::vec((0_u8..4, any::<[u8; 4]>(), 0_u64..40, any::<[bool; 3]>()), 1..200),
     ) {
         let (mut session, mut now) = (session("a"), at(0));
@@ -619,17 +629,17 @@ proptest! {
                 is_final: is_final && !poll,
                 demand,
                 multiplier: multiplier.max(1),
-                mine: u32::from(mine) + 1,
+                my_discriminator: u32::from(mine) + 1,
                 desired_tx: Duration::from_millis(tx.into()) * 1000,
                 required_rx: Duration::from_millis(rx.into()),
                 ..packet([State::AdminDown, State::Down, State::Init, State::Up][usize::from(state)])
             };
-            let actions = hear(&mut session, now, &packet);
+            let actions = receive_packet(&mut session, now, &packet);
             prop_assert!(actions.len() <= 2, "{:?}", actions);
-            prop_assert!(session.state() != State::Up || session.is_believed_up());
+            prop_assert!(session.state() != State::Up || session.is_reported_up());
         }
         // The neighbor finally stops sending.
         due(&mut session, now + Duration::from_secs(100_000));
-        prop_assert!(!session.is_believed_up());
+        prop_assert!(!session.is_reported_up());
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use vrrpd_model::config::{OwnInterface, VrrpScript};
 use vrrpd_model::units::{Family, IfIndex, Instant};
 
-use crate::takeover::coordinator::ToStore;
+use crate::takeover::coordinator::EtcdQuery;
 use crate::takeover::{fence, services as takeover};
 use crate::track::ScriptAction;
 use crate::vrrp::{self, Announcement, HeldResources, InstanceId};
@@ -26,29 +26,24 @@ pub enum Action {
     /// Set the buffer of this receive socket to this many bytes.
     ReceiveBuffer(Listen, u32),
     /// Log which program may be responsible for the repeated removal of VIPs from this interface.
-    //=> ReportRemover
-    NameRemover(IfIndex),
+    ReportRemover(IfIndex),
     /// Create a VMAC or ipvlan interface, or correct an existing one.
-    //=> CreateInterface
-    MakeInterface(Make),
+    CreateInterface(InterfaceRequest),
     /// Delete a VMAC or ipvlan interface that is no longer needed.
     RemoveInterface(Arc<OwnInterface>),
     /// An action of one instance or sync group.
     Vrrp(InstanceId, vrrp::Action),
     /// Add these static addresses, then the routes and rules. An entry that already exists is adopted.
-    //=> AddStatics
-    KeepStatics(HeldResources),
+    AddStatics(HeldResources),
     /// Remove these static rules and routes, then the addresses. A missing entry is not an error.
-    //=> RemoveStatics
-    DropStatics(HeldResources),
-    /// Start or abort a call of a service agent. The result comes back as [`super::Event::ServiceCalled`].
-    Service(takeover::Order),
-    /// Start or abort a call of a fence agent. The result comes back as [`super::Event::ServiceCalled`].
-    Fence(fence::Order),
-    /// Send a request to etcd; the response comes back as [`super::Event::StoreAnswered`]. A request that
+    RemoveStatics(HeldResources),
+    /// Start or abort a call of a service agent. The result comes back as [`super::Event::AgentFinished`].
+    Service(takeover::ServiceCommand),
+    /// Start or abort a call of a fence agent. The result comes back as [`super::Event::AgentFinished`].
+    Fence(fence::FenceCommand),
+    /// Send a request to etcd; the response comes back as [`super::Event::EtcdResponse`]. A request that
     /// releases a lease must wait until all earlier actions are complete.
-    //=> QueryEtcd
-    AskStore(ToStore),
+    QueryEtcd(EtcdQuery),
     /// Make the kernel remove the instance's VIPs shortly before this time, even if the daemon hangs or dies;
     /// `None` cancels that. It applies to the VIPs that are added after the first such action.
     Expire(InstanceId, Option<Instant>),
@@ -85,8 +80,7 @@ pub enum ListenTo {
 
 /// A VMAC or ipvlan interface to create, or to correct if it exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> InterfaceRequest
-pub struct Make {
+pub struct InterfaceRequest {
     /// The configuration of the interface.
     pub interface: Arc<OwnInterface>,
     /// The index of the parent interface.

@@ -9,15 +9,14 @@ use vrrpd_model::units::{IfIndex, IfName, Priority, Weight};
 
 use super::index::Index;
 use super::tracking::{Track, Tracking, Tracks};
-use crate::track::{Effect, Interfaces, Link, Verdict, effect_of_file};
+use crate::track::{Effect, Interfaces, Link, ScriptState, effect_of_file};
 use crate::vrrp::{
-    Announcement, Circumstances, Duty, Fault, HeldResources, InterfaceAddress, InterfaceRoute, Path, Routing,
-    WayOut,
+    AdminState, Announcement, Fault, HeldResources, InstanceConditions, InterfaceAddress, InterfaceRoute,
+    Path, ReleasePath, Routing,
 };
 
 /// The state of the host that one instance's conditions depend on.
-//=> HostView
-pub(super) struct Facts<'a> {
+pub(super) struct HostView<'a> {
     pub(super) interfaces: &'a Interfaces,
     pub(super) index: &'a Index,
     pub(super) tracking: &'a Tracking,
@@ -29,25 +28,29 @@ pub(super) struct Facts<'a> {
 
 /// Returns the conditions of an instance without the effects of its sync group, takeover and administrative
 /// state.
-pub(super) fn assess(settings: &VrrpInstance, has_socket_failed: bool, facts: &Facts<'_>) -> Circumstances {
+pub(super) fn assess(
+    settings: &VrrpInstance,
+    has_socket_failed: bool,
+    facts: &HostView<'_>,
+) -> InstanceConditions {
     let mut assessment = Assessment { faults: Vec::new(), weights: 0, waiting: false };
-    let own = settings.interface.as_ref().map(|name| (name, facts.interfaces.named(name)));
+    let own = settings.interface.as_ref().map(|name| (name, facts.interfaces.by_name(name)));
     if let Some((name, link)) = own {
         assessment.own_interface(settings, name, link);
     }
     if let Some(own) = &settings.own_interface {
-        assessment.upper_interface(settings, &own.name, facts.interfaces.named(&own.name));
+        assessment.upper_interface(settings, &own.name, facts.interfaces.by_name(&own.name));
     }
     if let Some(vrf) = &settings.vrf {
-        assessment.needs(vrf, facts);
+        assessment.require_interface(vrf, facts);
     }
     for name in tracked_devices(settings) {
-        assessment.needs(name, facts);
+        assessment.require_interface(name, facts);
     }
     for tracked in &settings.track_interfaces {
-        let up = facts.interfaces.named(&tracked.name).is_some_and(|link| link.up);
+        let up = facts.interfaces.by_name(&tracked.name).is_some_and(|link| link.up);
         let fault = || Fault::InterfaceDown(tracked.name.clone());
-        assessment.weigh(up, tracked.weight, tracked.reverse, fault);
+        assessment.apply_weight(up, tracked.weight, tracked.reverse, fault);
     }
     for script in &facts.tracks.scripts {
         assessment.script(script, facts.tracking.verdict(script.key));
@@ -61,12 +64,12 @@ pub(super) fn assess(settings: &VrrpInstance, has_socket_failed: bool, facts: &F
     for process in &facts.tracks.processes {
         let met = facts.tracking.quorums()[process.key].is_met();
         let fault = || Fault::Process(process.name.clone());
-        assessment.weigh(met, process.weight, process.reverse, fault);
+        assessment.apply_weight(met, process.weight, process.reverse, fault);
     }
     for session in &settings.track_bfds {
         let up = facts.tracking.is_session_up(&session.name);
         let fault = || Fault::Bfd { name: session.name.clone(), up };
-        assessment.weigh(up, session.weight, session.reverse, fault);
+        assessment.apply_weight(up, session.weight, session.reverse, fault);
     }
     let source = source(settings, own.and_then(|(_, link)| link), facts);
     if source.is_none() {
@@ -81,30 +84,29 @@ pub(super) fn assess(settings: &VrrpInstance, has_socket_failed: bool, facts: &F
     if has_socket_failed {
         assessment.faults.push(Fault::Deaf);
     }
-    Circumstances {
+    InstanceConditions {
         path: source.and_then(|source| path(settings, source, facts.interfaces)),
         priority: assessment.priority(settings.priority),
         faults: assessment.faults,
         defers_fault: false,
         abstains: false,
         waiting: assessment.waiting,
-        duty: Duty::Ordinary,
-        way_out: way_out(settings, facts),
+        admin_state: AdminState::Ordinary,
+        release_path: release_path(settings, facts),
     }
 }
 
 /// Returns the interface for a final priority 0 advert, whatever else has failed: the one used until now,
 /// which may have been renamed, or else a configured one. The link below a deleted VMAC still works.
-//=> release_path
-fn way_out(settings: &VrrpInstance, facts: &Facts<'_>) -> Option<WayOut> {
+fn release_path(settings: &VrrpInstance, facts: &HostView<'_>) -> Option<ReleasePath> {
     let named = [settings.advert_interface(), settings.interface.as_ref()];
     if named == [None, None] {
-        return Some(WayOut { interface: None });
+        return Some(ReleasePath { interface: None });
     }
-    let before = facts.last_interface.and_then(|index| facts.interfaces.numbered(index));
-    let named = named.into_iter().flatten().filter_map(|name| facts.interfaces.named(name));
+    let before = facts.last_interface.and_then(|index| facts.interfaces.by_index(index));
+    let named = named.into_iter().flatten().filter_map(|name| facts.interfaces.by_name(name));
     let open = before.into_iter().chain(named).find(|link| link.up)?;
-    Some(WayOut { interface: Some(open.index) })
+    Some(ReleasePath { interface: Some(open.index) })
 }
 
 /// Returns the `dev` interfaces of addresses, routes and rules without `no_track`. The interfaces of next
@@ -123,8 +125,7 @@ fn tracked_devices(settings: &VrrpInstance) -> impl Iterator<Item = &IfName> {
 
 /// Returns the priority adjustment of a tracked object. A positive weight applies while the object is healthy
 /// and a negative one while it has failed; `reverse` inverts the sign.
-//=> priority_adjustment
-pub(super) fn added(is_healthy: bool, weight: Weight, reverse: bool) -> i64 {
+pub(super) fn priority_adjustment(is_healthy: bool, weight: Weight, reverse: bool) -> i64 {
     let weight = i64::from(weight.get());
     let applies = if weight > 0 { is_healthy } else { !is_healthy };
     match (applies, reverse) {
@@ -164,9 +165,8 @@ impl Assessment {
         }
     }
 
-    //=> require_interface
-    fn needs(&mut self, name: &IfName, facts: &Facts<'_>) {
-        let fault = match facts.interfaces.named(name) {
+    fn require_interface(&mut self, name: &IfName, facts: &HostView<'_>) {
+        let fault = match facts.interfaces.by_name(name) {
             None => Fault::InterfaceMissing(name.clone()),
             Some(link) if !link.up => Fault::InterfaceDown(name.clone()),
             Some(_) => return,
@@ -176,25 +176,24 @@ impl Assessment {
         }
     }
 
-    fn script(&mut self, script: &Track<usize>, verdict: Verdict) {
+    fn script(&mut self, script: &Track<usize>, verdict: ScriptState) {
         let fault = || Fault::Script(script.name.clone());
         match verdict {
-            Verdict::Up => self.weigh(true, script.weight, script.reverse, fault),
-            Verdict::Down => self.weigh(false, script.weight, script.reverse, fault),
-            Verdict::Unknown => self.waiting |= script.weight.is_fault(),
-            Verdict::Unproven => {}
+            ScriptState::Up => self.apply_weight(true, script.weight, script.reverse, fault),
+            ScriptState::Down => self.apply_weight(false, script.weight, script.reverse, fault),
+            ScriptState::Unknown => self.waiting |= script.weight.is_fault(),
+            ScriptState::Unproven => {}
         }
     }
 
     /// Applies a tracked object. With weight 0 its failure is a fault, or its success if `reverse` is set.
-    //=> apply_weight
-    fn weigh(&mut self, is_healthy: bool, weight: Weight, reverse: bool, fault: impl Fn() -> Fault) {
+    fn apply_weight(&mut self, is_healthy: bool, weight: Weight, reverse: bool, fault: impl Fn() -> Fault) {
         if weight.is_fault() {
             if is_healthy == reverse {
                 self.faults.push(fault());
             }
         } else {
-            self.weights += added(is_healthy, weight, reverse);
+            self.weights += priority_adjustment(is_healthy, weight, reverse);
         }
     }
 
@@ -208,7 +207,7 @@ impl Assessment {
     }
 }
 
-fn source(settings: &VrrpInstance, link: Option<&Link>, facts: &Facts<'_>) -> Option<IpAddr> {
+fn source(settings: &VrrpInstance, link: Option<&Link>, facts: &HostView<'_>) -> Option<IpAddr> {
     match settings.source {
         Some(source) if settings.track_source => facts.interfaces.holding(source).map(|_| source),
         Some(source) => Some(source),
@@ -220,8 +219,7 @@ fn source(settings: &VrrpInstance, link: Option<&Link>, facts: &Facts<'_>) -> Op
 }
 
 /// Returns the VIPs, routes and rules that an instance would hold on the existing interfaces.
-//=> resources
-pub(super) fn places(settings: &VrrpInstance, interfaces: &Interfaces) -> HeldResources {
+pub(super) fn resources(settings: &VrrpInstance, interfaces: &Interfaces) -> HeldResources {
     let place = |(address, link): (&VirtualAddress, &Link)| InterfaceAddress {
         interface: link.index,
         address: address.clone(),
@@ -245,7 +243,7 @@ pub(super) fn routing(routes: &[Route], rules: &[Rule], interfaces: &Interfaces)
 fn placed_route(route: &Route, interfaces: &Interfaces) -> Option<Routing> {
     // `Some(None)` if no interface is named, `None` if the named interface does not exist.
     let index = |dev: &Option<IfName>| match dev {
-        Some(name) => interfaces.named(name).map(|link| Some(link.index)),
+        Some(name) => interfaces.by_name(name).map(|link| Some(link.index)),
         None => Some(None),
     };
     let hops: Option<Vec<_>> = route.next_hops.iter().map(|hop| index(&hop.dev)).collect();
@@ -258,7 +256,7 @@ fn on_links<'a>(
     interfaces: &'a Interfaces,
 ) -> impl Iterator<Item = (&'a VirtualAddress, &'a Link)> {
     settings.all_addresses().filter_map(move |address| {
-        let link = interfaces.named(settings.device_of(address)?)?;
+        let link = interfaces.by_name(settings.device_of(address)?)?;
         Some((address, link))
     })
 }
@@ -266,10 +264,10 @@ fn on_links<'a>(
 /// Returns `None` while the interface for adverts does not exist.
 fn path(settings: &VrrpInstance, source: IpAddr, interfaces: &Interfaces) -> Option<Path> {
     let own = match settings.advert_interface() {
-        Some(name) => Some(interfaces.named(name)?),
+        Some(name) => Some(interfaces.by_name(name)?),
         None => None,
     };
-    let HeldResources { addresses, routing } = places(settings, interfaces);
+    let HeldResources { addresses, routing } = resources(settings, interfaces);
     let announcements = |include_untracked: bool| -> Arc<[Announcement]> {
         on_links(settings, interfaces)
             .filter(|(address, _)| include_untracked || !address.no_track)
@@ -309,7 +307,7 @@ fn extra_announcements(settings: &VrrpInstance, interfaces: &Interfaces) -> Arc<
     let first_there = |address| {
         let name = settings.device_of(address)?;
         let applies = advert_interface != Some(name) && (extra.all || is_vmac(name)) && seen.insert(name);
-        let link = interfaces.named(name).filter(|_| applies)?;
+        let link = interfaces.by_name(name).filter(|_| applies)?;
         announcement(link, address.prefix.address())
     };
     settings.all_addresses().filter_map(first_there).collect()

@@ -8,102 +8,90 @@ use vrrpd_model::units::{Instant, LogLimit};
 
 use super::ScriptId;
 use super::schedule::Schedule;
-use crate::track::Check;
+use crate::track::ScriptMonitor;
 
 /// The deadlines of all checks, and the scripts that started recently.
 #[derive(Debug)]
-//=> CheckQueue
-pub(super) struct CheckTurns {
+pub(super) struct CheckQueue {
     /// When each idle check is due to start.
     schedule: Schedule,
     /// When each running check times out. A timeout does not wait in the queue.
-    //=> running
-    under_way: Schedule,
+    running: Schedule,
     /// The running scripts that may still need the CPU, each with the time at which it stops counting.
-    //=> recent
-    fresh: Vec<(Instant, ScriptId)>,
+    recent: Vec<(Instant, ScriptId)>,
     /// The time since which another script may start.
-    //=> free_since
-    room_since: Instant,
+    free_since: Instant,
     /// The number of first runs that had to wait in the queue.
     waited: u32,
-    //=> log_limit
-    told: LogLimit<()>,
+    log_limit: LogLimit<()>,
 }
 
-impl Default for CheckTurns {
+impl Default for CheckQueue {
     fn default() -> Self {
         Self {
             schedule: Schedule::default(),
-            under_way: Schedule::default(),
-            fresh: Vec::new(),
-            room_since: Instant::ZERO,
+            running: Schedule::default(),
+            recent: Vec::new(),
+            free_since: Instant::ZERO,
             waited: 0,
-            told: LogLimit::new(Self::TOLD),
+            log_limit: LogLimit::new(Self::WARNING_INTERVAL),
         }
     }
 }
 
-impl CheckTurns {
+impl CheckQueue {
     /// Maximum number of checks handled in one event. Packets that arrive meanwhile are read before the next
     /// batch.
-    //=> BATCH
-    pub(super) const AT_A_TIME: usize = 16;
+    pub(super) const BATCH: usize = 16;
     /// Minimum time between two warnings about late checks.
-    //=> WARNING_INTERVAL
-    const TOLD: Duration = Duration::from_secs(3_600);
+    const WARNING_INTERVAL: Duration = Duration::from_secs(3_600);
     /// Maximum number of scripts that may need the CPU at the same time.
-    //=> MAX_RECENT
-    const MOST_FRESH: usize = 8;
+    const MAX_RECENT: usize = 8;
     /// A script that has run for longer than this is assumed to be waiting for I/O.
-    //=> CPU_TIME
-    const FRESH: Duration = Duration::from_millis(5);
+    const CPU_TIME: Duration = Duration::from_millis(5);
     /// How long a script that is still being spawned, for example from a dead file server, counts towards the
     /// limit.
-    //=> SPAWN_TIMEOUT
-    const STARTING: Duration = Duration::from_secs(1);
+    const SPAWN_TIMEOUT: Duration = Duration::from_secs(1);
 
     /// Resizes the queue for this many checks, none of which is due. Running scripts still count towards the
     /// limit.
     pub(super) fn reset(&mut self, checks: usize) {
         self.schedule = Schedule::with_slots(checks);
-        self.under_way = Schedule::with_slots(checks);
+        self.running = Schedule::with_slots(checks);
     }
 
     /// Sets the deadline of the check in `slot` (`None` for never), and whether its script is running.
     pub(super) fn set(&mut self, slot: usize, deadline: Option<Instant>, is_running: bool) {
         self.schedule.set(slot, deadline.filter(|_| !is_running));
-        self.under_way.set(slot, deadline.filter(|_| is_running));
+        self.running.set(slot, deadline.filter(|_| is_running));
     }
 
     /// Returns when [`Self::next`] will return a check.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let begins_at = self.schedule.first().map(|(_, at)| at.max(self.has_room_at()));
-        self.under_way.first().map(|(_, at)| at).into_iter().chain(begins_at).min()
+        let begins_at = self.schedule.first().map(|(_, at)| at.max(self.free_at()));
+        self.running.first().map(|(_, at)| at).into_iter().chain(begins_at).min()
     }
 
     /// Returns the next check that is due at `now`, and whether it had to wait for others.
     pub(super) fn next(&mut self, now: Instant) -> Option<(usize, bool)> {
-        if let Some((slot, _)) = self.under_way.first().filter(|(_, at)| *at <= now) {
+        if let Some((slot, _)) = self.running.first().filter(|(_, at)| *at <= now) {
             return Some((slot, false));
         }
         let (slot, due) = self.schedule.first()?;
-        let free = self.has_room_at();
+        let free = self.free_at();
         (due.max(free) <= now).then_some((slot, free > due))
     }
 
-    //=> free_at
-    fn has_room_at(&self) -> Instant {
-        let first = self.fresh.iter().map(|(until, _)| *until).min();
-        first.filter(|_| self.fresh.len() >= Self::MOST_FRESH).unwrap_or(self.room_since)
+    fn free_at(&self) -> Instant {
+        let first = self.recent.iter().map(|(until, _)| *until).min();
+        first.filter(|_| self.recent.len() >= Self::MAX_RECENT).unwrap_or(self.free_since)
     }
 
     /// Logs a rate-limited warning if a check has waited for a whole interval, which means that the host is
     /// overloaded.
-    //=> warn_if_late
-    pub(super) fn complain_if_late(&mut self, now: Instant, check: &Check) {
+    pub(super) fn warn_if_late(&mut self, now: Instant, check: &ScriptMonitor) {
         let late = now.since(check.deadline());
-        if late >= check.settings().interval && self.told.admit(now, &()).is_some() {
+        if late >= check.settings().interval && self.log_limit.admit(now, &()).is_some() {
             let name = &check.settings().name;
             warn!(
                 "VRRP_Script({name}) runs {} ms late: more checks are due than this host can run",
@@ -113,35 +101,31 @@ impl CheckTurns {
     }
 
     /// Records that a script is about to be spawned.
-    //=> record_spawn
-    pub(super) fn begins(&mut self, now: Instant, id: ScriptId) {
-        self.room_since = self.has_room_at();
-        self.fresh.retain(|(until, _)| *until > now);
-        self.fresh.push((now + Self::STARTING, id));
+    pub(super) fn record_spawn(&mut self, now: Instant, id: ScriptId) {
+        self.free_since = self.free_at();
+        self.recent.retain(|(until, _)| *until > now);
+        self.recent.push((now + Self::SPAWN_TIMEOUT, id));
     }
 
     /// Records that a script's process exists.
-    //=> record_start
-    pub(super) fn started(&mut self, now: Instant, id: ScriptId) {
-        if let Some((until, _)) = self.fresh.iter_mut().find(|(_, other)| *other == id) {
-            *until = now + Self::FRESH;
+    pub(super) fn record_start(&mut self, now: Instant, id: ScriptId) {
+        if let Some((until, _)) = self.recent.iter_mut().find(|(_, other)| *other == id) {
+            *until = now + Self::CPU_TIME;
         }
     }
 
     /// Records that a script has ended.
-    //=> record_exit
-    pub(super) fn ended(&mut self, now: Instant, id: ScriptId) {
-        let was_full = self.fresh.len() >= Self::MOST_FRESH;
-        self.fresh.retain(|(_, fresh)| *fresh != id);
-        if was_full && self.fresh.len() < Self::MOST_FRESH {
-            self.room_since = now;
+    pub(super) fn record_exit(&mut self, now: Instant, id: ScriptId) {
+        let was_full = self.recent.len() >= Self::MAX_RECENT;
+        self.recent.retain(|(_, fresh)| *fresh != id);
+        if was_full && self.recent.len() < Self::MAX_RECENT {
+            self.free_since = now;
         }
     }
 
     /// Returns the fraction of its interval, at least one half, that a delayed check waits before its second
     /// run. This spreads out the checks that were first due together.
-    //=> next_spread
-    pub(super) fn part_of_interval(&mut self) -> f64 {
+    pub(super) fn next_spread(&mut self) -> f64 {
         /// Multiples of this ratio fill an interval evenly, however many there are.
         const GOLDEN_RATIO: f64 = 0.618_033_988_749_895;
         self.waited = self.waited.wrapping_add(1);
@@ -158,17 +142,17 @@ mod tests {
     }
 
     /// Returns a queue with a hundred checks that are due together.
-    fn crowd() -> CheckTurns {
-        let mut queue = CheckTurns::default();
+    fn crowd() -> CheckQueue {
+        let mut queue = CheckQueue::default();
         queue.reset(100);
         (0..100).for_each(|slot| queue.set(slot, Some(at(0)), false));
         queue
     }
 
-    fn begin(queue: &mut CheckTurns, now: Instant) -> usize {
+    fn begin(queue: &mut CheckQueue, now: Instant) -> usize {
         let mut begun = 0;
         while let Some((slot, _)) = queue.next(now) {
-            queue.begins(now, ScriptId(u32::try_from(slot).unwrap()));
+            queue.record_spawn(now, ScriptId(u32::try_from(slot).unwrap()));
             queue.set(slot, None, false);
             begun += 1;
         }
@@ -176,27 +160,25 @@ mod tests {
     }
 
     #[test]
-    //=> checks_that_are_due_together_start_a_few_at_a_time
-    fn of_many_that_are_due_together_a_few_begin_and_others_when_these_have_ended() {
+    fn checks_that_are_due_together_start_a_few_at_a_time() {
         let mut queue = crowd();
         assert_eq!(begin(&mut queue, at(0)), 8);
         assert_eq!((begin(&mut queue, at(1)), queue.deadline()), (0, Some(at(1_000))));
-        queue.started(at(1), ScriptId(7));
+        queue.record_start(at(1), ScriptId(7));
         assert_eq!(queue.deadline(), Some(at(6)));
-        (0..3).for_each(|id| queue.ended(at(2), ScriptId(id)));
+        (0..3).for_each(|id| queue.record_exit(at(2), ScriptId(id)));
         assert_eq!(queue.deadline(), Some(at(2)), "the next check is due at once");
         assert_eq!(begin(&mut queue, at(2)), 3);
     }
 
     #[test]
-    //=> slow_scripts_do_not_delay_other_checks
-    fn runs_that_take_their_time_hold_nobody_up() {
+    fn slow_scripts_do_not_delay_other_checks() {
         let mut queue = crowd();
         let mut each = |millisecond| {
             let begun = begin(&mut queue, at(millisecond));
             (0..100).for_each(|id| {
                 if begun > 0 {
-                    queue.started(at(millisecond), ScriptId(id))
+                    queue.record_start(at(millisecond), ScriptId(id))
                 }
             });
             begun
@@ -206,8 +188,7 @@ mod tests {
     }
 
     #[test]
-    //=> hanging_script_times_out_while_the_queue_is_full
-    fn a_run_that_hangs_is_ended_in_time_however_many_wait_for_their_turn() {
+    fn hanging_script_times_out_while_the_queue_is_full() {
         let mut queue = crowd();
         assert_eq!(begin(&mut queue, at(0)), 8);
         queue.set(3, Some(at(100)), true);
@@ -216,8 +197,7 @@ mod tests {
     }
 
     #[test]
-    //=> only_a_check_that_waited_for_others_counts_as_delayed
-    fn who_had_to_wait_is_known_and_who_is_alone_never_does() {
+    fn only_a_check_that_waited_for_others_counts_as_delayed() {
         let mut queue = crowd();
         assert_eq!(queue.next(at(0)), Some((0, false)));
         begin(&mut queue, at(0));
@@ -228,10 +208,9 @@ mod tests {
     }
 
     #[test]
-    //=> spread_fills_the_interval_evenly
-    fn places_in_the_interval_fill_it_evenly() {
-        let mut queue = CheckTurns::default();
-        let mut places: Vec<f64> = (0..1_000).map(|_| queue.part_of_interval()).collect();
+    fn spread_fills_the_interval_evenly() {
+        let mut queue = CheckQueue::default();
+        let mut places: Vec<f64> = (0..1_000).map(|_| queue.next_spread()).collect();
         places.sort_unstable_by(f64::total_cmp);
         assert!(places[0] >= 0.5 && places.windows(2).all(|pair| pair[1] - pair[0] < 0.002));
     }

@@ -30,8 +30,7 @@ fn announced(engine: &mut Engine, milliseconds: u64, unix_at_zero: Duration) -> 
 }
 
 #[test]
-//=> late_wakeup_extends_the_master_down_timer_once
-fn a_backup_does_not_take_the_time_in_which_it_could_not_run_for_the_silence_of_its_master() {
+fn late_wakeup_extends_the_master_down_timer_once() {
     // The advert interval in centiseconds, then the wake-up delay and the expected timer extension in
     // milliseconds.
     for (interval, late, more) in
@@ -44,19 +43,18 @@ fn a_backup_does_not_take_the_time_in_which_it_could_not_run_for_the_silence_of_
         let late = Duration::from_millis(late);
         let now = engine.deadline().unwrap() + late;
         for _ in 0..2 {
-            engine.handle(now, Event::HeldUp(late), &mut Vec::new());
+            engine.handle(now, Event::WokeLate(late), &mut Vec::new());
             let longer = engine.deadline().unwrap().since(now);
             assert_eq!(longer, Duration::from_millis(more), "{interval} {late:?}");
         }
         let ends = now + Duration::from_millis(more);
-        engine.handle(ends + late, Event::HeldUp(late), &mut Vec::new());
+        engine.handle(ends + late, Event::WokeLate(late), &mut Vec::new());
         assert_eq!(engine.deadline().unwrap().max(now), ends, "only once");
     }
 }
 
 #[test]
-//=> clock_jump_causes_only_an_announcement
-fn a_clock_that_is_set_costs_an_announcement_and_nothing_else() {
+fn clock_jump_causes_only_an_announcement() {
     let mut engine = masters([multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101"])]);
     assert_eq!(announced(&mut engine, 1, UNIX), 0, "it was not known before");
     assert_eq!(announced(&mut engine, 2, UNIX + Duration::from_millis(200)), 0, "slewed");
@@ -66,8 +64,7 @@ fn a_clock_that_is_set_costs_an_announcement_and_nothing_else() {
 }
 
 #[test]
-//=> repeated_clock_jumps_back_off
-fn a_clock_that_is_set_again_and_again_is_answered_ever_more_seldom() {
+fn repeated_clock_jumps_back_off() {
     let mut engine = masters([multicast(51, &["10.0.0.100"])]);
     announced(&mut engine, 1, UNIX);
     let alternating = |n: u64| UNIX + Duration::from_secs(60 * (n % 2));

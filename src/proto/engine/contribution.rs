@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::Weight;
 
-use super::assess::{Facts, added};
-use crate::track::{Effect, Verdict, effect_of_file};
+use super::assess::{HostView, priority_adjustment};
+use crate::track::{Effect, ScriptState, effect_of_file};
 
 /// The amount that one tracked object adds to an instance's priority.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,19 +33,19 @@ pub enum Tracked {
 }
 
 /// Returns the adjustments that make the effective priority differ from the configured one.
-pub(super) fn contributions(settings: &VrrpInstance, facts: &Facts<'_>) -> Vec<Contribution> {
+pub(super) fn contributions(settings: &VrrpInstance, facts: &HostView<'_>) -> Vec<Contribution> {
     let weighed = |good, weight: Weight, reverse| {
-        if weight.is_fault() { 0 } else { added(good, weight, reverse) }
+        if weight.is_fault() { 0 } else { priority_adjustment(good, weight, reverse) }
     };
     let interfaces = settings.track_interfaces.iter().map(|tracked| {
-        let up = facts.interfaces.named(&tracked.name).is_some_and(|link| link.up);
+        let up = facts.interfaces.by_name(&tracked.name).is_some_and(|link| link.up);
         (Tracked::Interface(tracked.name.to_string()), weighed(up, tracked.weight, tracked.reverse))
     });
     let scripts = facts.tracks.scripts.iter().map(|script| {
         let weight = match facts.tracking.verdict(script.key) {
-            Verdict::Up => weighed(true, script.weight, script.reverse),
-            Verdict::Down => weighed(false, script.weight, script.reverse),
-            Verdict::Unknown | Verdict::Unproven => 0,
+            ScriptState::Up => weighed(true, script.weight, script.reverse),
+            ScriptState::Down => weighed(false, script.weight, script.reverse),
+            ScriptState::Unknown | ScriptState::Unproven => 0,
         };
         (Tracked::Script(script.name.clone()), weight)
     });

@@ -12,18 +12,18 @@ use vrrpd_model::config::{InstanceKey, Model, OwnInterface, Test};
 use vrrpd_model::units::{IfIndex, IfName, Instant, LogLimit, Priority};
 
 use super::action::{Action, Listen};
-use super::assess::{self, Facts};
-use super::check_queue::CheckTurns;
+use super::assess::{self, HostView};
+use super::check_queue::CheckQueue;
 use super::commands::{
-    AdminStates, CommandEffect, CommandView, Commands, Ending, Ordered, ServiceCommands, Steer, Steered,
-    Task, Unmanaged,
+    AdminOverride, AdminStates, CommandEffect, CommandView, Commands, OperatorAction, OperatorCommand,
+    OperatorReply, ServiceCommands, TargetOutcome, Unmanaged,
 };
 use super::contribution::{Contribution, contributions};
-use super::event::{Balanced, Event, Unserved};
+use super::event::{Event, IpvsStatus, Unserved};
 use super::foreign_routers::ForeignRouters;
 use super::group::SyncGroups;
 use super::index::Index;
-use super::own_interfaces::{OwnInterfaces, own_address_again};
+use super::own_interfaces::{OwnInterfaces, parent_announcement};
 use super::pacing::Pacing;
 use super::reload::{ReloadPlan, ReloadStep};
 use super::removals::Removals;
@@ -36,15 +36,15 @@ use crate::bfd;
 use crate::packet::vrrp::vrid;
 use crate::packet::{Claim, Datagram};
 use crate::takeover::coordinator::{
-    Coordinator, InstanceView, KnownLease, MemberCommand, SavedTakeover, TakeoverEffect, TakeoverEntry,
+    Coordinator, InstanceView, MemberCommand, SavedLease, SavedTakeover, TakeoverEffect, TakeoverEntry,
     TakeoverStep,
 };
-use crate::takeover::lease::Obstacle;
+use crate::takeover::lease::BlockedBy;
 use crate::takeover::services::Condition;
-use crate::track::{Check, Interfaces, Link, LinkAddress, LinkDelays};
+use crate::track::{Interfaces, Link, LinkAddress, LinkDelays, ScriptMonitor};
 use crate::vrrp::{
-    self, Announcement, Circumstances, Duty, Fault, Instance, InstanceId, InterfaceAddress, NoticeKind, Past,
-    Routing, State, StepDown,
+    self, AdminState, Announcement, Fault, Instance, InstanceConditions, InstanceId, InterfaceAddress,
+    NoticeKind, ResumeState, Routing, State, StepDown,
 };
 
 /// A smaller change of the wall clock may be slewing: fast slewing moves it by a tenth of the time between two readings,
@@ -73,8 +73,8 @@ pub struct Engine {
     interfaces: Interfaces,
     link_delays: LinkDelays,
     tracking: Tracking,
-    balancer: Balanced,
-    /// See [`Self::set_services`].
+    balancer: IpvsStatus,
+    /// See [`Self::set_virtual_services`].
     virtual_services: Vec<Service>,
 
     own_interfaces: OwnInterfaces,
@@ -123,7 +123,7 @@ impl Engine {
             interfaces: Interfaces::default(),
             link_delays: LinkDelays::default(),
             tracking: Tracking::default(),
-            balancer: Balanced::All,
+            balancer: IpvsStatus::All,
             virtual_services: Vec::new(),
             own_interfaces: OwnInterfaces::default(),
             statics: StaticResources::default(),
@@ -148,8 +148,7 @@ impl Engine {
 
     /// Sets the services of the virtual servers that are not in the model because the checker process runs them. Must
     /// precede [`Event::Start`] and each [`Event::Reload`].
-    //=> set_virtual_services
-    pub fn set_services(&mut self, services: Vec<Service>) {
+    pub fn set_virtual_services(&mut self, services: Vec<Service>) {
         self.virtual_services = services;
         self.index.set_virtual_servers(&self.model, &self.virtual_services);
     }
@@ -164,8 +163,7 @@ impl Engine {
     }
 
     /// Whether the shutdown that [`Event::Stop`] began is complete.
-    //=> is_finished
-    pub fn finished(&self) -> bool {
+    pub fn is_finished(&self) -> bool {
         self.stage == Stage::Stopped
     }
 
@@ -197,7 +195,7 @@ impl Engine {
 
     /// Whether an interface called `name` exists.
     pub fn has_interface(&self, name: &IfName) -> bool {
-        self.interfaces.named(name).is_some()
+        self.interfaces.by_name(name).is_some()
     }
 
     /// Whether `address` is a static address, or a VIP that an instance holds at the moment.
@@ -234,25 +232,22 @@ impl Engine {
     }
 
     /// Returns the names of the takeovers that have a lease configured.
-    //=> leased_takeovers
-    pub fn leased(&self) -> impl Iterator<Item = &str> {
+    pub fn leased_takeovers(&self) -> impl Iterator<Item = &str> {
         self.takeovers.entries().iter().filter(|entry| entry.needs_lease()).map(TakeoverEntry::name)
     }
 
     /// Returns why the instance in `slot` does not get its lease although it won the election, and since when.
-    //=> lease_blocker
-    pub fn lacks(&self, slot: usize) -> Option<(Instant, &Obstacle)> {
+    pub fn lease_blocker(&self, slot: usize) -> Option<(Instant, &BlockedBy)> {
         self.takeovers.of_member(slot)?.lease_blocker()
     }
 
     /// Returns the `vrrp_script` blocks in configuration order.
-    pub fn checks(&self) -> impl Iterator<Item = &Check> {
+    pub fn checks(&self) -> impl Iterator<Item = &ScriptMonitor> {
         self.tracking.checks()
     }
 
     /// Returns the value of each tracked file in configuration order; 0 for a file that has not been read.
-    //=> file_values
-    pub fn numbers(&self) -> impl Iterator<Item = i32> {
+    pub fn file_values(&self) -> impl Iterator<Item = i32> {
         self.model.track_files.iter().map(|file| self.tracking.file_value(&file.path))
     }
 
@@ -284,7 +279,7 @@ impl Engine {
         let status = |slot| {
             let instance = self.routers.instance(slot);
             let mut status = self.basic_status(slot);
-            status.is_preempting = instance.replaces().is_some();
+            status.is_preempting = instance.preempted_master().is_some();
             if let Some(entry) = self.takeovers.of_member(slot) {
                 let is_elected = instance.state() == State::Master;
                 status.add_takeover(
@@ -317,10 +312,9 @@ impl Engine {
 
 /// Replies, and the state that a restarted worker needs.
 impl Engine {
-    /// Whether [`Self::take_proven`], [`Self::take_answers`], [`Self::take_duties`] or [`Self::take_unmanaged`] has
+    /// Whether [`Self::take_proven`], [`Self::take_replies`], [`Self::take_admin_states`] or [`Self::take_unmanaged`] has
     /// anything to return.
-    //=> has_updates
-    pub fn has_news(&self) -> bool {
+    pub fn has_updates(&self) -> bool {
         self.tracking.has_proven()
             || self.commands.has_replies()
             || self.admin.has_changed()
@@ -333,14 +327,12 @@ impl Engine {
     }
 
     /// Returns the replies to the operator commands that have ended since the last call, with their numbers.
-    //=> take_replies
-    pub fn take_answers(&mut self) -> Vec<(u32, Steered)> {
+    pub fn take_replies(&mut self) -> Vec<(u32, OperatorReply)> {
         self.commands.take_replies()
     }
 
     /// Returns the administrative states to save, if they have changed since the last call.
-    //=> take_admin_states
-    pub fn take_duties(&mut self) -> Option<Vec<(InstanceKey, Ordered)>> {
+    pub fn take_admin_states(&mut self) -> Option<Vec<(InstanceKey, AdminOverride)>> {
         self.admin.take_changed(&self.routers)
     }
 
@@ -368,7 +360,7 @@ impl Engine {
     }
 
     /// Returns the leases for [`Event::Leases`].
-    pub fn leases(&self) -> impl Iterator<Item = KnownLease> {
+    pub fn leases(&self) -> impl Iterator<Item = SavedLease> {
         self.takeovers.saved_leases()
     }
 
@@ -380,14 +372,13 @@ impl Engine {
     }
 
     /// Returns the instance states for [`Event::Start`].
-    //=> resume_states
-    pub fn past(&self) -> Vec<Past> {
-        let state = |instance: &Instance| Past {
+    pub fn resume_states(&self) -> Vec<ResumeState> {
+        let state = |instance: &Instance| ResumeState {
             key: instance.settings().key(),
-            state: instance.known_state(),
+            state: instance.reported_state(),
             last_advert: instance.last_advert().unwrap_or(Instant::ZERO),
             hooks_wait: false,
-            memory: instance.memory(),
+            memory: instance.replay_state(),
         };
         self.instances().map(state).collect()
     }
@@ -423,7 +414,7 @@ impl Engine {
         let Recipient::Slot(slot) = recipient else { return false };
         let is_repeat = !self.needs_every_event()
             && !self.groups.has_master(slot, &self.routers)
-            && self.routers.instance_mut(slot).hear_again(now, datagram);
+            && self.routers.instance_mut(slot).receive_repeated(now, datagram);
         if is_repeat {
             self.routers.reschedule(slot);
         }
@@ -442,7 +433,7 @@ impl Engine {
         self.is_timer_only = matches!(event, Event::Packet(..)) && !self.needs_every_event();
         match event {
             Event::Prepare(wanted) => self.prepare_interfaces(wanted, out),
-            Event::Duties(states) => self.admin.restore(&states, &self.routers),
+            Event::AdminStates(states) => self.admin.restore(&states, &self.routers),
             Event::Unmanaged(services) => self.service_commands.restore(services),
             Event::Services(conditions) => self.takeovers.inherit_conditions(conditions),
             Event::LeftRunning(services) => self.takeovers.inherit_left_running(&services),
@@ -460,7 +451,7 @@ impl Engine {
                 }
             }
             Event::AddressGone(address) => self.on_address_deleted(now, &address, out),
-            Event::AddressSwept(address) => self.on_secondary_deleted(now, &address, out),
+            Event::SecondaryGone(address) => self.on_secondary_deleted(now, &address, out),
             Event::Claimed(interface, received) => {
                 self.defend_vip(now, interface, &received.claim, out);
                 self.commands.record_announcement(interface, &received, &self.routers);
@@ -472,8 +463,8 @@ impl Engine {
                 let affected = self.tracking.record_script_exit(now, id, outcome);
                 self.reassess_all(now, affected, out);
             }
-            Event::ServiceCalled(id, result) => self.takeovers.handle_call_result(now, id, result),
-            Event::StoreAnswered(response) => self.takeovers.handle_response(now, &response),
+            Event::AgentFinished(id, result) => self.takeovers.handle_call_result(now, id, result),
+            Event::EtcdResponse(response) => self.takeovers.handle_response(now, &response),
             Event::File { path, value } => {
                 let affected = self.tracking.record_file_value(path, value);
                 self.reassess_all(now, affected, out);
@@ -485,15 +476,15 @@ impl Engine {
             Event::Bfd(update) => self.on_bfd_update(now, update, out),
             Event::Listening(listen) => self.on_socket_opened(now, listen, out),
             Event::ListenFailed(listen) => self.on_socket_failed(now, listen, out),
-            Event::HeldUp(delay) => self.on_late_wakeup(now, delay),
-            Event::Slept(duration) => self.on_suspend(now, duration, out),
+            Event::WokeLate(delay) => self.on_late_wakeup(now, delay),
+            Event::Suspended(duration) => self.on_suspend(now, duration, out),
             Event::Clock(unix_at_zero) => self.set_clock(now, unix_at_zero, out),
             Event::Balanced(status) => {
                 self.balancer = status;
                 self.reassess_all(now, 0..self.routers.len(), out);
             }
             Event::Reload(model) => self.begin_reload(now, *model, out),
-            Event::Steer(command) => self.accept_command(now, &command, out),
+            Event::Command(command) => self.accept_command(now, &command, out),
             Event::ClearCounters => self.routers.instances_mut().for_each(Instance::clear_counters),
             Event::Stop if !self.model.global.process.keep_at_stop && self.takeovers.begin_shutdown() => {}
             Event::Stop => self.stop(now, out),
@@ -516,7 +507,7 @@ impl Engine {
             takeovers.announce_readiness(now, view, effects)
         });
         for (number, reply) in self.service_commands.take_replies(now, &self.takeovers) {
-            self.commands.reply(number, Steered::Service(reply));
+            self.commands.reply(number, OperatorReply::Service(reply));
         }
         self.other_deadline = Instant::earliest(&[
             self.own_interfaces.deadline(),
@@ -534,7 +525,7 @@ impl Engine {
     /// Runs the expired timers, ordered so that each sees the results of those that can affect it.
     fn run_timers(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.own_interfaces.deadline().is_some_and(|at| at <= now) {
-            self.own_interfaces.keep_all(now, &self.interfaces, out);
+            self.own_interfaces.ensure_all(now, &self.interfaces, out);
         }
         while let Some(slot) = self.routers.due(now) {
             if self.routers.socket_retry_at(slot).is_some_and(|at| at <= now) {
@@ -554,10 +545,10 @@ impl Engine {
         // After the instances: a master that was stalled has noticed it by now, and must not announce.
         if self.pacing.deadline().is_some_and(|at| at <= now) {
             let instance = |id| self.routers.ids().zip(self.routers.instances()).find(|(own, _)| *own == id);
-            let may_announce = |id| instance(id).is_some_and(|(_, instance)| !instance.keeps_silent(now));
+            let may_announce = |id| instance(id).is_some_and(|(_, instance)| !instance.is_stalled(now));
             self.pacing.due(now, may_announce, out);
         }
-        for _ in 0..CheckTurns::AT_A_TIME {
+        for _ in 0..CheckQueue::BATCH {
             let Some(affected) = self.tracking.run_next_check(now, out) else { break };
             self.reassess_all(now, affected, out);
         }
@@ -598,15 +589,15 @@ impl Engine {
     }
 
     /// Starts every instance, in the state that the previous worker left if there was one.
-    fn start(&mut self, now: Instant, saved: &[Past], out: &mut Vec<Action>) {
+    fn start(&mut self, now: Instant, saved: &[ResumeState], out: &mut Vec<Action>) {
         self.stage = Stage::Running;
-        self.own_interfaces.keep_all(now, &self.interfaces, out);
+        self.own_interfaces.ensure_all(now, &self.interfaces, out);
         self.statics.add_missing(&self.model.statics, &self.interfaces, out);
-        let mut by_key: HashMap<_, VecDeque<&Past>> = HashMap::new();
+        let mut by_key: HashMap<_, VecDeque<&ResumeState>> = HashMap::new();
         for state in saved {
             by_key.entry(&state.key).or_default().push_back(state);
         }
-        let previous: Vec<Option<&Past>> = self
+        let previous: Vec<Option<&ResumeState>> = self
             .instances()
             .map(|instance| by_key.get_mut(&instance.settings().key())?.pop_front())
             .collect();
@@ -637,16 +628,22 @@ impl Engine {
         self.groups.notify_start(first, &self.routers, out);
     }
 
-    fn start_instance(&mut self, now: Instant, slot: usize, previous: Option<&Past>, out: &mut Vec<Action>) {
+    fn start_instance(
+        &mut self,
+        now: Instant,
+        slot: usize,
+        previous: Option<&ResumeState>,
+        out: &mut Vec<Action>,
+    ) {
         let conditions = self.assess(slot);
-        let resources = assess::places(self.routers.instance(slot).settings(), &self.interfaces);
+        let resources = assess::resources(self.routers.instance(slot).settings(), &self.interfaces);
         self.routers.update_socket(slot, conditions.path.as_ref(), out);
         let is_resuming = self.takeovers.is_resuming(slot);
         self.run_instance(now, slot, out, |instance, actions| match previous {
             Some(past) if is_resuming && past.state != State::Master => {
-                instance.begin_withheld(now, conditions, resources, past, actions);
+                instance.start_withheld(now, conditions, resources, past, actions);
             }
-            _ => instance.begin(now, conditions, resources, previous, actions),
+            _ => instance.start(now, conditions, resources, previous, actions),
         });
     }
 
@@ -656,7 +653,7 @@ impl Engine {
             let instance = self.routers.instance_mut(slot);
             // An instance that is not MASTER has no VIPs to remove, so there are no actions.
             if instance.state() != State::Master {
-                instance.withhold(&mut Vec::new());
+                instance.withhold_vips(&mut Vec::new());
             }
         }
     }
@@ -690,7 +687,7 @@ impl Engine {
     fn run_reload_step(&mut self, now: Instant, step: ReloadStep, out: &mut Vec<Action>) {
         match step {
             ReloadStep::Stop(router) => self.stop_removed(now, *router, out),
-            ReloadStep::EnsureInterfaces => self.own_interfaces.keep_all(now, &self.interfaces, out),
+            ReloadStep::EnsureInterfaces => self.own_interfaces.ensure_all(now, &self.interfaces, out),
             ReloadStep::Retire(slot) => self.retire(now, slot, out),
             ReloadStep::AddStatics => self.statics.reload(&self.model.statics, &self.interfaces, out),
             ReloadStep::Keep(slot) => self.keep_instance(now, slot, out, Self::reassess),
@@ -746,7 +743,7 @@ impl Engine {
             });
         }
         if self.model.global.fifo_states_on_reload && self.routers.instance(slot).state() == before {
-            self.run_instance(now, slot, out, Instance::tell_kept_state);
+            self.run_instance(now, slot, out, Instance::notify_kept_state);
         }
     }
 
@@ -794,9 +791,9 @@ impl Engine {
     ) {
         let id = self.routers.id(slot);
         let instance = self.routers.instance_mut(slot);
-        let before = (instance.state(), instance.known_state());
+        let before = (instance.state(), instance.reported_state());
         act(instance, &mut self.instance_actions);
-        let after = (instance.state(), instance.known_state());
+        let after = (instance.state(), instance.reported_state());
         self.is_timer_only &= self.instance_actions.is_empty() && after == before;
         if after != before {
             self.routers.record_transition(slot, now);
@@ -818,7 +815,7 @@ impl Engine {
                 self.interfaces
                     .forget(removed.iter().map(|vip| (vip.interface, vip.address.prefix.address())));
                 self.pacing.forget(id, removed);
-                link_local = own_address_again(removed, &self.interfaces);
+                link_local = parent_announcement(removed, &self.interfaces);
             }
             match action {
                 vrrp::Action::Announce { addresses, repeat } => {
@@ -865,7 +862,7 @@ impl Engine {
         } else if out[first..].iter().any(is_lower_priority_notice) {
             for sibling in self.groups.siblings(slot) {
                 self.run_instance(now, sibling, out, |instance, actions| {
-                    instance.announce_over_loser(now, actions)
+                    instance.announce_after_lower_priority(now, actions)
                 });
             }
         }
@@ -901,7 +898,7 @@ impl Engine {
             Recipient::Slot(slot) => {
                 let how = StepDown::Silent;
                 self.run_member(now, slot, how, out, |instance, actions| {
-                    instance.hear(now, datagram, actions)
+                    instance.receive(now, datagram, actions)
                 });
             }
             Recipient::OtherSocket => {}
@@ -913,7 +910,7 @@ impl Engine {
                     self.foreign_routers.inspect(now, vrid, datagram, &self.index, &self.routers)
                 {
                     self.run_instance(now, slot, out, |instance, actions| {
-                        instance.is_shared(now, datagram.source, vrid, vip, actions);
+                        instance.record_foreign_router(now, datagram.source, vrid, vip, actions);
                     });
                 }
             }
@@ -926,11 +923,11 @@ impl Engine {
         if self.interfaces.has_mac(claim.mac) {
             return;
         }
-        let Some(name) = self.interfaces.numbered(interface).map(|link| link.name.clone()) else { return };
+        let Some(name) = self.interfaces.by_index(interface).map(|link| link.name.clone()) else { return };
         for slot in self.index.on_interface(&name).to_vec() {
             if self.routers.instance(slot).is_contradicted_by(interface, claim) {
                 self.run_instance(now, slot, out, |instance, actions| {
-                    instance.claimed(now, &name, claim, actions)
+                    instance.handle_claim(now, &name, claim, actions)
                 });
             }
         }
@@ -965,14 +962,14 @@ impl Engine {
         &mut self,
         now: Instant,
         slot: usize,
-        conditions: Circumstances,
+        conditions: InstanceConditions,
         out: &mut Vec<Action>,
     ) {
         if self.routers.pending(slot).is_some() {
             return;
         }
         self.routers.update_socket(slot, conditions.path.as_ref(), out);
-        if self.routers.instance(slot).is_in(&conditions) {
+        if self.routers.instance(slot).has_conditions(&conditions) {
             self.routers.reschedule(slot);
         } else {
             // A master that finds that it was stalled may step down, and its group with it.
@@ -1001,36 +998,36 @@ impl Engine {
     }
 
     /// Returns the complete conditions of an instance.
-    fn assess(&self, slot: usize) -> Circumstances {
+    fn assess(&self, slot: usize) -> InstanceConditions {
         self.restrict(slot, self.assess_own(slot))
     }
 
     /// Returns the conditions that follow from the host alone. They use the settings of the running configuration, which a
     /// reload may not have passed to the instance yet.
-    fn assess_own(&self, slot: usize) -> Circumstances {
+    fn assess_own(&self, slot: usize) -> InstanceConditions {
         let settings = &self.model.instances[slot];
         let has_socket_failed = self.routers.socket_retry_at(slot).is_some();
         let mut own = assess::assess(settings, has_socket_failed, &self.facts(slot));
         match &self.balancer {
             // An address owner would become MASTER at once, and take the VIP from a node whose IPVS table is ready.
-            Balanced::NotYet => own.waiting |= self.index.is_balanced(settings),
-            Balanced::Except(unserved) if self.is_unserved(slot, unserved) => {
+            IpvsStatus::NotYet => own.waiting |= self.index.is_balanced(settings),
+            IpvsStatus::Except(unserved) if self.is_unserved(slot, unserved) => {
                 own.faults.push(Fault::CannotBalance(unserved.reason.clone()));
             }
-            Balanced::All | Balanced::Except(_) => {}
+            IpvsStatus::All | IpvsStatus::Except(_) => {}
         }
         own
     }
 
     /// Adds the restrictions of the sync group, the operator and the takeover to an instance's own conditions.
-    fn restrict(&self, slot: usize, mut conditions: Circumstances) -> Circumstances {
+    fn restrict(&self, slot: usize, mut conditions: InstanceConditions) -> InstanceConditions {
         self.groups.restrict(slot, &mut conditions);
         if !self.admin.is_empty() {
             // The most restrictive administrative state in a sync group applies to all its members.
             let members = self.groups.siblings(slot).into_iter().chain([slot]);
-            conditions.duty =
+            conditions.admin_state =
                 members.map(|slot| self.admin.state(self.routers.id(slot))).max().unwrap_or_default();
-            if conditions.duty == Duty::Yielding {
+            if conditions.admin_state == AdminState::Yielding {
                 conditions.priority = Priority::clamped(1);
             }
         }
@@ -1050,13 +1047,13 @@ impl Engine {
         balanced(slot).next().is_some() && group.all(|address| failed.contains(&address))
     }
 
-    fn facts(&self, slot: usize) -> Facts<'_> {
-        Facts {
+    fn facts(&self, slot: usize) -> HostView<'_> {
+        HostView {
             interfaces: &self.interfaces,
             index: &self.index,
             tracking: &self.tracking,
             tracks: self.tracking.tracks(slot),
-            last_interface: self.routers.instance(slot).leaves_by(),
+            last_interface: self.routers.instance(slot).advert_interface(),
         }
     }
 }
@@ -1065,9 +1062,9 @@ impl Engine {
 impl Engine {
     /// Records the state of a link. A change between up and down takes effect after its configured delay.
     fn update_link(&mut self, now: Instant, mut link: Link, out: &mut Vec<Action>) {
-        let known = self.interfaces.named(&link.name).filter(|known| known.index == link.index);
+        let known = self.interfaces.by_name(&link.name).filter(|known| known.index == link.index);
         // The kernel's previous state differs from the recorded one while a delay is running.
-        let was_up = known.is_some_and(|known| known.up != self.link_delays.waits(&link.name));
+        let was_up = known.is_some_and(|known| known.up != self.link_delays.is_pending(&link.name));
         let came_up = link.up && !was_up && self.is_running();
         let index = link.index;
         let is_monitored = self.is_running() && !self.own_interfaces.awaits(&link.name);
@@ -1079,7 +1076,7 @@ impl Engine {
             info!("Netlink reports {} {}", link.name, if link.up { "up" } else { "down" });
         }
         let effective = known.map(|known| known.up).filter(|_| is_monitored);
-        link.up = self.link_delays.told(now, &link.name, link.up, effective);
+        link.up = self.link_delays.update(now, &link.name, link.up, effective);
         for name in self.interfaces.insert(link).iter() {
             self.on_interface_change(now, name, out);
         }
@@ -1105,8 +1102,8 @@ impl Engine {
     }
 
     fn end_link_delays(&mut self, now: Instant, out: &mut Vec<Action>) {
-        for name in self.link_delays.due(now) {
-            if let Some(link) = self.interfaces.named(&name) {
+        for name in self.link_delays.take_due(now) {
+            if let Some(link) = self.interfaces.by_name(&name) {
                 let link = Link { up: !link.up, ..link.clone() };
                 self.interfaces.insert(link);
                 self.on_interface_change(now, &name, out);
@@ -1119,7 +1116,7 @@ impl Engine {
         if !self.is_running() {
             return;
         }
-        self.own_interfaces.keep(name, now, &self.interfaces, out);
+        self.own_interfaces.ensure(name, now, &self.interfaces, out);
         if self.index.has_statics_on(name) {
             self.statics.remove_unwanted(&self.model.statics, &mut self.interfaces, out);
             self.statics.add_missing(&self.model.statics, &self.interfaces, out);
@@ -1134,7 +1131,7 @@ impl Engine {
         if !self.index.is_vip(address) {
             self.on_interface_change(now, name, out);
         } else if self.is_running() {
-            self.own_interfaces.keep(name, now, &self.interfaces, out);
+            self.own_interfaces.ensure(name, now, &self.interfaces, out);
             self.reassess_all(now, self.index.tracking_source().to_vec(), out);
         }
     }
@@ -1143,7 +1140,7 @@ impl Engine {
     fn on_address_deleted(&mut self, now: Instant, deleted: &LinkAddress, out: &mut Vec<Action>) {
         let Some(name) = self.interfaces.remove_address(deleted) else { return };
         let address = deleted.address;
-        let interface = self.interfaces.named(&name).map(|link| link.index);
+        let interface = self.interfaces.by_name(&name).map(|link| link.index);
         let is_deleted = |vip: &InterfaceAddress| {
             !vip.address.no_track
                 && Some(vip.interface) == interface
@@ -1160,7 +1157,7 @@ impl Engine {
                     }
                 });
                 out.extend(
-                    interface.filter(|index| self.removals.note(now, *index)).map(Action::NameRemover),
+                    interface.filter(|index| self.removals.record(now, *index)).map(Action::ReportRemover),
                 );
             }
         }
@@ -1230,8 +1227,8 @@ impl Engine {
         Some(self.routers.socket_for(slot, &self.assess(slot).path?))
     }
 
-    fn on_bfd_update(&mut self, now: Instant, update: bfd::News, out: &mut Vec<Action>) {
-        let bfd::News { name, up, sent } = update;
+    fn on_bfd_update(&mut self, now: Instant, update: bfd::SessionUpdate, out: &mut Vec<Action>) {
+        let bfd::SessionUpdate { name, up, sent } = update;
         let affected = self.tracking.record_session(&name, up);
         if !self.is_running() {
             return;
@@ -1250,7 +1247,7 @@ impl Engine {
 
     fn on_late_wakeup(&mut self, now: Instant, delay: Duration) {
         for slot in 0..self.routers.len() {
-            if self.routers.instance_mut(slot).was_held_up(now, delay) {
+            if self.routers.instance_mut(slot).handle_late_wakeup(now, delay) {
                 self.routers.reschedule(slot);
             }
         }
@@ -1268,7 +1265,9 @@ impl Engine {
         self.expire_leases(now, out);
         for slot in self.masters() {
             let how = StepDown::Silent;
-            self.run_member(now, slot, how, out, |instance, actions| instance.slept(now, duration, actions));
+            self.run_member(now, slot, how, out, |instance, actions| {
+                instance.handle_suspend(now, duration, actions)
+            });
         }
     }
 
@@ -1288,7 +1287,7 @@ impl Engine {
         let first = out.len();
         for slot in self.masters() {
             self.run_instance(now, slot, out, |instance, actions| {
-                instance.may_have_been_away(now, jump, actions)
+                instance.handle_clock_jump(now, jump, actions)
             });
         }
         if out.len() > first
@@ -1368,17 +1367,17 @@ impl Engine {
         match effect {
             TakeoverEffect::Service(call) => out.push(Action::Service(call)),
             TakeoverEffect::Fence(call) => out.push(Action::Fence(call)),
-            TakeoverEffect::Query(query) => out.push(Action::AskStore(query)),
+            TakeoverEffect::Query(query) => out.push(Action::QueryEtcd(query)),
             TakeoverEffect::Expire(id, at) => out.push(Action::Expire(id, at)),
             TakeoverEffect::AnnounceReady(vip) => out.push(Action::AnnounceReady(vip)),
             TakeoverEffect::SetLease { slot, is_valid, is_alone } => {
                 let instance = self.routers.instance_mut(slot);
-                instance.permit(is_valid);
-                instance.go_without_the_store(is_alone);
+                instance.set_lease_valid(is_valid);
+                instance.set_store_lost(is_alone);
                 self.routers.reschedule(slot);
             }
             TakeoverEffect::ClearLease(slot) => {
-                self.routers.instance_mut(slot).need_no_lease();
+                self.routers.instance_mut(slot).clear_lease();
                 self.routers.reschedule(slot);
             }
             TakeoverEffect::ClearDoubt(slot) => self.routers.instance_mut(slot).clear_lease_doubt(),
@@ -1386,27 +1385,28 @@ impl Engine {
                 self.run_instance(now, slot, out, |instance, actions| match command {
                     MemberCommand::Claim => instance.claim(now, actions),
                     MemberCommand::Refresh => {}
-                    MemberCommand::LoseLease => instance.leave_for_want_of_a_lease(now, actions),
+                    MemberCommand::LoseLease => instance.leave_without_lease(now, actions),
                     MemberCommand::YieldTo(peer, priority) => {
-                        instance.leave_to(now, (peer, priority), actions)
+                        instance.yield_lease_to(now, (peer, priority), actions)
                     }
                     MemberCommand::Resign => instance.resign_for_services(now, actions),
-                    MemberCommand::AllowVips => instance.release(now, actions),
-                    MemberCommand::WithholdVips => instance.withhold(actions),
-                    MemberCommand::ReapplyVips => instance.hold_again(actions),
-                    MemberCommand::Alert { alert, is_over } => instance.tell_trouble(alert, is_over, actions),
+                    MemberCommand::AllowVips => instance.allow_vips(now, actions),
+                    MemberCommand::WithholdVips => instance.withhold_vips(actions),
+                    MemberCommand::ReapplyVips => instance.reapply_vips(actions),
+                    MemberCommand::Alert { alert, is_over } => instance.notify_alert(alert, is_over, actions),
                 });
             }
             TakeoverEffect::Reassess(slot) => self.reassess_alone(now, slot, out),
             TakeoverEffect::NotifyGroup(slot) => self.groups.notify(slot, &self.routers, out),
             TakeoverEffect::NotifyAllGroups => self.groups.notify_all(&self.routers, out),
             TakeoverEffect::FenceConfirmed(number, results) => {
-                let outcomes =
-                    results.into_iter().map(|(name, node, result)| (name, Ending::Fenced(node, result)));
-                self.commands.reply(number, Steered::Ended(outcomes.collect()));
+                let outcomes = results
+                    .into_iter()
+                    .map(|(name, node, result)| (name, TargetOutcome::Fenced(node, result)));
+                self.commands.reply(number, OperatorReply::Ended(outcomes.collect()));
             }
             TakeoverEffect::FenceRemoved(number, name) => {
-                self.commands.reply(number, Steered::Ended(vec![(name, Ending::Gone)]));
+                self.commands.reply(number, OperatorReply::Ended(vec![(name, TargetOutcome::Gone)]));
             }
         }
     }
@@ -1414,11 +1414,12 @@ impl Engine {
 
 /// Operator commands: running them and applying their effects.
 impl Engine {
-    fn accept_command(&mut self, now: Instant, command: &Steer, out: &mut Vec<Action>) {
+    fn accept_command(&mut self, now: Instant, command: &OperatorCommand, out: &mut Vec<Action>) {
         self.finish_reload(now, out);
-        if command.task == Task::ConfirmFenced {
+        if command.task == OperatorAction::ConfirmFenced {
             if !self.takeovers.confirm_fenced(now, command.number, &command.names) {
-                self.commands.reply(command.number, Steered::Ended(vec![("".into(), Ending::NoFence)]));
+                self.commands
+                    .reply(command.number, OperatorReply::Ended(vec![("".into(), TargetOutcome::NoFence)]));
             }
             return;
         }
@@ -1431,10 +1432,10 @@ impl Engine {
         }
     }
 
-    fn execute_command(&mut self, now: Instant, command: &Steer, out: &mut Vec<Action>) {
-        if let Task::Service(action) = command.task {
+    fn execute_command(&mut self, now: Instant, command: &OperatorCommand, out: &mut Vec<Action>) {
+        if let OperatorAction::Service(action) = command.task {
             if let Some(reply) = self.service_commands.begin(now, command, action, &mut self.takeovers) {
-                self.commands.reply(command.number, Steered::Service(reply));
+                self.commands.reply(command.number, OperatorReply::Service(reply));
             }
             return;
         }
@@ -1529,7 +1530,13 @@ impl Engine {
         }
     }
 
-    fn set_admin_state(&mut self, now: Instant, slots: &[usize], state: &Ordered, out: &mut Vec<Action>) {
+    fn set_admin_state(
+        &mut self,
+        now: Instant,
+        slots: &[usize],
+        state: &AdminOverride,
+        out: &mut Vec<Action>,
+    ) {
         for slot in slots {
             self.admin.set(self.routers.id(*slot), state);
         }
@@ -1573,7 +1580,7 @@ impl InstanceView for TakeoverView<'_> {
     }
 
     fn is_in_maintenance(&self, slot: usize) -> bool {
-        self.admin.state(self.id(slot)) == Duty::Maintenance
+        self.admin.state(self.id(slot)) == AdminState::Maintenance
     }
 
     fn is_moving_away(&self, slot: usize) -> bool {

@@ -81,21 +81,20 @@ pub(in crate::engine) fn started(instances: impl Into<Vec<VrrpInstance>>) -> Eng
         Event::Address(on_eth0("10.0.0.9")),
         Event::Address(on_eth0("10.0.0.1")),
     ] {
-        assert_eq!(tell(&mut engine, 0, event), []);
+        assert_eq!(handle(&mut engine, 0, event), []);
     }
-    tell(&mut engine, 0, Event::Start(&[]));
+    handle(&mut engine, 0, Event::Start(&[]));
     engine
 }
 
-//=> handle
-fn tell(engine: &mut Engine, milliseconds: u64, event: Event<'_>) -> Vec<Action> {
+fn handle(engine: &mut Engine, milliseconds: u64, event: Event<'_>) -> Vec<Action> {
     let mut out = Vec::new();
     engine.handle(at(milliseconds), event, &mut out);
     out
 }
 
 fn reload(engine: &mut Engine, instances: impl Into<Vec<VrrpInstance>>) -> Vec<Action> {
-    tell(engine, 100, Event::Reload(Box::new(model(instances))))
+    handle(engine, 100, Event::Reload(Box::new(model(instances))))
 }
 
 fn states(engine: &Engine) -> Vec<State> {
@@ -129,15 +128,14 @@ fn an_interface_tracked_since_a_reload_counts() {
     let mut engine = started([multicast(51, &["10.0.0.100"])]);
     reload(&mut engine, [tracking("eth1", multicast(51, &["10.0.0.100"]))]);
     assert_eq!(states(&engine), [State::Master]);
-    tell(&mut engine, 200, Event::Link(link(3, "eth1", false)));
+    handle(&mut engine, 200, Event::Link(link(3, "eth1", false)));
     assert_eq!(states(&engine), [State::Fault]);
     reload(&mut engine, [multicast(51, &["10.0.0.100"])]);
     assert_eq!(states(&engine), [State::Backup]);
 }
 
 #[test]
-//=> receive_buffer_is_the_sum_over_the_instances_of_a_socket
-fn the_instances_of_one_socket_add_up_what_they_ask_for_its_buffer() {
+fn receive_buffer_is_the_sum_over_the_instances_of_a_socket() {
     let with_buffer =
         |vrid, address, receive_buffer| VrrpInstance { receive_buffer, ..multicast(vrid, &[address]) };
     let sizes = |actions: &[Action]| {
@@ -156,9 +154,9 @@ fn the_instances_of_one_socket_add_up_what_they_ask_for_its_buffer() {
         ]
     };
     let mut engine = Engine::new(model(all(Some(500))), at(0));
-    tell(&mut engine, 0, Event::Link(link(2, "eth0", true)));
-    tell(&mut engine, 0, Event::Address(on_eth0("10.0.0.1")));
-    let actions = tell(&mut engine, 0, Event::Start(&[]));
+    handle(&mut engine, 0, Event::Link(link(2, "eth0", true)));
+    handle(&mut engine, 0, Event::Address(on_eth0("10.0.0.1")));
+    let actions = handle(&mut engine, 0, Event::Start(&[]));
     assert_eq!(sizes(&actions), [(group, 1_000), (group, 1_500)]);
     assert_eq!(sizes(&reload(&mut engine, all(Some(500)))), []);
     assert_eq!(sizes(&reload(&mut engine, all(Some(700)))), [(group, 1_700)]);
@@ -175,7 +173,7 @@ fn a_clock_that_is_set_counts_for_instances_of_a_later_reload_too() {
     let signing =
         VrrpInstance { authentication: Authentication::Hmac(hmac), ..multicast(51, &["10.0.0.100"]) };
     let mut engine = started([]);
-    tell(&mut engine, 0, Event::Clock(Duration::from_secs(5_000)));
+    handle(&mut engine, 0, Event::Clock(Duration::from_secs(5_000)));
     let actions = reload(&mut engine, [signing]);
     let sent = actions.iter().find_map(|action| match action {
         Action::Vrrp(_, Order::Send(sent)) => Some(&sent.authentication),
@@ -187,23 +185,21 @@ fn a_clock_that_is_set_counts_for_instances_of_a_later_reload_too() {
 
 /// Returns the instances that receive a packet for VRID 51. The packet has a wrong checksum, which they
 /// count.
-//=> recipients
-fn who_hears(engine: &mut Engine, from: &str, to: &str, hops: u8) -> Vec<String> {
+fn recipients(engine: &mut Engine, from: &str, to: &str, hops: u8) -> Vec<String> {
     let (family, interface) = (Family::V4, IfIndex::new(2));
     let listen = Listen { family, sealed: false, interface, to: ListenTo::Unicast };
     let payload = [0x31, 51, 255, 0, 0, 100, 0, 0];
     let datagram = Datagram { hop_limit: Some(hops), ..Datagram::new(ip(from), ip(to), &payload) };
-    tell(engine, 10, Event::Packet(listen, datagram));
+    handle(engine, 10, Event::Packet(listen, datagram));
     let received = |instance: &&Instance| instance.counters().checksum_errors > 0;
     let received =
         engine.instances().filter(received).map(|instance| instance.settings().name.clone()).collect();
-    tell(engine, 10, Event::ClearCounters);
+    handle(engine, 10, Event::ClearCounters);
     received
 }
 
 #[test]
-//=> unicast_packets_reach_the_best_matching_instance
-fn a_peer_is_heard_at_any_own_address_and_a_stranger_only_where_he_was_before() {
+fn unicast_packets_reach_the_best_matching_instance() {
     let mut strict = unicast(51, "10.0.0.3", "10.0.0.101");
     if let Transport::Unicast(unicast) = &mut strict.transport {
         unicast.check_source = true;
@@ -222,11 +218,11 @@ fn a_peer_is_heard_at_any_own_address_and_a_stranger_only_where_he_was_before() 
         ("a group", "10.0.0.2", "224.0.0.18", 255, ""),
     ];
     for (what, from, to, hops, name) in cases {
-        assert_eq!(who_hears(&mut engine, from, to, hops).concat(), name, "{what}");
+        assert_eq!(recipients(&mut engine, from, to, hops).concat(), name, "{what}");
     }
     let mut engine = started([strict]);
-    assert_eq!(who_hears(&mut engine, "10.0.0.7", "10.0.0.1", 255), [""; 0], "`check_unicast_src`");
-    assert_eq!(who_hears(&mut engine, "10.0.0.3", "10.0.0.1", 64), ["to 10.0.0.3"]);
+    assert_eq!(recipients(&mut engine, "10.0.0.7", "10.0.0.1", 255), [""; 0], "`check_unicast_src`");
+    assert_eq!(recipients(&mut engine, "10.0.0.3", "10.0.0.1", 64), ["to 10.0.0.3"]);
 }
 
 #[test]
@@ -256,14 +252,13 @@ fn unicast_instances_of_one_key_are_each_kept_and_each_ended() {
 }
 
 #[test]
-//=> instances_with_one_key_each_resume_after_a_restart
-fn the_successors_of_instances_of_one_key_each_go_on() {
+fn instances_with_one_key_each_resume_after_a_restart() {
     let both = || [unicast(51, "10.0.0.2", "10.0.0.100"), unicast(51, "10.0.0.3", "10.0.0.101")];
-    let past = started(both()).past();
+    let past = started(both()).resume_states();
     let mut successor = Engine::new(model(both()), at(500));
-    tell(&mut successor, 500, Event::Link(link(2, "eth0", true)));
-    tell(&mut successor, 500, Event::Address(on_eth0("10.0.0.9")));
-    let actions = tell(&mut successor, 500, Event::Start(&past));
+    handle(&mut successor, 500, Event::Link(link(2, "eth0", true)));
+    handle(&mut successor, 500, Event::Address(on_eth0("10.0.0.9")));
+    let actions = handle(&mut successor, 500, Event::Start(&past));
     assert_eq!(addresses(&actions), ["+10.0.0.100", "+10.0.0.101"], "adopted, not removed");
 }
 
@@ -280,44 +275,41 @@ fn an_address_that_moves_between_instances_is_given_up_once_and_first() {
 }
 
 #[test]
-//=> failed_socket_is_retried_until_it_opens
-fn a_socket_that_opens_late_is_ordered_again_until_then_and_not_afterwards() {
+fn failed_socket_is_retried_until_it_opens() {
     let mut engine = started([multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101"])]);
     let listen = engine.routers.socket(0).unwrap();
-    let actions = tell(&mut engine, 100, Event::ListenFailed(listen));
+    let actions = handle(&mut engine, 100, Event::ListenFailed(listen));
     assert_eq!(releases(&actions), 2);
     assert_eq!(states(&engine), [State::Fault, State::Fault]);
     assert_eq!(engine.deadline(), Some(at(1_100)));
-    let retry = tell(&mut engine, 1_100, Event::Due);
+    let retry = handle(&mut engine, 1_100, Event::Due);
     assert!(!retry.is_empty() && retry.iter().all(|action| *action == Action::Listen(listen)));
-    let opened = tell(&mut engine, 1_101, Event::Listening(listen));
+    let opened = handle(&mut engine, 1_101, Event::Listening(listen));
     assert!(!opened.iter().any(|action| matches!(action, Action::Listen(_) | Action::Unlisten(_))));
     assert_eq!(states(&engine), [State::Backup, State::Backup]);
-    let ended = tell(&mut engine, 1_102, Event::Reload(Box::default()));
+    let ended = handle(&mut engine, 1_102, Event::Reload(Box::default()));
     assert_eq!(ended.iter().filter(|action| **action == Action::Unlisten(listen)).count(), 1);
 }
 
 #[test]
-//=> socket_that_is_unused_when_it_opens_is_closed
-fn a_socket_that_nobody_wants_by_the_time_it_opens_is_closed() {
+fn socket_that_is_unused_when_it_opens_is_closed() {
     let mut engine = started([multicast(51, &["10.0.0.100"])]);
     let listen = engine.routers.socket(0).unwrap();
-    tell(&mut engine, 100, Event::ListenFailed(listen));
-    tell(&mut engine, 1_100, Event::Due);
-    tell(&mut engine, 1_101, Event::LinkGone(listen.interface.unwrap()));
-    assert_eq!(tell(&mut engine, 1_102, Event::Listening(listen)), [Action::Unlisten(listen)]);
+    handle(&mut engine, 100, Event::ListenFailed(listen));
+    handle(&mut engine, 1_100, Event::Due);
+    handle(&mut engine, 1_101, Event::LinkGone(listen.interface.unwrap()));
+    assert_eq!(handle(&mut engine, 1_102, Event::Listening(listen)), [Action::Unlisten(listen)]);
 }
 
 #[test]
-//=> recreated_interface_is_used_under_its_new_index
-fn an_interface_that_is_made_anew_is_taken_up_where_it_is_now() {
+fn recreated_interface_is_used_under_its_new_index() {
     let mut engine = started([multicast(51, &["10.0.0.100"])]);
-    tell(&mut engine, 100, Event::LinkGone(IfIndex::new(2).unwrap()));
+    handle(&mut engine, 100, Event::LinkGone(IfIndex::new(2).unwrap()));
     assert_eq!(states(&engine), [State::Fault]);
-    tell(&mut engine, 200, Event::Link(link(7, "eth0", true)));
+    handle(&mut engine, 200, Event::Link(link(7, "eth0", true)));
     assert_eq!(states(&engine), [State::Fault], "no source address yet");
     let address = LinkAddress { interface: IfIndex::new(7).unwrap(), ..on_eth0("10.0.0.9") };
-    let actions = tell(&mut engine, 300, Event::Address(address));
+    let actions = handle(&mut engine, 300, Event::Address(address));
     assert!(
         actions
             .iter()
@@ -331,23 +323,22 @@ fn an_interface_that_is_made_anew_is_taken_up_where_it_is_now() {
 }
 
 #[test]
-//=> stopped_engine_ignores_events_and_has_no_deadline
-fn a_stopped_engine_is_deaf_and_has_nothing_to_wait_for() {
+fn stopped_engine_ignores_events_and_has_no_deadline() {
     let mut engine = started([multicast(51, &["10.0.0.100"])]);
-    let actions = tell(&mut engine, 100, Event::Stop);
+    let actions = handle(&mut engine, 100, Event::Stop);
     assert_eq!((releases(&actions), addresses(&actions)), (1, vec!["-10.0.0.100".into()]));
-    assert!(engine.finished());
+    assert!(engine.is_finished());
     assert_eq!(engine.deadline(), None);
     for event in [Event::Due, Event::Stop, Event::Link(link(2, "eth0", true)), Event::Reload(Box::default())]
     {
-        assert_eq!(tell(&mut engine, 5_000, event), []);
+        assert_eq!(handle(&mut engine, 5_000, event), []);
     }
 }
 
 #[test]
 fn at_a_stop_all_send_release_first_and_addresses_go_in_the_order_that_costs_the_kernel_least() {
     let mut engine = started([multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101"])]);
-    let actions = tell(&mut engine, 100, Event::Stop);
+    let actions = handle(&mut engine, 100, Event::Stop);
     let is_release = |action: &Action| matches!(action, Action::Vrrp(_, Order::Send(_)));
     assert!(actions[..2].iter().all(is_release));
     assert_eq!(addresses(&actions), ["-10.0.0.101", "-10.0.0.100"]);
@@ -383,10 +374,10 @@ fn a_master_sends_a_release_while_its_link_carries_it_whatever_the_fault() {
     ];
     for (what, events, expected) in cases {
         let mut engine = started([tracking("eth1", multicast(51, &["10.0.0.100"]))]);
-        tell(&mut engine, 10, Event::AddressGone(on_eth0("10.0.0.1")));
+        handle(&mut engine, 10, Event::AddressGone(on_eth0("10.0.0.1")));
         assert_eq!(states(&engine), [State::Master]);
         let actions_sent: Vec<_> =
-            events.into_iter().flat_map(|event| tell(&mut engine, 20, event)).collect();
+            events.into_iter().flat_map(|event| handle(&mut engine, 20, event)).collect();
         assert_eq!((states(&engine), releases_by(&actions_sent)), (vec![State::Fault], expected), "{what}");
     }
 }
@@ -432,9 +423,9 @@ fn after_a_fault_the_unicast_source_is_announced_only_if_this_host_has_it() {
         let settings = VrrpInstance { source: Some(ip(source)), ..unicast(51, "10.0.0.2", "10.0.0.100") };
         let mut engine = started([settings]);
         let on_eth1 = LinkAddress { interface: IfIndex::new(3).unwrap(), ..on_eth0("10.0.1.1") };
-        tell(&mut engine, 1, Event::Address(on_eth1));
-        tell(&mut engine, 2, eth0(false));
-        let actions = tell(&mut engine, 3, eth0(true));
+        handle(&mut engine, 1, Event::Address(on_eth1));
+        handle(&mut engine, 2, eth0(false));
+        let actions = handle(&mut engine, 3, eth0(true));
         let announces = |action: &Action| matches!(action, Action::Vrrp(_, Order::Announce { .. }));
         assert_eq!(actions.iter().any(announces), is_announced, "{source}");
     }

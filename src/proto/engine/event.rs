@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{InstanceKey, Model, OwnInterface, TrackProcess};
 use vrrpd_model::units::IfIndex;
 
-use super::{KnownLease, Listen, Ordered, SavedTakeover, ScriptId, Steer, Unmanaged};
+use super::{AdminOverride, Listen, OperatorCommand, SavedLease, SavedTakeover, ScriptId, Unmanaged};
 use crate::bfd;
 use crate::packet::{Datagram, ReceivedClaim};
 use crate::takeover::lease;
 use crate::takeover::services::{CallId, CallResult, Condition};
 use crate::track::{Link, LinkAddress, Outcome};
-use crate::vrrp::{Past, Routing};
+use crate::vrrp::{ResumeState, Routing};
 
 /// An input to the engine. The time at which it happened is passed with it.
 #[derive(Debug)]
@@ -23,8 +23,7 @@ pub enum Event<'a> {
     /// [`Event::Reload`].
     Prepare(&'a [OwnInterface]),
     /// The saved administrative states of the instances; must precede [`Event::Start`].
-    //=> AdminStates
-    Duties(Vec<(InstanceKey, Ordered)>),
+    AdminStates(Vec<(InstanceKey, AdminOverride)>),
     /// The services that were unmanaged before this process began; must precede [`Event::Start`].
     Unmanaged(Unmanaged),
     /// The condition in which the previous worker left each service, by name; must precede [`Event::Start`].
@@ -37,10 +36,10 @@ pub enum Event<'a> {
     /// [`Event::Start`].
     ShuttingDown,
     /// The etcd leases of the previous worker; must precede [`Event::Start`].
-    Leases(Vec<KnownLease>),
+    Leases(Vec<SavedLease>),
     /// Start the instances, in the given states of the previous worker if there was one. All existing links
     /// and addresses must have been reported.
-    Start(&'a [Past]),
+    Start(&'a [ResumeState]),
     /// The engine's deadline has passed.
     Due,
     /// A VRRP packet was received. All queued packets must be passed before any [`Event::Due`].
@@ -54,8 +53,7 @@ pub enum Event<'a> {
     /// An address was deleted, and not by an action of the engine.
     AddressGone(LinkAddress),
     /// The kernel deleted a secondary address together with the primary address of its subnet.
-    //=> SecondaryGone
-    AddressSwept(LinkAddress),
+    SecondaryGone(LinkAddress),
     /// Another host on that interface claims one of the addresses in [`super::Engine::defended`].
     Claimed(IfIndex, ReceivedClaim),
     /// A tracked route or rule that an action added was deleted, and not by an action of the engine.
@@ -68,11 +66,9 @@ pub enum Event<'a> {
     /// The script of a check has ended.
     ScriptEnded(ScriptId, Outcome),
     /// A call of a service agent or fence agent has ended.
-    //=> AgentFinished
-    ServiceCalled(CallId, CallResult),
+    AgentFinished(CallId, CallResult),
     /// An etcd request has been answered or has failed.
-    //=> EtcdResponse
-    StoreAnswered(lease::Answer),
+    EtcdResponse(lease::QueryReply),
     /// The value of a tracked file.
     File {
         /// The `file` of the `vrrp_track_file` block.
@@ -89,28 +85,25 @@ pub enum Event<'a> {
         count: u32,
     },
     /// The state of a `bfd_instance`. A session that has never been reported counts as down.
-    Bfd(bfd::News),
+    Bfd(bfd::SessionUpdate),
     /// A receive socket was opened.
     Listening(Listen),
     /// A receive socket could not be opened, or has failed.
     ListenFailed(Listen),
     /// The process woke up this much later than planned. Must follow all packets that arrived meanwhile.
-    //=> WokeLate
-    HeldUp(Duration),
+    WokeLate(Duration),
     /// The machine was suspended for this long, which the monotonic clock leaves out. [`Event::Clock`]
     /// follows.
-    //=> Suspended
-    Slept(Duration),
+    Suspended(Duration),
     /// The wall clock was set. The value is its time since the Unix epoch at the monotonic clock's zero.
     Clock(Duration),
     /// The state of the IPVS table. An instance must not attract traffic for virtual servers that IPVS does
     /// not provide.
-    Balanced(Balanced),
+    Balanced(IpvsStatus),
     /// Switch to this configuration.
     Reload(Box<Model>),
-    /// An operator command. [`super::Engine::take_answers`] returns the reply.
-    //=> Command
-    Steer(Steer),
+    /// An operator command. [`super::Engine::take_replies`] returns the reply.
+    Command(OperatorCommand),
     /// Reset the counters of all instances.
     ClearCounters,
     /// Shut down: stop the services, release the VIPs and return the leases.
@@ -119,8 +112,7 @@ pub enum Event<'a> {
 
 /// Whether IPVS provides the configured virtual servers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> IpvsStatus
-pub enum Balanced {
+pub enum IpvsStatus {
     /// The IPVS table is being filled for the first time.
     NotYet,
     /// No virtual server is known to have failed.
@@ -129,7 +121,7 @@ pub enum Balanced {
     Except(Unserved),
 }
 
-impl From<Option<Unserved>> for Balanced {
+impl From<Option<Unserved>> for IpvsStatus {
     fn from(unserved: Option<Unserved>) -> Self {
         unserved.map_or(Self::All, Self::Except)
     }

@@ -112,6 +112,7 @@ mod tests {
     use std::net::IpAddr;
 
     use vrrpd_model::config::Model;
+    use vrrpd_model::units::IfIndex;
     use vrrpd_model::units::{Family, IfName, MacAddr};
 
     use super::super::engine::tests::multicast;
@@ -122,12 +123,10 @@ mod tests {
     use crate::packet::{ClaimKind, ReceivedClaim};
     use crate::track::{Link, LinkAddress};
     use crate::vrrp;
-    use vrrpd_model::units::IfIndex;
 
     const OWN: MacAddr = MacAddr([2, 0, 0, 0, 0, 1]);
     const OTHER_OWN: MacAddr = MacAddr([2, 0, 0, 0, 0, 2]);
-    //=> FOREIGN
-    const STRANGER: MacAddr = MacAddr([2, 0, 0, 0, 0, 7]);
+    const FOREIGN: MacAddr = MacAddr([2, 0, 0, 0, 0, 7]);
 
     fn ip(text: &str) -> IpAddr {
         text.parse().unwrap()
@@ -137,8 +136,7 @@ mod tests {
         Instant::ZERO + Duration::from_secs(1_000 + seconds)
     }
 
-    //=> handle
-    fn tell(engine: &mut Engine, seconds: u64, event: Event<'_>) -> Vec<Action> {
+    fn handle(engine: &mut Engine, seconds: u64, event: Event<'_>) -> Vec<Action> {
         let mut out = Vec::new();
         engine.handle(at(seconds), event, &mut out);
         out
@@ -154,12 +152,12 @@ mod tests {
         let mut engine = Engine::new(Model { instances, ..Model::default() }, at(0));
         for (index, name, mac) in [(2, "eth0", OWN), (3, "eth1", OTHER_OWN)] {
             let link = Link::plain(IfIndex::new(index).unwrap(), IfName::new(name).unwrap());
-            tell(&mut engine, 0, Event::Link(Link { mac: Some(mac), ..link }));
+            handle(&mut engine, 0, Event::Link(Link { mac: Some(mac), ..link }));
         }
         let (interface, address) = (IfIndex::new(2).unwrap(), ip("10.0.0.1"));
         let own = LinkAddress { interface, address, prefix_len: 24, secondary: false, tentative: false };
-        tell(&mut engine, 0, Event::Address(own));
-        tell(&mut engine, 0, Event::Start(&[]));
+        handle(&mut engine, 0, Event::Address(own));
+        handle(&mut engine, 0, Event::Start(&[]));
         assert_eq!(engine.announced().count(), 2);
         engine
     }
@@ -182,19 +180,18 @@ mod tests {
     }
 
     #[test]
-    //=> only_a_foreign_claim_on_the_same_link_is_answered
-    fn a_stranger_who_claims_an_address_is_contradicted_and_nobody_else() {
+    fn only_a_foreign_claim_on_the_same_link_is_answered() {
         let cases = [
-            ("another host", 2, "10.0.0.101", STRANGER, 2),
+            ("another host", 2, "10.0.0.101", FOREIGN, 2),
             ("ourselves", 2, "10.0.0.101", OWN, 0),
             ("ourselves by another interface", 2, "10.0.0.101", OTHER_OWN, 0),
-            ("on another link", 3, "10.0.0.101", STRANGER, 0),
-            ("on a link that is gone", 9, "10.0.0.101", STRANGER, 0),
-            ("another address", 2, "10.0.0.102", STRANGER, 0),
+            ("on another link", 3, "10.0.0.101", FOREIGN, 0),
+            ("on a link that is gone", 9, "10.0.0.101", FOREIGN, 0),
+            ("another address", 2, "10.0.0.102", FOREIGN, 0),
         ];
         for (case, interface, address, mac, expected) in cases {
             let claim = claimed(interface, Claim { address: ip(address), mac });
-            assert_eq!(announced(&tell(&mut master(), 1, claim)), expected, "{case}");
+            assert_eq!(announced(&handle(&mut master(), 1, claim)), expected, "{case}");
         }
     }
 
@@ -203,13 +200,13 @@ mod tests {
         let mut settings = multicast(51, &["10.0.0.100", "10.0.0.101"]);
         settings.addresses[1].no_track = true;
         let mut engine = master_with(settings);
-        let claim = |address| claimed(2, Claim { address: ip(address), mac: STRANGER });
-        assert_eq!(tell(&mut engine, 0, claim("10.0.0.101")), []);
+        let claim = |address| claimed(2, Claim { address: ip(address), mac: FOREIGN });
+        assert_eq!(handle(&mut engine, 0, claim("10.0.0.101")), []);
 
         // The second claim is rate-limited and answered when the timer expires.
-        let mut actions = tell(&mut engine, 0, claim("10.0.0.100"));
-        actions.extend(tell(&mut engine, 0, claim("10.0.0.100")));
-        actions.extend(tell(&mut engine, 1, Event::Due));
+        let mut actions = handle(&mut engine, 0, claim("10.0.0.100"));
+        actions.extend(handle(&mut engine, 0, claim("10.0.0.100")));
+        actions.extend(handle(&mut engine, 1, Event::Due));
         let addresses = actions.iter().flat_map(|action| match action {
             Action::Vrrp(_, vrrp::Action::Announce { addresses, .. }) => &addresses[..],
             _ => &[],
@@ -218,18 +215,16 @@ mod tests {
     }
 
     #[test]
-    //=> removed_instance_answers_no_claim
-    fn who_does_not_serve_contradicts_nobody() {
+    fn removed_instance_answers_no_claim() {
         let mut engine = master();
-        tell(&mut engine, 1, Event::Reload(Box::default()));
+        handle(&mut engine, 1, Event::Reload(Box::default()));
         assert_eq!(engine.announced().count(), 0);
-        let claim = Claim { address: ip("10.0.0.100"), mac: STRANGER };
-        assert_eq!(tell(&mut engine, 2, claimed(2, claim)), []);
+        let claim = Claim { address: ip("10.0.0.100"), mac: FOREIGN };
+        assert_eq!(handle(&mut engine, 2, claimed(2, claim)), []);
     }
 
     #[test]
-    //=> foreign_router_with_our_vip_is_logged_once_an_hour
-    fn a_foreign_virtual_router_with_an_address_of_ours_is_told_once_an_hour() {
+    fn foreign_router_with_our_vip_is_logged_once_an_hour() {
         let mut limit = ForeignRouters::default().log_limit;
         let [one, other] = [7, 8].map(|vrid| (Message::SharedVip, Vrid::new(vrid).unwrap()));
         let times: Vec<u64> = (0..=7_200).filter(|second| limit.admit(at(*second), &one).is_some()).collect();
@@ -238,8 +233,7 @@ mod tests {
     }
 
     #[test]
-    //=> only_a_few_packets_of_a_flood_are_inspected
-    fn of_a_flood_of_strangers_few_are_looked_into() {
+    fn only_a_few_packets_of_a_flood_are_inspected() {
         let mut routers = ForeignRouters::default();
         let packets = (0..50_000_u64).map(|n| at(0) + Duration::from_micros(n * 20));
         assert_eq!(packets.filter(|now| routers.may_inspect(*now)).count(), 10 * MAX_INSPECTED as usize);
@@ -262,7 +256,7 @@ mod tests {
                 payload,
                 sealed: None,
             };
-            assert_eq!(tell(&mut engine, 1, Event::Packet(listen, datagram)), []);
+            assert_eq!(handle(&mut engine, 1, Event::Packet(listen, datagram)), []);
         }
     }
 }

@@ -12,7 +12,7 @@ use vrrpd_model::config::{Model, NotifyScripts};
 
 use super::action::Action;
 use super::routers::Routers;
-use crate::vrrp::{self, Circumstances, Fault, InstanceId, Notice, NoticeKind, Reason, State, Subject};
+use crate::vrrp::{self, Fault, InstanceConditions, InstanceId, Notice, NoticeKind, Reason, State, Subject};
 
 /// All `vrrp_sync_group` blocks. A `slot` is the index of an instance.
 #[derive(Debug, Default)]
@@ -49,7 +49,7 @@ struct Health {
 }
 
 impl Health {
-    fn of(own: &Circumstances) -> Self {
+    fn of(own: &InstanceConditions) -> Self {
         Self { has_fault: !own.faults.is_empty(), is_waiting: own.waiting }
     }
 
@@ -115,7 +115,7 @@ impl SyncGroups {
     }
 
     /// Records a member's own conditions. Returns whether the health of its group has changed.
-    pub(super) fn record_health(&mut self, slot: usize, own: &Circumstances) -> bool {
+    pub(super) fn record_health(&mut self, slot: usize, own: &InstanceConditions) -> bool {
         let Some(group) = self.index_of(slot) else { return false };
         let health = Health::of(own);
         if std::mem::replace(&mut self.members[slot].health, health) == health {
@@ -128,7 +128,7 @@ impl SyncGroups {
     }
 
     /// Adds the health of the instance's group to its conditions.
-    pub(super) fn restrict(&self, slot: usize, conditions: &mut Circumstances) {
+    pub(super) fn restrict(&self, slot: usize, conditions: &mut InstanceConditions) {
         let Some(group) = self.index_of(slot).map(|group| &self.groups[group]) else { return };
         conditions.waiting |= group.health.is_waiting;
         if group.health.has_fault && conditions.faults.is_empty() {
@@ -196,7 +196,7 @@ impl Group {
     }
 
     fn common_state(&self, routers: &Routers) -> Option<State> {
-        let mut states = self.members.iter().map(|slot| routers.instance(*slot).known_state());
+        let mut states = self.members.iter().map(|slot| routers.instance(*slot).reported_state());
         let first = states.next()?;
         states.all(|state| state == first).then_some(first)
     }

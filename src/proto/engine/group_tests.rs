@@ -17,7 +17,7 @@ use super::*;
 use crate::engine::{Engine, Event, Listen, ListenTo, ScriptId};
 use crate::packet::{Addresses, Advert, Authentication, ChecksumForm, Datagram};
 use crate::track::{Link, LinkAddress, Outcome, ScriptAction};
-use crate::vrrp::{Past, Routing};
+use crate::vrrp::{ResumeState, Routing};
 
 fn ip(text: &str) -> IpAddr {
     text.parse().unwrap()
@@ -100,19 +100,19 @@ impl Host {
     fn gathering(model: Model) -> Self {
         let mut host = Self { engine: Engine::new(model, at(0)), script: GOOD };
         for number in 1..=3 {
-            host.tell(0, Event::Link(link(number, true)));
+            host.handle(0, Event::Link(link(number, true)));
             let address = ip(&format!("10.0.{number}.1"));
             let interface = IfIndex::new(number).unwrap();
             let address =
                 LinkAddress { interface, address, prefix_len: 24, secondary: false, tentative: false };
-            host.tell(0, Event::Address(address));
+            host.handle(0, Event::Address(address));
         }
         host
     }
 
-    fn started_with(model: Model, past: &[Past]) -> (Self, Vec<String>) {
+    fn started_with(model: Model, past: &[ResumeState]) -> (Self, Vec<String>) {
         let mut host = Self::gathering(model);
-        let trace = host.tell(0, Event::Start(past));
+        let trace = host.handle(0, Event::Start(past));
         (host, trace)
     }
 
@@ -121,15 +121,13 @@ impl Host {
     }
 
     /// Handles an event, and describes the resulting adverts, address changes and notifications.
-    //=> handle
-    fn tell(&mut self, milliseconds: u64, event: Event<'_>) -> Vec<String> {
+    fn handle(&mut self, milliseconds: u64, event: Event<'_>) -> Vec<String> {
         let mut out = Vec::new();
         self.engine.handle(at(milliseconds), event, &mut out);
-        out.iter().filter_map(|action| self.word(action)).collect()
+        out.iter().filter_map(|action| self.describe(action)).collect()
     }
 
-    //=> describe
-    fn word(&self, action: &Action) -> Option<String> {
+    fn describe(&self, action: &Action) -> Option<String> {
         let Action::Vrrp(id, vrrp_action) = action else { return None };
         let name = || {
             let known = self.engine.states().find(|(known, ..)| known == id);
@@ -141,7 +139,7 @@ impl Host {
             vrrp::Action::UnblockPackets(_) => format!("{} unblocks", name()),
             vrrp::Action::AddAddresses(_) => format!("{} adds", name()),
             vrrp::Action::RemoveAddresses(_) => format!("{} removes", name()),
-            vrrp::Action::Remember(..) | vrrp::Action::Reject(_) => return None,
+            vrrp::Action::SaveReplayState(..) | vrrp::Action::Reject(_) => return None,
             vrrp::Action::AddRouting(_) => format!("{} routes", name()),
             vrrp::Action::RemoveRouting(_) => format!("{} stops to route", name()),
             vrrp::Action::Announce { .. } => format!("{} announces", name()),
@@ -163,15 +161,14 @@ impl Host {
                 self.engine.handle(due, Event::ScriptEnded(ScriptId(0), self.script), &mut out);
             }
             trace.extend(
-                out.iter().filter_map(|action| self.word(action)).map(|word| (due.since(at(0)), word)),
+                out.iter().filter_map(|action| self.describe(action)).map(|word| (due.since(at(0)), word)),
             );
         }
         trace
     }
 
     /// Delivers an advert from a peer with a higher address to the member with this number.
-    //=> receive
-    fn hears(&mut self, milliseconds: u64, number: u8, priority: u8) -> Vec<String> {
+    fn receive(&mut self, milliseconds: u64, number: u8, priority: u8) -> Vec<String> {
         let listen = self.listen(number);
         let advert = Advert {
             vrid: Vrid::new(number).unwrap(),
@@ -183,7 +180,7 @@ impl Host {
         let (none, form) = (Authentication::None, ChecksumForm::PseudoHeader);
         let mut payload = Vec::new();
         advert.encode(&none, form, source, destination, &mut payload);
-        self.tell(milliseconds, Event::Packet(listen, Datagram::new(source, destination, &payload)))
+        self.handle(milliseconds, Event::Packet(listen, Datagram::new(source, destination, &payload)))
     }
 
     fn listen(&self, number: u8) -> Listen {
@@ -208,8 +205,7 @@ const ALL_MASTER: [State; 2] = [State::Master, State::Master];
 const ALL_BACKUP: [State; 2] = [State::Backup, State::Backup];
 const ALL_FAULT: [State; 2] = [State::Fault, State::Fault];
 
-//=> master_group
-fn serving() -> Host {
+fn master_group() -> Host {
     let mut host = Host::started(grouped(members(&[150, 150])));
     host.run_until(3_900);
     assert_eq!(host.states(), ALL_MASTER);
@@ -217,8 +213,7 @@ fn serving() -> Host {
 }
 
 #[test]
-//=> at_the_start_a_group_in_backup_is_notified_before_its_members
-fn at_the_start_a_group_in_backup_is_told_before_its_members() {
+fn at_the_start_a_group_in_backup_is_notified_before_its_members() {
     let (_, trace) = Host::started_with(grouped(members(&[150, 150])), &[]);
     assert_eq!(trace, ["G BACKUP", "V1 removes", "V1 BACKUP", "V2 removes", "V2 BACKUP"]);
 }
@@ -235,11 +230,10 @@ fn the_first_to_time_out_waits_and_the_last_goes_first() {
 }
 
 #[test]
-//=> no_member_becomes_master_while_another_has_a_master
-fn no_member_claims_while_another_hears_its_master() {
+fn no_member_becomes_master_while_another_has_a_master() {
     let mut host = Host::started(grouped(members(&[150, 150])));
     for second in 1..20 {
-        host.hears(second * 1_000, 2, 200);
+        host.receive(second * 1_000, 2, 200);
         host.run_until(second * 1_000 + 999);
         assert_eq!(host.states(), ALL_BACKUP, "after {second} s");
     }
@@ -251,12 +245,11 @@ fn no_member_claims_while_another_hears_its_master() {
 }
 
 #[test]
-//=> accepted_advert_cancels_a_members_readiness
-fn an_accepted_advert_takes_the_wish_away() {
+fn accepted_advert_cancels_a_members_readiness() {
     let mut host = Host::started(grouped(members(&[150, 100])));
     host.run_until(3_500);
     assert_eq!(host.states(), ALL_BACKUP);
-    host.hears(3_500, 1, 200);
+    host.receive(3_500, 1, 200);
     host.run_until(3_700);
     assert_eq!(host.states(), ALL_BACKUP, "V2 has timed out, but V1 has a master again");
     host.run_until(3_500 + 3_420);
@@ -264,10 +257,9 @@ fn an_accepted_advert_takes_the_wish_away() {
 }
 
 #[test]
-//=> higher_priority_on_one_link_moves_all_members_to_backup_silently
-fn a_better_router_on_one_link_takes_them_all_to_backup_without_a_release() {
-    let mut host = serving();
-    let trace = host.hears(4_000, 2, 200);
+fn higher_priority_on_one_link_moves_all_members_to_backup_silently() {
+    let mut host = master_group();
+    let trace = host.receive(4_000, 2, 200);
     assert_eq!(trace, ["V2 removes", "V2 BACKUP", "V1 removes", "V1 BACKUP", "G BACKUP"]);
 }
 
@@ -289,33 +281,32 @@ fn a_fault_of_one_is_a_fault_of_all_and_each_sends_one_release_in_the_same_turn(
 
 #[test]
 fn a_lost_link_silences_its_member_and_the_others_send_release() {
-    let mut host = serving();
-    let trace = host.tell(4_000, Event::Link(link(1, false)));
+    let mut host = master_group();
+    let trace = host.handle(4_000, Event::Link(link(1, false)));
     assert_eq!(trace, ["V1 removes", "V1 FAULT", "V2 sends 0", "V2 removes", "V2 FAULT", "G FAULT"]);
 }
 
 #[test]
 fn a_group_recovers_only_when_no_member_is_at_fault() {
-    let mut host = serving();
-    host.tell(4_000, Event::Link(link(1, false)));
-    assert_eq!(host.tell(4_100, Event::Link(link(2, false))), Vec::<String>::new());
-    assert_eq!(host.tell(4_200, Event::Link(link(1, true))), Vec::<String>::new());
+    let mut host = master_group();
+    host.handle(4_000, Event::Link(link(1, false)));
+    assert_eq!(host.handle(4_100, Event::Link(link(2, false))), Vec::<String>::new());
+    assert_eq!(host.handle(4_200, Event::Link(link(1, true))), Vec::<String>::new());
     assert_eq!(host.states(), ALL_FAULT);
-    let trace = host.tell(4_300, Event::Link(link(2, true)));
+    let trace = host.handle(4_300, Event::Link(link(2, true)));
     assert_eq!(trace, ["V2 BACKUP", "V1 BACKUP", "G BACKUP"]);
     let back = host.run_until(8_000).into_iter().find(|(_, word)| word == "G MASTER");
     assert_eq!(back.map(|(when, _)| when), Some(Duration::from_nanos(4_300_000_000 + 3_414_062_500)));
 }
 
 #[test]
-//=> deleted_vip_makes_all_members_resign_for_a_skew_time
-fn an_address_that_somebody_took_away_costs_all_of_them_a_skew_time() {
-    let mut host = serving();
+fn deleted_vip_makes_all_members_resign_for_a_skew_time() {
+    let mut host = master_group();
     let interface = IfIndex::new(1).unwrap();
     let address = ip("10.0.1.100");
     let gone = LinkAddress { interface, address, prefix_len: 32, secondary: false, tentative: false };
-    host.tell(4_000, Event::Address(gone));
-    let trace = host.tell(4_000, Event::AddressGone(gone));
+    host.handle(4_000, Event::Address(gone));
+    let trace = host.handle(4_000, Event::AddressGone(gone));
     let wanted =
         ["V1 sends 0", "V1 removes", "V1 BACKUP", "V2 sends 0", "V2 removes", "V2 BACKUP", "G BACKUP"];
     assert_eq!(trace, wanted);
@@ -324,14 +315,13 @@ fn an_address_that_somebody_took_away_costs_all_of_them_a_skew_time() {
 }
 
 #[test]
-//=> deleted_rule_makes_all_members_resign_for_a_skew_time
-fn a_rule_that_somebody_took_away_costs_all_of_them_a_skew_time() {
+fn deleted_rule_makes_all_members_resign_for_a_skew_time() {
     let rule = Rule::plain(Family::V4, 5, RuleAction::Nop);
     let mut instances = members(&[150, 150]);
     Arc::make_mut(&mut instances[0]).rules.push(rule.clone());
     let mut host = Host::started(grouped(instances));
     host.run_until(3_900);
-    let trace = host.tell(4_000, Event::RoutingGone(Box::new(Routing::Rule(Box::new(rule)))));
+    let trace = host.handle(4_000, Event::RoutingGone(Box::new(Routing::Rule(Box::new(rule)))));
     let wanted = [
         "V1 sends 0",
         "V1 stops to route",
@@ -348,23 +338,21 @@ fn a_rule_that_somebody_took_away_costs_all_of_them_a_skew_time() {
 }
 
 #[test]
-//=> lower_priority_advert_makes_every_member_announce
-fn an_advert_that_loses_makes_every_member_announce_its_addresses() {
+fn lower_priority_advert_makes_every_member_announce() {
     let mut host = Host::started(grouped(members(&[150, 150])));
     for number in 1..=2 {
         let mac = Some(vrrpd_model::units::MacAddr([2, 0, 0, 0, 0, 1]));
-        host.tell(1, Event::Link(Link { mac, ..link(number, true) }));
+        host.handle(1, Event::Link(Link { mac, ..link(number, true) }));
     }
     host.run_until(3_900);
-    let trace = host.hears(4_000, 1, 100);
+    let trace = host.receive(4_000, 1, 100);
     assert_eq!(trace, ["V1 sends 150", "V1 announces", "V1 HeardLowerPriority", "V2 announces"]);
 }
 
 #[test]
-//=> at_a_stop_members_are_notified_before_the_group
-fn at_a_stop_the_members_speak_first_and_then_the_group() {
-    let mut host = serving();
-    let trace = host.tell(4_000, Event::Stop);
+fn at_a_stop_members_are_notified_before_the_group() {
+    let mut host = master_group();
+    let trace = host.handle(4_000, Event::Stop);
     let wanted =
         ["V1 sends 0", "V2 sends 0", "V2 removes", "V1 removes", "V1 Stopped", "V2 Stopped", "G Stopped"];
     assert_eq!(trace, wanted);
@@ -385,19 +373,17 @@ fn owners_in_a_group_claim_together_after_one_interval() {
 }
 
 #[test]
-//=> restarted_worker_resumes_a_group_without_notifications
-fn a_successor_goes_on_with_a_whole_group_and_tells_nobody() {
-    let past = serving().engine.past();
+fn restarted_worker_resumes_a_group_without_notifications() {
+    let past = master_group().engine.resume_states();
     let (mut host, trace) = Host::started_with(grouped(members(&[150, 150])), &past);
     assert_eq!(host.states(), ALL_MASTER);
     assert!(!trace.iter().any(|word| word.contains("MASTER")), "{trace:?}");
-    assert_eq!(host.tell(10, Event::Link(link(1, false))).last().map(String::as_str), Some("G FAULT"));
+    assert_eq!(host.handle(10, Event::Link(link(1, false))).last().map(String::as_str), Some("G FAULT"));
 }
 
 #[test]
-//=> restarted_worker_with_a_faulty_member_releases_the_whole_group
-fn a_successor_whose_member_is_at_fault_sends_a_release_for_the_whole_group() {
-    let past = serving().engine.past();
+fn restarted_worker_with_a_faulty_member_releases_the_whole_group() {
+    let past = master_group().engine.resume_states();
     let mut model = grouped(members(&[150, 150]));
     let name = IfName::new("eth9").unwrap();
     let tracked = vrrpd_model::config::TrackInterface { name, weight: Weight::FAULT, reverse: false };
@@ -410,15 +396,15 @@ fn a_successor_whose_member_is_at_fault_sends_a_release_for_the_whole_group() {
 
 #[test]
 fn a_reload_that_changes_nothing_changes_nothing() {
-    let mut host = serving();
-    let trace = host.tell(4_000, Event::Reload(Box::new(grouped(members(&[150, 150])))));
+    let mut host = master_group();
+    let trace = host.handle(4_000, Event::Reload(Box::new(grouped(members(&[150, 150])))));
     assert_eq!(trace, Vec::<String>::new());
 }
 
 #[test]
 fn a_member_added_by_a_reload_joins_after_its_own_election_and_the_others_serve_on() {
-    let mut host = serving();
-    let trace = host.tell(4_000, Event::Reload(Box::new(grouped(members(&[150, 150, 150])))));
+    let mut host = master_group();
+    let trace = host.handle(4_000, Event::Reload(Box::new(grouped(members(&[150, 150, 150])))));
     assert_eq!(trace, ["V3 removes", "V3 BACKUP"]);
     let trace = host.run_until(4_000 + 3_414);
     assert!(trace.iter().all(|(_, word)| word.contains("sends 150")), "{trace:?}");
@@ -428,33 +414,31 @@ fn a_member_added_by_a_reload_joins_after_its_own_election_and_the_others_serve_
 }
 
 #[test]
-//=> added_member_that_finds_a_master_moves_the_group_to_backup
-fn a_member_added_by_a_reload_that_hears_a_master_takes_the_group_to_backup() {
-    let mut host = serving();
-    host.tell(4_000, Event::Reload(Box::new(grouped(members(&[150, 150, 150])))));
-    let trace = host.hears(4_500, 3, 200);
+fn added_member_that_finds_a_master_moves_the_group_to_backup() {
+    let mut host = master_group();
+    host.handle(4_000, Event::Reload(Box::new(grouped(members(&[150, 150, 150])))));
+    let trace = host.receive(4_500, 3, 200);
     assert_eq!(trace, ["V1 removes", "V1 BACKUP", "V2 removes", "V2 BACKUP", "G BACKUP"]);
 }
 
 #[test]
 fn a_reload_that_ends_a_group_sets_its_members_free() {
-    let mut host = serving();
+    let mut host = master_group();
     let free = Model { instances: members(&[150, 150]), ..Model::default() };
-    assert_eq!(host.tell(4_000, Event::Reload(Box::new(free))), Vec::<String>::new());
-    host.tell(4_100, Event::Link(link(1, false)));
+    assert_eq!(host.handle(4_000, Event::Reload(Box::new(free))), Vec::<String>::new());
+    host.handle(4_100, Event::Link(link(1, false)));
     assert_eq!(host.states(), [State::Fault, State::Master]);
     // With the group restored, the fault of one member affects the other.
-    let trace = host.tell(4_200, Event::Reload(Box::new(grouped(members(&[150, 150])))));
+    let trace = host.handle(4_200, Event::Reload(Box::new(grouped(members(&[150, 150])))));
     assert_eq!(trace, ["V2 sends 0", "V2 removes", "V2 FAULT", "G FAULT"]);
 }
 
 #[test]
-//=> group_added_by_a_reload_is_notified
-fn a_group_that_a_reload_adds_is_told_its_state() {
-    let mut host = serving();
+fn group_added_by_a_reload_is_notified() {
+    let mut host = master_group();
     let free = Model { instances: members(&[150, 150]), ..Model::default() };
-    host.tell(4_000, Event::Reload(Box::new(free)));
-    let trace = host.tell(4_100, Event::Reload(Box::new(grouped(members(&[150, 150])))));
+    host.handle(4_000, Event::Reload(Box::new(free)));
+    let trace = host.handle(4_100, Event::Reload(Box::new(grouped(members(&[150, 150])))));
     assert_eq!(trace, ["G MASTER"]);
 }
 

@@ -25,16 +25,16 @@ mod statics;
 mod takeover_status;
 mod tracking;
 
-pub use action::{Action, Listen, ListenTo, Make, ScriptId};
+pub use action::{Action, InterfaceRequest, Listen, ListenTo, ScriptId};
 pub use commands::{
-    Abort, Ending, Heard, Ordered, Remark, ServiceAction, ServiceAnswer, ServiceOutcome, Steer, Steered,
-    Task, Unmanaged, WayBack,
+    Abort, AdminOverride, CommandInfo, CurrentMaster, OperatorAction, OperatorCommand, OperatorReply,
+    ServiceAction, ServiceAnswer, ServiceOutcome, TargetOutcome, Unmanaged, WayBack,
 };
 pub use contribution::{Contribution, Tracked};
 pub use engine::Engine;
-pub use event::{Balanced, Event, Unserved};
+pub use event::{Event, IpvsStatus, Unserved};
 pub use snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 pub use takeover_status::TakeoverStatus;
 
-pub use crate::takeover::coordinator::{FailedService, GaveUp, KnownLease, SavedTakeover, ToStore};
+pub use crate::takeover::coordinator::{EtcdQuery, FailedService, GaveUp, SavedLease, SavedTakeover};
 pub use crate::vrrp::InstanceId;

@@ -11,8 +11,8 @@ use std::time::Duration;
 use vrrpd_model::config::{Model, OwnInterface, OwnKind};
 use vrrpd_model::units::{Family, IfName, Instant};
 
-use super::action::{Action, Make};
-use crate::track::{Interfaces, Link, Over, OverKind};
+use super::action::{Action, InterfaceRequest};
+use crate::track::{Interfaces, Link, Stacking, StackingKind};
 use crate::vrrp::{Announcement, InterfaceAddress};
 
 /// Delay before a request that has had no effect is repeated.
@@ -30,8 +30,7 @@ pub(super) struct OwnInterfaces {
 #[derive(Debug)]
 struct Wanted {
     interface: Arc<OwnInterface>,
-    //=> requested
-    ordered: Option<(Make, Instant)>,
+    requested: Option<(InterfaceRequest, Instant)>,
     /// The interface has been up. If it is down now, an administrator has set it down.
     was_up: bool,
 }
@@ -51,7 +50,7 @@ impl OwnInterfaces {
                 self.by_name.entry(name.clone()).or_default().push(index);
             }
         }
-        let new = |interface| Wanted { interface, ordered: None, was_up: false };
+        let new = |interface| Wanted { interface, requested: None, was_up: false };
         self.wanted = wanted.into_iter().map(new).collect();
         self.retry = None;
         gone
@@ -68,23 +67,21 @@ impl OwnInterfaces {
         self.wanted.iter().any(|wanted| wanted.interface.name == *name && !wanted.was_up)
     }
 
-    /// Returns when [`Self::keep_all`] must be called again.
+    /// Returns when [`Self::ensure_all`] must be called again.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.retry
     }
 
     /// Requests every interface that is missing or wrong.
-    //=> ensure_all
-    pub(super) fn keep_all(&mut self, now: Instant, interfaces: &Interfaces, out: &mut Vec<Action>) {
+    pub(super) fn ensure_all(&mut self, now: Instant, interfaces: &Interfaces, out: &mut Vec<Action>) {
         for index in 0..self.wanted.len() {
-            self.keep_one(index, now, interfaces, out);
+            self.ensure_one(index, now, interfaces, out);
         }
-        self.note_retry();
+        self.update_retry();
     }
 
     /// Requests the missing or wrong interfaces that are called `name` or have it as their parent.
-    //=> ensure
-    pub(super) fn keep(
+    pub(super) fn ensure(
         &mut self,
         name: &IfName,
         now: Instant,
@@ -93,37 +90,35 @@ impl OwnInterfaces {
     ) {
         let Some(indexes) = self.by_name.get(name).cloned() else { return };
         for index in indexes {
-            self.keep_one(index, now, interfaces, out);
+            self.ensure_one(index, now, interfaces, out);
         }
-        self.note_retry();
+        self.update_retry();
     }
 
     /// Requests the interfaces of the next configuration, except those whose name is still in use.
     pub(super) fn prepare(&self, later: &[OwnInterface], interfaces: &Interfaces, out: &mut Vec<Action>) {
         let is_ours = |name: &IfName| self.wanted.iter().any(|wanted| wanted.interface.name == *name);
         let new = later.iter().filter(|own| !is_ours(&own.name)).map(|own| Arc::new(own.clone()));
-        out.extend(new.filter_map(|own| missing(&own, interfaces, false)).map(Action::MakeInterface));
+        out.extend(new.filter_map(|own| missing(&own, interfaces, false)).map(Action::CreateInterface));
     }
 
-    //=> ensure_one
-    fn keep_one(&mut self, index: usize, now: Instant, interfaces: &Interfaces, out: &mut Vec<Action>) {
+    fn ensure_one(&mut self, index: usize, now: Instant, interfaces: &Interfaces, out: &mut Vec<Action>) {
         let Some(wanted) = self.wanted.get_mut(index) else { return };
-        let found = interfaces.named(&wanted.interface.name);
+        let found = interfaces.by_name(&wanted.interface.name);
         wanted.was_up = found.is_some_and(|link| link.up || wanted.was_up);
         let Some(make) = missing(&wanted.interface, interfaces, wanted.was_up) else {
-            wanted.ordered = None;
+            wanted.requested = None;
             return;
         };
-        let waits = |(before, at): &(Make, Instant)| *before == make && now < *at + RETRY;
-        if !wanted.ordered.as_ref().is_some_and(waits) {
-            wanted.ordered = Some((make.clone(), now));
-            out.push(Action::MakeInterface(make));
+        let waits = |(before, at): &(InterfaceRequest, Instant)| *before == make && now < *at + RETRY;
+        if !wanted.requested.as_ref().is_some_and(waits) {
+            wanted.requested = Some((make.clone(), now));
+            out.push(Action::CreateInterface(make));
         }
     }
 
-    //=> update_retry
-    fn note_retry(&mut self) {
-        let ordered = self.wanted.iter().filter_map(|wanted| wanted.ordered.as_ref());
+    fn update_retry(&mut self) {
+        let ordered = self.wanted.iter().filter_map(|wanted| wanted.requested.as_ref());
         self.retry = ordered.map(|(_, at)| *at + RETRY).min();
     }
 }
@@ -131,8 +126,8 @@ impl OwnInterfaces {
 /// Returns the request for an interface; `None` if it is correct or its parent does not exist.
 ///
 /// With `may_be_down`, an interface that is down counts as correct.
-fn missing(own: &Arc<OwnInterface>, interfaces: &Interfaces, may_be_down: bool) -> Option<Make> {
-    let parent = interfaces.named(&own.parent)?;
+fn missing(own: &Arc<OwnInterface>, interfaces: &Interfaces, may_be_down: bool) -> Option<InterfaceRequest> {
+    let parent = interfaces.by_name(&own.parent)?;
     let copied = || interfaces.source(parent.index, Family::V6, |_| false);
     let link_local = match own.copies_link_local.then(copied).flatten() {
         Some(IpAddr::V6(address)) => Some(address),
@@ -144,39 +139,40 @@ fn missing(own: &Arc<OwnInterface>, interfaces: &Interfaces, may_be_down: bool) 
             OwnKind::Ipvlan { address: Some(address), .. } => Some(address.address()),
             _ => None,
         };
-        is_what(own, link, parent)
+        is_expected_link(own, link, parent)
             && (link.up || !parent.up || may_be_down)
             && link.vrf == parent.vrf
             && link_local.into_iter().map(IpAddr::V6).chain(address).all(holds)
     };
-    if interfaces.named(&own.name).is_some_and(is_right) {
+    if interfaces.by_name(&own.name).is_some_and(is_right) {
         return None;
     }
-    Some(Make { interface: own.clone(), parent: parent.index, vrf: parent.vrf, link_local })
+    Some(InterfaceRequest { interface: own.clone(), parent: parent.index, vrf: parent.vrf, link_local })
 }
 
 /// Returns an announcement of the parent's link-local address after a VMAC has lost its IPv6 VIPs. The VMAC
 /// has a copy of that address and solicits neighbours from it, so they may have mapped it to the virtual MAC
 /// address.
-//=> parent_announcement
-pub(super) fn own_address_again(gone: &[InterfaceAddress], interfaces: &Interfaces) -> Option<Announcement> {
+pub(super) fn parent_announcement(
+    gone: &[InterfaceAddress],
+    interfaces: &Interfaces,
+) -> Option<Announcement> {
     let placed = gone.iter().find(|placed| placed.address.prefix.family() == Family::V6)?;
-    let vmac = interfaces.numbered(placed.interface)?;
-    let over = vmac.over.filter(|over| over.kind == OverKind::PrivateMacvlan)?;
-    let parent = interfaces.numbered(over.parent?)?;
+    let vmac = interfaces.by_index(placed.interface)?;
+    let over = vmac.stacking.filter(|over| over.kind == StackingKind::PrivateMacvlan)?;
+    let parent = interfaces.by_index(over.parent?)?;
     let address =
         interfaces.source(parent.index, Family::V6, |own| !interfaces.has_address(vmac.index, own))?;
     Some(Announcement { interface: parent.index, mac: parent.mac?, address })
 }
 
 /// Whether `link` has the kind, parent and MAC address that `own` requires.
-//=> is_expected_link
-fn is_what(own: &OwnInterface, link: &Link, parent: &Link) -> bool {
+fn is_expected_link(own: &OwnInterface, link: &Link, parent: &Link) -> bool {
     let (kind, mac_fits) = match &own.kind {
-        OwnKind::Vmac(mac) => (OverKind::PrivateMacvlan, link.mac == Some(*mac)),
-        OwnKind::Ipvlan { .. } => (OverKind::IpvlanL2, true),
+        OwnKind::Vmac(mac) => (StackingKind::PrivateMacvlan, link.mac == Some(*mac)),
+        OwnKind::Ipvlan { .. } => (StackingKind::IpvlanL2, true),
     };
-    mac_fits && link.over == Some(Over { parent: Some(parent.index), kind })
+    mac_fits && link.stacking == Some(Stacking { parent: Some(parent.index), kind })
 }
 
 #[cfg(test)]

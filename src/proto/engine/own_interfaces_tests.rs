@@ -44,7 +44,7 @@ fn right(family: Family) -> Link {
         index: index(7),
         name: IfName::new("vrrp.51").unwrap(),
         mac: Some(mac),
-        over: Some(Over { parent: Some(index(PARENT)), kind: OverKind::PrivateMacvlan }),
+        stacking: Some(Stacking { parent: Some(index(PARENT)), kind: StackingKind::PrivateMacvlan }),
         ..parent()
     }
 }
@@ -66,34 +66,31 @@ fn link_local(interface: u32) -> LinkAddress {
     LinkAddress { interface: index(interface), address, prefix_len: 64, secondary: false, tentative: false }
 }
 
-//=> requests
-fn orders(own: &mut OwnInterfaces, milliseconds: u64, interfaces: &Interfaces) -> Vec<Action> {
+fn requests(own: &mut OwnInterfaces, milliseconds: u64, interfaces: &Interfaces) -> Vec<Action> {
     let mut out = Vec::new();
-    own.keep_all(at(milliseconds), interfaces, &mut out);
+    own.ensure_all(at(milliseconds), interfaces, &mut out);
     out
 }
 
 #[test]
-//=> interface_is_requested_only_if_it_is_missing_and_has_a_parent
-fn nothing_is_made_without_a_parent_and_nothing_made_anew_that_is_right() {
+fn interface_is_requested_only_if_it_is_missing_and_has_a_parent() {
     let (mut own, mut interfaces) = (wanting(Family::V4), Interfaces::default());
-    assert_eq!(orders(&mut own, 0, &interfaces), []);
+    assert_eq!(requests(&mut own, 0, &interfaces), []);
     interfaces.insert(parent());
-    assert_eq!(orders(&mut own, 0, &interfaces).len(), 1);
+    assert_eq!(requests(&mut own, 0, &interfaces).len(), 1);
     interfaces.insert(right(Family::V4));
-    assert_eq!((orders(&mut own, 0, &interfaces), own.deadline()), (vec![], None));
+    assert_eq!((requests(&mut own, 0, &interfaces), own.deadline()), (vec![], None));
 }
 
 #[test]
-//=> wrong_interface_is_requested_again
-fn whatever_is_wrong_is_ordered_to_be_made_right() {
-    let elsewhere = Over { parent: Some(index(9)), kind: OverKind::PrivateMacvlan };
-    let bridge = Over { parent: Some(index(PARENT)), kind: OverKind::OtherMacvlan };
+fn wrong_interface_is_requested_again() {
+    let elsewhere = Stacking { parent: Some(index(9)), kind: StackingKind::PrivateMacvlan };
+    let bridge = Stacking { parent: Some(index(PARENT)), kind: StackingKind::OtherMacvlan };
     let cases = [
         ("another MAC", Link { mac: Some(MacAddr([2; 6])), ..right(Family::V4) }),
-        ("over another interface", Link { over: Some(elsewhere), ..right(Family::V4) }),
-        ("in another mode", Link { over: Some(bridge), ..right(Family::V4) }),
-        ("no macvlan", Link { over: None, ..right(Family::V4) }),
+        ("over another interface", Link { stacking: Some(elsewhere), ..right(Family::V4) }),
+        ("in another mode", Link { stacking: Some(bridge), ..right(Family::V4) }),
+        ("no macvlan", Link { stacking: None, ..right(Family::V4) }),
         ("in a VRF alone", Link { vrf: Some(index(5)), ..right(Family::V4) }),
         ("never up", Link { up: false, ..right(Family::V4) }),
     ];
@@ -101,30 +98,28 @@ fn whatever_is_wrong_is_ordered_to_be_made_right() {
         let (mut own, mut interfaces) = (wanting(Family::V4), Interfaces::default());
         interfaces.insert(parent());
         interfaces.insert(wrong);
-        assert_eq!(orders(&mut own, 0, &interfaces).len(), 1, "{what}");
+        assert_eq!(requests(&mut own, 0, &interfaces).len(), 1, "{what}");
     }
 }
 
 #[test]
-//=> request_without_effect_is_repeated_after_a_second
-fn an_order_that_did_not_come_true_is_given_again_after_a_second() {
+fn request_without_effect_is_repeated_after_a_second() {
     let (mut own, mut interfaces) = (wanting(Family::V4), Interfaces::default());
     interfaces.insert(parent());
     let given: Vec<usize> =
-        [0, 1, 999, 1000, 1001].map(|now| orders(&mut own, now, &interfaces).len()).into();
+        [0, 1, 999, 1000, 1001].map(|now| requests(&mut own, now, &interfaces).len()).into();
     assert_eq!(given, [1, 0, 0, 1, 0]);
     assert_eq!(own.deadline(), Some(at(2000)));
 }
 
 #[test]
-//=> interface_that_was_set_down_stays_down
-fn one_that_was_up_and_is_set_down_is_left_down() {
+fn interface_that_was_set_down_stays_down() {
     let (mut own, mut interfaces) = (wanting(Family::V4), Interfaces::default());
     interfaces.insert(parent());
     interfaces.insert(right(Family::V4));
-    assert_eq!(orders(&mut own, 0, &interfaces), []);
+    assert_eq!(requests(&mut own, 0, &interfaces), []);
     interfaces.insert(Link { up: false, ..right(Family::V4) });
-    assert_eq!(orders(&mut own, 0, &interfaces), []);
+    assert_eq!(requests(&mut own, 0, &interfaces), []);
     let mut out = Vec::new();
     OwnInterfaces::default().prepare(&[vmac(Family::V4)], &interfaces, &mut out);
     assert_eq!(out.len(), 1, "a start sets it up");
@@ -135,18 +130,17 @@ fn a_link_local_address_of_the_parent_is_copied_when_it_is_there() {
     let (mut own, mut interfaces) = (wanting(Family::V6), Interfaces::default());
     interfaces.insert(parent());
     interfaces.insert(right(Family::V6));
-    assert_eq!(orders(&mut own, 0, &interfaces), []);
+    assert_eq!(requests(&mut own, 0, &interfaces), []);
     interfaces.insert_address(link_local(PARENT));
-    let ordered = orders(&mut own, 0, &interfaces);
-    let [Action::MakeInterface(make)] = ordered.as_slice() else { panic!("{ordered:?}") };
+    let ordered = requests(&mut own, 0, &interfaces);
+    let [Action::CreateInterface(make)] = ordered.as_slice() else { panic!("{ordered:?}") };
     assert_eq!(make.link_local, "fe80::1".parse().ok());
     interfaces.insert_address(link_local(7));
-    assert_eq!(orders(&mut own, 0, &interfaces), []);
+    assert_eq!(requests(&mut own, 0, &interfaces), []);
 }
 
 #[test]
-//=> reload_removes_changed_interfaces_and_prepares_only_new_names
-fn a_reload_gives_up_what_is_another_interface_now_and_prepares_only_new_names() {
+fn reload_removes_changed_interfaces_and_prepares_only_new_names() {
     let mut own = wanting(Family::V4);
     let mut interfaces = Interfaces::default();
     interfaces.insert(parent());
@@ -161,8 +155,7 @@ fn a_reload_gives_up_what_is_another_interface_now_and_prepares_only_new_names()
 }
 
 #[test]
-//=> parent_announces_its_link_local_address_when_a_vmac_loses_its_vips
-fn the_parent_of_a_vmac_that_stops_to_serve_ipv6_announces_its_own_address() {
+fn parent_announces_its_link_local_address_when_a_vmac_loses_its_vips() {
     let virtual_address: IpAddr = "2001:db8::100".parse().unwrap();
     let address = vrrpd_model::config::VirtualAddress::plain(Prefix::host(virtual_address));
     let gone = [InterfaceAddress { interface: index(7), address }];
@@ -170,15 +163,15 @@ fn the_parent_of_a_vmac_that_stops_to_serve_ipv6_announces_its_own_address() {
     interfaces.insert(parent());
     interfaces.insert_address(link_local(PARENT));
     interfaces.insert(right(Family::V6));
-    assert_eq!(own_address_again(&gone, &interfaces), None, "it has no copy");
+    assert_eq!(parent_announcement(&gone, &interfaces), None, "it has no copy");
     interfaces.insert_address(link_local(7));
     let own = Announcement {
         interface: index(PARENT),
         mac: parent().mac.unwrap(),
         address: link_local(PARENT).address,
     };
-    assert_eq!(own_address_again(&gone, &interfaces), Some(own));
-    assert_eq!(own_address_again(&[], &interfaces), None);
+    assert_eq!(parent_announcement(&gone, &interfaces), Some(own));
+    assert_eq!(parent_announcement(&[], &interfaces), None);
     let on_the_parent = [InterfaceAddress { interface: index(PARENT), ..gone[0].clone() }];
-    assert_eq!(own_address_again(&on_the_parent, &interfaces), None);
+    assert_eq!(parent_announcement(&on_the_parent, &interfaces), None);
 }

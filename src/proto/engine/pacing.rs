@@ -20,14 +20,12 @@ use crate::vrrp::{self, Announcement, InterfaceAddress};
 #[derive(Debug, Default)]
 pub(super) struct Pacing {
     limits: AnnounceLimits,
-    //=> queues
-    rows: BTreeMap<(Family, Shared), Row>,
+    queues: BTreeMap<(Family, Scope), Queue>,
 }
 
 /// The interfaces that share one rate limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-//=> Scope
-enum Shared {
+enum Scope {
     /// A single interface.
     Interface(IfIndex),
     /// The interfaces of the `garp_group` with this index.
@@ -36,8 +34,7 @@ enum Shared {
 
 /// The queue of the announcements of one address family that share a rate limit.
 #[derive(Debug)]
-//=> Queue
-struct Row {
+struct Queue {
     gap: Duration,
     /// The earliest time for the next announcement.
     free_at: Instant,
@@ -68,7 +65,7 @@ impl Pacing {
             return;
         }
         self.limits = limits.clone();
-        for row in std::mem::take(&mut self.rows).into_values() {
+        for row in std::mem::take(&mut self.queues).into_values() {
             for address in &row.order {
                 if let Some(waiting) = row.waiting.get(address) {
                     let announcement = announcement(*address, *waiting);
@@ -80,7 +77,7 @@ impl Pacing {
 
     /// Returns when to call [`Self::due`]; `None` means never.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.rows.values().filter(|row| !row.order.is_empty()).map(|row| row.free_at).min()
+        self.queues.values().filter(|row| !row.order.is_empty()).map(|row| row.free_at).min()
     }
 
     /// Emits the part of a burst that may be sent now, and queues the rest.
@@ -100,7 +97,7 @@ impl Pacing {
         }
         let mut bursts = Bursts::default();
         for announcement in addresses.iter() {
-            match self.row(now, announcement, interfaces) {
+            match self.queue_for(now, announcement, interfaces) {
                 None => bursts.free.push(*announcement),
                 Some(row) if row.order.is_empty() && row.free_at <= now => {
                     row.free_at = now + row.gap;
@@ -111,7 +108,7 @@ impl Pacing {
         }
         // Queued last, so that every other address is announced once before this one is repeated.
         for announcement in bursts.first.iter().filter(|_| repeat > 1) {
-            if let Some(row) = self.row(now, announcement, interfaces) {
+            if let Some(row) = self.queue_for(now, announcement, interfaces) {
                 row.add(id, announcement, repeat - 1);
             }
         }
@@ -127,7 +124,7 @@ impl Pacing {
         may_announce: impl Fn(InstanceId) -> bool,
         out: &mut Vec<Action>,
     ) {
-        for row in self.rows.values_mut().filter(|row| row.free_at <= now) {
+        for row in self.queues.values_mut().filter(|row| row.free_at <= now) {
             row.forget(|(id, ..)| !may_announce(*id));
             if let Some((address, waiting)) = row.next() {
                 row.free_at = now + row.gap;
@@ -135,49 +132,48 @@ impl Pacing {
                 out.push(Action::Vrrp(address.0, vrrp::Action::Announce { addresses, repeat: 1 }));
             }
         }
-        self.rows.retain(|_, row| !row.order.is_empty() || row.free_at > now);
+        self.queues.retain(|_, row| !row.order.is_empty() || row.free_at > now);
     }
 
     /// Drops the queued announcements for VIPs that the instance has removed.
     pub(super) fn forget(&mut self, id: InstanceId, gone: &[InterfaceAddress]) {
-        if self.rows.is_empty() {
+        if self.queues.is_empty() {
             return;
         }
         let gone: HashSet<Address> =
             gone.iter().map(|placed| (id, placed.interface, placed.address.prefix.address())).collect();
-        self.rows.values_mut().for_each(|row| row.forget(|address| gone.contains(address)));
+        self.queues.values_mut().for_each(|row| row.forget(|address| gone.contains(address)));
     }
 
     /// Drops the queued announcements for a deleted interface.
     pub(super) fn forget_interface(&mut self, gone: IfIndex) {
-        self.rows.values_mut().for_each(|row| row.forget(|(_, interface, _)| *interface == gone));
+        self.queues.values_mut().for_each(|row| row.forget(|(_, interface, _)| *interface == gone));
     }
 
     /// Returns the queue for an announcement; `None` if it has no rate limit.
-    //=> queue_for
-    fn row(
+    fn queue_for(
         &mut self,
         now: Instant,
         announcement: &Announcement,
         interfaces: &Interfaces,
-    ) -> Option<&mut Row> {
-        let link = interfaces.numbered(announcement.interface);
+    ) -> Option<&mut Queue> {
+        let link = interfaces.by_index(announcement.interface);
         // Packets from a VMAC use its parent's link.
-        let parent = link.and_then(|link| link.over?.parent);
-        let below = parent.and_then(|parent| interfaces.numbered(parent));
+        let parent = link.and_then(|link| link.stacking?.parent);
+        let below = parent.and_then(|parent| interfaces.by_index(parent));
         let in_it = |group: &GarpGroup| {
             link.into_iter().chain(below).any(|link| group.interfaces.contains(&link.name))
         };
         let (shared, gaps) = match self.limits.groups.iter().position(in_it) {
-            Some(group) => (Shared::Group(group), self.limits.groups[group].gaps),
-            None => (Shared::Interface(parent.unwrap_or(announcement.interface)), self.limits.alone),
+            Some(group) => (Scope::Group(group), self.limits.groups[group].gaps),
+            None => (Scope::Interface(parent.unwrap_or(announcement.interface)), self.limits.alone),
         };
         let (family, gap) = match announcement.address {
             IpAddr::V4(_) => (Family::V4, gaps.arp),
             IpAddr::V6(_) => (Family::V6, gaps.na),
         };
 
-        (!gap.is_zero()).then(|| self.rows.entry((family, shared)).or_insert_with(|| Row::new(gap, now)))
+        (!gap.is_zero()).then(|| self.queues.entry((family, shared)).or_insert_with(|| Queue::new(gap, now)))
     }
 }
 
@@ -190,7 +186,7 @@ struct Bursts {
     free: Vec<Announcement>,
 }
 
-impl Row {
+impl Queue {
     fn new(gap: Duration, free_at: Instant) -> Self {
         Self { gap, free_at, order: VecDeque::new(), waiting: HashMap::new() }
     }

@@ -4,7 +4,7 @@ use vrrpd_model::config::Gaps;
 use vrrpd_model::units::IfName;
 
 use super::*;
-use crate::track::{Link, Over, OverKind};
+use crate::track::{Link, Stacking, StackingKind};
 
 const A: InstanceId = InstanceId(0);
 const B: InstanceId = InstanceId(1);
@@ -22,7 +22,8 @@ fn interfaces() -> Interfaces {
     let mut interfaces = Interfaces::default();
     for n in 1..=3 {
         interfaces.insert(Link {
-            over: (n == 3).then(|| Over { parent: Some(index(1)), kind: OverKind::PrivateMacvlan }),
+            stacking: (n == 3)
+                .then(|| Stacking { parent: Some(index(1)), kind: StackingKind::PrivateMacvlan }),
             ..Link::plain(index(n), name(n))
         });
     }
@@ -43,27 +44,25 @@ fn burst(interface: u32, addresses: &[&str]) -> Vec<Announcement> {
 }
 
 /// Runs a [`Pacing`] and records each announcement with its time.
-//=> Recorder
-struct Lane {
+struct Recorder {
     pacing: Pacing,
     now: Instant,
     interfaces: Interfaces,
-    //=> sent
-    said: Vec<(u128, String)>,
+    sent: Vec<(u128, String)>,
 }
 
-impl Lane {
+impl Recorder {
     fn new(limits: &AnnounceLimits) -> Self {
         let mut pacing = Pacing::default();
         let interfaces = interfaces();
         pacing.set(Instant::ZERO, limits, &interfaces, &mut Vec::new());
-        Self { pacing, now: Instant::ZERO, interfaces, said: Vec::new() }
+        Self { pacing, now: Instant::ZERO, interfaces, sent: Vec::new() }
     }
 
     fn announce(&mut self, id: InstanceId, addresses: Vec<Announcement>, repeat: u32) {
         let mut out = Vec::new();
         self.pacing.announce(self.now, id, addresses.into(), repeat, &self.interfaces, &mut out);
-        self.note(out);
+        self.record(out);
     }
 
     fn run_until(&mut self, end: Duration) {
@@ -72,25 +71,23 @@ impl Lane {
             self.now = at;
             self.pacing.due(at, |_| true, &mut out);
             assert!(!out.is_empty(), "woke for nothing");
-            self.note(out);
+            self.record(out);
         }
         self.now = Instant::ZERO + end;
     }
 
-    //=> record
-    fn note(&mut self, out: Vec<Action>) {
+    fn record(&mut self, out: Vec<Action>) {
         let at = self.now.since(Instant::ZERO).as_millis();
         for action in out {
             let Action::Vrrp(_, vrrp::Action::Announce { addresses, repeat }) = action else { panic!() };
             for _ in 0..repeat {
-                self.said.extend(addresses.iter().map(|said| (at, said.address.to_string())));
+                self.sent.extend(addresses.iter().map(|said| (at, said.address.to_string())));
             }
         }
     }
 
-    //=> sent
-    fn said(&self) -> Vec<(u128, &str)> {
-        self.said.iter().map(|(at, address)| (*at, address.as_str())).collect()
+    fn sent(&self) -> Vec<(u128, &str)> {
+        self.sent.iter().map(|(at, address)| (*at, address.as_str())).collect()
     }
 }
 
@@ -107,7 +104,7 @@ fn grouped(arp: u64, na: u64, members: &[u32]) -> AnnounceLimits {
 /// The expected times were observed with keepalived.
 #[test]
 fn addresses_take_turns_on_an_interface_over_all_its_instances() {
-    let mut recorder = Lane::new(&alone(200, 0));
+    let mut recorder = Recorder::new(&alone(200, 0));
     recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12", "fd00::1"]), 2);
     recorder.announce(B, burst(1, &["10.0.0.21"]), 3);
     recorder.run_until(ms(9_000));
@@ -122,31 +119,29 @@ fn addresses_take_turns_on_an_interface_over_all_its_instances() {
         (1_000, "10.0.0.21"),
         (1_200, "10.0.0.21"),
     ];
-    assert_eq!(recorder.said(), expected);
+    assert_eq!(recorder.sent(), expected);
 }
 
 #[test]
 fn interfaces_do_not_wait_for_each_other() {
-    let mut recorder = Lane::new(&alone(200, 0));
+    let mut recorder = Recorder::new(&alone(200, 0));
     recorder.announce(A, [burst(1, &["10.0.0.11"]), burst(2, &["10.1.0.13"])].concat(), 2);
     recorder.run_until(ms(9_000));
     let expected = [(0, "10.0.0.11"), (0, "10.1.0.13"), (200, "10.0.0.11"), (200, "10.1.0.13")];
-    assert_eq!(recorder.said(), expected);
+    assert_eq!(recorder.sent(), expected);
 }
 
 #[test]
-//=> vmac_shares_the_limit_of_its_parent
-fn a_vmac_waits_with_the_interface_that_it_lies_over() {
-    let mut recorder = Lane::new(&alone(200, 0));
+fn vmac_shares_the_limit_of_its_parent() {
+    let mut recorder = Recorder::new(&alone(200, 0));
     recorder.announce(A, [burst(1, &["10.0.0.11"]), burst(3, &["10.0.0.13"])].concat(), 1);
     recorder.run_until(ms(9_000));
-    assert_eq!(recorder.said(), [(0, "10.0.0.11"), (200, "10.0.0.13")]);
+    assert_eq!(recorder.sent(), [(0, "10.0.0.11"), (200, "10.0.0.13")]);
 }
 
 #[test]
-//=> interfaces_of_a_group_share_its_intervals_instead_of_the_global_ones
-fn those_of_a_group_do_and_the_global_gaps_are_not_for_them() {
-    let mut recorder = Lane::new(&grouped(300, 0, &[1, 2]));
+fn interfaces_of_a_group_share_its_intervals_instead_of_the_global_ones() {
+    let mut recorder = Recorder::new(&grouped(300, 0, &[1, 2]));
     recorder.announce(A, [burst(1, &["10.0.0.11", "fd00::1"]), burst(2, &["10.1.0.13"])].concat(), 2);
     recorder.run_until(ms(9_000));
     let expected = [
@@ -157,43 +152,40 @@ fn those_of_a_group_do_and_the_global_gaps_are_not_for_them() {
         (600, "10.0.0.11"),
         (900, "10.1.0.13"),
     ];
-    assert_eq!(recorder.said(), expected);
+    assert_eq!(recorder.sent(), expected);
 }
 
 #[test]
-//=> new_burst_replaces_the_queued_rounds
-fn a_burst_that_waits_is_not_added_to_but_begun_again() {
-    let mut recorder = Lane::new(&alone(100, 0));
+fn new_burst_replaces_the_queued_rounds() {
+    let mut recorder = Recorder::new(&alone(100, 0));
     recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 3);
     recorder.run_until(ms(250));
     recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 3);
     recorder.run_until(ms(9_000));
-    let times = |address: &str| recorder.said().iter().filter(|(_, said)| *said == address).count();
+    let times = |address: &str| recorder.sent().iter().filter(|(_, said)| *said == address).count();
     assert_eq!((times("10.0.0.11"), times("10.0.0.12")), (2 + 3, 1 + 3));
-    let gaps: Vec<_> = recorder.said().windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
+    let gaps: Vec<_> = recorder.sent().windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
     assert_eq!(gaps, [100; 8]);
 }
 
 #[test]
-//=> removed_address_is_no_longer_announced
-fn what_is_given_up_is_announced_no_more() {
+fn removed_address_is_no_longer_announced() {
     use vrrpd_model::config::{Prefix, VirtualAddress};
-    let mut recorder = Lane::new(&alone(100, 0));
+    let mut recorder = Recorder::new(&alone(100, 0));
     recorder.announce(A, burst(1, &["10.0.0.11"]), 3);
     recorder.announce(B, burst(1, &["10.0.0.11"]), 1);
     let address = VirtualAddress::plain(Prefix::host("10.0.0.11".parse().unwrap()));
     recorder.pacing.forget(A, &[InterfaceAddress { interface: index(1), address }]);
     recorder.run_until(ms(9_000));
-    assert_eq!(recorder.said(), [(0, "10.0.0.11"), (100, "10.0.0.11")]);
+    assert_eq!(recorder.sent(), [(0, "10.0.0.11"), (100, "10.0.0.11")]);
     recorder.announce(A, burst(1, &["10.0.0.11"]), 2);
     recorder.pacing.forget_interface(index(1));
     assert_eq!(recorder.pacing.deadline(), None);
 }
 
 #[test]
-//=> stalled_instance_loses_its_queued_announcements
-fn an_instance_that_must_not_speak_loses_its_turns() {
-    let mut recorder = Lane::new(&alone(100, 0));
+fn stalled_instance_loses_its_queued_announcements() {
+    let mut recorder = Recorder::new(&alone(100, 0));
     recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 3);
     let mut out = Vec::new();
     recorder.pacing.due(Instant::ZERO + ms(5_000), |_| false, &mut out);
@@ -201,15 +193,14 @@ fn an_instance_that_must_not_speak_loses_its_turns() {
 }
 
 #[test]
-//=> queued_announcements_follow_changed_intervals
-fn what_waits_when_the_gaps_change_goes_on_by_the_new_ones() {
-    let mut recorder = Lane::new(&alone(10_000, 0));
+fn queued_announcements_follow_changed_intervals() {
+    let mut recorder = Recorder::new(&alone(10_000, 0));
     recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 2);
     let mut out = Vec::new();
     recorder.now = Instant::ZERO + ms(50);
     recorder.pacing.set(recorder.now, &alone(0, 0), &recorder.interfaces, &mut out);
-    recorder.note(out);
+    recorder.record(out);
     recorder.run_until(ms(9_000));
     let expected = [(0, "10.0.0.11"), (50, "10.0.0.12"), (50, "10.0.0.12"), (50, "10.0.0.11")];
-    assert_eq!(recorder.said(), expected);
+    assert_eq!(recorder.sent(), expected);
 }

@@ -27,8 +27,7 @@ fn eth0(up: bool) -> Event<'static> {
 }
 
 /// Applies the address changes in `actions` to a simulated kernel.
-//=> apply
-fn carry_out(kernel: &mut HashSet<IpAddr>, actions: &[Action]) {
+fn apply(kernel: &mut HashSet<IpAddr>, actions: &[Action]) {
     for action in actions {
         match action {
             Action::Vrrp(_, vrrp::Action::AddAddresses(all)) => {
@@ -59,7 +58,7 @@ fn reload_with_a_fault_after(parts: usize) {
     let mut handle_event = |engine: &mut Engine, now, event| {
         let mut out = Vec::new();
         engine.handle(now, event, &mut out);
-        carry_out(&mut kernel, &out);
+        apply(&mut kernel, &out);
     };
     handle_event(&mut engine, at(0), Event::Reload(Box::new(model)));
     assert!(engine.is_reloading(), "adverts may be due");
@@ -86,14 +85,12 @@ fn reload_with_a_fault_after(parts: usize) {
 }
 
 #[test]
-//=> fault_during_a_reload_leaves_exactly_the_configured_vips
-fn a_fault_during_a_reload_leaves_no_address_behind_and_none_out() {
+fn fault_during_a_reload_leaves_exactly_the_configured_vips() {
     (0..3).for_each(reload_with_a_fault_after);
 }
 
 #[test]
-//=> backup_that_becomes_master_during_a_reload_keeps_no_old_vip
-fn a_backup_that_claims_during_a_reload_keeps_no_address_of_before() {
+fn backup_that_becomes_master_during_a_reload_keeps_no_old_vip() {
     let backup = |vrid, net| VrrpInstance {
         priority: Priority::new(100).unwrap(),
         initial_state: InitialState::Backup,
@@ -112,15 +109,14 @@ fn a_backup_that_claims_during_a_reload_keeps_no_address_of_before() {
     for second in 4..20 {
         engine.handle(at(second * 1_000), Event::Due, &mut out);
     }
-    carry_out(&mut kernel, &out);
+    apply(&mut kernel, &out);
     assert!(engine.instances().all(|instance| instance.state() == State::Master));
     assert_eq!(kernel.len(), 200);
     assert_eq!(kernel, held(&engine));
 }
 
 #[test]
-//=> stop_or_second_reload_completes_the_first_reload
-fn a_stop_or_another_reload_finds_no_instance_halfway() {
+fn stop_or_second_reload_completes_the_first_reload() {
     for last in [Event::Stop, Event::Reload(Box::default())] {
         let mut engine = started((1..=200).map(|vrid| owner(vrid, 1, vrid)).collect::<Vec<_>>());
         let (mut kernel, mut out) = (held(&engine), Vec::new());
@@ -134,14 +130,13 @@ fn a_stop_or_another_reload_finds_no_instance_halfway() {
         while engine.is_reloading() {
             engine.handle(at(2), Event::Due, &mut out);
         }
-        carry_out(&mut kernel, &out);
+        apply(&mut kernel, &out);
         assert_eq!(kernel, HashSet::new());
     }
 }
 
 #[test]
-//=> instances_keep_their_ids_when_a_reload_reorders_them
-fn instances_stay_who_they_are_in_whatever_order_the_next_file_has_them() {
+fn instances_keep_their_ids_when_a_reload_reorders_them() {
     let all = |vrids: &[u8]| vrids.iter().map(|vrid| owner(*vrid, 1, *vrid)).collect::<Vec<_>>();
     for after in [&[1, 2, 3, 4, 5][..], &[5, 4, 3, 2, 1], &[1, 9, 4, 2], &[8, 1, 2, 3, 4, 5, 9], &[1, 2], &[]]
     {
@@ -151,7 +146,7 @@ fn instances_stay_who_they_are_in_whatever_order_the_next_file_has_them() {
         let mut out = Vec::new();
         engine.handle(at(0), Event::Reload(Box::new(model)), &mut out);
         engine.finish_reload(at(0), &mut out);
-        carry_out(&mut kernel, &out);
+        apply(&mut kernel, &out);
         assert_eq!(kernel, after.iter().map(|vrid| IpAddr::from([10, 0, 1, *vrid])).collect(), "{after:?}");
         let places: Vec<_> = engine.ids().map(|id| before.iter().position(|known| *known == id)).collect();
         let want: Vec<_> = after.iter().map(|vrid| (*vrid <= 5).then(|| usize::from(*vrid) - 1)).collect();

@@ -7,14 +7,11 @@ use std::time::Duration;
 use vrrpd_model::units::{IfIndex, Instant};
 
 /// The number of removals on one interface that is reported.
-//=> THRESHOLD
-const OFTEN: u32 = 3;
+const THRESHOLD: u32 = 3;
 /// The count restarts after this long without a removal.
-//=> RESET_AFTER
-const MEMORY: Duration = Duration::from_secs(3600);
+const RESET_AFTER: Duration = Duration::from_secs(3600);
 /// Removals within this time count as one, as in a flush of the interface.
-//=> MERGE_WINDOW
-const MOMENT: Duration = Duration::from_millis(50);
+const MERGE_WINDOW: Duration = Duration::from_millis(50);
 
 /// The recent VIP removals on each interface.
 #[derive(Debug, Default)]
@@ -28,16 +25,15 @@ struct Removed {
 
 impl Removals {
     /// Records the removal of a VIP. Returns whether the count has just reached the threshold.
-    //=> record
-    pub(super) fn note(&mut self, now: Instant, interface: IfIndex) -> bool {
+    pub(super) fn record(&mut self, now: Instant, interface: IfIndex) -> bool {
         let removed = self.0.entry(interface).or_insert(Removed { times: 0, last: Instant::ZERO });
         let quiet = now.since(removed.last);
-        if removed.times > 0 && quiet < MOMENT {
+        if removed.times > 0 && quiet < MERGE_WINDOW {
             return false;
         }
-        let before = if quiet < MEMORY { removed.times } else { 0 };
+        let before = if quiet < RESET_AFTER { removed.times } else { 0 };
         *removed = Removed { times: before.saturating_add(1), last: now };
-        removed.times == OFTEN
+        removed.times == THRESHOLD
     }
 
     /// Drops the record of a deleted interface.
@@ -51,12 +47,11 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> third_removal_is_reported_once_and_a_flush_counts_once
-    fn the_third_time_is_told_once_and_one_flush_counts_once() {
+    fn third_removal_is_reported_once_and_a_flush_counts_once() {
         let (mut removals, eth0) = (Removals::default(), IfIndex::new(2).unwrap());
         let mut reports = |seconds: u64, addresses: u64| {
             let at = Instant::ZERO + Duration::from_secs(10_000 + seconds);
-            let mut each = |n| removals.note(at + Duration::from_micros(n), eth0);
+            let mut each = |n| removals.record(at + Duration::from_micros(n), eth0);
             (0..addresses).filter(|n| each(*n)).count()
         };
         assert_eq!(

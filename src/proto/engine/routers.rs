@@ -225,9 +225,9 @@ impl Routers {
             let Router { id, instance, listen_retry_at: None, .. } = &mut self.list[slot] else {
                 return false;
             };
-            let batches = self.timers.groups_behind_first(ADVERT_BATCH);
+            let batches = self.timers.batches_behind_first(ADVERT_BATCH);
             let emit = |action| out.push(Action::Vrrp(*id, action));
-            let Some(next) = instance.only_advertise(now, batches, emit) else { return false };
+            let Some(next) = instance.advertise_fast(now, batches, emit) else { return false };
             self.timers.set(slot, Some(next));
         }
         true

@@ -10,8 +10,7 @@ use vrrpd_model::units::Instant;
 pub(super) struct Schedule {
     /// Deadlines with their slots, sorted by time and then by slot, so that instances run in configuration
     /// order. Slots without a deadline are absent.
-    //=> queue
-    row: VecDeque<(Instant, usize)>,
+    queue: VecDeque<(Instant, usize)>,
     /// The deadline of each slot; [`Instant::MAX`] means none.
     deadlines: Vec<Instant>,
 }
@@ -23,7 +22,7 @@ impl Schedule {
         let mut row = Vec::with_capacity(deadlines.len());
         row.extend(deadlines.iter().copied().zip(0..).filter(|(at, _)| *at != Instant::MAX));
         row.sort_unstable();
-        Self { row: row.into(), deadlines }
+        Self { queue: row.into(), deadlines }
     }
 
     /// Creates a queue with this many slots and no deadlines.
@@ -38,31 +37,30 @@ impl Schedule {
         if at == before {
             return;
         }
-        if self.row.front() == Some(&(before, slot)) {
-            self.row.pop_front();
-        } else if let Ok(index) = self.row.binary_search(&(before, slot)) {
-            self.row.remove(index);
+        if self.queue.front() == Some(&(before, slot)) {
+            self.queue.pop_front();
+        } else if let Ok(index) = self.queue.binary_search(&(before, slot)) {
+            self.queue.remove(index);
         }
         let next = (at, slot);
-        if at != Instant::MAX && self.row.back().is_none_or(|last| *last < next) {
-            self.row.push_back(next);
+        if at != Instant::MAX && self.queue.back().is_none_or(|last| *last < next) {
+            self.queue.push_back(next);
         } else if at != Instant::MAX {
-            self.row.insert(self.row.partition_point(|entry| *entry < next), next);
+            self.queue.insert(self.queue.partition_point(|entry| *entry < next), next);
         }
     }
 
     /// Returns the slot with the earliest deadline, and that deadline.
     pub(super) fn first(&self) -> Option<(usize, Instant)> {
-        self.row.front().map(|&(at, slot)| (slot, at))
+        self.queue.front().map(|&(at, slot)| (slot, at))
     }
 
     /// Returns how many full batches of `size` other slots have exactly the same deadline as the first slot.
     #[inline]
-    //=> batches_behind_first
-    pub(super) fn groups_behind_first(&self, size: usize) -> usize {
-        match (self.row.get(size), self.row.front()) {
+    pub(super) fn batches_behind_first(&self, size: usize) -> usize {
+        match (self.queue.get(size), self.queue.front()) {
             (Some((other, _)), Some((first, _))) if other == first => {
-                (self.row.partition_point(|(at, _)| at == first) - 1) / size
+                (self.queue.partition_point(|(at, _)| at == first) - 1) / size
             }
             _ => 0,
         }

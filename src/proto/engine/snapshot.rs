@@ -10,14 +10,14 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{Model, SyncGroup, VrrpInstance};
 use vrrpd_model::units::{AdvertInterval, Instant, Priority};
 
-use super::commands::Ordered;
+use super::commands::AdminOverride;
 use super::takeover_status::TakeoverStatus;
 use crate::takeover::coordinator::TakeoverEntry;
-use crate::takeover::fence::{Fencing, Remark};
-use crate::takeover::lease::Obstacle;
+use crate::takeover::fence::{FenceProblem, Fencing};
+use crate::takeover::lease::BlockedBy;
 use crate::takeover::services::Pending;
-use crate::track::{Check, Interfaces, Quorum};
-use crate::vrrp::{Conflict, Counters, Duty, Fault, Instance, Reason, State};
+use crate::track::{Interfaces, Quorum, ScriptMonitor};
+use crate::vrrp::{AdminState, Conflict, Counters, Fault, Instance, Reason, State};
 
 /// A copy of the engine's state, which another thread may read while the engine continues.
 #[derive(Clone, Debug, Default)]
@@ -29,7 +29,7 @@ pub struct Snapshot {
     /// The instances in configuration order.
     pub instances: Vec<InstanceSnapshot>,
     /// The state of each `vrrp_script`, in the order of [`Model::scripts`].
-    pub checks: Vec<Check>,
+    pub checks: Vec<ScriptMonitor>,
     /// The state of each `vrrp_track_process`, in the order of [`Model::track_processes`].
     pub quorums: Vec<Quorum>,
     /// The value of each tracked file that has been read, by path.
@@ -77,7 +77,7 @@ pub struct InstanceStatus {
     /// The packet and transition counters.
     pub counters: Counters,
     /// The administrative state, unless it is the default.
-    pub ordered: Option<Ordered>,
+    pub ordered: Option<AdminOverride>,
     /// The conflicts with other hosts, each with its start time.
     pub conflicts: Vec<(Instant, Conflict)>,
     /// The service that the instance's takeover is waiting for.
@@ -87,15 +87,15 @@ pub struct InstanceStatus {
     /// The instance may be MASTER only while it holds an etcd lease.
     pub needs_lease: bool,
     /// Since when and why the instance does not get its lease although it won the election.
-    pub lacks: Option<(Instant, Obstacle)>,
+    pub lacks: Option<(Instant, BlockedBy)>,
     /// The instance waits for the lease of a lower-priority master.
     pub is_preempting: bool,
     /// Why etcd does not, or would not, grant the lease, and since when.
     pub store_fault: Option<(Instant, String)>,
     /// The node that must be fenced before the services may start here.
-    pub waits_for_fence: Option<Remark>,
+    pub waits_for_fence: Option<FenceProblem>,
     /// Why peers may be unable to fence this node.
-    pub fence_fault: Option<Remark>,
+    pub fence_fault: Option<FenceProblem>,
     /// Notify scripts of the instance are queued or running. The engine does not know this; its caller sets
     /// it.
     pub has_hooks: bool,
@@ -110,21 +110,21 @@ impl Deref for InstanceSnapshot {
 
 impl InstanceStatus {
     /// Returns the status of an instance that entered its state at `since`, without the details of its takeover.
-    pub(super) fn of(instance: &Instance, since: Instant, admin: Option<&Ordered>) -> Self {
+    pub(super) fn of(instance: &Instance, since: Instant, admin: Option<&AdminOverride>) -> Self {
         Self {
-            state: instance.known_state(),
+            state: instance.reported_state(),
             reason: instance.reason(),
             since,
             deadline: instance.deadline(),
             priority: instance.priority(),
             source: instance.source(),
             faults: instance.faults().to_vec(),
-            master: instance.master().or_else(|| instance.replaces()),
+            master: instance.master().or_else(|| instance.preempted_master()),
             last_master: instance.last_master(),
             master_interval: instance.master_interval(),
             last_advert: instance.last_advert(),
             counters: instance.counters(),
-            ordered: admin.filter(|admin| admin.duty != Duty::Ordinary).cloned(),
+            ordered: admin.filter(|admin| admin.duty != AdminState::Ordinary).cloned(),
             conflicts: instance.conflicts().collect(),
             pending: None,
             takeover: None,
@@ -144,8 +144,8 @@ impl InstanceStatus {
         self.needs_lease = entry.needs_lease();
         self.lacks = entry.lease_blocker().map(|(since, blocker)| (since, blocker.clone()));
         self.store_fault = entry.store_error().cloned();
-        self.waits_for_fence = entry.fencing().and_then(Fencing::obstacle).cloned();
-        self.fence_fault = entry.fencing().and_then(Fencing::trouble).cloned();
+        self.waits_for_fence = entry.fencing().and_then(Fencing::blocker).cloned();
+        self.fence_fault = entry.fencing().and_then(Fencing::self_check_problem).cloned();
     }
 }
 

@@ -37,7 +37,7 @@ impl StaticResources {
         // The kernel's notifications of our own removals are not passed to the engine.
         interfaces
             .forget(gone.addresses.iter().map(|placed| (placed.interface, placed.address.prefix.address())));
-        out.push(Action::DropStatics(gone));
+        out.push(Action::RemoveStatics(gone));
     }
 
     /// Adds the entries of `statics` that have not been added yet.
@@ -46,7 +46,7 @@ impl StaticResources {
         let (_, new) = split(&wanted, &self.held);
         self.held = wanted;
         if !is_empty(&new) {
-            out.push(Action::KeepStatics(new));
+            out.push(Action::AddStatics(new));
         }
     }
 
@@ -58,14 +58,14 @@ impl StaticResources {
         to_add.routing = wanted.routing.iter().filter(is_due).cloned().collect();
         self.held = wanted;
         if !is_empty(&to_add) {
-            out.push(Action::KeepStatics(to_add));
+            out.push(Action::AddStatics(to_add));
         }
     }
 
     pub(super) fn remove_all(&mut self, out: &mut Vec<Action>) {
         let all = std::mem::take(&mut self.held);
         if !is_empty(&all) {
-            out.push(Action::DropStatics(all));
+            out.push(Action::RemoveStatics(all));
         }
     }
 
@@ -73,13 +73,13 @@ impl StaticResources {
     /// a notification.
     pub(super) fn restore_on(&self, interface: IfIndex, out: &mut Vec<Action>) {
         let here = |placed: &&InterfaceAddress| placed.interface == interface && !placed.address.no_track;
-        let was_dropped = |routing: &&Routing| routing.may_go_with(interface) && routing.is_tracked();
+        let was_dropped = |routing: &&Routing| routing.may_depend_on(interface) && routing.is_tracked();
         let lost = HeldResources {
             addresses: self.held.addresses.iter().filter(here).cloned().collect(),
             routing: self.held.routing.iter().filter(was_dropped).cloned().collect(),
         };
         if !is_empty(&lost) {
-            out.push(Action::KeepStatics(lost));
+            out.push(Action::AddStatics(lost));
         }
     }
 
@@ -96,7 +96,7 @@ impl StaticResources {
     pub(super) fn restore_address(&self, lost: &LinkAddress, out: &mut Vec<Action>) -> bool {
         let Some(placed) = self.static_address(lost) else { return false };
         let addresses = Arc::new([placed.clone()]);
-        out.push(Action::KeepStatics(HeldResources { addresses, routing: self.tracked_routing() }));
+        out.push(Action::AddStatics(HeldResources { addresses, routing: self.tracked_routing() }));
         true
     }
 
@@ -114,7 +114,7 @@ impl StaticResources {
             return;
         }
         info!("Restoring deleted static {lost}");
-        out.push(Action::KeepStatics(HeldResources {
+        out.push(Action::AddStatics(HeldResources {
             addresses: Arc::new([]),
             routing: Arc::new([lost.clone()]),
         }));
@@ -128,7 +128,7 @@ impl StaticResources {
 /// Returns the entries of `statics` on the interfaces that exist.
 fn resolve(statics: &Statics, interfaces: &Interfaces) -> HeldResources {
     let addresses = statics.addresses.iter().filter_map(|address| {
-        let link = interfaces.named(address.dev.as_ref()?)?;
+        let link = interfaces.by_name(address.dev.as_ref()?)?;
         Some(InterfaceAddress { interface: link.index, address: address.clone() })
     });
     HeldResources {

@@ -41,18 +41,16 @@ fn model(statics: Statics) -> Model {
     Model { statics, ..Model::default() }
 }
 
-//=> handle
-fn tell(engine: &mut Engine, event: Event<'_>) -> Vec<String> {
+fn handle(engine: &mut Engine, event: Event<'_>) -> Vec<String> {
     let mut out = Vec::new();
     engine.handle(Instant::ZERO, event, &mut out);
-    out.iter().flat_map(in_words).collect()
+    out.iter().flat_map(describe).collect()
 }
 
-//=> describe
-fn in_words(action: &Action) -> Vec<String> {
+fn describe(action: &Action) -> Vec<String> {
     let (sign, places) = match action {
-        Action::KeepStatics(places) => ('+', places),
-        Action::DropStatics(places) => ('-', places),
+        Action::AddStatics(places) => ('+', places),
+        Action::RemoveStatics(places) => ('-', places),
         other => panic!("{other:?}"),
     };
     let addresses =
@@ -62,8 +60,8 @@ fn in_words(action: &Action) -> Vec<String> {
 
 fn started() -> Engine {
     let mut engine = Engine::new(model(statics()), Instant::ZERO);
-    assert_eq!(tell(&mut engine, link(3, "eth1", true)), Vec::<String>::new(), "nothing before the start");
-    let all = tell(&mut engine, Event::Start(&[]));
+    assert_eq!(handle(&mut engine, link(3, "eth1", true)), Vec::<String>::new(), "nothing before the start");
+    let all = handle(&mut engine, Event::Start(&[]));
     assert_eq!(
         all,
         ["+10.0.0.1", "+10.0.0.2", "+route 10.1.0.0/16 dev eth1", "+route 10.2.0.0/16", "+rule 5: from all"]
@@ -78,54 +76,51 @@ fn lost(last: u8) -> Event<'static> {
 }
 
 #[test]
-//=> deleted_entry_is_restored_unless_it_has_no_track
-fn what_somebody_removes_is_put_back_unless_it_is_not_tracked() {
+fn deleted_entry_is_restored_unless_it_has_no_track() {
     let mut engine = started();
     let with_its_routes =
         ["+10.0.0.1", "+route 10.1.0.0/16 dev eth1", "+route 10.2.0.0/16", "+rule 5: from all"];
-    assert_eq!(tell(&mut engine, lost(1)), with_its_routes);
-    assert_eq!(tell(&mut engine, lost(2)), Vec::<String>::new());
-    assert_eq!(tell(&mut engine, lost(3)), Vec::<String>::new());
+    assert_eq!(handle(&mut engine, lost(1)), with_its_routes);
+    assert_eq!(handle(&mut engine, lost(2)), Vec::<String>::new());
+    assert_eq!(handle(&mut engine, lost(3)), Vec::<String>::new());
     let rule = Routing::Rule(Box::new(statics().rules.remove(0)));
-    assert_eq!(tell(&mut engine, Event::RoutingGone(Box::new(rule))), ["+rule 5: from all"]);
+    assert_eq!(handle(&mut engine, Event::RoutingGone(Box::new(rule))), ["+rule 5: from all"]);
     let other = Routing::Rule(Box::new(Rule::plain(Family::V6, 5, RuleAction::Nop)));
-    assert_eq!(tell(&mut engine, Event::RoutingGone(Box::new(other))), Vec::<String>::new());
+    assert_eq!(handle(&mut engine, Event::RoutingGone(Box::new(other))), Vec::<String>::new());
 }
 
 #[test]
-//=> entries_are_restored_when_their_interface_comes_up
-fn an_interface_that_comes_up_brings_back_what_went_with_it() {
+fn entries_are_restored_when_their_interface_comes_up() {
     let mut engine = started();
-    assert_eq!(tell(&mut engine, link(3, "eth1", false)), Vec::<String>::new());
+    assert_eq!(handle(&mut engine, link(3, "eth1", false)), Vec::<String>::new());
     let with_it = ["+10.0.0.1", "+route 10.1.0.0/16 dev eth1", "+route 10.2.0.0/16"];
-    assert_eq!(tell(&mut engine, link(3, "eth1", true)), with_it);
+    assert_eq!(handle(&mut engine, link(3, "eth1", true)), with_it);
     assert_eq!(
-        tell(&mut engine, link(4, "eth2", true)),
+        handle(&mut engine, link(4, "eth2", true)),
         ["+route 10.2.0.0/16"],
         "a route without `dev` may use any interface"
     );
 }
 
 #[test]
-//=> recreated_interface_gets_all_its_entries
-fn a_new_interface_of_the_name_gets_everything_anew() {
+fn recreated_interface_gets_all_its_entries() {
     let mut engine = started();
-    tell(&mut engine, Event::LinkGone(IfIndex::new(3).unwrap()));
-    let again = tell(&mut engine, link(9, "eth1", false));
+    handle(&mut engine, Event::LinkGone(IfIndex::new(3).unwrap()));
+    let again = handle(&mut engine, link(9, "eth1", false));
     assert_eq!(again, ["+10.0.0.1", "+10.0.0.2", "+route 10.1.0.0/16 dev eth1"]);
 }
 
 #[test]
 fn a_reload_applies_changes_and_restores_routes_and_a_stop_removes_everything() {
     let mut engine = started();
-    let unchanged = tell(&mut engine, Event::Reload(Box::new(model(statics()))));
+    let unchanged = handle(&mut engine, Event::Reload(Box::new(model(statics()))));
     assert_eq!(unchanged, ["+route 10.1.0.0/16 dev eth1", "+route 10.2.0.0/16"]);
     let later = Statics {
         addresses: vec![address("10.0.0.1/24", false)],
         routes: vec![route("10.1.0.0/16", None), route("10.2.0.0/16", None)],
         rules: Vec::new(),
     };
-    let changed = tell(&mut engine, Event::Reload(Box::new(model(later))));
+    let changed = handle(&mut engine, Event::Reload(Box::new(model(later))));
     assert_eq!(
         changed,
         [
@@ -136,5 +131,5 @@ fn a_reload_applies_changes_and_restores_routes_and_a_stop_removes_everything() 
             "+route 10.2.0.0/16"
         ]
     );
-    assert_eq!(tell(&mut engine, Event::Stop), ["-10.0.0.1", "-route 10.1.0.0/16", "-route 10.2.0.0/16"]);
+    assert_eq!(handle(&mut engine, Event::Stop), ["-10.0.0.1", "-route 10.1.0.0/16", "-route 10.2.0.0/16"]);
 }

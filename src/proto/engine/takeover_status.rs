@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::commands::{Remark, ServiceCommands};
+use super::commands::{CommandInfo, ServiceCommands};
 use crate::takeover::coordinator::GaveUp;
 use crate::takeover::services::{ServiceState, ServiceStatus, Takeover};
 
@@ -14,7 +14,7 @@ pub struct TakeoverStatus {
     /// Name of the `vrrp_takeover` block.
     pub name: String,
     /// The services in start order, each with the `unmanage` command in force for it.
-    pub services: Vec<(ServiceStatus, Option<Arc<Remark>>)>,
+    pub services: Vec<(ServiceStatus, Option<Arc<CommandInfo>>)>,
     /// Set while the node is penalized because its services failed.
     pub gave_up: Option<GaveUp>,
     /// The node stays out of the election because of a backoff or an unmanaged service.
@@ -29,7 +29,7 @@ impl TakeoverStatus {
     /// Returns `None` if the takeover has no services. `is_elected` is set if its member is MASTER.
     pub(super) fn of(takeover: &Takeover, is_elected: bool, commands: &ServiceCommands) -> Option<Box<Self>> {
         let services: Vec<ServiceStatus> = takeover.statuses().collect();
-        if services.is_empty() && !takeover.is_littered() {
+        if services.is_empty() && !takeover.has_failed_stop() {
             return None;
         }
         let blocks = |service: &&ServiceStatus| match service.state {
@@ -37,7 +37,7 @@ impl TakeoverStatus {
             ServiceState::StopFailed => true,
             _ => service.is_failed || (!service.is_managed && takeover.is_active()),
         };
-        let lacks_vip = is_elected && !takeover.is_open();
+        let lacks_vip = is_elected && !takeover.permits_vips();
         let vip_blocked_by =
             services.iter().filter(|_| lacks_vip).find(blocks).map(|service| service.name.clone());
         let has_failed_stop = services.iter().any(|service| service.state == ServiceState::StopFailed);
@@ -51,7 +51,7 @@ impl TakeoverStatus {
             gave_up: GaveUp::of(takeover),
             abstains: !is_elected && takeover.abstains(),
             vip_blocked_by,
-            removed_service_may_run: takeover.is_littered() && !has_failed_stop,
+            removed_service_may_run: takeover.has_failed_stop() && !has_failed_stop,
         }))
     }
 }

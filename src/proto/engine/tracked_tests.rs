@@ -6,8 +6,8 @@ use vrrpd_model::config::VirtualServer;
 use vrrpd_model::config::virtual_server::Service;
 
 use super::*;
-use crate::bfd::News;
-use crate::engine::{Balanced, Unserved};
+use crate::bfd::SessionUpdate;
+use crate::engine::{IpvsStatus, Unserved};
 
 fn tracked(name: &str, weight: i16, reverse: bool) -> Tracked {
     Tracked { name: name.into(), weight: Weight::new(weight).unwrap(), reverse }
@@ -25,29 +25,28 @@ fn a_number_in_a_file_moves_a_priority_and_may_be_a_fault() {
     Arc::make_mut(&mut model.instances[0]).track_files.push(tracked("f", 2, false));
     Arc::make_mut(&mut model.instances[1]).track_files.push(tracked("f", 0, false));
     let mut host = Host::started(model);
-    let mut set_value = |value| host.tell(1, Event::File { path: "/run/number".into(), value });
+    let mut set_value = |value| host.handle(1, Event::File { path: "/run/number".into(), value });
     assert_eq!(set_value(10), ["V2 FAULT"]);
     assert_eq!(set_value(0), ["V2 BACKUP"]);
     assert_eq!(set_value(-127), ["V1 FAULT", "V2 FAULT"]);
     assert_eq!(set_value(-126), ["V1 BACKUP"]);
     assert_eq!(priorities(&host), [1, 100]);
-    host.tell(1, Event::File { path: "/run/number".into(), value: 1_000 });
+    host.handle(1, Event::File { path: "/run/number".into(), value: 1_000 });
     assert_eq!(priorities(&host), [254, 100]);
 }
 
 #[test]
-//=> rejected_virtual_server_puts_the_instance_with_its_vip_into_fault
-fn who_holds_the_address_of_a_virtual_server_that_the_kernel_refuses_is_in_fault() {
+fn rejected_virtual_server_puts_the_instance_with_its_vip_into_fault() {
     let without = Model { instances: members(&[100, 100]), ..Model::default() };
     let service = Service::Address { address: ip("10.0.2.100"), port: 80 };
     let mut host =
         Host::started(Model { virtual_servers: vec![VirtualServer::of(service)], ..without.clone() });
     let unserved = Unserved { reason: "no scheduler".into(), addresses: Some(vec![ip("10.0.2.100")]) };
-    assert_eq!(host.tell(1, Event::Balanced(Balanced::Except(unserved.clone()))), ["V2 FAULT"]);
-    assert_eq!(host.tell(2, Event::Balanced(Balanced::All)), ["V2 BACKUP"]);
+    assert_eq!(host.handle(1, Event::Balanced(IpvsStatus::Except(unserved.clone()))), ["V2 FAULT"]);
+    assert_eq!(host.handle(2, Event::Balanced(IpvsStatus::All)), ["V2 BACKUP"]);
     // Removing the last virtual server also ends the checker process, which would have reported the recovery.
-    assert_eq!(host.tell(3, Event::Balanced(Balanced::Except(unserved))), ["V2 FAULT"]);
-    assert_eq!(host.tell(4, Event::Reload(Box::new(without))), ["V2 BACKUP"]);
+    assert_eq!(host.handle(3, Event::Balanced(IpvsStatus::Except(unserved))), ["V2 FAULT"]);
+    assert_eq!(host.handle(4, Event::Reload(Box::new(without))), ["V2 BACKUP"]);
 }
 
 #[test]
@@ -56,7 +55,7 @@ fn one_working_virtual_server_keeps_an_instance_and_its_sync_group_out_of_fault(
     let virtual_servers =
         Vec::from(addresses.map(|address| VirtualServer::of(Service::Address { address, port: 80 })));
     let losing = |lost: &[IpAddr]| {
-        Event::Balanced(Balanced::Except(Unserved {
+        Event::Balanced(IpvsStatus::Except(Unserved {
             reason: "no scheduler".into(),
             addresses: Some(lost.to_vec()),
         }))
@@ -68,30 +67,29 @@ fn one_working_virtual_server_keeps_an_instance_and_its_sync_group_out_of_fault(
     };
     for model in [single, grouped(members(&[100, 100]))] {
         let mut host = Host::started(Model { virtual_servers: virtual_servers.clone(), ..model });
-        assert_eq!(host.tell(1, losing(&addresses[..1])), [""; 0]);
-        assert!(host.tell(2, losing(&addresses)).contains(&"V1 FAULT".to_owned()));
+        assert_eq!(host.handle(1, losing(&addresses[..1])), [""; 0]);
+        assert!(host.handle(2, losing(&addresses)).contains(&"V1 FAULT".to_owned()));
     }
 }
 
 #[test]
-//=> owner_of_a_balanced_vip_waits_for_the_ipvs_table
-fn an_owner_claims_the_address_of_a_virtual_server_only_when_the_kernel_has_taken_that() {
-    let begun = |past: &[Past]| {
+fn owner_of_a_balanced_vip_waits_for_the_ipvs_table() {
+    let begun = |past: &[ResumeState]| {
         let service = Service::Address { address: ip("10.0.2.100"), port: 80 };
         let (instances, virtual_servers) = (members(&[255, 255]), vec![VirtualServer::of(service)]);
         let mut host = Host::gathering(Model { instances, virtual_servers, ..Model::default() });
-        host.tell(0, Event::Balanced(Balanced::NotYet));
-        let trace = host.tell(0, Event::Start(past));
+        host.handle(0, Event::Balanced(IpvsStatus::NotYet));
+        let trace = host.handle(0, Event::Start(past));
         (host, trace.into_iter().filter(|line| line.contains("sends")).collect::<Vec<_>>())
     };
     let (mut host, trace) = begun(&[]);
     assert_eq!(trace, ["V1 sends 255"]);
-    assert_eq!(host.tell(1, Event::Balanced(Balanced::All))[0], "V2 sends 255");
+    assert_eq!(host.handle(1, Event::Balanced(IpvsStatus::All))[0], "V2 sends 255");
     let unserved = Unserved { reason: "no IPVS".into(), addresses: None };
-    assert_eq!(begun(&[]).0.tell(1, Event::Balanced(Balanced::Except(unserved))), ["V2 FAULT"]);
+    assert_eq!(begun(&[]).0.handle(1, Event::Balanced(IpvsStatus::Except(unserved))), ["V2 FAULT"]);
     // The IPVS table of a killed daemon is still in the kernel, so its master resumes.
     let (key, memory) = (member(2, 255).key(), Default::default());
-    let past = Past { key, state: State::Master, last_advert: at(0), hooks_wait: false, memory };
+    let past = ResumeState { key, state: State::Master, last_advert: at(0), hooks_wait: false, memory };
     assert_eq!(begun(&[past]).1, ["V2 sends 255", "V1 sends 255"]);
 }
 
@@ -117,9 +115,9 @@ fn a_quorum_of_processes_counts_at_once_and_then_after_its_delays() {
     let counted = |count| Event::Processes { of: Arc::new(block.clone()), count };
     let mut host = Host::started(model.clone());
     assert_eq!(host.states(), [State::Fault, State::Backup], "uncounted is unmet");
-    assert_eq!(host.tell(1, counted(2)), ["V1 BACKUP"]);
+    assert_eq!(host.handle(1, counted(2)), ["V1 BACKUP"]);
     assert_eq!(priorities(&host), [100, 100]);
-    assert_eq!(host.tell(1_000, counted(1)), Vec::<String>::new());
+    assert_eq!(host.handle(1_000, counted(1)), Vec::<String>::new());
     host.run_until(2_999);
     assert_eq!(host.states(), ALL_BACKUP);
     host.run_until(3_000);
@@ -128,9 +126,9 @@ fn a_quorum_of_processes_counts_at_once_and_then_after_its_delays() {
     // The count for a changed block is reported before the reload, so that the instance does not flap.
     let fewer = TrackProcess { quorum: 1, ..block };
     let ahead = Event::Processes { of: Arc::new(fewer.clone()), count: 1 };
-    assert_eq!(host.tell(3_100, ahead), Vec::<String>::new());
+    assert_eq!(host.handle(3_100, ahead), Vec::<String>::new());
     model.track_processes = vec![fewer];
-    assert_eq!(host.tell(3_100, Event::Reload(Box::new(model))), ["V1 BACKUP"]);
+    assert_eq!(host.handle(3_100, Event::Reload(Box::new(model))), ["V1 BACKUP"]);
     assert_eq!(priorities(&host), [100, 100]);
 }
 
@@ -143,14 +141,14 @@ fn a_link_with_a_delay_is_down_when_it_has_been_down_for_so_long() {
     let mut host = Host::started(model);
     host.run_until(3_900);
     assert_eq!(host.states(), ALL_MASTER);
-    assert_eq!(host.tell(4_000, Event::Link(link(1, false))), Vec::<String>::new());
-    host.tell(4_400, Event::Link(link(1, true)));
-    assert_eq!(host.tell(5_000, Event::Link(link(1, false))), Vec::<String>::new());
+    assert_eq!(host.handle(4_000, Event::Link(link(1, false))), Vec::<String>::new());
+    host.handle(4_400, Event::Link(link(1, true)));
+    assert_eq!(host.handle(5_000, Event::Link(link(1, false))), Vec::<String>::new());
     host.run_until(5_499);
     assert_eq!(host.states(), ALL_MASTER);
     host.run_until(5_500);
     assert_eq!(host.states(), [State::Fault, State::Master]);
-    host.tell(6_000, Event::Link(link(1, true)));
+    host.handle(6_000, Event::Link(link(1, true)));
     host.run_until(6_999);
     assert_eq!(host.states(), [State::Fault, State::Master]);
     host.run_until(7_000);
@@ -159,7 +157,7 @@ fn a_link_with_a_delay_is_down_when_it_has_been_down_for_so_long() {
 
 /// Returns a state report of the BFD session `b`.
 fn session(up: bool) -> Event<'static> {
-    Event::Bfd(News { name: "b".to_owned(), up, sent: at(0) })
+    Event::Bfd(SessionUpdate { name: "b".to_owned(), up, sent: at(0) })
 }
 
 /// Returns a configuration in which V1 and V2 track the BFD session `b` with these weights.
@@ -173,16 +171,15 @@ fn with_session(weights: [(i16, bool); 2]) -> Model {
 }
 
 #[test]
-//=> bfd_session_takes_effect_at_once_and_is_down_until_reported
-fn a_session_counts_at_once_and_as_down_before_it_is_told() {
+fn bfd_session_takes_effect_at_once_and_is_down_until_reported() {
     let mut host = Host::started(with_session([(0, false), (0, true)]));
     assert_eq!(host.states(), [State::Fault, State::Backup]);
-    assert_eq!(host.tell(1, session(false)), Vec::<String>::new());
-    assert_eq!(host.tell(2, session(true)), ["V1 BACKUP", "V2 FAULT"]);
-    assert_eq!(host.tell(3, session(true)), Vec::<String>::new());
+    assert_eq!(host.handle(1, session(false)), Vec::<String>::new());
+    assert_eq!(host.handle(2, session(true)), ["V1 BACKUP", "V2 FAULT"]);
+    assert_eq!(host.handle(3, session(true)), Vec::<String>::new());
     let faults = host.engine.instances().flat_map(|instance| instance.faults().to_vec());
     assert_eq!(faults.map(|fault| fault.to_string()).collect::<Vec<_>>(), ["BFD session b is up"]);
-    assert_eq!(host.tell(4, session(false)), ["V1 FAULT", "V2 BACKUP"]);
+    assert_eq!(host.handle(4, session(false)), ["V1 FAULT", "V2 BACKUP"]);
 }
 
 #[test]
@@ -191,26 +188,25 @@ fn a_session_moves_a_priority_by_its_weight() {
     for (weight, [down, up]) in each.into_iter().zip([[100, 120], [80, 100], [100, 80], [120, 100]]) {
         let mut host = Host::started(with_session([weight, (0, true)]));
         assert_eq!(priorities(&host)[0], down, "{weight:?}");
-        host.tell(1, session(true));
+        host.handle(1, session(true));
         assert_eq!(priorities(&host)[0], up, "{weight:?}");
     }
 }
 
 #[test]
-//=> bfd_session_keeps_its_state_over_a_start_and_a_reload
-fn a_session_that_was_told_keeps_its_state_over_a_start_and_a_reload() {
+fn bfd_session_keeps_its_state_over_a_start_and_a_reload() {
     let mut model = with_session([(0, false), (20, false)]);
     let mut host = Host::gathering(model.clone());
-    host.tell(0, session(true));
-    host.tell(0, Event::Start(&[]));
+    host.handle(0, session(true));
+    host.handle(0, Event::Start(&[]));
     assert_eq!((host.states(), priorities(&host)), (ALL_BACKUP.into(), vec![100, 120]));
     Arc::make_mut(&mut model.instances[0]).priority = Priority::new(90).unwrap();
-    assert_eq!(host.tell(1, Event::Reload(Box::new(model.clone()))), Vec::<String>::new());
+    assert_eq!(host.handle(1, Event::Reload(Box::new(model.clone()))), Vec::<String>::new());
     assert_eq!(priorities(&host), [90, 120]);
     // A session that was removed and added again has lost its state.
     let sessions = std::mem::take(&mut model.bfd_instances);
-    host.tell(2, Event::Reload(Box::new(model.clone())));
+    host.handle(2, Event::Reload(Box::new(model.clone())));
     model.bfd_instances = sessions;
-    host.tell(3, Event::Reload(Box::new(model)));
+    host.handle(3, Event::Reload(Box::new(model)));
     assert_eq!(priorities(&host), [90, 100]);
 }

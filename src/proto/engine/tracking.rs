@@ -11,9 +11,9 @@ use vrrpd_model::config::{Model, Test, TrackProcess, VrrpScript};
 use vrrpd_model::units::{Instant, Weight};
 
 use super::action::{Action, ScriptId};
-use super::check_queue::CheckTurns;
+use super::check_queue::CheckQueue;
 use super::schedule::Schedule;
-use crate::track::{Check, Outcome, Quorum, ScriptAction, Verdict};
+use crate::track::{Outcome, Quorum, ScriptAction, ScriptMonitor, ScriptState};
 
 /// One instance's reference to a tracked object.
 #[derive(Clone, Debug)]
@@ -40,9 +40,9 @@ pub(super) struct Tracking {
     tracks: Vec<Tracks>,
     trackers: Trackers,
     /// The `vrrp_script` blocks in configuration order.
-    checks: Vec<(ScriptId, Check)>,
+    checks: Vec<(ScriptId, ScriptMonitor)>,
     check_indexes: FxHashMap<ScriptId, usize>,
-    check_queue: CheckTurns,
+    check_queue: CheckQueue,
     next_script: u32,
     /// The checks that have succeeded for the first time, and so affect their instances from now on.
     proven: Vec<Test>,
@@ -83,13 +83,13 @@ impl Tracking {
     }
 
     fn replace_checks(&mut self, now: Instant, scripts: &[VrrpScript], out: &mut Vec<Action>) {
-        let mut before: Vec<Option<(ScriptId, Check)>> = self.checks.drain(..).map(Some).collect();
+        let mut before: Vec<Option<(ScriptId, ScriptMonitor)>> = self.checks.drain(..).map(Some).collect();
         for script in scripts {
             let kept =
                 before.iter_mut().find_map(|old| old.take_if(|(_, check)| check.settings().is_same(script)));
             self.checks.push(kept.unwrap_or_else(|| {
                 self.next_script += 1;
-                (ScriptId(self.next_script - 1), Check::new(Arc::new(script.clone()), now))
+                (ScriptId(self.next_script - 1), ScriptMonitor::new(Arc::new(script.clone()), now))
             }));
         }
         self.check_indexes = self.checks.iter().map(|(id, _)| *id).zip(0..).collect();
@@ -126,12 +126,12 @@ impl Tracking {
         &self.tracks[slot]
     }
 
-    pub(super) fn checks(&self) -> impl Iterator<Item = &Check> {
+    pub(super) fn checks(&self) -> impl Iterator<Item = &ScriptMonitor> {
         self.checks.iter().map(|(_, check)| check)
     }
 
-    pub(super) fn verdict(&self, check: usize) -> Verdict {
-        self.checks[check].1.verdict()
+    pub(super) fn verdict(&self, check: usize) -> ScriptState {
+        self.checks[check].1.state()
     }
 
     pub(super) fn quorums(&self) -> &[Quorum] {
@@ -172,7 +172,11 @@ impl Tracking {
     pub(super) fn assume_no_faults(&mut self, slot: usize) {
         for script in &self.tracks[slot].scripts {
             let is_fault_when_up = script.weight.is_fault() && script.reverse;
-            self.checks[script.key].1.assume(if is_fault_when_up { Verdict::Down } else { Verdict::Up });
+            self.checks[script.key].1.assume(if is_fault_when_up {
+                ScriptState::Down
+            } else {
+                ScriptState::Up
+            });
         }
     }
 
@@ -181,15 +185,15 @@ impl Tracking {
         let (index, was_delayed) = self.check_queue.next(now)?;
         let (id, check) = &mut self.checks[index];
         if was_delayed {
-            self.check_queue.complain_if_late(now, check);
+            self.check_queue.warn_if_late(now, check);
         }
-        let spread = (was_delayed && check.is_new()).then(|| self.check_queue.part_of_interval());
-        let has_changed = check.due(now, &mut self.script_actions);
+        let spread = (was_delayed && check.is_new()).then(|| self.check_queue.next_spread());
+        let has_changed = check.handle_timeout(now, &mut self.script_actions);
         if let Some(fraction) = spread {
             check.spread(now, fraction);
         }
         if self.script_actions.iter().any(|action| matches!(action, ScriptAction::Run { .. })) {
-            self.check_queue.begins(now, *id);
+            self.check_queue.record_spawn(now, *id);
         }
         out.extend(
             self.script_actions.drain(..).map(|action| Action::Script(*id, check.settings().clone(), action)),
@@ -199,7 +203,7 @@ impl Tracking {
     }
 
     pub(super) fn record_script_start(&mut self, now: Instant, id: ScriptId) {
-        self.check_queue.started(now, id);
+        self.check_queue.record_start(now, id);
         if let Some(&index) = self.check_indexes.get(&id) {
             self.checks[index].1.started(now);
             self.reschedule_check(index);
@@ -208,7 +212,7 @@ impl Tracking {
 
     /// Records that a script could not be started for lack of resources.
     pub(super) fn record_script_postponed(&mut self, now: Instant, id: ScriptId) {
-        self.check_queue.ended(now, id);
+        self.check_queue.record_exit(now, id);
         if let Some(&index) = self.check_indexes.get(&id) {
             self.checks[index].1.postpone(now);
             self.reschedule_check(index);
@@ -216,11 +220,11 @@ impl Tracking {
     }
 
     pub(super) fn record_script_exit(&mut self, now: Instant, id: ScriptId, outcome: Outcome) -> Vec<usize> {
-        self.check_queue.ended(now, id);
+        self.check_queue.record_exit(now, id);
         let Some(&index) = self.check_indexes.get(&id) else { return Vec::new() };
         let check = &mut self.checks[index].1;
-        let was_unproven = check.verdict() == Verdict::Unproven;
-        let has_changed = check.ended(outcome);
+        let was_unproven = check.state() == ScriptState::Unproven;
+        let has_changed = check.handle_exit(outcome);
         if has_changed && was_unproven {
             self.proven.push(check.settings().test.clone());
         }
@@ -280,7 +284,7 @@ impl Tracking {
     /// Ends the next `fork_delay` or `terminate_delay` that has expired. Returns `None` if there is none.
     pub(super) fn run_next_quorum(&mut self, now: Instant) -> Option<Vec<usize>> {
         let index = self.quorum_timers.due(now)?;
-        let has_changed = self.quorums[index].due(now);
+        let has_changed = self.quorums[index].handle_timeout(now);
         Some(self.reschedule_quorum(index, has_changed))
     }
 

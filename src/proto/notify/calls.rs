@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use vrrpd_model::config::Command;
 
-use super::format::{alert_words, arguments, of_state};
+use super::format::{alert_arguments, arguments, state_name};
 use crate::vrrp::{Notice, NoticeKind, State};
 
 /// One invocation of a notify script.
@@ -30,10 +30,10 @@ pub fn calls(notice: &Notice) -> Vec<Call> {
     let scripts = &notice.scripts;
     let (own, word) = match notice.kind {
         NoticeKind::Entered(state) => match state {
-            State::Init => (&None, of_state(state)),
-            State::Backup => (&scripts.backup, of_state(state)),
-            State::Master => (&scripts.master, of_state(state)),
-            State::Fault => (&scripts.fault, of_state(state)),
+            State::Init => (&None, state_name(state)),
+            State::Backup => (&scripts.backup, state_name(state)),
+            State::Master => (&scripts.master, state_name(state)),
+            State::Fault => (&scripts.fault, state_name(state)),
         },
         NoticeKind::Stopped => (&scripts.stop, Some("STOP")),
         NoticeKind::Deleted if scripts.reports_deleted => (&scripts.deleted, Some("DELETED")),
@@ -47,7 +47,7 @@ pub fn calls(notice: &Notice) -> Vec<Call> {
         let (instance, command) = (Arc::clone(&notice.name), command.clone());
         Call { instance, command, appended, variables: Vec::new() }
     };
-    let own = own.iter().map(|command| call(command, alert_words(notice).unwrap_or_default()));
+    let own = own.iter().map(|command| call(command, alert_arguments(notice).unwrap_or_default()));
     let every = word.and_then(|word| Some(call(scripts.every.as_ref()?, arguments(notice, word))));
     own.chain(every).collect()
 }
@@ -64,8 +64,7 @@ mod tests {
         Some(Box::new(Command { argv: line.split(' ').map(str::to_owned).collect(), account: None }))
     }
 
-    //=> script_calls
-    fn said(kind: NoticeKind, reports_deleted: bool) -> Vec<String> {
+    fn script_calls(kind: NoticeKind, reports_deleted: bool) -> Vec<String> {
         let scripts = NotifyScripts {
             master: command("master 1"),
             backup: command("backup"),
@@ -89,8 +88,7 @@ mod tests {
     }
 
     #[test]
-    //=> each_change_runs_its_own_script_and_the_generic_one_with_four_arguments
-    fn each_change_has_its_hook_and_the_generic_one_with_four_more_words() {
+    fn each_change_runs_its_own_script_and_the_generic_one_with_four_arguments() {
         let cases: [(NoticeKind, bool, &[&str]); 10] = [
             (NoticeKind::Entered(State::Init), false, &[]),
             (NoticeKind::Entered(State::Backup), false, &["backup", "every|x|INSTANCE|VI 1|BACKUP|100"]),
@@ -104,7 +102,7 @@ mod tests {
             (NoticeKind::Kept(State::Backup), false, &[]),
         ];
         for (kind, reports_deleted, want) in cases {
-            assert_eq!(said(kind, reports_deleted), want, "{kind:?}");
+            assert_eq!(script_calls(kind, reports_deleted), want, "{kind:?}");
         }
     }
 }

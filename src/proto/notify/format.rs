@@ -3,8 +3,7 @@
 use crate::vrrp::{Notice, NoticeKind, State, Subject};
 
 /// Returns the name of a state for notify scripts, or `None` for INIT, which is not reported.
-//=> state_name
-pub fn of_state(state: State) -> Option<&'static str> {
+pub fn state_name(state: State) -> Option<&'static str> {
     match state {
         State::Init => None,
         State::Backup => Some("BACKUP"),
@@ -15,19 +14,19 @@ pub fn of_state(state: State) -> Option<&'static str> {
 
 /// Returns the four arguments that keepalived appends to the generic `notify` script.
 pub(super) fn arguments(notice: &Notice, state: &str) -> Vec<String> {
-    let (kind, priority) = whom(notice);
+    let (kind, priority) = kind_and_priority(notice);
     vec![kind.to_owned(), notice.name.to_string(), state.to_owned(), priority.to_string()]
 }
 
 /// Returns the newline-terminated notify FIFO line, such as `INSTANCE "VI_1" MASTER 150`, or `None` if the
 /// event has none.
 pub fn fifo_line(notice: &Notice) -> Option<String> {
-    if let Some(mut words) = alert_words(notice) {
+    if let Some(mut words) = alert_arguments(notice) {
         words[1] = format!("\"{}\"", notice.name);
         return Some(words.join(" ") + "\n");
     }
-    let (kind, priority) = whom(notice);
-    Some(format!("{kind} \"{}\" {} {priority}\n", notice.name, fifo_word(notice)?))
+    let (kind, priority) = kind_and_priority(notice);
+    Some(format!("{kind} \"{}\" {} {priority}\n", notice.name, fifo_state(notice)?))
 }
 
 /// Returns the `notify_alert` arguments for a conflict with another router or a takeover problem, and `None`
@@ -36,26 +35,24 @@ pub fn fifo_line(notice: &Notice) -> Option<String> {
 ///
 /// The state is in the same position as in all other lines, so readers that check only that field stay
 /// correct.
-//=> alert_arguments
-pub(super) fn alert_words(notice: &Notice) -> Option<Vec<String>> {
+pub(super) fn alert_arguments(notice: &Notice) -> Option<Vec<String>> {
     let (topic, what, with, state, is_over) = match notice.kind {
         NoticeKind::Conflict { what, state, is_over } => {
-            ("CONFLICT", what.word(), Some(what.with()), state, is_over)
+            ("CONFLICT", what.code(), Some(what.peer()), state, is_over)
         }
-        NoticeKind::Trouble { what, state, is_over } => ("TAKEOVER", what.word(), None, state, is_over),
+        NoticeKind::Trouble { what, state, is_over } => ("TAKEOVER", what.code(), None, state, is_over),
         _ => return None,
     };
-    let (state, event) = (of_state(state).unwrap_or("INIT"), if is_over { "END" } else { "BEGIN" });
-    let words = ["ALERT", &notice.name, state, &whom(notice).1.to_string(), topic, event, what];
+    let (state, event) = (state_name(state).unwrap_or("INIT"), if is_over { "END" } else { "BEGIN" });
+    let words = ["ALERT", &notice.name, state, &kind_and_priority(notice).1.to_string(), topic, event, what];
     Some(words.map(str::to_owned).into_iter().chain(with).collect())
 }
 
 /// Returns the state field of a FIFO line. A removed instance is reported as FAULT unless `notify_deleted` is
 /// configured.
-//=> fifo_state
-fn fifo_word(notice: &Notice) -> Option<&'static str> {
+fn fifo_state(notice: &Notice) -> Option<&'static str> {
     match notice.kind {
-        NoticeKind::Entered(state) | NoticeKind::Kept(state) => of_state(state),
+        NoticeKind::Entered(state) | NoticeKind::Kept(state) => state_name(state),
         NoticeKind::Stopped => Some("STOP"),
         NoticeKind::Deleted if notice.scripts.reports_deleted => Some("DELETED"),
         NoticeKind::Deleted => Some("FAULT"),
@@ -69,8 +66,7 @@ fn fifo_word(notice: &Notice) -> Option<&'static str> {
 }
 
 /// Returns `INSTANCE` or `GROUP` and the priority, which is 0 for a sync group.
-//=> kind_and_priority
-fn whom(notice: &Notice) -> (&'static str, u8) {
+fn kind_and_priority(notice: &Notice) -> (&'static str, u8) {
     match notice.subject {
         Subject::Instance(priority) => ("INSTANCE", priority.get()),
         Subject::Group => ("GROUP", 0),

@@ -4,4 +4,4 @@ mod calls;
 mod format;
 
 pub use calls::{Call, calls, command_lines};
-pub use format::{fifo_line, of_state};
+pub use format::{fifo_line, state_name};

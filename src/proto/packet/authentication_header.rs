@@ -9,7 +9,7 @@ use std::fmt;
 use hmac::{Hmac, KeyInit, Mac};
 use md5::Md5;
 
-use super::password::{AUTH_DATA_LEN, same_in_constant_time};
+use super::password::{AUTH_DATA_LEN, constant_time_eq};
 
 /// IP protocol number of the authentication header.
 pub const PROTOCOL: u8 = 51;
@@ -113,7 +113,7 @@ pub(super) fn check(
     let mut emptied = *header;
     emptied[CHECK_AT..].fill(0);
     let want = check_value(password, ip_header, ip_options, &emptied, message);
-    let matches = header[CHECK_AT..].first_chunk().is_some_and(|got| same_in_constant_time(&want, got));
+    let matches = header[CHECK_AT..].first_chunk().is_some_and(|got| constant_time_eq(&want, got));
     if !matches {
         return Err(HeaderError::CheckValue);
     }

@@ -52,8 +52,7 @@ fn demands(after: u32, multicast: bool) -> Demands<'static> {
     }
 }
 
-//=> receive
-fn heard(packet: &[u8], after: u32) -> Result<Freshness, DecodeError> {
+fn receive(packet: &[u8], after: u32) -> Result<Freshness, DecodeError> {
     let datagram = ipv4_datagram(packet)?;
     decode(&datagram, &demands(after, datagram.destination.is_multicast())).map(|heard| heard.freshness)
 }
@@ -71,22 +70,20 @@ fn the_header_is_keepalived_s_byte_by_byte() {
 }
 
 #[test]
-//=> a_keepalived_packet_is_accepted_once
-fn what_keepalived_sends_is_believed_once() {
+fn a_keepalived_packet_is_accepted_once() {
     for (sequence, packet) in golden() {
-        assert_eq!(heard(&packet, sequence - 1), Ok(Freshness::Sequence(sequence)));
+        assert_eq!(receive(&packet, sequence - 1), Ok(Freshness::Sequence(sequence)));
         let replayed = HeaderError::Replayed { got: sequence, last: sequence };
-        assert_eq!(heard(&packet, sequence), Err(DecodeError::Header(replayed)));
+        assert_eq!(receive(&packet, sequence), Err(DecodeError::Header(replayed)));
     }
 }
 
 #[test]
-//=> each_corrupted_field_yields_its_error
-fn each_thing_that_is_wrong_is_named() {
+fn each_corrupted_field_yields_its_error() {
     let corrupted = |at: usize, with: u8| {
         let mut packet = multicast();
         packet[at] ^= with;
-        heard(&packet, 0)
+        receive(&packet, 0)
     };
     let header = |error| Err(DecodeError::Header(error));
     // The fields that routers may change, including the IP checksum, are not covered.
@@ -111,12 +108,11 @@ fn an_index_that_is_not_the_source_is_refused_although_the_check_value_is_right(
     header[CHECK_AT..].fill(0);
     let check = check_value(&PASSWORD, ip, &[], &header, &rest[LEN..]);
     packet[32..44].copy_from_slice(&check);
-    assert_eq!(heard(&packet, 0), Err(DecodeError::Header(HeaderError::Index)));
+    assert_eq!(receive(&packet, 0), Err(DecodeError::Header(HeaderError::Index)));
 }
 
 #[test]
-//=> the_header_must_be_present_exactly_when_configured
-fn a_header_is_there_exactly_when_it_is_asked_for() {
+fn the_header_must_be_present_exactly_when_configured() {
     let presence = Err(DecodeError::Header(HeaderError::Presence));
     let packet = multicast();
     let datagram = ipv4_datagram(&packet).unwrap();
@@ -130,12 +126,12 @@ fn a_header_is_there_exactly_when_it_is_asked_for() {
 fn a_packet_cut_short_anywhere_is_refused() {
     let packet = multicast();
     for len in 0..packet.len() {
-        assert!(heard(&packet[..len], 0).is_err(), "{len}");
+        assert!(receive(&packet[..len], 0).is_err(), "{len}");
         let mut claims_less = packet[..len].to_vec();
         if let Some(total) = claims_less.get_mut(2..4) {
             total.copy_from_slice(&u16::try_from(len).unwrap().to_be_bytes());
         }
-        assert!(heard(&claims_less, 0).is_err(), "{len}");
+        assert!(receive(&claims_less, 0).is_err(), "{len}");
     }
 }
 
@@ -148,8 +144,7 @@ fn the_password_does_not_show() {
 
 proptest! {
     #[test]
-    //=> a_signed_packet_is_accepted_unless_a_bit_is_flipped
-    fn what_is_sealed_is_believed_and_no_flipped_bit_of_the_message_is(
+    fn a_signed_packet_is_accepted_unless_a_bit_is_flipped(
         password: [u8; 8], sequence in 1..=u32::MAX, at in 0..8 * 44usize, source: [u8; 4], unicast: bool,
     ) {
         let mut packet = multicast();

@@ -40,8 +40,7 @@ impl Sum {
     }
 
     /// Whether the summed data contains a correct checksum.
-    //=> is_valid
-    pub(super) fn is_right(self) -> bool {
+    pub(super) fn is_valid(self) -> bool {
         self.folded() == 0xffff
     }
 

@@ -65,15 +65,14 @@ pub fn ipv4_datagram(bytes: &[u8]) -> Result<Datagram<'_>, DecodeError> {
         ..Datagram::new(address(12), address(16), payload)
     };
     if header[9] == authentication_header::PROTOCOL {
-        unseal(datagram, header, options)
+        strip_authentication_header(datagram, header, options)
     } else {
         Ok(datagram)
     }
 }
 
 /// Splits the authentication header off the datagram's payload.
-//=> strip_authentication_header
-fn unseal<'a>(
+fn strip_authentication_header<'a>(
     datagram: Datagram<'a>,
     ip_header: &'a [u8; 20],
     ip_options: &'a [u8],

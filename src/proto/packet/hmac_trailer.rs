@@ -86,13 +86,12 @@ impl TrailerKey {
         head[1] = self.id;
         head[4..].copy_from_slice(&stamp.0.to_be_bytes());
         let message = out.get(start..).unwrap_or_default();
-        let hash = self.over(source, message, &head).finalize().into_bytes();
+        let hash = self.mac_of(source, message, &head).finalize().into_bytes();
         out.extend(head);
         out.extend(&hash[..HASH]);
     }
 
-    //=> mac_of
-    fn over(&self, source: IpAddr, message: &[u8], head: &[u8; HEAD]) -> Hmac<Sha256> {
+    fn mac_of(&self, source: IpAddr, message: &[u8], head: &[u8; HEAD]) -> Hmac<Sha256> {
         let mut pseudo_header = [0; 20];
         pseudo_header[1] = message.first().map_or(0, |first| first >> 4);
         pseudo_header[2] = message.get(1).copied().unwrap_or(0);
@@ -193,7 +192,7 @@ impl TrailerProof<'_> {
             return Err(TrailerError::Stale(stamp.age(self.unix)));
         }
         let key = self.keys.iter().find(|key| key.id == id).ok_or(TrailerError::UnknownKey(id))?;
-        key.over(source, message, head).verify_truncated_left(hash).map_err(|_| TrailerError::Hash)?;
+        key.mac_of(source, message, head).verify_truncated_left(hash).map_err(|_| TrailerError::Hash)?;
         // A remembered timestamp outside the window is ignored, so that a clock step does not lock the sender
         // out.
         let mark = self.after.filter(|mark| self.window.is_none_or(|w| mark.is_within(w, self.unix)));

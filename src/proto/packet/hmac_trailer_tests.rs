@@ -161,8 +161,7 @@ fn over_ipv6_the_hash_is_that_of_keepalived_s_vector_and_the_checksum_covers_the
 }
 
 #[test]
-//=> a_packet_signed_by_keepalived_is_accepted_once
-fn what_keepalived_signs_is_believed_once() {
+fn a_packet_signed_by_keepalived_is_accepted_once() {
     let keys = keys();
     for golden in golden() {
         let payload = bytes(golden.hex);
@@ -181,8 +180,7 @@ fn what_keepalived_signs_is_believed_once() {
 }
 
 #[test]
-//=> trailer_errors_are_reported_in_keepalived_s_order
-fn each_thing_that_is_wrong_is_named_in_keepalived_s_order() {
+fn trailer_errors_are_reported_in_keepalived_s_order() {
     let (keys, golden) = (keys(), golden());
     let live = golden.last().unwrap();
     let now = seconds(live.stamp);
@@ -213,8 +211,7 @@ fn each_thing_that_is_wrong_is_named_in_keepalived_s_order() {
 }
 
 #[test]
-//=> monotonic_mode_checks_only_the_order_of_timestamps
-fn without_a_window_only_the_order_counts_and_a_mark_never_grows_old() {
+fn monotonic_mode_checks_only_the_order_of_timestamps() {
     let (keys, golden) = (keys(), golden());
     let live = golden.last().unwrap();
     let payload = bytes(live.hex);

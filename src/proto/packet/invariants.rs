@@ -49,23 +49,22 @@ fn demands(settings: u8, interval: u8) -> Demands<'static> {
 
 /// Checks that a message rejected for its checksum passes that check once the checksum is corrected.
 fn message(mut payload: Vec<u8>, demands: &Demands<'_>) {
-    let first = decode(&datagram(&payload, demands), demands).map(|heard| same_again(&heard, demands));
+    let first = decode(&datagram(&payload, demands), demands).map(|heard| assert_round_trip(&heard, demands));
     if let (Err(DecodeError::Checksum { want, .. }), true) = (first, payload.len() >= HEADER_LEN) {
         payload[6..HEADER_LEN].copy_from_slice(&want.to_be_bytes());
         match decode(&datagram(&payload, demands), demands) {
-            Ok(heard) => same_again(&heard, demands),
+            Ok(heard) => assert_round_trip(&heard, demands),
             Err(error) => assert!(!matches!(error, DecodeError::Checksum { .. }), "{error}"),
         }
     }
 }
 
 fn datagram<'a>(payload: &'a [u8], demands: &Demands<'_>) -> Datagram<'a> {
-    let (source, destination) = way(demands);
+    let (source, destination) = endpoints(demands);
     Datagram::new(source, destination, payload)
 }
 
-//=> endpoints
-fn way(demands: &Demands<'_>) -> (IpAddr, IpAddr) {
+fn endpoints(demands: &Demands<'_>) -> (IpAddr, IpAddr) {
     match (demands.family, demands.multicast) {
         (Family::V4, true) => (PEER4, GROUP4),
         (Family::V4, false) => (PEER4, PEER4),
@@ -75,12 +74,11 @@ fn way(demands: &Demands<'_>) -> (IpAddr, IpAddr) {
 }
 
 /// Checks that a decoded advert can be encoded and decodes to the same values.
-//=> assert_round_trip
-fn same_again(heard: &Heard<'_>, demands: &Demands<'_>) {
+fn assert_round_trip(heard: &Heard<'_>, demands: &Demands<'_>) {
     let addresses = Addresses::new(demands.family, heard.listing.iter()).expect("addresses of the family");
     assert_eq!(addresses.len(), heard.listing.count());
     let advert = Advert { vrid: heard.vrid, priority: heard.priority, interval: heard.interval, addresses };
-    let (source, destination) = way(demands);
+    let (source, destination) = endpoints(demands);
     let mut sent = Vec::new();
     let authentication = match demands.proof {
         Proof::Pass(password) => Authentication::Pass(password),

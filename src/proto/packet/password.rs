@@ -4,7 +4,6 @@
 pub(super) const AUTH_DATA_LEN: usize = 8;
 
 /// Compares two byte arrays in constant time.
-//=> constant_time_eq
-pub(super) fn same_in_constant_time<const N: usize>(one: &[u8; N], other: &[u8; N]) -> bool {
+pub(super) fn constant_time_eq<const N: usize>(one: &[u8; N], other: &[u8; N]) -> bool {
     one.iter().zip(other).fold(0, |difference, (a, b)| difference | (a ^ b)) == 0
 }

@@ -17,7 +17,7 @@ use super::checksum::Sum;
 pub use super::decode_error::DecodeError;
 use super::hmac_trailer::{self, TrailerError};
 use super::listing::Listing;
-use super::password::{AUTH_DATA_LEN, same_in_constant_time};
+use super::password::{AUTH_DATA_LEN, constant_time_eq};
 
 /// Length of the VRRP header before the address list, in both versions.
 pub const HEADER_LEN: usize = 8;
@@ -290,7 +290,7 @@ pub fn glance<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)
 pub fn is_garbled(datagram: &Datagram<'_>) -> bool {
     let Datagram { source, destination, payload, .. } = *datagram;
     let alone = Sum::default().add(payload);
-    let is_right = alone.is_right() || alone.pseudo_header(source, destination, payload.len()).is_right();
+    let is_right = alone.is_valid() || alone.pseudo_header(source, destination, payload.len()).is_valid();
     !is_right
         && header(payload).is_ok_and(|(_, header)| header.message_len(Family::of(source)) == payload.len())
 }
@@ -418,7 +418,7 @@ fn check_type(type_and_interval: u16, proof: &Proof<'_>) -> Result<(), DecodeErr
 
 fn check_password(password: [u8; AUTH_DATA_LEN], after_list: &[u8]) -> Result<(), DecodeError> {
     match after_list.first_chunk() {
-        Some(data) if same_in_constant_time(&password, data) => Ok(()),
+        Some(data) if constant_time_eq(&password, data) => Ok(()),
         Some(_) | None => Err(DecodeError::Password),
     }
 }
@@ -464,14 +464,14 @@ fn check_checksum(
     let message_only = demands.family == Family::V4 && demands.interval.version() == Version::V2;
     let any_form = demands.family == Family::V4 && demands.interval.version() == Version::V3;
     let usual = if message_only { alone } else { with_pseudo };
-    if usual.is_right() {
+    if usual.is_valid() {
         return Ok(ChecksumForm::PseudoHeader);
     }
-    if any_form && alone.is_right() {
+    if any_form && alone.is_valid() {
         return Ok(ChecksumForm::MessageOnly);
     }
     let to_group = |group: &Ipv4Addr| {
-        any_form && alone.pseudo_header(datagram.source, IpAddr::V4(*group), covered.len()).is_right()
+        any_form && alone.pseudo_header(datagram.source, IpAddr::V4(*group), covered.len()).is_valid()
     };
     if let Some(group) = demands.old_group.filter(to_group) {
         return Ok(ChecksumForm::GroupHeader(group));

@@ -216,8 +216,7 @@ fn we_understand_what_keepalived_and_frr_send() {
 }
 
 #[test]
-//=> every_invalid_field_yields_its_error
-fn every_fault_is_named() {
+fn every_invalid_field_yields_its_error() {
     let good = "2133960100013e66 0a000064 0000000000000000";
     let cases: &[(&str, &str, DecodeError)] = &[
         ("6 bytes", "213396010001", DecodeError::Truncated { got: 6, need: 8 }),
@@ -266,8 +265,7 @@ fn every_fault_is_named() {
 }
 
 #[test]
-//=> the_ip_header_is_validated_too
-fn what_the_header_of_ip_says_counts_too() {
+fn the_ip_header_is_validated_too() {
     let payload = bytes("2133960100013e66 0a000064 0000000000000000");
     let good = datagram(&payload, "10.0.0.1", GROUP4);
     let own = demands(v2(1));
@@ -282,8 +280,7 @@ fn what_the_header_of_ip_says_counts_too() {
 }
 
 #[test]
-//=> the_first_error_in_keepalived_s_order_is_reported
-fn the_first_fault_in_keepalived_s_order_is_the_one_named() {
+fn the_first_error_in_keepalived_s_order_is_reported() {
     let own = demands(v2(1));
     // The packet has several errors, which are corrected one at a time.
     let mut payload = bytes("4233960100020000 0a000064 00");
@@ -349,15 +346,13 @@ fn v3_ignores_the_reserved_nibble_and_refuses_interval_0() {
 }
 
 #[test]
-//=> padding_of_2_bytes_is_accepted_and_not_checksummed
-fn padding_of_2_bytes_is_no_fault_and_no_part_of_the_checksum() {
+fn padding_of_2_bytes_is_accepted_and_not_checksummed() {
     let payload = bytes("2133960100013e66 0a000064 0000000000000000 ffff");
     assert!(decode(&datagram(&payload, "10.0.0.1", GROUP4), &demands(v2(1))).is_ok());
 }
 
 #[test]
-//=> an_empty_address_list_is_accepted
-fn a_list_of_no_address_is_heard() {
+fn an_empty_address_list_is_accepted() {
     let mut sent = Vec::new();
     advert(51, 200, v2(1), &[]).encode(
         &Authentication::None,
@@ -398,8 +393,7 @@ fn any_addresses() -> impl Strategy<Value = (Family, Vec<IpAddr>)> {
 
 proptest! {
     #[test]
-    //=> adverts_survive_a_round_trip
-    fn what_is_sent_is_what_is_heard(
+    fn adverts_survive_a_round_trip(
         vrid in 1..=255u8, priority in any::<u8>(), interval in any_interval(),
         (family, list) in any_addresses(), password in any::<Option<[u8; 8]>>(), message_only in any::<bool>(),
     ) {
@@ -443,8 +437,7 @@ proptest! {
     }
 
     #[test]
-    //=> a_flipped_bit_is_always_rejected
-    fn a_flipped_bit_never_changes_what_is_heard(at in 0..96usize) {
+    fn a_flipped_bit_is_always_rejected(at in 0..96usize) {
         let good = bytes("3133c80100641173 0a000064");
         let mut bad = good.clone();
         bad[at / 8] ^= 1 << (at % 8);
@@ -454,8 +447,7 @@ proptest! {
 }
 
 #[test]
-//=> the_authentication_type_is_sent_over_ipv6
-fn a_password_over_ipv6_is_said_as_it_is_demanded() {
+fn the_authentication_type_is_sent_over_ipv6() {
     // Found by fuzzing: over IPv6 the authentication type was required but not sent.
     let found = "07 2133960101213e660a00000f0000000000000064 0101010101010101 010101010101 01";
     crate::packet::invariants::hold(&bytes(found));

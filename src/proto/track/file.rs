@@ -14,8 +14,7 @@ pub enum Effect {
 /// A weighted file value at or below this puts the instance in FAULT.
 const FAULT_AT: i64 = -254;
 /// The largest amount that a tracked file adds to a priority.
-//=> MAX_ADJUSTMENT
-const MOST: i64 = 253;
+const MAX_ADJUSTMENT: i64 = 253;
 
 /// Returns the effect of a tracked file's `value`: the value times the weight, or with weight 0, FAULT unless
 /// the value is 0. `reverse` inverts either.
@@ -26,7 +25,7 @@ pub fn effect_of_file(value: i32, weight: Weight, reverse: bool) -> Effect {
     let sense = if reverse { -1 } else { 1 };
     match i64::from(value) * i64::from(weight.get()) * sense {
         product if product <= FAULT_AT => Effect::Fault,
-        product => Effect::Adds(product.min(MOST)),
+        product => Effect::Adds(product.min(MAX_ADJUSTMENT)),
     }
 }
 

@@ -22,8 +22,7 @@ pub struct Link {
     pub mac: Option<MacAddr>,
     pub mtu: u32,
     /// For a macvlan or ipvlan interface, its parent and mode.
-    //=> stacking
-    pub over: Option<Over>,
+    pub stacking: Option<Stacking>,
     /// The VRF device that the interface belongs to.
     pub vrf: Option<IfIndex>,
 }
@@ -40,7 +39,7 @@ impl Link {
             noarp: false,
             mac: None,
             mtu: 1500,
-            over: None,
+            stacking: None,
             vrf: None,
         }
     }
@@ -48,17 +47,15 @@ impl Link {
 
 /// How a macvlan or ipvlan interface is attached to its parent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> Stacking
-pub struct Over {
+pub struct Stacking {
     /// The parent interface; `None` if it is in another network namespace.
     pub parent: Option<IfIndex>,
-    pub kind: OverKind,
+    pub kind: StackingKind,
 }
 
 /// The kinds of stacked interfaces that vrrpd distinguishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> StackingKind
-pub enum OverKind {
+pub enum StackingKind {
     /// A macvlan in private mode.
     PrivateMacvlan,
     /// A macvlan in another mode.
@@ -84,13 +81,12 @@ pub struct LinkAddress {
 /// Every interface and address of this network namespace.
 #[derive(Clone, Debug, Default)]
 pub struct Interfaces {
-    links: FxHashMap<IfIndex, Known>,
+    links: FxHashMap<IfIndex, Entry>,
     by_name: FxHashMap<IfName, IfIndex>,
 }
 
 #[derive(Clone, Debug)]
-//=> Entry
-struct Known {
+struct Entry {
     link: Link,
     /// The interface's addresses, in the order in which the kernel reported them.
     addresses: Vec<LinkAddress>,
@@ -112,7 +108,7 @@ impl Interfaces {
                 entry.link = link.clone();
             }
             None => {
-                self.links.insert(link.index, Known { link: link.clone(), addresses: Vec::new() });
+                self.links.insert(link.index, Entry { link: link.clone(), addresses: Vec::new() });
             }
         }
         self.by_name.insert(link.name, link.index);
@@ -163,13 +159,11 @@ impl Interfaces {
         links
     }
 
-    //=> by_index
-    pub fn numbered(&self, index: IfIndex) -> Option<&Link> {
+    pub fn by_index(&self, index: IfIndex) -> Option<&Link> {
         self.links.get(&index).map(|entry| &entry.link)
     }
 
-    //=> by_name
-    pub fn named(&self, name: &IfName) -> Option<&Link> {
+    pub fn by_name(&self, name: &IfName) -> Option<&Link> {
         self.by_name.get(name).and_then(|index| self.links.get(index)).map(|entry| &entry.link)
     }
 
@@ -186,7 +180,7 @@ impl Interfaces {
 
     /// Returns an interface that has `address`, if any.
     pub fn holding(&self, address: IpAddr) -> Option<&Link> {
-        let holds = |entry: &&Known| entry.addresses.iter().any(|other| other.address == address);
+        let holds = |entry: &&Entry| entry.addresses.iter().any(|other| other.address == address);
         self.links.values().find(holds).map(|entry| &entry.link)
     }
 
@@ -244,7 +238,7 @@ mod tests {
         interfaces.insert(link(2, "eth0"));
         interfaces.insert(link(7, "eth0"));
         assert_eq!(interfaces.remove(IfIndex::new(2).unwrap()), Some(eth0.clone()));
-        assert_eq!(interfaces.named(&eth0).map(|link| link.index.get()), Some(7));
+        assert_eq!(interfaces.by_name(&eth0).map(|link| link.index.get()), Some(7));
     }
 
     #[test]
@@ -253,18 +247,17 @@ mod tests {
         interfaces.insert(link(2, "eth0"));
         let affected = interfaces.insert(link(2, "lan0"));
         assert_eq!(affected.iter().map(IfName::as_str).collect::<Vec<_>>(), ["lan0", "eth0"]);
-        assert!(interfaces.named(&IfName::new("eth0").unwrap()).is_none());
+        assert!(interfaces.by_name(&IfName::new("eth0").unwrap()).is_none());
     }
 
     #[test]
-    //=> a_late_rename_notification_does_not_hide_the_new_owner_of_the_name
-    fn a_rename_told_late_does_not_hide_who_has_the_old_name_now() {
+    fn a_late_rename_notification_does_not_hide_the_new_owner_of_the_name() {
         let mut interfaces = Interfaces::default();
         interfaces.insert(link(2, "eth0"));
         interfaces.insert(link(7, "eth0"));
         interfaces.insert(link(2, "lan0"));
         let eth0 = IfName::new("eth0").unwrap();
-        assert_eq!(interfaces.named(&eth0).map(|link| link.index.get()), Some(7));
+        assert_eq!(interfaces.by_name(&eth0).map(|link| link.index.get()), Some(7));
     }
 
     #[test]

@@ -22,8 +22,7 @@ impl LinkDelays {
 
     /// Records that the kernel reports the link as `up`. `effective` is the debounced state so far, or `None`
     /// for a new link. Returns the new debounced state.
-    //=> update
-    pub fn told(&mut self, now: Instant, name: &IfName, up: bool, effective: Option<bool>) -> bool {
+    pub fn update(&mut self, now: Instant, name: &IfName, up: bool, effective: Option<bool>) -> bool {
         let (Some(delay), Some(effective)) = (self.delays.get(name), effective) else {
             self.waiting.remove(name);
             return up;
@@ -38,8 +37,7 @@ impl LinkDelays {
     }
 
     /// Whether a state change of the link is waiting for its delay.
-    //=> is_pending
-    pub fn waits(&self, name: &IfName) -> bool {
+    pub fn is_pending(&self, name: &IfName) -> bool {
         self.waiting.contains_key(name)
     }
 
@@ -54,8 +52,7 @@ impl LinkDelays {
     }
 
     /// Returns the links whose delay has elapsed. The debounced state of each is inverted.
-    //=> take_due
-    pub fn due(&mut self, now: Instant) -> Vec<IfName> {
+    pub fn take_due(&mut self, now: Instant) -> Vec<IfName> {
         let is_due = |(name, at): (&IfName, &Instant)| (*at <= now).then(|| name.clone());
         let mut due: Vec<IfName> = self.waiting.iter().filter_map(is_due).collect();
         due.sort_unstable();
@@ -75,25 +72,24 @@ mod tests {
     }
 
     #[test]
-    //=> a_link_change_takes_effect_after_its_delay_unless_reverted
-    fn a_change_counts_after_its_delay_and_one_that_is_taken_back_never_does() {
+    fn a_link_change_takes_effect_after_its_delay_unless_reverted() {
         let name = IfName::new("eth0").unwrap();
         let (down, up) = (Duration::from_secs(2), Duration::from_secs(5));
         let mut delays = LinkDelays::default();
         delays.set(&[UpDownDelay { name: name.clone(), down, up }]);
-        assert!(delays.told(at(0), &name, true, None), "a new link counts as it is");
-        assert!(delays.told(at(1), &name, false, Some(true)), "not down yet");
-        assert!(delays.told(at(2), &name, false, Some(true)), "the delay does not restart");
-        assert!(delays.waits(&name));
-        assert_eq!((delays.deadline(), delays.due(at(2))), (Some(at(3)), vec![]));
-        assert_eq!((delays.due(at(3)), delays.deadline()), (vec![name.clone()], None));
-        assert!(!delays.told(at(4), &name, true, Some(false)));
+        assert!(delays.update(at(0), &name, true, None), "a new link counts as it is");
+        assert!(delays.update(at(1), &name, false, Some(true)), "not down yet");
+        assert!(delays.update(at(2), &name, false, Some(true)), "the delay does not restart");
+        assert!(delays.is_pending(&name));
+        assert_eq!((delays.deadline(), delays.take_due(at(2))), (Some(at(3)), vec![]));
+        assert_eq!((delays.take_due(at(3)), delays.deadline()), (vec![name.clone()], None));
+        assert!(!delays.update(at(4), &name, true, Some(false)));
         assert_eq!(delays.deadline(), Some(at(9)));
-        assert!(!delays.told(at(5), &name, false, Some(false)), "taken back");
+        assert!(!delays.update(at(5), &name, false, Some(false)), "taken back");
         assert_eq!(delays.deadline(), None);
-        delays.told(at(6), &name, true, Some(false));
+        delays.update(at(6), &name, true, Some(false));
         delays.set(&[]);
         assert_eq!(delays.deadline(), None);
-        assert!(delays.told(at(7), &name, true, Some(false)));
+        assert!(delays.update(at(7), &name, true, Some(false)));
     }
 }

@@ -8,7 +8,7 @@ mod process;
 mod script;
 
 pub use file::{Effect, effect_of_file, number_in_file};
-pub use interface::{Interfaces, Link, LinkAddress, Over, OverKind};
+pub use interface::{Interfaces, Link, LinkAddress, Stacking, StackingKind};
 pub use link_delay::LinkDelays;
-pub use process::{Quorum, is_process, looks_at_command_line};
-pub use script::{Check, Outcome, ScriptAction, Signal, Verdict};
+pub use process::{Quorum, matches_process, needs_command_line};
+pub use script::{Outcome, ScriptAction, ScriptMonitor, ScriptState, Signal};

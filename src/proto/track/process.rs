@@ -8,8 +8,7 @@ use vrrpd_model::config::{ParameterMatch, TrackProcess};
 use vrrpd_model::units::Instant;
 
 /// The maximum length of a process name (`comm`) in the kernel.
-//=> MAX_COMM_LEN
-const NAME: usize = 15;
+const MAX_COMM_LEN: usize = 15;
 
 /// The process count and quorum state of one `vrrp_track_process` block.
 #[derive(Clone, Debug)]
@@ -68,8 +67,7 @@ impl Quorum {
     }
 
     /// Applies a pending change whose delay has elapsed. Returns whether the quorum state changed.
-    //=> handle_timeout
-    pub fn due(&mut self, now: Instant) -> bool {
+    pub fn handle_timeout(&mut self, now: Instant) -> bool {
         match (self.changes_at, self.met) {
             (Some(at), Some(met)) if at <= now => self.change(!met),
             _ => false,
@@ -92,25 +90,22 @@ impl Quorum {
 ///
 /// By default the kernel's 15-byte process name is compared. With a path, parameters or `full_command`, the
 /// NUL-separated command line is.
-//=> matches_process
-pub fn is_process(settings: &TrackProcess, name: &[u8], command_line: &[u8]) -> bool {
+pub fn matches_process(settings: &TrackProcess, name: &[u8], command_line: &[u8]) -> bool {
     let wanted = settings.process.as_bytes();
-    if !looks_at_command_line(settings) {
-        return name == &wanted[..wanted.len().min(NAME)];
+    if !needs_command_line(settings) {
+        return name == &wanted[..wanted.len().min(MAX_COMM_LEN)];
     }
     let line = command_line.strip_suffix(b"\0").unwrap_or(command_line);
     let mut arguments = line.split(|byte| *byte == 0);
-    arguments.next() == Some(wanted) && fits(settings, arguments)
+    arguments.next() == Some(wanted) && matches_arguments(settings, arguments)
 }
 
 /// Whether matching needs the process's command line rather than only its name.
-//=> needs_command_line
-pub fn looks_at_command_line(settings: &TrackProcess) -> bool {
+pub fn needs_command_line(settings: &TrackProcess) -> bool {
     settings.full_command || settings.process.contains('/')
 }
 
-//=> matches_arguments
-fn fits<'a>(settings: &TrackProcess, mut arguments: impl Iterator<Item = &'a [u8]>) -> bool {
+fn matches_arguments<'a>(settings: &TrackProcess, mut arguments: impl Iterator<Item = &'a [u8]>) -> bool {
     let Some(how) = settings.parameter_match else { return true };
     let Some((last, first)) = settings.parameters.split_last() else {
         return how != ParameterMatch::Exact || arguments.next().is_none();
@@ -152,8 +147,7 @@ mod tests {
     }
 
     #[test]
-    //=> processes_are_matched_by_name_path_or_command_line
-    fn a_name_a_path_or_a_command_line_says_which_processes_count() {
+    fn processes_are_matched_by_name_path_or_command_line() {
         use ParameterMatch::{Exact, Initial, Partial};
         let nginx: (&[u8], &[u8]) = (b"nginx", b"/usr/sbin/nginx\0-g\0daemon off;\0");
         let long: (&[u8], &[u8]) = (b"averyveryverylo", b"averyveryverylongname\0");
@@ -180,7 +174,7 @@ mod tests {
         ];
         for (line, how, full, (name, command_line), wanted) in cases {
             let settings = process(line, how, full);
-            assert_eq!(is_process(&settings, name, command_line), wanted, "{line} {how:?} {full}");
+            assert_eq!(matches_process(&settings, name, command_line), wanted, "{line} {how:?} {full}");
         }
     }
 
@@ -189,8 +183,7 @@ mod tests {
     }
 
     #[test]
-    //=> a_quorum_change_takes_effect_after_its_delay_unless_reverted
-    fn a_change_counts_after_its_delay_and_one_that_is_taken_back_never_does() {
+    fn a_quorum_change_takes_effect_after_its_delay_unless_reverted() {
         let settings = TrackProcess {
             quorum: 2,
             terminate_delay: Duration::from_secs(3),
@@ -206,11 +199,11 @@ mod tests {
         assert!(!quorum.count(at(3), 2));
         assert_eq!(quorum.deadline(), None, "back in time");
         quorum.count(at(10), 1);
-        assert!(!quorum.due(at(12)));
-        assert!(quorum.due(at(13)) && !quorum.is_met());
+        assert!(!quorum.handle_timeout(at(12)));
+        assert!(quorum.handle_timeout(at(13)) && !quorum.is_met());
         quorum.count(at(14), 2);
         assert_eq!(quorum.deadline(), Some(at(19)));
-        assert!(quorum.due(at(19)) && quorum.is_met());
+        assert!(quorum.handle_timeout(at(19)) && quorum.is_met());
     }
 
     #[test]

@@ -11,12 +11,10 @@ use vrrpd_model::units::Instant;
 /// Time from `SIGTERM` to `SIGKILL` for a track script, and from the first `SIGKILL` to the second.
 const GRACE: Duration = Duration::from_secs(2);
 /// Time between further `SIGKILL`s for a track script that is stuck in the kernel.
-//=> KILL_REPEAT_INTERVAL
-const INSIST: Duration = Duration::from_secs(10);
+const KILL_REPEAT_INTERVAL: Duration = Duration::from_secs(10);
 /// If a script timeout is noticed this late, this process was stalled, and the script's exit may be waiting
 /// to be read.
-//=> STALL_THRESHOLD
-const STALLED: Duration = Duration::from_millis(50);
+const STALL_THRESHOLD: Duration = Duration::from_millis(50);
 /// Maximum delay before a run that could not be started for lack of resources is retried.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -66,8 +64,7 @@ pub enum Signal {
 
 /// The state of a track script, which combines the results of its runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> ScriptState
-pub enum Verdict {
+pub enum ScriptState {
     /// No run has finished yet.
     Unknown,
     /// The script is succeeding.
@@ -80,21 +77,16 @@ pub enum Verdict {
 
 /// The schedule and state of one `vrrp_script`.
 #[derive(Clone, Debug)]
-//=> ScriptMonitor
-pub struct Check {
+pub struct ScriptMonitor {
     settings: Arc<VrrpScript>,
     next_run: Instant,
     run: Option<Run>,
-    //=> state
-    verdict: Verdict,
+    state: ScriptState,
     /// The number of consecutive results that contradict the current state.
-    //=> contrary_results
-    against: u32,
+    contrary_results: u32,
     /// The last exit status; 0 before the first run.
-    //=> last_status
-    returned: i32,
-    //=> has_result
-    judged: bool,
+    last_status: i32,
+    has_result: bool,
 }
 
 /// A running track script.
@@ -106,19 +98,26 @@ struct Run {
     kills: u32,
     /// The timeout has been extended because this process was stalled. That happens only once, so an
     /// overloaded host still kills the script.
-    //=> is_extended
-    excused: bool,
+    is_extended: bool,
 }
 
-impl Check {
+impl ScriptMonitor {
     /// Creates a tracked script whose first run is due at `now`.
     pub fn new(settings: Arc<VrrpScript>, now: Instant) -> Self {
         let verdict = match (settings.unproven, settings.init_fail) {
-            (true, _) => Verdict::Unproven,
-            (false, true) => Verdict::Down,
-            (false, false) => Verdict::Unknown,
+            (true, _) => ScriptState::Unproven,
+            (false, true) => ScriptState::Down,
+            (false, false) => ScriptState::Unknown,
         };
-        Self { settings, next_run: now, run: None, verdict, against: 0, returned: 0, judged: false }
+        Self {
+            settings,
+            next_run: now,
+            run: None,
+            state: verdict,
+            contrary_results: 0,
+            last_status: 0,
+            has_result: false,
+        }
     }
 
     pub fn settings(&self) -> &Arc<VrrpScript> {
@@ -126,21 +125,18 @@ impl Check {
     }
 
     /// Returns the script's state. With `init_fail` it is down before the first result.
-    //=> state
-    pub fn verdict(&self) -> Verdict {
-        self.verdict
+    pub fn state(&self) -> ScriptState {
+        self.state
     }
 
     /// Returns the number of consecutive results that contradict [`Self::state`].
-    //=> contrary_results
-    pub fn against(&self) -> u32 {
-        self.against
+    pub fn contrary_results(&self) -> u32 {
+        self.contrary_results
     }
 
     /// Whether any run of the script has finished.
-    //=> has_result
-    pub fn is_judged(&self) -> bool {
-        self.judged
+    pub fn has_result(&self) -> bool {
+        self.has_result
     }
 
     /// Returns the number of signals sent to the running script, or `None` if it is not running.
@@ -150,14 +146,14 @@ impl Check {
 
     /// Whether the script has never been started.
     pub fn is_new(&self) -> bool {
-        !self.judged && self.run.is_none()
+        !self.has_result && self.run.is_none()
     }
 
     /// Adopts the state that a previous VRRP process had, until the first result. A script that is being
     /// ignored stays ignored.
-    pub fn assume(&mut self, verdict: Verdict) {
-        if !self.judged && self.verdict != Verdict::Unproven {
-            self.verdict = verdict;
+    pub fn assume(&mut self, verdict: ScriptState) {
+        if !self.has_result && self.state != ScriptState::Unproven {
+            self.state = verdict;
         }
     }
 
@@ -168,8 +164,7 @@ impl Check {
 
     /// Kills a run that has timed out and starts the next one if it is due. Returns whether the script's
     /// state changed.
-    //=> handle_timeout
-    pub fn due(&mut self, now: Instant, out: &mut Vec<ScriptAction>) -> bool {
+    pub fn handle_timeout(&mut self, now: Instant, out: &mut Vec<ScriptAction>) -> bool {
         let changed = self.kill_if_late(now, out);
         if self.next_run <= now {
             self.start(now, out);
@@ -192,8 +187,7 @@ impl Check {
     }
 
     /// Processes the exit of a run. Returns whether the script's state changed.
-    //=> handle_exit
-    pub fn ended(&mut self, outcome: Outcome) -> bool {
+    pub fn handle_exit(&mut self, outcome: Outcome) -> bool {
         match self.run.take() {
             // The failure was counted when the run timed out.
             Some(run) if run.kills > 0 => false,
@@ -223,79 +217,80 @@ impl Check {
             return;
         }
         let kill_at = now + self.settings.timeout.unwrap_or(self.settings.interval);
-        self.run = Some(Run { kill_at, kills: 0, excused: false });
-        out.push(ScriptAction::Run { first: !self.judged });
+        self.run = Some(Run { kill_at, kills: 0, is_extended: false });
+        out.push(ScriptAction::Run { first: !self.has_result });
     }
 
     fn kill_if_late(&mut self, now: Instant, out: &mut Vec<ScriptAction>) -> bool {
         let Some(run) = self.run.as_mut().filter(|run| run.kill_at <= now) else { return false };
         let first = run.kills == 0;
-        if first && now.since(run.kill_at) >= STALLED && !std::mem::replace(&mut run.excused, true) {
-            run.kill_at = now + STALLED / 2;
+        if first
+            && now.since(run.kill_at) >= STALL_THRESHOLD
+            && !std::mem::replace(&mut run.is_extended, true)
+        {
+            run.kill_at = now + STALL_THRESHOLD / 2;
             return false;
         }
         run.kills += 1;
-        run.kill_at = now + if run.kills <= 2 { GRACE } else { INSIST };
+        run.kill_at = now + if run.kills <= 2 { GRACE } else { KILL_REPEAT_INTERVAL };
         out.push(ScriptAction::Kill(if first { Signal::Term } else { Signal::Kill }));
         if first {
             warn!("VRRP_Script({}) timed out", self.settings.name);
         }
-        first && self.judge(false, "timed_out")
+        first && self.record_result(false, "timed_out")
     }
 
     fn result(&mut self, outcome: Outcome) -> bool {
         if outcome == Outcome::Refused {
-            return self.leave_out();
+            return self.ignore();
         }
         if let Outcome::Exited(status) = outcome
-            && std::mem::replace(&mut self.returned, status) != status
+            && std::mem::replace(&mut self.last_status, status) != status
         {
             info!("Script `{}` now returning {status}", self.settings.name);
         }
-        self.judge(outcome == Outcome::Exited(0), &outcome.to_string())
+        self.record_result(outcome == Outcome::Exited(0), &outcome.to_string())
     }
 
     /// Ignores a script that cannot be executed, as keepalived does. A script that was already failing stays
     /// failed.
-    //=> ignore
-    fn leave_out(&mut self) -> bool {
-        let failed = std::mem::replace(&mut self.judged, true) && self.verdict == Verdict::Down;
-        if failed || self.verdict == Verdict::Unproven {
+    fn ignore(&mut self) -> bool {
+        let failed = std::mem::replace(&mut self.has_result, true) && self.state == ScriptState::Down;
+        if failed || self.state == ScriptState::Unproven {
             return false;
         }
         warn!("VRRP_Script({}) cannot run and does not count", self.settings.name);
-        self.verdict = Verdict::Unproven;
-        self.against = 0;
+        self.state = ScriptState::Unproven;
+        self.contrary_results = 0;
         true
     }
 
     /// Applies a result. The first one sets the state at once; later changes need `rise` or `fall`
     /// consecutive results.
-    //=> record_result
-    fn judge(&mut self, success: bool, reason: &str) -> bool {
-        let first = !std::mem::replace(&mut self.judged, true);
-        let (held, needed) = match self.verdict {
-            Verdict::Unproven if !success => {
+    fn record_result(&mut self, success: bool, reason: &str) -> bool {
+        let first = !std::mem::replace(&mut self.has_result, true);
+        let (held, needed) = match self.state {
+            ScriptState::Unproven if !success => {
                 if first {
                     let name = &self.settings.name;
                     warn!("VRRP_Script({name}) failed ({reason}), and does not count until it succeeds");
                 }
                 return false;
             }
-            Verdict::Unknown | Verdict::Unproven => (None, 1),
-            Verdict::Up => (Some(true), if first { 1 } else { self.settings.fall.get() }),
-            Verdict::Down => (Some(false), if first { 1 } else { self.settings.rise.get() }),
+            ScriptState::Unknown | ScriptState::Unproven => (None, 1),
+            ScriptState::Up => (Some(true), if first { 1 } else { self.settings.fall.get() }),
+            ScriptState::Down => (Some(false), if first { 1 } else { self.settings.rise.get() }),
         };
         if held == Some(success) {
-            self.against = 0;
+            self.contrary_results = 0;
             return false;
         }
-        self.against += 1;
-        if self.against < needed {
+        self.contrary_results += 1;
+        if self.contrary_results < needed {
             return false;
         }
-        self.against = 0;
-        self.verdict = if success { Verdict::Up } else { Verdict::Down };
+        self.contrary_results = 0;
+        self.state = if success { ScriptState::Up } else { ScriptState::Down };
         if success {
             info!("VRRP_Script({}) succeeded", self.settings.name);
         } else {
@@ -329,86 +324,83 @@ mod tests {
         }
     }
 
-    fn check(settings: VrrpScript) -> Check {
-        Check::new(Arc::new(settings), Instant::ZERO)
+    fn check(settings: VrrpScript) -> ScriptMonitor {
+        ScriptMonitor::new(Arc::new(settings), Instant::ZERO)
     }
 
     fn at(seconds: u64) -> Instant {
         Instant::ZERO + Duration::from_secs(seconds)
     }
 
-    fn run(check: &mut Check, outcome: Outcome) -> Verdict {
+    fn run(check: &mut ScriptMonitor, outcome: Outcome) -> ScriptState {
         let mut out = Vec::new();
-        check.due(check.deadline(), &mut out);
+        check.handle_timeout(check.deadline(), &mut out);
         assert!(matches!(out[..], [ScriptAction::Run { .. }]));
-        check.ended(outcome);
-        check.verdict()
+        check.handle_exit(outcome);
+        check.state()
     }
 
     const OK: Outcome = Outcome::Exited(0);
     const BAD: Outcome = Outcome::Exited(1);
 
     #[test]
-    //=> the_first_result_sets_the_state_and_later_changes_need_rise_or_fall
-    fn the_first_result_decides_alone_later_ones_need_company() {
+    fn the_first_result_sets_the_state_and_later_changes_need_rise_or_fall() {
         let mut check = check(script(3, 2));
         let results = [OK, BAD, OK, BAD, BAD, OK, OK, BAD, OK, OK, OK];
-        let verdicts: Vec<bool> = results.map(|result| run(&mut check, result) == Verdict::Up).into();
+        let verdicts: Vec<bool> = results.map(|result| run(&mut check, result) == ScriptState::Up).into();
         assert_eq!(verdicts, [true, true, true, true, false, false, false, false, false, false, true]);
     }
 
     #[test]
     fn init_fail_is_a_failure_that_the_first_result_may_lift() {
         let init_fail = || check(VrrpScript { init_fail: true, ..script(2, 1) });
-        assert_eq!(init_fail().verdict(), Verdict::Down);
-        assert_eq!(run(&mut init_fail(), OK), Verdict::Up);
+        assert_eq!(init_fail().state(), ScriptState::Down);
+        assert_eq!(run(&mut init_fail(), OK), ScriptState::Up);
         let mut failing = init_fail();
         let verdicts = [BAD, OK, OK].map(|result| run(&mut failing, result));
-        assert_eq!(verdicts, [Verdict::Down, Verdict::Down, Verdict::Up]);
+        assert_eq!(verdicts, [ScriptState::Down, ScriptState::Down, ScriptState::Up]);
     }
 
     #[test]
-    //=> an_inherited_state_lasts_until_the_first_result
-    fn what_a_predecessor_saw_stands_until_the_first_result() {
+    fn an_inherited_state_lasts_until_the_first_result() {
         for init_fail in [false, true] {
             let mut check = check(VrrpScript { init_fail, ..script(3, 3) });
-            check.assume(Verdict::Up);
-            assert_eq!(check.verdict(), Verdict::Up);
-            assert_eq!(run(&mut check, BAD), Verdict::Down, "which decides alone");
-            check.assume(Verdict::Up);
-            assert_eq!(check.verdict(), Verdict::Down);
+            check.assume(ScriptState::Up);
+            assert_eq!(check.state(), ScriptState::Up);
+            assert_eq!(run(&mut check, BAD), ScriptState::Down, "which decides alone");
+            check.assume(ScriptState::Up);
+            assert_eq!(check.state(), ScriptState::Down);
         }
     }
 
     #[test]
     fn death_by_signal_and_failure_to_start_are_failures() {
         for outcome in [Outcome::Killed(9), Outcome::NotStarted, Outcome::Exited(127)] {
-            assert_eq!(run(&mut check(script(1, 1)), outcome), Verdict::Down, "{outcome:?}");
+            assert_eq!(run(&mut check(script(1, 1)), outcome), ScriptState::Down, "{outcome:?}");
         }
     }
 
     #[test]
     fn a_postponed_run_is_no_result_and_is_retried_within_a_second() {
         let mut check = check(script(1, 1));
-        assert_eq!(run(&mut check, OK), Verdict::Up);
+        assert_eq!(run(&mut check, OK), ScriptState::Up);
         for _ in 0..10 {
             let (now, mut out) = (check.deadline(), Vec::new());
-            assert!(!check.due(now, &mut out));
+            assert!(!check.handle_timeout(now, &mut out));
             assert_eq!(out, [ScriptAction::Run { first: false }]);
             check.postpone(now);
-            assert_eq!((check.verdict(), check.deadline()), (Verdict::Up, now + RETRY_INTERVAL));
+            assert_eq!((check.state(), check.deadline()), (ScriptState::Up, now + RETRY_INTERVAL));
         }
     }
 
     #[test]
-    //=> a_timed_out_run_fails_and_gets_sigterm_then_sigkill
-    fn a_run_over_its_time_has_failed_and_is_killed_ever_harder() {
+    fn a_timed_out_run_fails_and_gets_sigterm_then_sigkill() {
         let mut check = check(script(1, 1));
         let mut trace = Vec::new();
         let mut out = Vec::new();
         while check.deadline() <= at(26) {
             let due = check.deadline();
-            let changed = check.due(due, &mut out);
+            let changed = check.handle_timeout(due, &mut out);
             trace.extend(out.drain(..).map(|action| (due, action, changed)));
         }
         let (term, kill) = (ScriptAction::Kill(Signal::Term), ScriptAction::Kill(Signal::Kill));
@@ -420,66 +412,66 @@ mod tests {
             (at(17), kill, false),
         ];
         assert_eq!(trace, expected);
-        assert_eq!(check.verdict(), Verdict::Down);
-        assert!(!check.ended(Outcome::Killed(9)), "the failure was counted already");
+        assert_eq!(check.state(), ScriptState::Down);
+        assert!(!check.handle_exit(Outcome::Killed(9)), "the failure was counted already");
     }
 
     #[test]
-    //=> an_unproven_script_is_ignored_until_it_succeeds
-    fn one_that_has_never_succeeded_does_not_count_until_it_does() {
+    fn an_unproven_script_is_ignored_until_it_succeeds() {
         for init_fail in [false, true] {
             let mut check = check(VrrpScript { unproven: true, init_fail, ..script(3, 2) });
-            check.assume(Verdict::Up);
+            check.assume(ScriptState::Up);
             let verdicts = [BAD, Outcome::Killed(9), BAD, OK, BAD, BAD].map(|result| run(&mut check, result));
-            assert_eq!(verdicts[..3], [Verdict::Unproven; 3], "init_fail: {init_fail}");
-            assert_eq!(verdicts[3..], [Verdict::Up, Verdict::Up, Verdict::Down], "then like any other");
+            assert_eq!(verdicts[..3], [ScriptState::Unproven; 3], "init_fail: {init_fail}");
+            assert_eq!(
+                verdicts[3..],
+                [ScriptState::Up, ScriptState::Up, ScriptState::Down],
+                "then like any other"
+            );
         }
     }
 
     #[test]
-    //=> a_script_that_cannot_run_is_ignored_unless_it_was_failing
-    fn one_that_may_not_run_does_not_count_unless_it_had_failed() {
+    fn a_script_that_cannot_run_is_ignored_unless_it_was_failing() {
         for init_fail in [false, true] {
             let mut refused = check(VrrpScript { init_fail, ..script(1, 1) });
-            assert_eq!([0; 2].map(|_| run(&mut refused, Outcome::Refused)), [Verdict::Unproven; 2]);
-            assert_eq!(run(&mut refused, OK), Verdict::Up);
-            assert_eq!(run(&mut refused, BAD), Verdict::Down);
-            assert_eq!(run(&mut refused, Outcome::Refused), Verdict::Down);
+            assert_eq!([0; 2].map(|_| run(&mut refused, Outcome::Refused)), [ScriptState::Unproven; 2]);
+            assert_eq!(run(&mut refused, OK), ScriptState::Up);
+            assert_eq!(run(&mut refused, BAD), ScriptState::Down);
+            assert_eq!(run(&mut refused, Outcome::Refused), ScriptState::Down);
         }
     }
 
     #[test]
     fn the_time_of_a_run_counts_from_the_start_of_its_process() {
         let mut check = check(script(1, 1));
-        check.due(at(0), &mut Vec::new());
+        check.handle_timeout(at(0), &mut Vec::new());
         check.started(at(2));
         assert_eq!(check.deadline(), at(5));
     }
 
     #[test]
-    //=> a_local_stall_is_not_mistaken_for_a_script_timeout
-    fn a_run_whose_end_could_not_be_heard_in_time_is_not_taken_for_one_that_hangs() {
+    fn a_local_stall_is_not_mistaken_for_a_script_timeout() {
         let mut out = Vec::new();
         let mut slept = check(script(1, 1));
-        slept.due(at(0), &mut out);
+        slept.handle_timeout(at(0), &mut out);
         out.clear();
         let late = at(3) + Duration::from_millis(900);
-        assert!(!slept.due(late, &mut out) && out.is_empty());
-        assert!(slept.ended(OK), "which was waiting");
-        assert_eq!(slept.verdict(), Verdict::Up);
+        assert!(!slept.handle_timeout(late, &mut out) && out.is_empty());
+        assert!(slept.handle_exit(OK), "which was waiting");
+        assert_eq!(slept.state(), ScriptState::Up);
         let mut hangs = check(script(1, 1));
-        hangs.due(at(0), &mut out);
-        hangs.due(late, &mut out);
+        hangs.handle_timeout(at(0), &mut out);
+        hangs.handle_timeout(late, &mut out);
         let mut late_again = hangs.clone();
-        assert!(late_again.due(at(5), &mut out), "and not put off for ever");
-        assert!(hangs.due(hangs.deadline(), &mut out) && hangs.deadline() < at(7), "soon after");
+        assert!(late_again.handle_timeout(at(5), &mut out), "and not put off for ever");
+        assert!(hangs.handle_timeout(hangs.deadline(), &mut out) && hangs.deadline() < at(7), "soon after");
     }
 
     #[test]
-    //=> a_result_without_a_run_is_ignored
-    fn a_result_that_nobody_asked_for_counts_nothing() {
+    fn a_result_without_a_run_is_ignored() {
         let mut check = check(script(1, 1));
-        assert!(!check.ended(BAD));
-        assert_eq!(check.verdict(), Verdict::Unknown);
+        assert!(!check.handle_exit(BAD));
+        assert_eq!(check.state(), ScriptState::Unknown);
     }
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{NotifyScripts, VirtualAddress};
 use vrrpd_model::units::{IfIndex, MacAddr, Priority};
 
-use super::{Conflict, Reason, Rejection, Routing, State, Trouble};
+use super::{Conflict, Reason, Rejection, Routing, State, TakeoverAlert};
 use crate::packet::{Advert, Authentication, ChecksumForm};
 
 /// An action of one instance. Actions must be performed in order.
@@ -38,8 +38,7 @@ pub enum Action {
     Notify(Notice),
     /// Save the replay-protection state of the instance with this name, which is in this state, for a
     /// restarted worker.
-    //=> SaveReplayState
-    Remember(Arc<str>, State),
+    SaveReplayState(Arc<str>, State),
     /// Report a dropped packet to SNMP managers.
     Reject(Rejection),
 }
@@ -137,7 +136,7 @@ pub enum NoticeKind {
     /// A lasting failure of the instance's takeover has begun or ended (`notify_alert`).
     Trouble {
         /// The kind of failure.
-        what: Trouble,
+        what: TakeoverAlert,
         /// State of the instance.
         state: State,
         /// Set when the failure ends, clear when it begins.

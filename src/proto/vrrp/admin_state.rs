@@ -7,8 +7,7 @@ use serde::{Deserialize, Serialize};
 /// The administrative state of an instance. In a sync group, the greatest state of any member applies to all.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-//=> AdminState
-pub enum Duty {
+pub enum AdminState {
     /// The instance takes part in the election as configured.
     #[default]
     Ordinary,
@@ -21,7 +20,7 @@ pub enum Duty {
     Maintenance,
 }
 
-impl fmt::Display for Duty {
+impl fmt::Display for AdminState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Ordinary => "nothing",

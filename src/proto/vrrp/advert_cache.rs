@@ -10,22 +10,18 @@ use crate::packet::Datagram;
 /// The last advert, if its only effect was to restart the master-down timer. Boxed, because a master never
 /// needs it.
 #[derive(Debug, Default)]
-//=> AdvertCache
-pub(super) struct LastHeard(Option<Box<Known>>);
+pub(super) struct AdvertCache(Option<Box<CachedAdvert>>);
 
 #[derive(Debug, Default)]
-//=> CachedAdvert
-struct Known {
-    //=> key
-    made: Option<Made>,
+struct CachedAdvert {
+    key: Option<CacheKey>,
     /// The bytes of the advert; the buffer is reused.
     payload: Vec<u8>,
 }
 
 /// Everything besides the payload that determines the effect of an advert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> CacheKey
-struct Made {
+struct CacheKey {
     source: IpAddr,
     destination: IpAddr,
     hop_limit: Option<u8>,
@@ -34,12 +30,11 @@ struct Made {
     interval: AdvertInterval,
 }
 
-impl LastHeard {
+impl AdvertCache {
     /// Invalidates the cache, because the same advert may have another effect from now on.
-    //=> invalidate
-    pub(super) fn forget(&mut self) {
+    pub(super) fn invalidate(&mut self) {
         if let Some(known) = &mut self.0 {
-            known.made = None;
+            known.key = None;
         }
     }
 
@@ -52,7 +47,7 @@ impl LastHeard {
         interval: AdvertInterval,
     ) -> bool {
         self.0.as_ref().is_some_and(|known| {
-            known.made == Some(Made::new(datagram, master, interval))
+            known.key == Some(CacheKey::new(datagram, master, interval))
                 && datagram.payload == known.payload
                 && datagram.sealed.is_none()
         })
@@ -66,13 +61,13 @@ impl LastHeard {
         interval: AdvertInterval,
     ) {
         let known = self.0.get_or_insert_default();
-        known.made = Some(Made::new(datagram, master, interval));
+        known.key = Some(CacheKey::new(datagram, master, interval));
         known.payload.clear();
         known.payload.extend_from_slice(datagram.payload);
     }
 }
 
-impl Made {
+impl CacheKey {
     #[inline]
     fn new(datagram: &Datagram<'_>, master: Option<(IpAddr, Priority)>, interval: AdvertInterval) -> Self {
         let Datagram { source, destination, hop_limit, claimed_len, .. } = *datagram;

@@ -8,18 +8,17 @@ use proptest::prelude::*;
 use vrrpd_model::config::{Preemption, VrrpInstance};
 use vrrpd_model::units::{Centiseconds, Family, IfName, WirePriority};
 
-use super::tests::well;
+use super::tests::healthy;
 use super::*;
 use crate::packet::{Addresses, Advert, Authentication, ChecksumForm};
-use crate::vrrp::{Action, Circumstances, Duty, Fault};
+use crate::vrrp::{Action, AdminState, Fault, InstanceConditions};
 
 #[derive(Clone, Debug)]
 enum Step {
-    //=> Receive
-    Hear(Packet),
+    Receive(Packet),
     /// The timer expires.
     Due,
-    Conditions(u8, Duty, bool),
+    Conditions(u8, AdminState, bool),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -48,18 +47,17 @@ fn packet() -> impl Strategy<Value = Packet> {
 
 fn step() -> impl Strategy<Value = Step> {
     let priority = prop::sample::select(vec![1, 100, 200]);
-    let duty = prop::sample::select(vec![Duty::Ordinary, Duty::Hold, Duty::Maintenance]);
+    let duty = prop::sample::select(vec![AdminState::Ordinary, AdminState::Hold, AdminState::Maintenance]);
     let conditions = (priority, duty, prop::bool::weighted(0.2));
     prop_oneof![
-        8 => packet().prop_map(Step::Hear),
+        8 => packet().prop_map(Step::Receive),
         1 => Just(Step::Due),
         1 => conditions.prop_map(|(priority, duty, is_faulty)| Step::Conditions(priority, duty, is_faulty)),
     ]
 }
 
 /// Applies one step, and returns whether the cache handled it.
-//=> apply
-fn take(instance: &mut Instance, step: &Step, now: Instant, use_cache: bool, out: &mut Vec<Action>) -> bool {
+fn apply(instance: &mut Instance, step: &Step, now: Instant, use_cache: bool, out: &mut Vec<Action>) -> bool {
     let settings = instance.settings().clone();
     match step {
         Step::Due => instance.due(now, out),
@@ -67,16 +65,20 @@ fn take(instance: &mut Instance, step: &Step, now: Instant, use_cache: bool, out
             let down = Fault::InterfaceDown(IfName::new("eth0").unwrap());
             let faults = is_faulty.then_some(down).into_iter().collect();
             let priority = Priority::new(*priority).unwrap();
-            let conditions = well(&settings);
-            instance.update(now, Circumstances { priority, duty: *duty, faults, ..conditions }, out);
+            let conditions = healthy(&settings);
+            instance.update(
+                now,
+                InstanceConditions { priority, admin_state: *duty, faults, ..conditions },
+                out,
+            );
         }
-        Step::Hear(packet) => {
+        Step::Receive(packet) => {
             let advert = Advert {
                 vrid: settings.vrid,
                 priority: WirePriority::from_byte(packet.priority),
                 interval: AdvertInterval::V3(Centiseconds::new(packet.centiseconds).unwrap()),
                 addresses: if packet.is_listed {
-                    instance.listed.clone()
+                    instance.advertised_addresses.clone()
                 } else {
                     Addresses::none(Family::V4)
                 },
@@ -89,10 +91,10 @@ fn take(instance: &mut Instance, step: &Step, now: Instant, use_cache: bool, out
                 waited: Duration::from_millis(packet.waited),
                 ..Datagram::new(source, group, &payload)
             };
-            if use_cache && instance.hear_again(now, &datagram) {
+            if use_cache && instance.receive_repeated(now, &datagram) {
                 return true;
             }
-            instance.hear(now, &datagram, out);
+            instance.receive(now, &datagram, out);
         }
     }
     false
@@ -100,9 +102,9 @@ fn take(instance: &mut Instance, step: &Step, now: Instant, use_cache: bool, out
 
 /// Returns the instance's state without the cache, as sorted pieces because its hash maps have no order.
 fn state(instance: &mut Instance) -> Vec<String> {
-    let last = std::mem::take(&mut instance.last_heard);
+    let last = std::mem::take(&mut instance.advert_cache);
     let state = format!("{instance:?} {:?}", instance.deadline());
-    instance.last_heard = last;
+    instance.advert_cache = last;
     let mut pieces: Vec<String> = state.split([',', '{', '}']).map(|piece| piece.trim().to_owned()).collect();
     pieces.sort_unstable();
     pieces
@@ -114,8 +116,7 @@ fn instance(preemption: Preemption) -> Instance {
 
 proptest! {
     #[test]
-    //=> cached_and_decoded_adverts_have_the_same_effect
-    fn who_hears_the_same_again_comes_to_the_same(
+    fn cached_and_decoded_adverts_have_the_same_effect(
         steps in prop::collection::vec((step(), 1..4usize, 0..2_000u64), 1..60),
         preemption in prop::sample::select(vec![
             Preemption::Immediate, Preemption::Never, Preemption::Delayed(Duration::from_secs(3)),
@@ -127,8 +128,8 @@ proptest! {
             for _ in 0..times {
                 now = now + Duration::from_millis(milliseconds);
                 let (mut actions, mut expected) = (Vec::new(), Vec::new());
-                take(&mut quick, &step, now, true, &mut actions);
-                take(&mut thorough, &step, now, false, &mut expected);
+                apply(&mut quick, &step, now, true, &mut actions);
+                apply(&mut thorough, &step, now, false, &mut expected);
                 prop_assert_eq!(format!("{actions:?}"), format!("{expected:?}"));
                 prop_assert_eq!(state(&mut quick), state(&mut thorough));
             }
@@ -137,18 +138,19 @@ proptest! {
 }
 
 #[test]
-//=> repeated_advert_hits_the_cache
-fn a_master_that_says_the_same_is_heard_without_another_look() {
+fn repeated_advert_hits_the_cache() {
     let mut backup = instance(Preemption::Immediate);
     let master =
         Packet { priority: 150, from: 6, centiseconds: 100, is_listed: true, hop_limit: 255, waited: 0 };
-    let mut hear =
-        |packet, at| take(&mut backup, &Step::Hear(packet), Instant::from_nanos(at), true, &mut Vec::new());
+    let mut hear = |packet, at| {
+        apply(&mut backup, &Step::Receive(packet), Instant::from_nanos(at), true, &mut Vec::new())
+    };
     assert!(!hear(master, 1), "in INIT");
-    let begin = Step::Conditions(100, Duty::Ordinary, false);
-    take(&mut backup, &begin, Instant::from_nanos(2), true, &mut Vec::new());
-    let mut hear =
-        |packet, at| take(&mut backup, &Step::Hear(packet), Instant::from_nanos(at), true, &mut Vec::new());
+    let begin = Step::Conditions(100, AdminState::Ordinary, false);
+    apply(&mut backup, &begin, Instant::from_nanos(2), true, &mut Vec::new());
+    let mut hear = |packet, at| {
+        apply(&mut backup, &Step::Receive(packet), Instant::from_nanos(at), true, &mut Vec::new())
+    };
     let known = [master, master, Packet { priority: 160, ..master }, master, master];
     assert_eq!(
         (3..).zip(known).map(|(at, packet)| hear(packet, at)).collect::<Vec<_>>(),

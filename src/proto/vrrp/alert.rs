@@ -7,8 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A kind of takeover failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> TakeoverAlert
-pub enum Trouble {
+pub enum TakeoverAlert {
     /// etcd does not respond, or would not grant the lease.
     Store,
     /// Another node holds the lease, but its adverts do not reach this node.
@@ -22,13 +21,12 @@ pub enum Trouble {
     Unclean,
 }
 
-impl Trouble {
+impl TakeoverAlert {
     /// Every kind of failure.
     pub const ALL: [Self; 5] = [Self::Store, Self::Path, Self::Unguarded, Self::Fence, Self::Unclean];
 
     /// Returns the code used in JSON output and notify scripts.
-    //=> code
-    pub fn word(self) -> &'static str {
+    pub fn code(self) -> &'static str {
         match self {
             Self::Store => "store",
             Self::Path => "path",
@@ -39,7 +37,7 @@ impl Trouble {
     }
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for TakeoverAlert {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Store => "the store of its lease does not answer",

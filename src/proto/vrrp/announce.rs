@@ -56,8 +56,7 @@ impl Bursts {
     }
 
     /// Returns whether the `garp_extra_if` announcements are due, and if so schedules the next ones.
-    //=> take_extra_due
-    pub(super) fn extra_due(&mut self, now: Instant, schedule: &AnnounceSchedule) -> bool {
+    pub(super) fn take_extra_due(&mut self, now: Instant, schedule: &AnnounceSchedule) -> bool {
         let due = self.extra.filter(|&at| at <= now);
         if let (Some(at), Some(extra)) = (due, schedule.extra) {
             self.extra = Some(next(at, extra.every, now));
@@ -66,8 +65,7 @@ impl Bursts {
     }
 
     /// Returns the number of announcement rounds that are due now, and advances the schedule.
-    //=> take_due_rounds
-    pub(super) fn due(&mut self, now: Instant, schedule: &AnnounceSchedule) -> u32 {
+    pub(super) fn take_due_rounds(&mut self, now: Instant, schedule: &AnnounceSchedule) -> u32 {
         let is_due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
         let mut rounds = self.defence.due(now);
         if is_due(self.second) {
@@ -106,14 +104,13 @@ mod tests {
         let mut bursts = Bursts::after_first(at(0), schedule);
         let mut trace = Vec::new();
         while let Some(due) = bursts.deadline().filter(|&due| due <= at(until)) {
-            trace.push((due, bursts.due(due, schedule)));
+            trace.push((due, bursts.take_due_rounds(due, schedule)));
         }
         trace
     }
 
     #[test]
-    //=> default_schedule_has_a_second_burst_after_5_seconds
-    fn by_default_there_is_one_more_burst_after_5_seconds() {
+    fn default_schedule_has_a_second_burst_after_5_seconds() {
         assert_eq!(trace(&AnnounceSchedule::default(), 1_000), [(at(5), 5)]);
     }
 
@@ -130,23 +127,21 @@ mod tests {
     }
 
     #[test]
-    //=> missed_refreshes_collapse_into_one
-    fn a_long_sleep_is_made_up_for_by_one_refresh() {
+    fn missed_refreshes_collapse_into_one() {
         let schedule = AnnounceSchedule { refresh: Duration::from_secs(2), ..AnnounceSchedule::default() };
         let mut bursts = Bursts::after_first(at(0), &schedule);
-        assert_eq!(bursts.due(at(100), &schedule), 5 + 1);
+        assert_eq!(bursts.take_due_rounds(at(100), &schedule), 5 + 1);
         assert_eq!(bursts.deadline(), Some(at(102)));
     }
 
     #[test]
-    //=> lower_priority_advert_schedules_a_follow_up_burst
-    fn a_losing_advert_is_answered_twice() {
+    fn lower_priority_advert_schedules_a_follow_up_burst() {
         let schedule = AnnounceSchedule { delay: Duration::ZERO, ..AnnounceSchedule::default() };
         let mut bursts = Bursts::after_first(at(0), &schedule);
         assert_eq!(bursts.deadline(), None);
         bursts.after_lower(at(1), &schedule);
         assert_eq!(bursts.deadline(), Some(at(6)));
-        assert_eq!(bursts.due(at(6), &schedule), 5);
+        assert_eq!(bursts.take_due_rounds(at(6), &schedule), 5);
         assert_eq!(bursts.deadline(), None);
     }
 }

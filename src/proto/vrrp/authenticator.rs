@@ -13,24 +13,20 @@ use vrrpd_model::config as model;
 use vrrpd_model::config::{HmacMode, Transport, VrrpInstance};
 use vrrpd_model::units::Instant;
 
-use super::last_stamps::Marks;
+use super::last_stamps::LastStamps;
 use crate::packet::{Authentication, Freshness, HeaderSeal, Proof, Stamp, TrailerKey, TrailerProof};
 
 /// AH sequence numbers that a restarted worker skips, so that it repeats none that the previous worker may
 /// have sent.
-//=> SEQUENCE_RESERVE
-const RESERVE: u32 = 1024;
+const SEQUENCE_RESERVE: u32 = 1024;
 /// The number of AH sequence numbers after which a backup saves its replay state again.
-//=> SAVE_AFTER_SEQUENCES
-const HEARD_A_REPORT: u32 = 64;
+const SAVE_AFTER_SEQUENCES: u32 = 64;
 /// Interval at which the HMAC timestamps are saved for a restarted worker.
-//=> SAVE_INTERVAL
-const MARKS_LAST: Duration = Duration::from_secs(10);
+const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The replay-protection state of an instance, saved for a restarted worker.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-//=> ReplayState
-pub struct Memory {
+pub struct ReplayState {
     /// No sequence number above this one has been sent.
     sent_at_most: u32,
     /// A lower bound for the last sequence number sent or received.
@@ -43,16 +39,13 @@ pub struct Memory {
 
 /// Authenticates the adverts of one instance, and detects replayed ones.
 #[derive(Clone, Debug)]
-//=> Authenticator
-pub(super) struct Authenticity {
+pub(super) struct Authenticator {
     kind: Kind,
     /// Wall-clock time, since the Unix epoch, at [`Instant::ZERO`].
     unix_at_zero: Duration,
     /// The `sent_at_most` and `last_at_least` that were last saved.
-    //=> saved
-    told: (u32, u32),
-    //=> saved_at
-    told_at: Instant,
+    saved: (u32, u32),
+    saved_at: Instant,
 }
 
 #[derive(Clone, Debug)]
@@ -81,18 +74,21 @@ struct Trailer {
     may_be_missing: bool,
     window: Option<Duration>,
     sent: Option<Stamp>,
-    //=> last_stamps
-    marks: Marks,
+    last_stamps: LastStamps,
 }
 
-impl Authenticity {
+impl Authenticator {
     pub(super) fn new(settings: &VrrpInstance) -> Self {
-        Self { kind: Kind::new(settings), unix_at_zero: Duration::ZERO, told: (0, 0), told_at: Instant::ZERO }
+        Self {
+            kind: Kind::new(settings),
+            unix_at_zero: Duration::ZERO,
+            saved: (0, 0),
+            saved_at: Instant::ZERO,
+        }
     }
 
     /// Restores the state that a previous worker saved.
-    //=> restore
-    pub(super) fn remember(&mut self, memory: &Memory) {
+    pub(super) fn restore(&mut self, memory: &ReplayState) {
         match &mut self.kind {
             Kind::Plain(_) => {}
             Kind::Header(header) => {
@@ -102,17 +98,17 @@ impl Authenticity {
             }
             Kind::Trailer(trailer) => {
                 trailer.sent = memory.sent;
-                memory.marks.iter().for_each(|(from, stamp)| trailer.marks.set(*from, *stamp));
+                memory.marks.iter().for_each(|(from, stamp)| trailer.last_stamps.set(*from, *stamp));
             }
         }
-        self.told = (memory.sent_at_most, memory.last_at_least);
+        self.saved = (memory.sent_at_most, memory.last_at_least);
     }
 
     /// Applies new settings and keeps the replay state.
     pub(super) fn reconfigure(&mut self, settings: &VrrpInstance) {
-        let memory = self.memory();
+        let memory = self.replay_state();
         let before = std::mem::replace(&mut self.kind, Kind::new(settings));
-        self.remember(&memory);
+        self.restore(&memory);
         if let (Kind::Header(header), Kind::Header(before)) = (&mut self.kind, before) {
             // The process is the same, so no sequence numbers need to be skipped.
             header.skip_to = before.skip_to;
@@ -139,21 +135,20 @@ impl Authenticity {
                 unix: self.unix(now),
                 window: trailer.window,
                 // One of our own packets that comes back counts as a replay.
-                after: if Some(from) == own { trailer.sent } else { trailer.marks.of(from) },
+                after: if Some(from) == own { trailer.sent } else { trailer.last_stamps.get(from) },
                 may_be_missing: trailer.may_be_missing,
             }),
         }
     }
 
     /// Records the sequence number or timestamp of an accepted advert.
-    //=> record_received
-    pub(super) fn heard(&mut self, from: IpAddr, freshness: Freshness) {
+    pub(super) fn record_received(&mut self, from: IpAddr, freshness: Freshness) {
         match (&mut self.kind, freshness) {
             (Kind::Header(header), Freshness::Sequence(sequence)) => {
                 header.seal.sequence = sequence;
                 header.is_fresh = false;
             }
-            (Kind::Trailer(trailer), Freshness::Stamp(stamp)) => trailer.marks.set(from, stamp),
+            (Kind::Trailer(trailer), Freshness::Stamp(stamp)) => trailer.last_stamps.set(from, stamp),
             _ => {}
         }
     }
@@ -169,7 +164,7 @@ impl Authenticity {
                     .seal
                     .sequence
                     .max(header.skip_to)
-                    .max(header.first(unix(), !unix_at_zero.is_zero()));
+                    .max(header.initial_sequence(unix(), !unix_at_zero.is_zero()));
                 header.seal.sequence = last.saturating_add(1);
                 header.is_fresh = false;
                 Authentication::Header(header.seal)
@@ -189,8 +184,7 @@ impl Authenticity {
     }
 
     /// Whether the authentication has no replay protection, so that a packet that was valid once stays valid.
-    //=> is_stateless
-    pub(super) fn is_plain(&self) -> bool {
+    pub(super) fn is_stateless(&self) -> bool {
         matches!(self.kind, Kind::Plain(_))
     }
 
@@ -200,39 +194,39 @@ impl Authenticity {
     }
 
     /// Returns whether the replay state must be saved now. If so, it counts as saved.
-    //=> take_save_due
-    pub(super) fn is_worth_telling(&mut self, now: Instant) -> bool {
+    pub(super) fn take_save_due(&mut self, now: Instant) -> bool {
         let is_due = match &self.kind {
             Kind::Plain(_) => false,
             Kind::Header(header) => {
-                let (last, (sent_at_most, last_at_least)) = (header.seal.sequence, self.told);
+                let (last, (sent_at_most, last_at_least)) = (header.seal.sequence, self.saved);
                 // Save early enough that the message arrives before the reserve is used up.
-                last.saturating_add(RESERVE / 2) > sent_at_most
-                    || last.saturating_sub(last_at_least) >= HEARD_A_REPORT
+                last.saturating_add(SEQUENCE_RESERVE / 2) > sent_at_most
+                    || last.saturating_sub(last_at_least) >= SAVE_AFTER_SEQUENCES
             }
-            Kind::Trailer(_) => now.since(self.told_at) >= MARKS_LAST,
+            Kind::Trailer(_) => now.since(self.saved_at) >= SAVE_INTERVAL,
         };
         if is_due {
-            self.told_at = now;
+            self.saved_at = now;
             if let Kind::Header(header) = &self.kind {
-                self.told = header.memory();
+                self.saved = header.bounds();
             }
         }
         is_due
     }
 
     /// Returns the state to save for a restarted worker.
-    //=> replay_state
-    pub(super) fn memory(&self) -> Memory {
+    pub(super) fn replay_state(&self) -> ReplayState {
         match &self.kind {
-            Kind::Plain(_) => Memory::default(),
+            Kind::Plain(_) => ReplayState::default(),
             Kind::Header(header) => {
-                let (sent_at_most, last_at_least) = header.memory();
-                Memory { sent_at_most, last_at_least, ..Memory::default() }
+                let (sent_at_most, last_at_least) = header.bounds();
+                ReplayState { sent_at_most, last_at_least, ..ReplayState::default() }
             }
-            Kind::Trailer(trailer) => {
-                Memory { sent: trailer.sent, marks: trailer.marks.iter().collect(), ..Memory::default() }
-            }
+            Kind::Trailer(trailer) => ReplayState {
+                sent: trailer.sent,
+                marks: trailer.last_stamps.iter().collect(),
+                ..ReplayState::default()
+            },
         }
     }
 
@@ -263,17 +257,15 @@ impl Kind {
 impl Header {
     /// Returns the initial sequence number. The Unix time in seconds exceeds any number that an earlier run
     /// reached, so peers that remember that run accept the adverts. keepalived starts at 1.
-    //=> initial_sequence
-    fn first(&self, unix: Duration, is_clock_known: bool) -> u32 {
+    fn initial_sequence(&self, unix: Duration, is_clock_known: bool) -> u32 {
         let seconds = u32::try_from(unix.as_secs()).unwrap_or(0);
         if self.is_fresh && is_clock_known { seconds } else { 0 }
     }
 
     /// Returns the `sent_at_most` and `last_at_least` to save.
-    //=> bounds
-    fn memory(&self) -> (u32, u32) {
+    fn bounds(&self) -> (u32, u32) {
         let last = self.seal.sequence;
-        (last.max(self.skip_to).saturating_add(RESERVE), last)
+        (last.max(self.skip_to).saturating_add(SEQUENCE_RESERVE), last)
     }
 }
 
@@ -288,9 +280,9 @@ impl Trailer {
             may_be_missing: hmac.mode != HmacMode::Enforce,
             window: hmac.window,
             sent: None,
-            marks: match transport {
-                Transport::Multicast { .. } => Marks::of_a_group(),
-                Transport::Unicast(unicast) => Marks::of_peers(unicast.peers.len()),
+            last_stamps: match transport {
+                Transport::Multicast { .. } => LastStamps::for_multicast(),
+                Transport::Unicast(unicast) => LastStamps::for_peers(unicast.peers.len()),
             },
         }
     }

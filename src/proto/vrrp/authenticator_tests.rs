@@ -36,7 +36,7 @@ fn stamp(authentication: &Authentication) -> Stamp {
     }
 }
 
-fn after(authenticity: &Authenticity) -> u32 {
+fn after(authenticity: &Authenticator) -> u32 {
     match authenticity.proof(at(1), PEER.into(), None) {
         Proof::Header { after, .. } => after,
         other => panic!("{other:?}"),
@@ -44,28 +44,26 @@ fn after(authenticity: &Authenticity) -> u32 {
 }
 
 #[test]
-//=> sent_and_received_adverts_share_one_sequence_number
-fn one_sequence_number_serves_what_is_sent_and_heard() {
-    let mut authenticity = Authenticity::new(&ah());
+fn sent_and_received_adverts_share_one_sequence_number() {
+    let mut authenticity = Authenticator::new(&ah());
     assert_eq!((sequence(&authenticity.next(at(1))), sequence(&authenticity.next(at(2)))), (1, 2));
-    authenticity.heard(PEER.into(), Freshness::Sequence(70));
+    authenticity.record_received(PEER.into(), Freshness::Sequence(70));
     assert_eq!(after(&authenticity), 70);
     assert_eq!(sequence(&authenticity.next(at(3))), 71);
     assert_eq!(after(&authenticity), 71, "sent numbers count too");
 }
 
 #[test]
-//=> reload_keeps_sequence_numbers_and_timestamps
-fn a_reload_forgets_neither_sequence_numbers_nor_marks() {
-    let mut authenticity = Authenticity::new(&ah());
-    authenticity.heard(PEER.into(), Freshness::Sequence(70));
+fn reload_keeps_sequence_numbers_and_timestamps() {
+    let mut authenticity = Authenticator::new(&ah());
+    authenticity.record_received(PEER.into(), Freshness::Sequence(70));
     authenticity.reconfigure(&ah());
     assert_eq!((after(&authenticity), sequence(&authenticity.next(at(3)))), (70, 71));
 
     let settings = hmac(HmacMode::Enforce, Some(5));
-    let mut authenticity = Authenticity::new(&settings);
+    let mut authenticity = Authenticator::new(&settings);
     let (sent, heard) = (stamp(&authenticity.next(at(100))), Stamp::at(Duration::from_secs(99)));
-    authenticity.heard(PEER.into(), Freshness::Stamp(heard));
+    authenticity.record_received(PEER.into(), Freshness::Stamp(heard));
     authenticity.reconfigure(&settings);
     let Proof::Trailer(proof) = authenticity.proof(at(100), PEER.into(), None) else { panic!() };
     assert_eq!(proof.after, Some(heard));
@@ -73,38 +71,36 @@ fn a_reload_forgets_neither_sequence_numbers_nor_marks() {
 }
 
 #[test]
-//=> restarted_worker_repeats_no_sequence_number_and_rejects_no_master
-fn a_successor_repeats_no_sequence_number_and_refuses_no_master() {
-    let mut authenticity = Authenticity::new(&ah());
+fn restarted_worker_repeats_no_sequence_number_and_rejects_no_master() {
+    let mut authenticity = Authenticator::new(&ah());
     let mut saved = None;
     for second in 1..=5_000 {
         let sent = sequence(&authenticity.next(at(second)));
-        if authenticity.is_worth_telling(at(second)) {
-            saved = Some(authenticity.memory());
+        if authenticity.take_save_due(at(second)) {
+            saved = Some(authenticity.replay_state());
         }
-        let mut successor = Authenticity::new(&ah());
-        successor.remember(saved.as_ref().expect("saved after the first advert"));
+        let mut successor = Authenticator::new(&ah());
+        successor.restore(saved.as_ref().expect("saved after the first advert"));
         assert!(after(&successor) <= sent, "it would refuse a master that goes on from {sent}");
         let first = sequence(&successor.next(at(second)));
-        assert!(first > sent && first <= sent + RESERVE + 1, "{first} after {sent}");
+        assert!(first > sent && first <= sent + SEQUENCE_RESERVE + 1, "{first} after {sent}");
     }
     let mut reports = 0;
     for second in 0..640 {
-        authenticity.heard(PEER.into(), Freshness::Sequence(100_000 + second));
-        reports += u32::from(authenticity.is_worth_telling(at(6_000)));
+        authenticity.record_received(PEER.into(), Freshness::Sequence(100_000 + second));
+        reports += u32::from(authenticity.take_save_due(at(6_000)));
     }
     assert!((9..=11).contains(&reports), "{reports} reports for 640 received adverts");
 }
 
 #[test]
-//=> fresh_start_takes_its_sequence_number_from_the_clock
-fn a_fresh_start_counts_from_the_clock_so_that_a_later_one_is_above_it() {
-    let mut authenticity = Authenticity::new(&ah());
+fn fresh_start_takes_its_sequence_number_from_the_clock() {
+    let mut authenticity = Authenticator::new(&ah());
     authenticity.set_clock(Duration::from_secs(1_700_000_000));
     assert_eq!(after(&authenticity), 0, "any first sequence number is accepted");
     authenticity.reconfigure(&ah());
     let mut second = authenticity.clone();
-    second.heard(PEER.into(), Freshness::Sequence(70));
+    second.record_received(PEER.into(), Freshness::Sequence(70));
     assert_eq!(sequence(&second.next(at(3))), 71, "continues from the received number");
     assert_eq!(sequence(&authenticity.next(at(3))), 1_700_000_004);
     authenticity.set_clock(Duration::from_secs(1_800_000_000));
@@ -113,7 +109,7 @@ fn a_fresh_start_counts_from_the_clock_so_that_a_later_one_is_above_it() {
 
 #[test]
 fn stamps_follow_the_clock_and_never_repeat() {
-    let mut authenticity = Authenticity::new(&hmac(HmacMode::Enforce, Some(5)));
+    let mut authenticity = Authenticator::new(&hmac(HmacMode::Enforce, Some(5)));
     authenticity.set_clock(Duration::from_secs(1_000));
     let first = stamp(&authenticity.next(at(10)));
     assert_eq!(first, Stamp::at(Duration::from_secs(1_010)));
@@ -124,7 +120,7 @@ fn stamps_follow_the_clock_and_never_repeat() {
     assert_eq!(ahead, Stamp::at(Duration::from_secs(1_011)).next(), "put back a little: counts on");
     authenticity.set_clock(Duration::from_secs(500));
     assert_eq!(stamp(&authenticity.next(at(11))), Stamp::at(Duration::from_secs(511)), "put back far");
-    let mut monotonic = Authenticity::new(&hmac(HmacMode::Enforce, None));
+    let mut monotonic = Authenticator::new(&hmac(HmacMode::Enforce, None));
     monotonic.set_clock(Duration::from_secs(1_000));
     let before = stamp(&monotonic.next(at(1)));
     monotonic.set_clock(Duration::from_secs(10));
@@ -132,18 +128,16 @@ fn stamps_follow_the_clock_and_never_repeat() {
 }
 
 #[test]
-//=> receive_only_mode_does_not_sign
-fn who_only_receives_does_not_sign() {
-    let mut authenticity = Authenticity::new(&hmac(HmacMode::ReceiveOnly, Some(5)));
+fn receive_only_mode_does_not_sign() {
+    let mut authenticity = Authenticator::new(&hmac(HmacMode::ReceiveOnly, Some(5)));
     assert_eq!(authenticity.next(at(1)), Authentication::None);
     let Proof::Trailer(proof) = authenticity.proof(at(1), PEER.into(), None) else { panic!() };
     assert!(proof.may_be_missing && proof.keys.len() == 2);
 }
 
 #[test]
-//=> own_advert_that_comes_back_is_a_replay
-fn what_we_signed_ourselves_is_no_news_when_it_comes_back() {
-    let mut authenticity = Authenticity::new(&hmac(HmacMode::Enforce, Some(5)));
+fn own_advert_that_comes_back_is_a_replay() {
+    let mut authenticity = Authenticator::new(&hmac(HmacMode::Enforce, Some(5)));
     let sent = stamp(&authenticity.next(at(100)));
     let own = IpAddr::from([10, 0, 0, 5]);
     let Proof::Trailer(proof) = authenticity.proof(at(100), own, Some(own)) else { panic!() };
@@ -151,9 +145,8 @@ fn what_we_signed_ourselves_is_no_news_when_it_comes_back() {
 }
 
 #[test]
-//=> clock_skew_above_half_the_window_is_detected
-fn a_clock_that_is_half_a_window_away_is_remarked_on() {
-    let authenticity = Authenticity::new(&hmac(HmacMode::Enforce, Some(10)));
+fn clock_skew_above_half_the_window_is_detected() {
+    let authenticity = Authenticator::new(&hmac(HmacMode::Enforce, Some(10)));
     for (second, skewed) in [(100, false), (105, false), (95, false), (106, true), (94, true)] {
         let freshness = Freshness::Stamp(Stamp::at(Duration::from_secs(second)));
         assert_eq!(authenticity.is_skewed(at(100), freshness), skewed, "{second}");

@@ -7,13 +7,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::{IfIndex, IfName, Priority};
 
-use super::{Announcement, Duty, InterfaceAddress, Routing};
+use super::{AdminState, Announcement, InterfaceAddress, Routing};
 
 /// The external conditions that an instance's election depends on: its interface, faults, priority and
 /// administrative state.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> InstanceConditions
-pub struct Circumstances {
+pub struct InstanceConditions {
     /// The interface and source address for adverts; `None` if either is missing, which is also a fault.
     pub path: Option<Path>,
     /// The reasons for the instance to be in FAULT; empty if there are none.
@@ -27,38 +26,34 @@ pub struct Circumstances {
     /// The effective priority: the configured one plus the weights of all tracked objects.
     pub priority: Priority,
     /// The administrative state that an operator has set.
-    //=> admin_state
-    pub duty: Duty,
+    pub admin_state: AdminState,
     /// The interface over which a failing master can still send priority 0; `None` if there is none.
-    //=> release_path
-    pub way_out: Option<WayOut>,
+    pub release_path: Option<ReleasePath>,
 }
 
-impl Circumstances {
+impl InstanceConditions {
     /// Whether the instance may be MASTER.
-    //=> may_be_master
-    pub(super) fn may_serve(&self) -> bool {
-        self.duty != Duty::Maintenance && !self.abstains
+    pub(super) fn may_be_master(&self) -> bool {
+        self.admin_state != AdminState::Maintenance && !self.abstains
     }
 
     /// Whether adverts can still be exchanged, whatever else has failed.
     pub fn can_advertise(&self) -> bool {
-        let is_link_up = |(path, way): (&Path, WayOut)| path.interface == way.interface;
+        let is_link_up = |(path, way): (&Path, ReleasePath)| path.interface == way.interface;
         let prevents_adverts = |fault: &Fault| {
             matches!(
                 fault,
                 Fault::NoMulticast(_) | Fault::NoPeers | Fault::Deaf | Fault::AuthenticationUnusable
             )
         };
-        self.path.as_ref().zip(self.way_out).is_some_and(is_link_up)
+        self.path.as_ref().zip(self.release_path).is_some_and(is_link_up)
             && !self.faults.iter().any(prevents_adverts)
     }
 }
 
 /// The route for a final priority 0 advert, which is sent from the source address that the peers know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> ReleasePath
-pub struct WayOut {
+pub struct ReleasePath {
     /// The outgoing interface; `None` lets the routing table choose.
     pub interface: Option<IfIndex>,
 }

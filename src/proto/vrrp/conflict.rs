@@ -13,16 +13,13 @@ use vrrpd_model::units::{Instant, MacAddr, Priority, Vrid};
 use crate::packet::DecodeError;
 
 /// Minimum duration of a conflict, even between nodes that advertise every 10 ms.
-//=> MIN_DURATION
-pub(super) const SHORTEST: Duration = Duration::from_secs(1);
+pub(super) const MIN_DURATION: Duration = Duration::from_secs(1);
 /// A conflict with a router ends after this long without a conflicting packet, so that a lost packet causes
 /// no alert.
-//=> ROUTER_TIMEOUT
-const QUIET: Duration = Duration::from_secs(10);
+const ROUTER_TIMEOUT: Duration = Duration::from_secs(10);
 /// A conflict with a host ends after this long without a conflicting packet. Hosts send ARP only when they
 /// need to.
-//=> HOST_TIMEOUT
-const QUIET_OF_HOSTS: Duration = Duration::from_secs(60);
+const HOST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A lasting conflict between an instance and another host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,8 +66,7 @@ impl Difference {
 
 impl Conflict {
     /// Returns the code used in JSON output and notify scripts.
-    //=> code
-    pub fn word(self) -> &'static str {
+    pub fn code(self) -> &'static str {
         match self {
             Self::SecondMaster(..) => "second_master",
             Self::Claimed(..) => "address_claimed",
@@ -80,8 +76,7 @@ impl Conflict {
     }
 
     /// Returns the other party: the IP address of a router, or the MAC address of a host.
-    //=> peer
-    pub fn with(self) -> String {
+    pub fn peer(self) -> String {
         match self {
             Self::SecondMaster(from, _) | Self::ForeignRouter(from, ..) | Self::Disagreement(from, _) => {
                 from.to_string()
@@ -91,14 +86,12 @@ impl Conflict {
     }
 
     /// Whether the conflict ends when the instance leaves MASTER.
-    //=> needs_master
-    pub(super) fn is_about_serving(self) -> bool {
+    pub(super) fn needs_master(self) -> bool {
         matches!(self, Self::SecondMaster(..) | Self::Claimed(..))
     }
 
-    //=> timeout
-    fn quiet(self) -> Duration {
-        if matches!(self, Self::Claimed(..)) { QUIET_OF_HOSTS } else { QUIET }
+    fn timeout(self) -> Duration {
+        if matches!(self, Self::Claimed(..)) { HOST_TIMEOUT } else { ROUTER_TIMEOUT }
     }
 }
 
@@ -127,86 +120,76 @@ impl fmt::Display for Conflict {
 
 /// A confirmed or suspected conflict.
 #[derive(Clone, Copy, Debug)]
-//=> Entry
-struct Seen {
+struct Entry {
     what: Conflict,
     since: Instant,
     last: Instant,
     /// The time without conflicting packets after which the conflict ends.
-    //=> timeout
-    quiet: Duration,
-    //=> is_confirmed
-    is_certain: bool,
+    timeout: Duration,
+    is_confirmed: bool,
 }
 
 /// Whether a conflict has lasted long enough to be reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> Confirmation
-pub(super) enum Certainty {
-    //=> Pending
-    NotYet,
-    //=> New
-    SinceNow,
-    //=> Known
-    Already,
+pub(super) enum Confirmation {
+    Pending,
+    New,
+    Known,
 }
 
 /// The conflicts of one instance. There is at most one of each kind, because a sender can use any address.
 #[derive(Debug, Default)]
 pub(super) struct Conflicts {
-    //=> entries
-    seen: Vec<Seen>,
+    entries: Vec<Entry>,
 }
 
 impl Conflicts {
     /// Records a conflicting packet. The conflict is confirmed when it has lasted for `threshold` without a
     /// pause of that length.
-    //=> record
-    pub(super) fn saw(&mut self, now: Instant, what: Conflict, threshold: Duration) -> Certainty {
-        let all = &mut self.seen;
-        let matches = |seen: &&mut Seen| seen.what.word() == what.word();
+    pub(super) fn record(&mut self, now: Instant, what: Conflict, threshold: Duration) -> Confirmation {
+        let all = &mut self.entries;
+        let matches = |seen: &&mut Entry| seen.what.code() == what.code();
         let Some(seen) = all.iter_mut().find(matches) else {
             let is_certain = threshold.is_zero();
             // A router that advertises once a minute is not gone after ten seconds.
-            let quiet = what.quiet().max(threshold);
-            all.push(Seen { what, since: now, last: now, quiet, is_certain });
-            return if is_certain { Certainty::SinceNow } else { Certainty::NotYet };
+            let quiet = what.timeout().max(threshold);
+            all.push(Entry { what, since: now, last: now, timeout: quiet, is_confirmed: is_certain });
+            return if is_certain { Confirmation::New } else { Confirmation::Pending };
         };
         let pause = now.since(std::mem::replace(&mut seen.last, now));
-        if seen.is_certain {
-            return Certainty::Already;
+        if seen.is_confirmed {
+            return Confirmation::Known;
         }
-        if pause > threshold.max(SHORTEST) {
+        if pause > threshold.max(MIN_DURATION) {
             seen.since = now;
         }
         seen.what = what;
-        seen.is_certain = now.since(seen.since) >= threshold;
-        if seen.is_certain { Certainty::SinceNow } else { Certainty::NotYet }
+        seen.is_confirmed = now.since(seen.since) >= threshold;
+        if seen.is_confirmed { Confirmation::New } else { Confirmation::Pending }
     }
 
     pub(super) fn has(&self, matches: impl Fn(Conflict) -> bool) -> bool {
-        self.certain().any(|(_, conflict)| matches(conflict))
+        self.confirmed().any(|(_, conflict)| matches(conflict))
     }
 
     /// Returns the confirmed conflicts with their start times.
-    //=> confirmed
-    pub(super) fn certain(&self) -> impl Iterator<Item = (Instant, Conflict)> {
-        self.seen.iter().filter(|seen| seen.is_certain).map(|seen| (seen.since, seen.what))
+    pub(super) fn confirmed(&self) -> impl Iterator<Item = (Instant, Conflict)> {
+        self.entries.iter().filter(|seen| seen.is_confirmed).map(|seen| (seen.since, seen.what))
     }
 
     /// Returns when the first confirmed conflict ends if no further packet arrives.
     #[inline]
     pub(super) fn ends_at(&self) -> Option<Instant> {
-        self.seen.iter().filter(|seen| seen.is_certain).map(|seen| seen.last + seen.quiet).min()
+        self.entries.iter().filter(|seen| seen.is_confirmed).map(|seen| seen.last + seen.timeout).min()
     }
 
     /// Removes and returns one confirmed conflict for which `is_over` holds, given the conflict and its expiry time.
     pub(super) fn take(&mut self, is_over: impl Fn(Conflict, Instant) -> bool) -> Option<Conflict> {
         let at = self
-            .seen
+            .entries
             .iter()
-            .position(|seen| seen.is_certain && is_over(seen.what, seen.last + seen.quiet))?;
-        Some(self.seen.swap_remove(at).what)
+            .position(|seen| seen.is_confirmed && is_over(seen.what, seen.last + seen.timeout))?;
+        Some(self.entries.swap_remove(at).what)
     }
 }
 
@@ -216,8 +199,7 @@ mod tests {
     use super::*;
 
     const OTHER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 2));
-    //=> THRESHOLD
-    const PATIENCE: Duration = Duration::from_secs(3);
+    const THRESHOLD: Duration = Duration::from_secs(3);
 
     fn at(milliseconds: u64) -> Instant {
         Instant::ZERO + Duration::from_millis(milliseconds)
@@ -230,26 +212,25 @@ mod tests {
     /// Returns the times at which a conflict is confirmed, given conflicting packets at `times`.
     fn certain(times: impl IntoIterator<Item = u64>) -> Vec<u64> {
         let mut conflicts = Conflicts::default();
-        let mut saw = |time: &u64| conflicts.saw(at(*time), second_master(), PATIENCE) == Certainty::SinceNow;
+        let mut saw =
+            |time: &u64| conflicts.record(at(*time), second_master(), THRESHOLD) == Confirmation::New;
         times.into_iter().filter(|time| saw(time)).collect()
     }
 
     #[test]
-    //=> only_a_lasting_conflict_is_confirmed_and_only_once
-    fn what_lasts_is_one_conflict_and_a_moment_is_none() {
+    fn only_a_lasting_conflict_is_confirmed_and_only_once() {
         assert_eq!(certain([0, 10, 20, 500]), [0_u64; 0]);
         assert_eq!(certain((0..60_000).step_by(100)), [3_000]);
         assert_eq!(certain((0..600_000).step_by(5_000)), [0_u64; 0], "with pauses");
     }
 
     #[test]
-    //=> timeout_of_a_conflict_exceeds_the_senders_interval
-    fn one_is_over_when_it_was_quiet_for_longer_than_the_other_is_between_two_words() {
+    fn timeout_of_a_conflict_exceeds_the_senders_interval() {
         for (pause, threshold, quiet) in [(1, 3, 10), (60, 120, 120)] {
             let mut conflicts = Conflicts::default();
             for second in (0..=threshold).step_by(pause) {
                 assert_eq!(conflicts.ends_at(), None);
-                conflicts.saw(at(second * 1_000), second_master(), Duration::from_secs(threshold));
+                conflicts.record(at(second * 1_000), second_master(), Duration::from_secs(threshold));
             }
             assert_eq!(conflicts.ends_at(), Some(at((threshold + quiet) * 1_000)));
         }

@@ -89,15 +89,14 @@ impl Counters {
 /// A compact form of [`Counters`]. There may be thousands of instances, and most never receive an invalid
 /// packet.
 #[derive(Debug, Default)]
-//=> CompactCounters
-pub(super) struct Tally {
+pub(super) struct CompactCounters {
     pub(super) received: u64,
     pub(super) sent: u64,
     pub(super) became_master: u64,
     rare: Option<Box<Counters>>,
 }
 
-impl Tally {
+impl CompactCounters {
     /// Returns the rarely used counters, allocating them on first use.
     pub(super) fn rare(&mut self) -> &mut Counters {
         self.rare.get_or_insert_default()

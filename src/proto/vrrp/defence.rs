@@ -10,11 +10,9 @@ use std::time::Duration;
 use vrrpd_model::units::Instant;
 
 /// The gap between the first and the second defence.
-//=> MIN_GAP
-const SHORTEST: Duration = Duration::from_millis(100);
+const MIN_GAP: Duration = Duration::from_millis(100);
 /// `DEFEND_INTERVAL` of RFC 5227 §1.1.
-//=> MAX_GAP
-const LONGEST: Duration = Duration::from_secs(10);
+const MAX_GAP: Duration = Duration::from_secs(10);
 
 /// The backoff state of one period as MASTER.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,8 +31,7 @@ impl Defence {
     }
 
     /// Requests `rounds` announcement rounds. Returns how many may be sent now; the rest is postponed.
-    //=> request
-    pub(super) fn provoked(&mut self, now: Instant, rounds: u32) -> u32 {
+    pub(super) fn request(&mut self, now: Instant, rounds: u32) -> u32 {
         if rounds == 0 {
             return 0;
         }
@@ -44,10 +41,10 @@ impl Defence {
                 self.waiting = rounds;
                 return 0;
             }
-            Some(free_at) if now < free_at + LONGEST => {}
+            Some(free_at) if now < free_at + MAX_GAP => {}
             Some(_) | None => self.gap = Duration::ZERO,
         }
-        self.speak(now, rounds)
+        self.back_off(now, rounds)
     }
 
     /// Returns when postponed rounds are due.
@@ -60,21 +57,19 @@ impl Defence {
         match self.deadline() {
             Some(at) if at <= now => {
                 let rounds = std::mem::take(&mut self.waiting);
-                self.speak(now, rounds)
+                self.back_off(now, rounds)
             }
             Some(_) | None => 0,
         }
     }
 
     /// Whether the conflict has lasted long enough for the backoff to reach its maximum.
-    //=> is_persistent
-    pub(super) fn is_a_fight(&self) -> bool {
-        self.gap == LONGEST
+    pub(super) fn is_persistent(&self) -> bool {
+        self.gap == MAX_GAP
     }
 
-    //=> back_off
-    fn speak(&mut self, now: Instant, rounds: u32) -> u32 {
-        self.gap = (self.gap * 2).clamp(SHORTEST, LONGEST);
+    fn back_off(&mut self, now: Instant, rounds: u32) -> u32 {
+        self.gap = (self.gap * 2).clamp(MIN_GAP, MAX_GAP);
         self.free_at = Some(now + self.gap);
         rounds
     }
@@ -101,7 +96,7 @@ mod tests {
         let mut at_once = Vec::new();
         for provoked in provocations {
             until(&mut defence, provoked);
-            at_once.extend((defence.provoked(at(provoked), 1) > 0).then_some(provoked));
+            at_once.extend((defence.request(at(provoked), 1) > 0).then_some(provoked));
         }
         until(&mut defence, u64::MAX / 2_000_000);
         times.extend(at_once);
@@ -110,15 +105,13 @@ mod tests {
     }
 
     #[test]
-    //=> first_claim_is_answered_at_once_and_a_burst_once_more
-    fn one_announcement_is_answered_at_once_and_a_burst_once_more_when_it_is_over() {
+    fn first_claim_is_answered_at_once_and_a_burst_once_more() {
         assert_eq!(defended([0]), [0]);
         assert_eq!(defended([0, 1, 1, 2, 3]), [0, 100]);
     }
 
     #[test]
-    //=> lasting_conflict_backs_off_to_ten_seconds
-    fn a_fight_of_a_minute_comes_to_one_answer_in_ten_seconds() {
+    fn lasting_conflict_backs_off_to_ten_seconds() {
         let every_millisecond = defended(0..60_000);
         assert_eq!(
             every_millisecond,
@@ -129,15 +122,14 @@ mod tests {
     }
 
     #[test]
-    //=> backoff_resets_after_a_quiet_period
-    fn after_a_quiet_time_it_begins_anew() {
+    fn backoff_resets_after_a_quiet_period() {
         let mut defence = Defence::new();
         for second in 0..30 {
-            defence.provoked(at(second * 1_000), 1);
+            defence.request(at(second * 1_000), 1);
             defence.due(at(second * 1_000));
         }
-        assert!(defence.is_a_fight());
-        assert_eq!(defence.provoked(at(60_000), 5), 5);
-        assert!(!defence.is_a_fight());
+        assert!(defence.is_persistent());
+        assert_eq!(defence.request(at(60_000), 5), 5);
+        assert!(!defence.is_persistent());
     }
 }

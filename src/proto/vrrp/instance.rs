@@ -12,20 +12,20 @@ use vrrpd_model::units::{
 };
 
 use super::action::{Action, Announcement, InterfaceAddress, Notice, NoticeKind, Subject, Transmission};
-use super::admin_state::Duty;
-use super::advert_cache::LastHeard;
-use super::alert::Trouble;
+use super::admin_state::AdminState;
+use super::advert_cache::AdvertCache;
+use super::alert::TakeoverAlert;
 use super::announce::Bursts;
-use super::authenticator::{Authenticity, Memory};
-use super::conditions::{Circumstances, Fault, WayOut};
-use super::conflict::{Certainty, Conflict, Conflicts, Difference, SHORTEST};
-use super::counters::{Counters, Tally};
-use super::log_limiter::{Remark, Remarks};
-use super::phase::{Backup, Master, Permission, Phase, Wait};
+use super::authenticator::{Authenticator, ReplayState};
+use super::conditions::{Fault, InstanceConditions, ReleasePath};
+use super::conflict::{Confirmation, Conflict, Conflicts, Difference, MIN_DURATION};
+use super::counters::{CompactCounters, Counters};
+use super::log_limiter::{PacketLogLimiter, PacketMessage};
+use super::phase::{Backup, LeaseStatus, Master, Phase, Wait};
 use super::reason::Reason;
-use super::rejected::{Mistake, Rejected, Rejection};
+use super::rejected::{RejectReason, Rejected, Rejection};
 use super::resources::HeldResources;
-use super::resume::Past;
+use super::resume::ResumeState;
 use super::routing::Routing;
 use super::state::State;
 use crate::packet::vrrp::{Heard, decode};
@@ -36,8 +36,7 @@ const ANSWER_GAP: Duration = Duration::from_millis(10);
 
 /// Minimum time that a peer gets to take over released VIPs. With short intervals, a busy host needs longer
 /// than the protocol allows, and this node would already be MASTER again.
-//=> MIN_HANDOVER_TIME
-const LEAST_CHANCE: Duration = Duration::from_millis(250);
+const MIN_HANDOVER_TIME: Duration = Duration::from_millis(250);
 
 /// The priority whose skew time a node waits after the peer that took over from it has failed. Healthy
 /// backups become MASTER before it, and those that are at priority 1 because their services failed come after
@@ -46,56 +45,47 @@ const DEFERRED_PRIORITY: i64 = 5;
 
 /// A master that keeps advertising against the lease holder for this long does not use etcd, so the ordinary
 /// election decides.
-//=> LEASELESS_MASTER_TIMEOUT
-const NO_LEASE: Duration = Duration::from_secs(10);
+const LEASELESS_MASTER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The time that a peer may need to acquire the lease, in addition to the time for the election.
-//=> LEASE_ACQUIRE_TIME
-const ASKING: Duration = Duration::from_secs(1);
+const LEASE_ACQUIRE_TIME: Duration = Duration::from_secs(1);
 
 /// The VRRP state machine of one `vrrp_instance`.
 #[derive(Debug)]
 pub struct Instance {
     settings: Arc<VrrpInstance>,
     name: Arc<str>,
-    //=> advertised_addresses
-    listed: Addresses,
-    conditions: Circumstances,
+    advertised_addresses: Addresses,
+    conditions: InstanceConditions,
     phase: Phase,
     /// The reason for the last state change.
     reason: Reason,
     /// The advert interval of the last master (VRRPv3 adopts it), or the instance's own if there was none.
     master_interval: AdvertInterval,
     master: Option<(IpAddr, Priority)>,
-    //=> advert_cache
-    last_heard: LastHeard,
+    advert_cache: AdvertCache,
     /// The priority of the last master, however long ago it advertised.
     last_master: Option<Priority>,
-    counters: Tally,
-    //=> log_limiter
-    remarks: Remarks,
+    counters: CompactCounters,
+    log_limiter: PacketLogLimiter,
     conflicts: Conflicts,
     /// The takeover alerts that are currently raised.
-    //=> alerts
-    troubles: Vec<Trouble>,
-    //=> authenticator
-    authenticity: Authenticity,
+    alerts: Vec<TakeoverAlert>,
+    authenticator: Authenticator,
     /// The IPv4 identification of the last advert.
     id: u16,
     /// End of `vrrp_startup_delay`.
     quiet_until: Instant,
     /// The state that was last notified.
-    //=> notified
-    told: Option<State>,
+    notified: Option<State>,
     /// The previous worker died before it started the notify scripts for the `notified` state.
-    //=> must_renotify
-    tells_again: bool,
+    must_renotify: bool,
     /// The instance is in a sync group, which decides when it may become MASTER.
     grouped: bool,
     /// The VIPs are not added in MASTER, because services must start first.
     is_withheld: bool,
     /// Whether the instance needs an etcd lease to be MASTER, and has one.
-    lease: Permission,
+    lease: LeaseStatus,
 }
 
 /// How a member of a sync group leaves MASTER after another member has left it.
@@ -117,35 +107,35 @@ impl Instance {
         let priority = settings.priority;
         Self {
             name: settings.name.as_str().into(),
-            listed: listed(&settings),
-            conditions: Circumstances {
+            advertised_addresses: addresses_to_advertise(&settings),
+            conditions: InstanceConditions {
                 path: None,
                 faults: vec![Fault::NoSource],
                 defers_fault: false,
                 abstains: false,
                 waiting: false,
                 priority,
-                duty: Duty::Ordinary,
-                way_out: None,
+                admin_state: AdminState::Ordinary,
+                release_path: None,
             },
             phase: Phase::Init,
             reason: Reason::Start,
             master_interval: settings.advert_interval,
             master: None,
-            last_heard: LastHeard::default(),
+            advert_cache: AdvertCache::default(),
             last_master: None,
-            counters: Tally::default(),
-            remarks: Remarks::new(),
+            counters: CompactCounters::default(),
+            log_limiter: PacketLogLimiter::new(),
             conflicts: Conflicts::default(),
-            troubles: Vec::new(),
-            authenticity: Authenticity::new(&settings),
+            alerts: Vec::new(),
+            authenticator: Authenticator::new(&settings),
             id: 0,
             quiet_until,
-            told: None,
-            tells_again: false,
+            notified: None,
+            must_renotify: false,
             grouped: false,
             is_withheld: false,
-            lease: Permission::default(),
+            lease: LeaseStatus::default(),
             settings,
         }
     }
@@ -155,7 +145,7 @@ impl Instance {
         &self.settings
     }
 
-    /// Returns the state of the election. See also [`Self::known_state`].
+    /// Returns the state of the election. See also [`Self::reported_state`].
     pub fn state(&self) -> State {
         match self.phase {
             Phase::Init => State::Init,
@@ -182,12 +172,11 @@ impl Instance {
 
     /// Resets all counters to 0.
     pub fn clear_counters(&mut self) {
-        self.counters = Tally::default();
+        self.counters = CompactCounters::default();
     }
 
     /// Returns the interface for adverts; `None` if there is no path or the routing table chooses.
-    //=> advert_interface
-    pub fn leaves_by(&self) -> Option<IfIndex> {
+    pub fn advert_interface(&self) -> Option<IfIndex> {
         self.conditions.path.as_ref().and_then(|path| path.interface)
     }
 
@@ -213,14 +202,13 @@ impl Instance {
     }
 
     /// Returns the replay-protection state for a restarted worker.
-    //=> replay_state
-    pub fn memory(&self) -> Memory {
-        self.authenticity.memory()
+    pub fn replay_state(&self) -> ReplayState {
+        self.authenticator.replay_state()
     }
 
     /// Records the wall-clock time at [`Instant::ZERO`], since the Unix epoch.
     pub fn set_clock(&mut self, unix_at_zero: Duration) {
-        self.authenticity.set_clock(unix_at_zero);
+        self.authenticator.set_clock(unix_at_zero);
     }
 
     /// Returns the reasons for the FAULT state.
@@ -234,8 +222,7 @@ impl Instance {
     }
 
     /// Whether `conditions` equal the instance's current conditions.
-    //=> has_conditions
-    pub fn is_in(&self, conditions: &Circumstances) -> bool {
+    pub fn has_conditions(&self, conditions: &InstanceConditions) -> bool {
         self.conditions == *conditions
     }
 
@@ -251,8 +238,8 @@ impl Instance {
     pub fn deadline(&self) -> Option<Instant> {
         match &self.phase {
             Phase::Init | Phase::Fault => None,
-            Phase::Backup(_) if !self.may_serve() && self.master.is_none() => None,
-            Phase::Backup(backup) if self.waits_for_lease() => backup.loser_ends,
+            Phase::Backup(_) if !self.may_be_master() && self.master.is_none() => None,
+            Phase::Backup(backup) if self.waits_for_lease() => backup.lower_master_until,
             Phase::Backup(backup) => Some(backup.since + self.wait(backup.wait)),
             Phase::Master(master) if master.listening => Some(master.next_advert),
             Phase::Master(master) => Instant::earliest(&[master.bursts.deadline(), Some(master.next_advert)]),
@@ -260,15 +247,14 @@ impl Instance {
     }
 
     /// Applies changed conditions, which may change the state.
-    pub fn update(&mut self, now: Instant, conditions: Circumstances, out: &mut Vec<Action>) {
+    pub fn update(&mut self, now: Instant, conditions: InstanceConditions, out: &mut Vec<Action>) {
         self.give_up_if_stalled(now, out);
-        self.notice_stall(now);
-        self.adopt(now, conditions, out);
+        self.detect_stall(now);
+        self.apply_conditions(now, conditions, out);
     }
 
-    //=> apply_conditions
-    fn adopt(&mut self, now: Instant, conditions: Circumstances, out: &mut Vec<Action>) {
-        self.last_heard.forget();
+    fn apply_conditions(&mut self, now: Instant, conditions: InstanceConditions, out: &mut Vec<Action>) {
+        self.advert_cache.invalidate();
         if conditions.priority != self.conditions.priority && self.phase != Phase::Init {
             info!(
                 instance = %self.name,
@@ -276,7 +262,7 @@ impl Instance {
             );
         }
         let before = std::mem::replace(&mut self.conditions, conditions);
-        self.tell_changed_priority(before.priority, out);
+        self.notify_priority_change(before.priority, out);
         if self.conditions.defers_fault && !before.defers_fault {
             warn!(instance = %self.name, "a tracked object has failed; stopping the services before entering FAULT");
         }
@@ -286,10 +272,10 @@ impl Instance {
             Phase::Master(_) if faulty => self.fail(now, before, out),
             Phase::Init if !waiting => self.leave_init(now, out),
             Phase::Fault if !faulty && !waiting => self.leave_fault(now, out),
-            Phase::Master(_) if !self.may_serve() => self.leave_for_maintenance(now, before, out),
+            Phase::Master(_) if !self.may_be_master() => self.leave_for_maintenance(now, before, out),
             Phase::Master(_) => self.follow_path(now, &before, out),
-            Phase::Backup(_) if !before.may_serve() && self.may_serve() => {
-                self.rejoin_election(now, before.duty)
+            Phase::Backup(_) if !before.may_be_master() && self.may_be_master() => {
+                self.rejoin_election(now, before.admin_state)
             }
             Phase::Init | Phase::Fault | Phase::Backup(_) => {}
         }
@@ -301,11 +287,11 @@ impl Instance {
         self.end_old_conflicts(now, out);
         match self.phase {
             Phase::Init | Phase::Fault => {}
-            Phase::Backup(_) if self.replaces().is_some() => self.miss_loser(now),
-            Phase::Backup(_) if !self.is_due_to_claim(now) => self.miss_master(now),
+            Phase::Backup(_) if self.preempted_master().is_some() => self.expire_lower_master(now),
+            Phase::Backup(_) if !self.is_due_to_claim(now) => self.expire_master(now),
             Phase::Backup(_) => self.claim(now, out),
             Phase::Master(_) => {
-                self.notice_stall(now);
+                self.detect_stall(now);
                 self.advertise_if_due(now, out);
                 self.announce_if_due(now, out);
             }
@@ -337,24 +323,24 @@ impl Instance {
         &mut self,
         now: Instant,
         settings: Arc<VrrpInstance>,
-        conditions: Circumstances,
+        conditions: InstanceConditions,
         out: &mut Vec<Action>,
     ) {
         // A stall is judged by the old interval, which the peers have been using.
-        let listening = self.notice_stall(now);
+        let listening = self.detect_stall(now);
         self.name = settings.name.as_str().into();
-        self.listed = listed(&settings);
+        self.advertised_addresses = addresses_to_advertise(&settings);
         if !self.has_learnt(settings.version()) {
             self.master_interval = settings.advert_interval;
         }
         if settings.authentication != self.settings.authentication
             || settings.transport != self.settings.transport
         {
-            self.authenticity.reconfigure(&settings);
+            self.authenticator.reconfigure(&settings);
         }
         self.change_accept_mode(&settings, out);
         self.settings = settings;
-        self.adopt(now, conditions, out);
+        self.apply_conditions(now, conditions, out);
         if let Phase::Master(master) = self.phase
             && !listening
         {
@@ -373,7 +359,7 @@ impl Instance {
     /// Shuts the instance down (RFC 9568 §6.4.3). A master sends priority 0 first.
     pub fn end(&mut self, now: Instant, why: NoticeKind, out: &mut Vec<Action>) {
         self.end_all_conflicts(out);
-        self.end_all_troubles(out);
+        self.clear_alerts(out);
         if let Phase::Master(_) = self.phase {
             self.send(now, WirePriority::Release, out);
             self.withdraw(out);
@@ -393,9 +379,9 @@ impl Instance {
         match wait {
             Wait::MasterDown => master_down(priority, interval, self.settings.down_timer_adverts),
             Wait::Skew => skew(priority, interval),
-            Wait::Others => self.chance_of_others(),
+            Wait::Handover => self.handover_time(),
             Wait::Deferred => skew(priority.min(Priority::clamped(DEFERRED_PRIORITY)), interval),
-            Wait::Asker => self.wait(Wait::MasterDown) + ASKING,
+            Wait::Challenger => self.wait(Wait::MasterDown) + LEASE_ACQUIRE_TIME,
             Wait::OwnInterval => self.settings.advert_interval.duration(),
         }
     }
@@ -403,9 +389,11 @@ impl Instance {
     /// Leaves INIT (RFC 9568 §6.4.1). An address owner becomes MASTER at once, unless it has `state BACKUP`
     /// or had yielded before a restart of the worker. All other instances enter BACKUP.
     fn leave_init(&mut self, now: Instant, out: &mut Vec<Action>) {
-        let is_new = matches!(self.told, None | Some(State::Init));
+        let is_new = matches!(self.notified, None | Some(State::Init));
         let is_owner = self.settings.priority.is_owner();
-        let is_ordinary = self.conditions.duty == Duty::Ordinary && self.may_serve() && !self.lacks_lease();
+        let is_ordinary = self.conditions.admin_state == AdminState::Ordinary
+            && self.may_be_master()
+            && !self.lacks_lease();
         if !(is_new && is_owner && is_ordinary && self.settings.initial_state == InitialState::Master) {
             self.enter_backup(now, Wait::MasterDown, Reason::Start, out);
         } else if self.is_quiet(now) {
@@ -434,24 +422,23 @@ impl Instance {
     /// action runs.
     fn become_master(&mut self, now: Instant, out: &mut Vec<Action>) {
         self.master_interval = self.settings.advert_interval;
-        let why = self.why_claim();
+        let why = self.describe_claim();
         self.reason = self.reason_to_claim(now);
-        self.start_mastership(now, now);
+        self.enter_master_phase(now, now);
         self.counters.became_master += 1;
         self.send(now, WirePriority::Is(self.conditions.priority), out);
         self.log_mastership(&why);
-        self.take_addresses(out);
+        self.add_resources(out);
         self.notify(NoticeKind::Entered(State::Master), out);
     }
 
     /// Returns the reason for becoming MASTER as text for the log.
-    //=> describe_claim
-    fn why_claim(&self) -> String {
+    fn describe_claim(&self) -> String {
         match (self.phase, self.master) {
             (Phase::Backup(Backup { wait: Wait::Skew, .. }), Some((from, _))) => {
                 format!("{from} stepped down")
             }
-            (Phase::Backup(Backup { wait: Wait::Others | Wait::Deferred | Wait::Asker, .. }), _) => {
+            (Phase::Backup(Backup { wait: Wait::Handover | Wait::Deferred | Wait::Challenger, .. }), _) => {
                 "nobody else took over".to_owned()
             }
             (Phase::Backup(_), Some((from, _))) => {
@@ -473,8 +460,8 @@ impl Instance {
         match (backup.wait, last) {
             (Wait::Skew, Some(from)) => Reason::Release(from),
             (Wait::OwnInterval, _) => Reason::Start,
-            (Wait::Skew | Wait::Others | Wait::Deferred | Wait::Asker | Wait::MasterDown, _) => {
-                match backup.loser {
+            (Wait::Skew | Wait::Handover | Wait::Deferred | Wait::Challenger | Wait::MasterDown, _) => {
+                match backup.lower_master {
                     Some((from, priority)) => Reason::Preempted(from, priority),
                     None => Reason::Silence(now.since(backup.since), last),
                 }
@@ -482,14 +469,13 @@ impl Instance {
         }
     }
 
-    //=> enter_master_phase
-    fn start_mastership(&mut self, now: Instant, last_advert: Instant) {
+    fn enter_master_phase(&mut self, now: Instant, last_advert: Instant) {
         self.master = None;
-        if self.conditions.duty == Duty::Hold {
+        if self.conditions.admin_state == AdminState::Hold {
             // A hold ends when the instance becomes MASTER.
-            self.conditions.duty = Duty::Ordinary;
+            self.conditions.admin_state = AdminState::Ordinary;
         }
-        self.remarks.forget();
+        self.log_limiter.reset();
         self.phase = Phase::Master(Master {
             last_advert,
             asleep: Duration::ZERO,
@@ -501,16 +487,15 @@ impl Instance {
     }
 
     /// Moves a master to FAULT. It sends priority 0 if any interface can still carry it, whatever the fault.
-    fn fail(&mut self, now: Instant, before: Circumstances, out: &mut Vec<Action>) {
-        self.give_up(now, before, out);
+    fn fail(&mut self, now: Instant, before: InstanceConditions, out: &mut Vec<Action>) {
+        self.release_under(now, before, out);
         self.enter_fault(out);
     }
 
     /// Sends priority 0 and removes the resources that were added under the conditions `before`.
-    //=> release_under
-    fn give_up(&mut self, now: Instant, before: Circumstances, out: &mut Vec<Action>) {
+    fn release_under(&mut self, now: Instant, before: InstanceConditions, out: &mut Vec<Action>) {
         let conditions = std::mem::replace(&mut self.conditions, before);
-        self.send_release(now, conditions.way_out, out);
+        self.send_release(now, conditions.release_path, out);
         self.withdraw(out);
         self.conditions = conditions;
     }
@@ -520,7 +505,7 @@ impl Instance {
         self.phase = Phase::Fault;
         self.reason = Reason::Fault;
         self.master = None;
-        self.remarks.forget();
+        self.log_limiter.reset();
         warn!(instance = %self.name, reason = %why, "Entering FAULT STATE");
         self.notify(NoticeKind::Entered(State::Fault), out);
         self.end_all_conflicts(out);
@@ -531,7 +516,7 @@ impl Instance {
         let first = self.phase == Phase::Init;
         let since = now.max(self.quiet_until);
         self.phase = Phase::Backup(Backup::waiting(since, wait));
-        self.remarks.forget();
+        self.log_limiter.reset();
         info!(instance = %self.name, "Entering BACKUP STATE{}", if first { " (init)" } else { "" });
         self.notify(NoticeKind::Entered(State::Backup), out);
         self.end_conflicts_of_master(out);
@@ -545,57 +530,54 @@ impl Instance {
     ///
     /// `resources` is what the instance would hold on the existing interfaces, whether or not it can
     /// advertise.
-    //=> start
-    pub fn begin(
+    pub fn start(
         &mut self,
         now: Instant,
-        conditions: Circumstances,
+        conditions: InstanceConditions,
         resources: HeldResources,
-        past: Option<&Past>,
+        past: Option<&ResumeState>,
         out: &mut Vec<Action>,
     ) {
         let was_master = past.is_some_and(|past| past.state == State::Master);
-        self.begin_as(now, conditions, resources, past, was_master, out);
+        self.start_as(now, conditions, resources, past, was_master, out);
     }
 
-    /// Like [`Self::begin`], for an instance that advertised as MASTER while its VIPs waited for services.
-    //=> start_withheld
-    pub fn begin_withheld(
+    /// Like [`Self::start`], for an instance that advertised as MASTER while its VIPs waited for services.
+    pub fn start_withheld(
         &mut self,
         now: Instant,
-        conditions: Circumstances,
+        conditions: InstanceConditions,
         resources: HeldResources,
-        past: &Past,
+        past: &ResumeState,
         out: &mut Vec<Action>,
     ) {
         // The previous worker may have died while it was removing the VIPs.
         remove_resources(&resources.routing, &resources.addresses, out);
-        self.begin_as(now, conditions, resources, Some(past), true, out);
+        self.start_as(now, conditions, resources, Some(past), true, out);
     }
 
-    //=> start_as
-    fn begin_as(
+    fn start_as(
         &mut self,
         now: Instant,
-        conditions: Circumstances,
+        conditions: InstanceConditions,
         resources: HeldResources,
-        past: Option<&Past>,
+        past: Option<&ResumeState>,
         was_master: bool,
         out: &mut Vec<Action>,
     ) {
         if let Some(past) = past {
             // `vrrp_startup_delay` applies to the start of the daemon, not to the restart of a worker.
             self.quiet_until = now;
-            self.authenticity.remember(&past.memory);
+            self.authenticator.restore(&past.memory);
         }
-        self.told = past.map(|past| past.state);
-        self.tells_again = past.is_some_and(|past| past.hooks_wait);
+        self.notified = past.map(|past| past.state);
+        self.must_renotify = past.is_some_and(|past| past.hooks_wait);
         match past {
             Some(past)
                 if was_master
                     && conditions.faults.is_empty()
                     && !self.lacks_lease()
-                    && conditions.duty != Duty::Maintenance =>
+                    && conditions.admin_state != AdminState::Maintenance =>
             {
                 self.conditions = conditions;
                 self.resume(now, past.last_advert, out);
@@ -605,7 +587,7 @@ impl Instance {
                     // The instance cannot continue as MASTER, and the previous worker did not send priority
                     // 0.
                     self.conditions.path = conditions.path.clone();
-                    self.send_release(now, conditions.way_out, out);
+                    self.send_release(now, conditions.release_path, out);
                 }
                 remove_resources(&resources.routing, &resources.addresses, out);
                 self.update(now, conditions, out);
@@ -620,14 +602,14 @@ impl Instance {
         } else {
             info!(instance = %self.name, "Resuming MASTER STATE of a predecessor");
         }
-        self.start_mastership(now, last_advert);
-        if self.notice_stall(now) {
+        self.enter_master_phase(now, last_advert);
+        if self.detect_stall(now) {
             self.block(&self.held().into(), out);
         } else {
             self.advertise(now, out);
-            self.take_addresses(out);
+            self.add_resources(out);
         }
-        self.notify(NoticeKind::Entered(self.known_state()), out);
+        self.notify(NoticeKind::Entered(self.reported_state()), out);
     }
 }
 
@@ -635,21 +617,20 @@ impl Instance {
 impl Instance {
     /// Handles a packet for this virtual router (RFC 9568 §6.4.2, §6.4.3, §7.1). A rejected packet changes no
     /// timer and no state.
-    //=> receive
-    pub fn hear(&mut self, now: Instant, datagram: &Datagram<'_>, out: &mut Vec<Action>) {
-        self.last_heard.forget();
+    pub fn receive(&mut self, now: Instant, datagram: &Datagram<'_>, out: &mut Vec<Action>) {
+        self.advert_cache.invalidate();
         if self.is_quiet(now) || matches!(self.phase, Phase::Init | Phase::Fault) {
             return;
         }
-        match decode(datagram, &self.demands(now, datagram.source)) {
-            Ok(advert) => self.judge(now, datagram, &advert, out),
+        match decode(datagram, &self.expectations(now, datagram.source)) {
+            Ok(advert) => self.handle_advert(now, datagram, &advert, out),
             Err(error) => {
                 self.counters.rare().count(error);
-                if self.remarks.is_new(now, Remark::Dropped(error)) {
+                if self.log_limiter.admit(now, PacketMessage::Dropped(error)) {
                     let rejected =
                         Rejected { from: datagram.source, why: error, ours: self.settings.version() };
                     warn!(instance = %self.name, "{rejected}");
-                    let mistake = Mistake::of(error).into_iter();
+                    let mistake = RejectReason::of(error).into_iter();
                     let from = datagram.source;
                     out.extend(
                         mistake.map(|mistake| {
@@ -658,19 +639,22 @@ impl Instance {
                     );
                 }
                 if let Some(difference) = Difference::of(error) {
-                    self.disagrees(now, Conflict::Disagreement(datagram.source, difference), out);
+                    self.record_router_conflict(
+                        now,
+                        Conflict::Disagreement(datagram.source, difference),
+                        out,
+                    );
                 }
             }
         }
     }
 
-    //=> expectations
-    fn demands(&self, now: Instant, from: IpAddr) -> Demands<'_> {
+    fn expectations(&self, now: Instant, from: IpAddr) -> Demands<'_> {
         let own = self.conditions.path.as_ref().map(|path| path.source);
         Demands {
             family: self.settings.family,
             interval: self.settings.advert_interval,
-            proof: self.authenticity.proof(now, from, own),
+            proof: self.authenticator.proof(now, from, own),
             multicast: matches!(self.settings.transport, Transport::Multicast { .. }),
             old_group: old_group(&self.settings),
         }
@@ -678,21 +662,26 @@ impl Instance {
 
     /// Applies the checks that depend on the configuration to a decoded advert, then handles it in the
     /// current state.
-    //=> handle_advert
-    fn judge(&mut self, now: Instant, datagram: &Datagram<'_>, advert: &Heard<'_>, out: &mut Vec<Action>) {
+    fn handle_advert(
+        &mut self,
+        now: Instant,
+        datagram: &Datagram<'_>,
+        advert: &Heard<'_>,
+        out: &mut Vec<Action>,
+    ) {
         let from = datagram.source;
         if self.settings.owner_ignore_adverts && self.conditions.priority.is_owner() {
-            if self.remarks.is_new(now, Remark::OwnerIgnores) {
+            if self.log_limiter.admit(now, PacketMessage::OwnerIgnores) {
                 info!(instance = %self.name, %from, "ignoring advert: we own the addresses");
             }
             return;
         }
-        if !self.is_from_a_peer(now, datagram, advert.freshness) {
+        if !self.check_peer(now, datagram, advert.freshness) {
             return;
         }
         self.counters.received += 1;
-        self.believe(now, from, advert.freshness, out);
-        let is_consistent = self.compare(now, from, advert, out);
+        self.record_freshness(now, from, advert.freshness, out);
+        let is_consistent = self.check_consistency(now, from, advert, out);
         if advert.priority == WirePriority::Release {
             self.counters.rare().release_received += 1;
         }
@@ -700,42 +689,41 @@ impl Instance {
         match self.phase {
             Phase::Init | Phase::Fault => {}
             Phase::Backup(backup) => {
-                let arrived = came_at(now, datagram.waited, advert.interval);
-                let is_master = self.hear_in_backup(now, arrived, backup, from, advert);
-                if is_master && is_consistent && self.authenticity.is_plain() {
-                    self.last_heard.store(datagram, self.master, self.master_interval);
+                let arrived = arrival_time(now, datagram.waited, advert.interval);
+                let is_master = self.receive_in_backup(now, arrived, backup, from, advert);
+                if is_master && is_consistent && self.authenticator.is_stateless() {
+                    self.advert_cache.store(datagram, self.master, self.master_interval);
                 }
             }
             Phase::Master(_) => {
-                if self.notice_stall(now) {
-                    self.hear_while_listening(now, from, advert, out);
+                if self.detect_stall(now) {
+                    self.receive_while_listening(now, from, advert, out);
                 } else {
-                    self.hear_in_master(now, from, advert, out);
+                    self.receive_in_master(now, from, advert, out);
                 }
             }
         }
     }
 
     /// Records the sequence number or timestamp of an accepted advert, so that a replay of it is rejected.
-    //=> record_freshness
-    fn believe(&mut self, now: Instant, from: IpAddr, freshness: Freshness, out: &mut Vec<Action>) {
+    fn record_freshness(&mut self, now: Instant, from: IpAddr, freshness: Freshness, out: &mut Vec<Action>) {
         if freshness == Freshness::None
-            && self.authenticity.has_trailers()
-            && self.remarks.is_new(now, Remark::Unsigned)
+            && self.authenticator.has_trailers()
+            && self.log_limiter.admit(now, PacketMessage::Unsigned)
         {
             warn!(instance = %self.name, %from, "accepting adverts without an HMAC trailer");
         }
-        if self.authenticity.is_skewed(now, freshness) && self.remarks.is_new(now, Remark::Skewed) {
+        if self.authenticator.is_skewed(now, freshness) && self.log_limiter.admit(now, PacketMessage::Skewed)
+        {
             warn!(instance = %self.name, %from, "the sender's clock is more than half of time_window away from ours");
         }
-        self.authenticity.heard(from, freshness);
-        self.tell_a_successor(now, |action| out.push(action));
+        self.authenticator.record_received(from, freshness);
+        self.save_replay_state(now, |action| out.push(action));
     }
 
     /// Checks `check_unicast_src` and the peer's TTL range. The sender of a signed unicast advert must always
     /// be a peer.
-    //=> check_peer
-    fn is_from_a_peer(&mut self, now: Instant, datagram: &Datagram<'_>, freshness: Freshness) -> bool {
+    fn check_peer(&mut self, now: Instant, datagram: &Datagram<'_>, freshness: Freshness) -> bool {
         let peers = match &self.settings.transport {
             Transport::Unicast(unicast)
                 if unicast.check_source || matches!(freshness, Freshness::Stamp(_)) =>
@@ -747,7 +735,7 @@ impl Instance {
         let from = datagram.source;
         let Some(peer) = peers.iter().find(|peer| peer.address == from) else {
             self.counters.rare().source_errors += 1;
-            if self.remarks.is_new(now, Remark::Stranger) {
+            if self.log_limiter.admit(now, PacketMessage::UnknownSource) {
                 warn!(instance = %self.name, "unicast source address {from} not a unicast peer");
             }
             return false;
@@ -756,7 +744,7 @@ impl Instance {
         match datagram.hop_limit {
             Some(hops) if !(min..=max).contains(&hops) => {
                 self.counters.rare().hop_limit_errors += 1;
-                if self.remarks.is_new(now, Remark::PeerHops) {
+                if self.log_limiter.admit(now, PacketMessage::PeerHops) {
                     warn!(instance = %self.name, "TTL/HL {hops} from {from} not in range [{min}, {max}]");
                 }
                 false
@@ -767,11 +755,16 @@ impl Instance {
 
     /// Logs the differences between an advert and the configuration that do not make it invalid; rolling
     /// changes of a cluster depend on that. Returns whether there are none.
-    //=> check_consistency
-    fn compare(&mut self, now: Instant, from: IpAddr, advert: &Heard<'_>, out: &mut Vec<Action>) -> bool {
+    fn check_consistency(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        advert: &Heard<'_>,
+        out: &mut Vec<Action>,
+    ) -> bool {
         let own = self.settings.advert_interval;
         let same_interval = advert.interval == own;
-        if !same_interval && self.remarks.is_new(now, Remark::Interval) {
+        if !same_interval && self.log_limiter.admit(now, PacketMessage::Interval) {
             info!(
                 instance = %self.name, %from,
                 "advertisement interval mismatch ours = {} centi-sec rcv'd={} centi-sec",
@@ -780,7 +773,7 @@ impl Instance {
         }
         let form_matters = own.version() == Version::V3 && from.is_ipv4();
         let same_form = !form_matters || advert.form == checksum_form(&self.settings);
-        if !same_form && self.remarks.is_new(now, Remark::ChecksumForm) {
+        if !same_form && self.log_limiter.admit(now, PacketMessage::ChecksumForm) {
             info!(instance = %self.name, %from, theirs = ?advert.form, "accepting the other VRRPv3 checksum form");
         }
         let known_master =
@@ -789,10 +782,10 @@ impl Instance {
         let same_addresses = self.lists_our_addresses(advert, skips_set);
         if !same_addresses {
             self.counters.rare().address_list_errors += 1;
-            if self.remarks.is_new(now, Remark::AddressList) {
+            if self.log_limiter.admit(now, PacketMessage::AddressList) {
                 self.warn_of_other_addresses(from, advert);
             }
-            self.disagrees(now, Conflict::Disagreement(from, Difference::Addresses), out);
+            self.record_router_conflict(now, Conflict::Disagreement(from, Difference::Addresses), out);
         }
         same_interval && same_form && same_addresses
     }
@@ -828,8 +821,7 @@ impl Instance {
 
     /// Handles an advert in BACKUP; timers count from `arrived`. Returns whether its sender is accepted as
     /// master for as long as it sends the same.
-    //=> receive_in_backup
-    fn hear_in_backup(
+    fn receive_in_backup(
         &mut self,
         now: Instant,
         arrived: Instant,
@@ -840,20 +832,26 @@ impl Instance {
         let priority = match advert.priority {
             WirePriority::Release => {
                 debug!(instance = %self.name, %from, "Backup received priority 0 advertisement");
-                let wishes = backup.wishes && self.replaces().is_none();
-                let left = Backup { since: arrived, wait: Wait::Skew, wishes, loser_ends: None, ..backup };
+                let wishes = backup.is_ready && self.preempted_master().is_none();
+                let left = Backup {
+                    since: arrived,
+                    wait: Wait::Skew,
+                    is_ready: wishes,
+                    lower_master_until: None,
+                    ..backup
+                };
                 self.phase = Phase::Backup(left);
                 return false;
             }
             WirePriority::Is(priority) => priority,
         };
         let is_offered = self.is_offered(from, priority);
-        if self.respects(priority) && !is_offered {
+        if self.accepts_master(priority) && !is_offered {
             self.follow(arrived, None, from, priority, advert);
             return true;
         }
         let patience_ends = match self.settings.preemption {
-            Preemption::Delayed(delay) if !is_offered => Some(backup.patience_ends.unwrap_or(now + delay)),
+            Preemption::Delayed(delay) if !is_offered => Some(backup.preempt_at.unwrap_or(now + delay)),
             Preemption::Delayed(_) | Preemption::Immediate | Preemption::Never => None,
         };
         if patience_ends.is_some_and(|ends| now < ends) {
@@ -864,9 +862,14 @@ impl Instance {
         let silence = master_down(ours, advert.interval, self.settings.down_timer_adverts);
         let (loser, loser_ends) = (Some((from, priority)), Some(arrived + silence));
         // A backup that waits for this master's lease may extend its timer again after each advert.
-        let is_excused = backup.is_excused && self.replaces().is_none();
-        self.phase = Phase::Backup(Backup { loser, loser_ends, is_excused, ..backup });
-        if self.remarks.is_new(now, Remark::Discarded) {
+        let is_excused = backup.is_extended && self.preempted_master().is_none();
+        self.phase = Phase::Backup(Backup {
+            lower_master: loser,
+            lower_master_until: loser_ends,
+            is_extended: is_excused,
+            ..backup
+        });
+        if self.log_limiter.admit(now, PacketMessage::Discarded) {
             info!(instance = %self.name, "received lower priority ({priority}) advert from {from} - discarding");
         }
         false
@@ -882,18 +885,18 @@ impl Instance {
         advert: &Heard<'_>,
     ) {
         if self.master.is_none_or(|(master, _)| master != from) {
-            self.remarks.forget();
+            self.log_limiter.reset();
             debug!(instance = %self.name, %priority, "master set to {from}");
         }
         self.master = Some((from, priority));
         self.last_master = Some(priority);
         self.master_interval = advert.interval;
-        self.phase = Phase::Backup(Backup { patience_ends, ..Backup::waiting(arrived, Wait::MasterDown) });
+        self.phase =
+            Phase::Backup(Backup { preempt_at: patience_ends, ..Backup::waiting(arrived, Wait::MasterDown) });
     }
 
     /// Handles an advert while a stalled master listens for a replacement. It sends no answer in this phase.
-    //=> receive_while_listening
-    fn hear_while_listening(
+    fn receive_while_listening(
         &mut self,
         now: Instant,
         from: IpAddr,
@@ -902,21 +905,20 @@ impl Instance {
     ) {
         let WirePriority::Is(priority) = advert.priority else { return };
         self.doubt_lease();
-        let loses = self.settings.preemption == Preemption::Never || self.wins(priority, from);
+        let loses = self.settings.preemption == Preemption::Never || self.peer_wins(priority, from);
         if loses && !self.stays_by_lease(now, from, priority, out) {
             info!(instance = %self.name, %from, %priority, "another master took over while we were not running");
             self.yield_to(now, from, priority, advert, out);
         }
     }
 
-    //=> receive_in_master
-    fn hear_in_master(&mut self, now: Instant, from: IpAddr, advert: &Heard<'_>, out: &mut Vec<Action>) {
+    fn receive_in_master(&mut self, now: Instant, from: IpAddr, advert: &Heard<'_>, out: &mut Vec<Action>) {
         let WirePriority::Is(priority) = advert.priority else {
             debug!(instance = %self.name, %from, "Master received priority 0 message");
             // A backup that gets no answer becomes MASTER after its skew time, which for most priorities is
             // at least this gap.
             let gap = ANSWER_GAP.min(self.settings.advert_interval.duration() / 256);
-            if self.may_answer(now, gap, true) {
+            if self.take_answer_slot(now, gap, true) {
                 self.advertise(now, out);
             }
             return;
@@ -924,26 +926,26 @@ impl Instance {
         self.doubt_lease();
         let ours = self.conditions.priority;
         if priority == ours && self.conditions.path.as_ref().is_some_and(|path| path.source == from) {
-            if self.remarks.is_new(now, Remark::OwnAddress) {
+            if self.log_limiter.admit(now, PacketMessage::OwnAddress) {
                 warn!(
                     instance = %self.name, %from,
                     "WARNING - equal priority advert received from remote host with our IP address."
                 );
             }
-            self.disagrees(now, Conflict::SecondMaster(from, priority), out);
+            self.record_router_conflict(now, Conflict::SecondMaster(from, priority), out);
             return;
         }
-        if priority == ours && ours.is_owner() && self.remarks.is_new(now, Remark::TwoOwners) {
+        if priority == ours && ours.is_owner() && self.log_limiter.admit(now, PacketMessage::TwoOwners) {
             warn!(
                 instance = %self.name,
                 "CONFIGURATION ERROR: local instance and {from} are both configured as address owner, please resolve"
             );
         }
-        let loses = self.wins(priority, from);
+        let loses = self.peer_wins(priority, from);
         if loses && self.stays_by_lease(now, from, priority, out) {
             // The advert makes the other master check its lease. The rate limit keeps two such masters from
             // answering each other forever.
-            if self.may_answer(now, self.settings.advert_interval.duration(), true) {
+            if self.take_answer_slot(now, self.settings.advert_interval.duration(), true) {
                 self.advertise(now, out);
             }
         } else if loses {
@@ -958,13 +960,12 @@ impl Instance {
             }
             self.yield_to(now, from, priority, advert, out);
         } else {
-            self.answer_loser(now, from, priority, out);
+            self.answer_lower_priority(now, from, priority, out);
         }
     }
 
     /// Whether the other master wins the election against this one (RFC 9568 §6.4.3).
-    //=> peer_wins
-    fn wins(&self, priority: Priority, from: IpAddr) -> bool {
+    fn peer_wins(&self, priority: Priority, from: IpAddr) -> bool {
         let ours = self.conditions.priority;
         let higher_address = || self.conditions.path.as_ref().is_some_and(|path| from > path.source);
         priority > ours || (priority == ours && higher_address())
@@ -984,7 +985,7 @@ impl Instance {
         self.master = Some((from, priority));
         self.last_master = Some(priority);
         self.master_interval = advert.interval;
-        let why = if self.conditions.duty == Duty::Yielding {
+        let why = if self.conditions.admin_state == AdminState::Yielding {
             Reason::Switchover(Some((from, priority)))
         } else {
             Reason::BetterMaster(from, priority)
@@ -994,23 +995,28 @@ impl Instance {
 
     /// Answers a lower-priority master at once (RFC 9568 §6.4.3), so that it yields and switches relearn this
     /// node's port.
-    //=> answer_lower_priority
-    fn answer_loser(&mut self, now: Instant, from: IpAddr, priority: Priority, out: &mut Vec<Action>) {
+    fn answer_lower_priority(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        priority: Priority,
+        out: &mut Vec<Action>,
+    ) {
         let ours = self.conditions.priority;
-        if self.remarks.is_new(now, Remark::Discarded) {
+        if self.log_limiter.admit(now, PacketMessage::Discarded) {
             let relation = if priority == ours { "same" } else { "lower" };
             info!(
                 instance = %self.name,
                 "Received advert from {from} with {relation} priority {priority}, ours {ours}, forcing new election"
             );
         }
-        self.watch_rival(now, from, priority, out);
+        self.detect_split_brain(now, from, priority, out);
         let advertises = !self.settings.lower_prio_no_advert;
-        let answers = self.may_answer(now, ANSWER_GAP, advertises);
+        let answers = self.take_answer_slot(now, ANSWER_GAP, advertises);
         if answers && advertises {
             self.advertise(now, out);
         }
-        self.announce_over_loser(now, out);
+        self.announce_after_lower_priority(now, out);
         if answers {
             self.notify(NoticeKind::HeardLowerPriority, out);
         }
@@ -1018,8 +1024,7 @@ impl Instance {
 
     /// Returns whether an answer may be sent now. If not, and `by_advert` is set, one early advert answers
     /// all packets of the gap: a flood must not cause a flood of answers.
-    //=> take_answer_slot
-    fn may_answer(&mut self, now: Instant, gap: Duration, by_advert: bool) -> bool {
+    fn take_answer_slot(&mut self, now: Instant, gap: Duration, by_advert: bool) -> bool {
         let Phase::Master(master) = &mut self.phase else { return false };
         match master.answered {
             // The advert that answers this packet is already scheduled.
@@ -1041,10 +1046,9 @@ impl Instance {
 
     /// Warns of a split brain: a lower-priority master that receives this node's adverts would have yielded
     /// by now.
-    //=> detect_split_brain
-    fn watch_rival(&mut self, now: Instant, from: IpAddr, priority: Priority, out: &mut Vec<Action>) {
-        let is_split_brain = self.disagrees(now, Conflict::SecondMaster(from, priority), out);
-        if is_split_brain && self.remarks.is_new(now, Remark::Rival) {
+    fn detect_split_brain(&mut self, now: Instant, from: IpAddr, priority: Priority, out: &mut Vec<Action>) {
+        let is_split_brain = self.record_router_conflict(now, Conflict::SecondMaster(from, priority), out);
+        if is_split_brain && self.log_limiter.admit(now, PacketMessage::SecondMaster) {
             warn!(
                 instance = %self.name,
                 "{from} stays MASTER with priority {priority} although ours is {}: it does not hear our adverts, or \
@@ -1058,15 +1062,14 @@ impl Instance {
     /// The fast path of a backup: handles an advert that equals the previous one. Returns `false`, and does
     /// nothing, for any other packet.
     #[inline]
-    //=> receive_repeated
-    pub fn hear_again(&mut self, now: Instant, datagram: &Datagram<'_>) -> bool {
-        if !self.last_heard.contains(datagram, self.master, self.master_interval)
+    pub fn receive_repeated(&mut self, now: Instant, datagram: &Datagram<'_>) -> bool {
+        if !self.advert_cache.contains(datagram, self.master, self.master_interval)
             || !matches!(self.phase, Phase::Backup(_))
         {
             return false;
         }
         self.counters.received += 1;
-        let came = came_at(now, datagram.waited, self.master_interval);
+        let came = arrival_time(now, datagram.waited, self.master_interval);
         self.phase = Phase::Backup(Backup::waiting(came, Wait::MasterDown));
         true
     }
@@ -1080,8 +1083,7 @@ impl Instance {
     /// The next advert is moved ahead of `ahead` batches of other instances that would be due at the same
     /// time. It is early once, and never late.
     #[inline]
-    //=> advertise_fast
-    pub fn only_advertise(&mut self, now: Instant, ahead: usize, out: impl FnMut(Action)) -> Option<Instant> {
+    pub fn advertise_fast(&mut self, now: Instant, ahead: usize, out: impl FnMut(Action)) -> Option<Instant> {
         let Phase::Master(master) = &self.phase else { return None };
         let interval = self.settings.advert_interval.duration();
         let next = master.next_advert + if ahead == 0 { interval } else { interval - lead(ahead, interval) };
@@ -1104,9 +1106,9 @@ impl Instance {
         if master.listening {
             master.listening = false;
             info!(instance = %self.name, "no higher-priority master was heard; staying in MASTER STATE");
-            self.start_mastership(now, now);
+            self.enter_master_phase(now, now);
             self.send(now, WirePriority::Is(self.conditions.priority), out);
-            self.take_addresses(out);
+            self.add_resources(out);
         } else {
             let interval = self.settings.advert_interval.duration();
             let next = master.next_advert + interval;
@@ -1138,7 +1140,7 @@ impl Instance {
     }
 
     /// Sends priority 0 over `way`, if there is one, even during `vrrp_startup_delay`.
-    fn send_release(&mut self, now: Instant, way: Option<WayOut>, out: &mut Vec<Action>) {
+    fn send_release(&mut self, now: Instant, way: Option<ReleasePath>, out: &mut Vec<Action>) {
         if let (Some(way), Some(path)) = (way, &mut self.conditions.path) {
             path.interface = way.interface;
             self.transmit(now, WirePriority::Release, |action| out.push(action));
@@ -1161,14 +1163,14 @@ impl Instance {
             debug!(instance = %self.name, "sent 0 priority");
         }
         let settings = &self.settings;
-        let authentication = self.authenticity.next(now);
+        let authentication = self.authenticator.next(now);
         let to = |destination, interface, hop_limit| {
             Action::Send(Transmission {
                 advert: Advert {
                     vrid: settings.vrid,
                     priority,
                     interval: settings.advert_interval,
-                    addresses: self.listed.clone(),
+                    addresses: self.advertised_addresses.clone(),
                 },
                 authentication: authentication.clone(),
                 checksum: checksum_form(settings),
@@ -1188,22 +1190,20 @@ impl Instance {
                 }
             }
         }
-        self.tell_a_successor(now, out);
+        self.save_replay_state(now, out);
     }
 
     /// Saves the replay state if that is due. A restarted worker can tolerate a slightly outdated one.
     #[inline]
-    //=> save_replay_state
-    fn tell_a_successor(&mut self, now: Instant, out: impl FnOnce(Action)) {
-        if self.authenticity.is_worth_telling(now) {
-            out(Action::Remember(self.name.clone(), self.known_state()));
+    fn save_replay_state(&mut self, now: Instant, out: impl FnOnce(Action)) {
+        if self.authenticator.take_save_due(now) {
+            out(Action::SaveReplayState(self.name.clone(), self.reported_state()));
         }
     }
 
     /// Reports a priority change for `notify_priority_changes`, before any state change that it causes.
-    //=> notify_priority_change
-    fn tell_changed_priority(&mut self, before: Priority, out: &mut Vec<Action>) {
-        let state = self.known_state();
+    fn notify_priority_change(&mut self, before: Priority, out: &mut Vec<Action>) {
+        let state = self.reported_state();
         if before != self.conditions.priority && state != State::Init && self.settings.notify.priority_changes
         {
             self.notify(NoticeKind::PriorityChanged(state), out);
@@ -1211,10 +1211,9 @@ impl Instance {
     }
 
     /// Reports the unchanged state for `fifo_write_vrrp_states_on_reload`.
-    //=> notify_kept_state
-    pub fn tell_kept_state(&mut self, out: &mut Vec<Action>) {
+    pub fn notify_kept_state(&mut self, out: &mut Vec<Action>) {
         if self.state() != State::Init {
-            self.notify(NoticeKind::Kept(self.known_state()), out);
+            self.notify(NoticeKind::Kept(self.reported_state()), out);
         }
     }
 
@@ -1225,8 +1224,8 @@ impl Instance {
             return;
         }
         if let NoticeKind::Entered(state) = kind
-            && self.told.replace(state) == Some(state)
-            && !std::mem::take(&mut self.tells_again)
+            && self.notified.replace(state) == Some(state)
+            && !std::mem::take(&mut self.must_renotify)
         {
             // This happens only after a restart: the previous worker has already run the scripts.
             return;
@@ -1241,18 +1240,16 @@ impl Instance {
     }
 
     /// Raises or clears an alert for the instance's takeover.
-    //=> notify_alert
-    pub fn tell_trouble(&mut self, what: Trouble, is_over: bool, out: &mut Vec<Action>) {
-        self.troubles.retain(|known| *known != what);
-        self.troubles.extend((!is_over).then_some(what));
-        self.notify(NoticeKind::Trouble { what, state: self.known_state(), is_over }, out);
+    pub fn notify_alert(&mut self, what: TakeoverAlert, is_over: bool, out: &mut Vec<Action>) {
+        self.alerts.retain(|known| *known != what);
+        self.alerts.extend((!is_over).then_some(what));
+        self.notify(NoticeKind::Trouble { what, state: self.reported_state(), is_over }, out);
     }
 
     /// Clears all alerts, because nothing else will after the instance has stopped.
-    //=> clear_alerts
-    fn end_all_troubles(&mut self, out: &mut Vec<Action>) {
-        for what in std::mem::take(&mut self.troubles) {
-            self.tell_trouble(what, true, out);
+    fn clear_alerts(&mut self, out: &mut Vec<Action>) {
+        for what in std::mem::take(&mut self.alerts) {
+            self.notify_alert(what, true, out);
         }
     }
 }
@@ -1280,14 +1277,14 @@ impl Instance {
     /// Adds the routes of an interface that came up. The kernel dropped them when it went down, mostly
     /// without a notification.
     pub fn restore_routing(&self, interface: IfIndex, out: &mut Vec<Action>) {
-        let lost = self.held_routing().iter().filter(|routing| routing.may_go_with(interface));
-        hold_routing(&lost.cloned().collect(), out);
+        let lost = self.held_routing().iter().filter(|routing| routing.may_depend_on(interface));
+        add_routing(&lost.cloned().collect(), out);
     }
 
     /// Adds `routes` again unless the instance has released its routes meanwhile; those that exist are left alone.
     pub fn restore_routes(&self, routes: &Arc<[Routing]>, out: &mut Vec<Action>) {
         if !self.held_routing().is_empty() {
-            hold_routing(routes, out);
+            add_routing(routes, out);
         }
     }
 
@@ -1304,8 +1301,7 @@ impl Instance {
     }
 
     /// Adds all held VIPs again.
-    //=> reapply_vips
-    pub fn hold_again(&self, out: &mut Vec<Action>) {
+    pub fn reapply_vips(&self, out: &mut Vec<Action>) {
         if !self.held().is_empty() {
             out.extend(
                 self.conditions.path.as_ref().map(|path| Action::AddAddresses(path.addresses.clone())),
@@ -1315,7 +1311,7 @@ impl Instance {
 
     /// First step of [`Self::reconfigure`]: removes the VIPs, routes and rules that the conditions `later` do
     /// not have.
-    pub fn retire(&mut self, later: &Circumstances, out: &mut Vec<Action>) {
+    pub fn retire(&mut self, later: &InstanceConditions, out: &mut Vec<Action>) {
         if self.is_withheld {
             return;
         }
@@ -1336,12 +1332,11 @@ impl Instance {
 
     /// Adds the VIPs, routes and rules of a master and sends the first announcement burst, unless the VIPs
     /// are withheld.
-    //=> add_resources
-    fn take_addresses(&self, out: &mut Vec<Action>) {
+    fn add_resources(&self, out: &mut Vec<Action>) {
         let Some(path) = self.conditions.path.as_ref().filter(|_| !self.is_withheld) else { return };
         debug!(instance = %self.name, "setting VIPs.");
-        self.hold(&path.addresses, out);
-        hold_routing(&path.routing, out);
+        self.add_vips(&path.addresses, out);
+        add_routing(&path.routing, out);
         self.announce(self.settings.announce.repeat.get(), out);
     }
 
@@ -1356,7 +1351,7 @@ impl Instance {
     }
 
     /// Updates a master's VIPs and routes after a change of its interfaces or its MAC address.
-    fn follow_path(&mut self, now: Instant, before: &Circumstances, out: &mut Vec<Action>) {
+    fn follow_path(&mut self, now: Instant, before: &InstanceConditions, out: &mut Vec<Action>) {
         if self.is_withheld {
             return;
         }
@@ -1367,20 +1362,19 @@ impl Instance {
         // These VIPs vanished with their interface. Whatever uses the addresses there later must not be
         // blocked.
         self.unblock(&without(&old.addresses, &new.addresses), out);
-        self.hold(&added, out);
-        hold_routing(&without(&new.routing, &old.routing), out);
+        self.add_vips(&added, out);
+        add_routing(&without(&new.routing, &old.routing), out);
         // A stalled master announces nothing until it has finished listening, and then everything.
         if let (true, Phase::Master(master)) = (moved, self.phase)
             && !master.listening
         {
             self.announce(self.settings.announce.repeat.get(), out);
-            self.phase = Phase::Master(self.with_bursts_anew(now, master));
+            self.phase = Phase::Master(self.with_restarted_bursts(now, master));
         }
     }
 
     /// Adds VIPs. Without Accept_Mode (RFC 9568 §6.1) their packets are blocked first.
-    //=> add_vips
-    fn hold(&self, addresses: &Arc<[InterfaceAddress]>, out: &mut Vec<Action>) {
+    fn add_vips(&self, addresses: &Arc<[InterfaceAddress]>, out: &mut Vec<Action>) {
         self.block(addresses, out);
         if !addresses.is_empty() {
             out.push(Action::AddAddresses(addresses.clone()));
@@ -1415,8 +1409,7 @@ impl Instance {
 
     /// Returns the state that notify scripts and status output show: a master whose VIPs are withheld appears
     /// as BACKUP.
-    //=> reported_state
-    pub fn known_state(&self) -> State {
+    pub fn reported_state(&self) -> State {
         match self.state() {
             State::Master if self.is_withheld => State::Backup,
             state => state,
@@ -1431,9 +1424,8 @@ impl Instance {
         }
     }
 
-    /// Withholds the VIPs until [`Self::release`]: a master removes them but keeps advertising.
-    //=> withhold_vips
-    pub fn withhold(&mut self, out: &mut Vec<Action>) {
+    /// Withholds the VIPs until [`Self::allow_vips`]: a master removes them but keeps advertising.
+    pub fn withhold_vips(&mut self, out: &mut Vec<Action>) {
         if self.is_withheld {
             return;
         }
@@ -1447,15 +1439,14 @@ impl Instance {
     }
 
     /// Stops withholding the VIPs. A master adds them now.
-    //=> allow_vips
-    pub fn release(&mut self, now: Instant, out: &mut Vec<Action>) {
+    pub fn allow_vips(&mut self, now: Instant, out: &mut Vec<Action>) {
         if !std::mem::take(&mut self.is_withheld) {
             return;
         }
         if let Phase::Master(master) = self.phase {
             if !master.listening {
-                self.phase = Phase::Master(self.with_bursts_anew(now, master));
-                self.take_addresses(out);
+                self.phase = Phase::Master(self.with_restarted_bursts(now, master));
+                self.add_resources(out);
             }
             info!(instance = %self.name, "Entering MASTER STATE");
             self.notify(NoticeKind::Entered(State::Master), out);
@@ -1469,8 +1460,8 @@ impl Instance {
             && !self.is_withheld
         {
             warn!(instance = %self.name, "{lost} was removed by another program; restoring it, because services run here");
-            self.phase = Phase::Master(self.with_bursts_anew(now, master));
-            self.take_addresses(out);
+            self.phase = Phase::Master(self.with_restarted_bursts(now, master));
+            self.add_resources(out);
         }
     }
 
@@ -1501,8 +1492,7 @@ impl Instance {
     }
 
     /// Returns `master` with an announcement schedule whose first burst is sent at `now`.
-    //=> with_restarted_bursts
-    fn with_bursts_anew(&self, now: Instant, master: Master) -> Master {
+    fn with_restarted_bursts(&self, now: Instant, master: Master) -> Master {
         Master { bursts: Bursts::after_first(now, &self.settings.announce), ..master }
     }
 
@@ -1511,7 +1501,7 @@ impl Instance {
         let Phase::Master(master) = &mut self.phase else { return };
         if !master.listening {
             let (rounds, extra) =
-                (master.bursts.due(now, &schedule), master.bursts.extra_due(now, &schedule));
+                (master.bursts.take_due_rounds(now, &schedule), master.bursts.take_extra_due(now, &schedule));
             let defence_rounds = master.bursts.claims.due(now);
             self.announce(rounds, out);
             self.defend(defence_rounds, out);
@@ -1560,26 +1550,25 @@ impl Instance {
 
     /// Answers another host's `claim` to a VIP by announcing the defended addresses, with exponential
     /// backoff.
-    //=> handle_claim
-    pub fn claimed(&mut self, now: Instant, interface: &IfName, claim: &Claim, out: &mut Vec<Action>) {
-        if self.keeps_silent(now) {
+    pub fn handle_claim(&mut self, now: Instant, interface: &IfName, claim: &Claim, out: &mut Vec<Action>) {
+        if self.is_stalled(now) {
             return;
         }
         let Phase::Master(master) = &mut self.phase else { return };
-        let rounds = master.bursts.claims.provoked(now, 1);
-        let is_a_fight = master.bursts.claims.is_a_fight();
+        let rounds = master.bursts.claims.request(now, 1);
+        let is_a_fight = master.bursts.claims.is_persistent();
         let Claim { address, mac } = claim;
-        if is_a_fight && self.remarks.is_new(now, Remark::Contested) {
+        if is_a_fight && self.log_limiter.admit(now, PacketMessage::Contested) {
             warn!(
                 instance = %self.name,
                 "{mac} on {interface} goes on to claim {address}, which we serve: another host has that address, or \
                  another router serves it and does not hear our adverts"
             );
-        } else if !is_a_fight && self.remarks.is_new(now, Remark::Claimed) {
+        } else if !is_a_fight && self.log_limiter.admit(now, PacketMessage::Claimed) {
             info!(instance = %self.name, "{mac} on {interface} claims {address} as well; announcing our addresses again");
         }
         self.defend(rounds, out);
-        self.is_claimed(now, Conflict::Claimed(*address, *mac), is_a_fight, out);
+        self.record_claim_conflict(now, Conflict::Claimed(*address, *mac), is_a_fight, out);
     }
 
     /// Announces each defended address `repeat` times.
@@ -1594,7 +1583,7 @@ impl Instance {
 impl Instance {
     /// Returns the current conflicts with their start times.
     pub fn conflicts(&self) -> impl Iterator<Item = (Instant, Conflict)> {
-        self.conflicts.certain()
+        self.conflicts.confirmed()
     }
 
     /// Returns when [`Self::due`] must be called to end a conflict, in addition to [`Self::deadline`].
@@ -1604,27 +1593,24 @@ impl Instance {
     }
 
     /// Records a conflicting advert from another router. Returns whether the conflict is confirmed.
-    //=> record_router_conflict
-    fn disagrees(&mut self, now: Instant, what: Conflict, out: &mut Vec<Action>) -> bool {
-        let threshold = self.patience().max(SHORTEST);
-        self.contest(now, what, threshold, out)
+    fn record_router_conflict(&mut self, now: Instant, what: Conflict, out: &mut Vec<Action>) -> bool {
+        let threshold = self.min_peer_timeout().max(MIN_DURATION);
+        self.record_conflict(now, what, threshold, out)
     }
 
     /// Records a host's claim to a VIP. `persists` is set if the claims have gone on for long. A known second
     /// master is not reported again as a claim.
-    //=> record_claim_conflict
-    fn is_claimed(&mut self, now: Instant, what: Conflict, persists: bool, out: &mut Vec<Action>) {
-        let is_known = self.conflicts.has(|known| known.word() == what.word());
+    fn record_claim_conflict(&mut self, now: Instant, what: Conflict, persists: bool, out: &mut Vec<Action>) {
+        let is_known = self.conflicts.has(|known| known.code() == what.code());
         let has_second_master = self.conflicts.has(|known| matches!(known, Conflict::SecondMaster(..)));
         if is_known || (persists && !has_second_master) {
-            self.contest(now, what, Duration::ZERO, out);
+            self.record_conflict(now, what, Duration::ZERO, out);
         }
     }
 
     /// Records that the router `from` advertises one of the instance's VIPs with another VRID, or on the
     /// wrong socket.
-    //=> record_foreign_router
-    pub fn is_shared(
+    pub fn record_foreign_router(
         &mut self,
         now: Instant,
         from: IpAddr,
@@ -1632,20 +1618,25 @@ impl Instance {
         address: IpAddr,
         out: &mut Vec<Action>,
     ) {
-        self.disagrees(now, Conflict::ForeignRouter(from, vrid, address), out);
+        self.record_router_conflict(now, Conflict::ForeignRouter(from, vrid, address), out);
     }
 
-    //=> record_conflict
-    fn contest(&mut self, now: Instant, what: Conflict, threshold: Duration, out: &mut Vec<Action>) -> bool {
+    fn record_conflict(
+        &mut self,
+        now: Instant,
+        what: Conflict,
+        threshold: Duration,
+        out: &mut Vec<Action>,
+    ) -> bool {
         if matches!(self.state(), State::Init | State::Fault) {
             // In these states another router is expected to be MASTER.
             return false;
         }
-        let certainty = self.conflicts.saw(now, what, threshold);
-        if certainty == Certainty::SinceNow {
-            self.notify(NoticeKind::Conflict { what, state: self.known_state(), is_over: false }, out);
+        let certainty = self.conflicts.record(now, what, threshold);
+        if certainty == Confirmation::New {
+            self.notify(NoticeKind::Conflict { what, state: self.reported_state(), is_over: false }, out);
         }
-        certainty != Certainty::NotYet
+        certainty != Confirmation::Pending
     }
 
     /// Ends the conflicts for which no packet has arrived for long enough.
@@ -1655,7 +1646,7 @@ impl Instance {
 
     /// Ends the conflicts that exist only while the instance is MASTER.
     fn end_conflicts_of_master(&mut self, out: &mut Vec<Action>) {
-        self.end_conflicts(|conflict, _| conflict.is_about_serving(), out);
+        self.end_conflicts(|conflict, _| conflict.needs_master(), out);
     }
 
     fn end_all_conflicts(&mut self, out: &mut Vec<Action>) {
@@ -1664,7 +1655,7 @@ impl Instance {
 
     fn end_conflicts(&mut self, is_over: impl Fn(Conflict, Instant) -> bool, out: &mut Vec<Action>) {
         while let Some(what) = self.conflicts.take(&is_over) {
-            self.notify(NoticeKind::Conflict { what, state: self.known_state(), is_over: true }, out);
+            self.notify(NoticeKind::Conflict { what, state: self.reported_state(), is_over: true }, out);
         }
     }
 }
@@ -1673,8 +1664,7 @@ impl Instance {
 impl Instance {
     /// Accounts for a suspend of length `time`, which the monotonic clock left out. The next advert is due
     /// that much earlier, unless a peer may have taken over.
-    //=> handle_suspend
-    pub fn slept(&mut self, now: Instant, time: Duration, out: &mut Vec<Action>) {
+    pub fn handle_suspend(&mut self, now: Instant, time: Duration, out: &mut Vec<Action>) {
         let Phase::Master(master) = &mut self.phase else { return };
         master.asleep += time;
         master.next_advert = if master.listening {
@@ -1684,7 +1674,7 @@ impl Instance {
             master.next_advert - time
         };
         self.give_up_if_stalled(now, out);
-        self.notice_stall(now);
+        self.detect_stall(now);
     }
 
     /// Handles a wake-up that came `late`. Returns whether the timer was extended.
@@ -1692,19 +1682,19 @@ impl Instance {
     /// A backup whose timer has expired, or nearly, waits two more intervals, once: often the whole physical
     /// machine was paused, and the master with it. The timeout of a lower-priority master that it would
     /// preempt is extended likewise.
-    //=> handle_late_wakeup
-    pub fn was_held_up(&mut self, now: Instant, late: Duration) -> bool {
+    pub fn handle_late_wakeup(&mut self, now: Instant, late: Duration) -> bool {
         let interval = self.master_interval.duration();
         let threshold = if is_short(interval) { interval / 20 } else { interval };
         let Phase::Backup(backup) = self.phase else { return false };
-        if late < threshold || backup.is_excused {
+        if late < threshold || backup.is_extended {
             return false;
         }
         let until = now + interval * 2;
-        if self.replaces().is_some() {
-            let is_near = backup.loser_ends.is_some_and(|ends| ends < until);
+        if self.preempted_master().is_some() {
+            let is_near = backup.lower_master_until.is_some_and(|ends| ends < until);
             if is_near {
-                self.phase = Phase::Backup(Backup { loser_ends: Some(until), is_excused: true, ..backup });
+                self.phase =
+                    Phase::Backup(Backup { lower_master_until: Some(until), is_extended: true, ..backup });
             }
             return is_near;
         }
@@ -1716,29 +1706,27 @@ impl Instance {
             return false;
         }
         let since = backup.since + until.since(ends);
-        self.phase = Phase::Backup(Backup { since, is_excused: true, ..backup });
+        self.phase = Phase::Backup(Backup { since, is_extended: true, ..backup });
         true
     }
 
     /// Handles a clock jump of length `time`, which may have been a pause of the machine. If peers would have
     /// taken over meanwhile, a master announces its VIPs again to repair neighbour caches.
-    //=> handle_clock_jump
-    pub fn may_have_been_away(&mut self, now: Instant, time: Duration, out: &mut Vec<Action>) {
-        if time <= self.patience() || self.keeps_silent(now) {
+    pub fn handle_clock_jump(&mut self, now: Instant, time: Duration, out: &mut Vec<Action>) {
+        if time <= self.min_peer_timeout() || self.is_stalled(now) {
             return;
         }
         let rounds = self.settings.announce.repeat.get();
         if let Phase::Master(master) = &mut self.phase {
-            let rounds = master.bursts.defence.provoked(now, rounds);
+            let rounds = master.bursts.defence.request(now, rounds);
             self.announce(rounds, out);
         }
     }
 
     /// Detects that a master has not advertised for as long as its peers wait, and may have been replaced. It
     /// then keeps the VIPs but listens before it advertises again. Returns whether the master is listening.
-    //=> detect_stall
-    fn notice_stall(&mut self, now: Instant) -> bool {
-        let stalls_after = self.stalls_after();
+    fn detect_stall(&mut self, now: Instant) -> bool {
+        let stalls_after = self.stall_threshold();
         let Phase::Master(master) = &mut self.phase else { return false };
         let interval = self.settings.advert_interval.duration();
         if !master.listening && master.silence(now) > stalls_after {
@@ -1755,24 +1743,21 @@ impl Instance {
 
     /// Whether the instance is a stalled master, which must not advertise or announce its VIPs until it has
     /// listened.
-    //=> is_stalled
-    pub fn keeps_silent(&self, now: Instant) -> bool {
+    pub fn is_stalled(&self, now: Instant) -> bool {
         let Phase::Master(master) = &self.phase else { return false };
-        master.listening || master.silence(now) > self.stalls_after()
+        master.listening || master.silence(now) > self.stall_threshold()
     }
 
     /// Returns the silence after which a master counts as stalled. With short intervals the peers may wait
     /// two intervals longer, so an immediate advert keeps the VIPs here.
-    //=> stall_threshold
-    fn stalls_after(&self) -> Duration {
+    fn stall_threshold(&self) -> Duration {
         let interval = self.settings.advert_interval.duration();
-        self.patience() + if is_short(interval) { interval * 2 } else { Duration::ZERO }
+        self.min_peer_timeout() + if is_short(interval) { interval * 2 } else { Duration::ZERO }
     }
 
     /// Returns the minimum time that peers wait for an advert. It is at least two intervals, because with
     /// `down_timer_adverts 1` the normal gap between adverts would count as a stall.
-    //=> min_peer_timeout
-    fn patience(&self) -> Duration {
+    fn min_peer_timeout(&self) -> Duration {
         self.settings.advert_interval.duration() * u32::from(self.settings.down_timer_adverts.max(2))
     }
 
@@ -1805,13 +1790,13 @@ impl Instance {
 
     /// Whether the instance is a backup whose master-down timer has expired.
     pub fn is_due_to_claim(&self, now: Instant) -> bool {
-        self.may_serve()
+        self.may_be_master()
             && matches!(self.phase, Phase::Backup(backup) if now >= backup.since + self.wait(backup.wait))
     }
 
     /// Whether the instance would become MASTER now, but waits for its sync group or its lease.
     pub fn is_ready_to_claim(&self) -> bool {
-        self.may_serve() && matches!(self.phase, Phase::Backup(Backup { wishes: true, .. }))
+        self.may_be_master() && matches!(self.phase, Phase::Backup(Backup { is_ready: true, .. }))
     }
 
     /// Whether the instance is a backup that accepts a current master.
@@ -1821,19 +1806,19 @@ impl Instance {
 
     /// Restarts the expired master-down timer, because other members of the sync group still have a master.
     pub fn wait_for_group(&mut self, now: Instant) {
-        self.miss_loser(now);
+        self.expire_lower_master(now);
         if let Phase::Backup(backup) = &mut self.phase {
             debug!(instance = %self.name, "Receive advertisement timeout; waiting for the sync group");
             backup.since = now;
             backup.wait = Wait::MasterDown;
-            backup.wishes = true;
+            backup.is_ready = true;
             self.master = None;
         }
     }
 
     /// Becomes MASTER, unless the instance is not in BACKUP, may not be MASTER, or lacks its lease.
     pub fn claim(&mut self, now: Instant, out: &mut Vec<Action>) {
-        if self.may_serve() && !self.lacks_lease() && matches!(self.phase, Phase::Backup(_)) {
+        if self.may_be_master() && !self.lacks_lease() && matches!(self.phase, Phase::Backup(_)) {
             debug!(instance = %self.name, "Receive advertisement timeout");
             self.become_master(now, out);
         }
@@ -1855,13 +1840,12 @@ impl Instance {
 
     /// Announces the VIPs after this instance or another member of its sync group received a lower-priority
     /// advert.
-    //=> announce_after_lower_priority
-    pub fn announce_over_loser(&mut self, now: Instant, out: &mut Vec<Action>) {
+    pub fn announce_after_lower_priority(&mut self, now: Instant, out: &mut Vec<Action>) {
         let schedule = self.settings.announce;
         let rounds = match &mut self.phase {
             Phase::Master(master) if !master.listening => {
                 master.bursts.after_lower(now, &schedule);
-                master.bursts.defence.provoked(now, schedule.lower_prio_repeat)
+                master.bursts.defence.request(now, schedule.lower_prio_repeat)
             }
             Phase::Init | Phase::Fault | Phase::Backup(_) | Phase::Master(_) => return,
         };
@@ -1879,19 +1863,21 @@ impl Instance {
 /// Switchover and maintenance.
 impl Instance {
     /// Releases the VIPs for a peer, and takes them back if no peer does. The administrative state must be
-    /// [`Duty::Hold`].
+    /// [`AdminState::Hold`].
     pub fn hand_over(&mut self, now: Instant, out: &mut Vec<Action>) {
         if matches!(self.phase, Phase::Master(_)) {
             self.send(now, WirePriority::Release, out);
             self.withdraw(out);
-            self.enter_backup(now, Wait::Others, Reason::Switchover(None), out);
+            self.enter_backup(now, Wait::Handover, Reason::Switchover(None), out);
         }
     }
 
     /// Returns the peer that currently advertises as master, unless it has sent priority 0.
     pub fn active_master(&self) -> Option<(IpAddr, Priority)> {
         match self.phase {
-            Phase::Backup(Backup { wait: Wait::MasterDown, .. }) => self.master().or_else(|| self.replaces()),
+            Phase::Backup(Backup { wait: Wait::MasterDown, .. }) => {
+                self.master().or_else(|| self.preempted_master())
+            }
             Phase::Init | Phase::Fault | Phase::Backup(_) | Phase::Master(_) => None,
         }
     }
@@ -1905,60 +1891,56 @@ impl Instance {
     }
 
     /// Returns how long other nodes may take to claim a released VIP: the skew time of the lowest priority.
-    //=> handover_time
-    fn chance_of_others(&self) -> Duration {
-        let time = skew(Priority::clamped(1), self.settings.advert_interval).max(LEAST_CHANCE);
+    fn handover_time(&self) -> Duration {
+        let time = skew(Priority::clamped(1), self.settings.advert_interval).max(MIN_HANDOVER_TIME);
         if !self.is_withheld {
             time
-        } else if self.lease == Permission::Unneeded {
+        } else if self.lease == LeaseStatus::Unneeded {
             // Without a margin, this node and a peer at priority 1 would claim together and both start their services.
-            time + LEAST_CHANCE
+            time + MIN_HANDOVER_TIME
         } else {
             // A peer that finds the lease not yet returned waits its skew time again, and then needs a grant.
-            time * 2 + ASKING
+            time * 2 + LEASE_ACQUIRE_TIME
         }
     }
 
     /// Whether the instance may become MASTER at all.
-    //=> may_be_master
-    fn may_serve(&self) -> bool {
-        self.conditions.may_serve()
+    fn may_be_master(&self) -> bool {
+        self.conditions.may_be_master()
     }
 
     /// Whether a backup accepts a master with `priority` instead of preempting it.
-    //=> accepts_master
-    fn respects(&self, priority: Priority) -> bool {
+    fn accepts_master(&self, priority: Priority) -> bool {
         priority >= self.conditions.priority
             || self.settings.preemption == Preemption::Never
-            || self.respects_everybody()
+            || self.accepts_any_master()
     }
 
     /// Whether a backup accepts every master, because of its administrative state or its takeover.
-    //=> accepts_any_master
-    fn respects_everybody(&self) -> bool {
-        self.conditions.duty == Duty::Hold || !self.may_serve()
+    fn accepts_any_master(&self) -> bool {
+        self.conditions.admin_state == AdminState::Hold || !self.may_be_master()
     }
 
     /// Whether the master offers the VIPs back to this held instance by dropping to the lowest priority. A
     /// master that has always had that priority offers nothing.
     fn is_offered(&self, from: IpAddr, priority: Priority) -> bool {
         let lowest = Priority::clamped(1);
-        self.conditions.duty == Duty::Hold
+        self.conditions.admin_state == AdminState::Hold
             && priority == lowest
             && self.conditions.priority > lowest
             && self.master.is_some_and(|(master, before)| master == from && before > lowest)
     }
 
     /// Leaves MASTER for maintenance. `before` are the conditions under which the VIPs were added.
-    fn leave_for_maintenance(&mut self, now: Instant, before: Circumstances, out: &mut Vec<Action>) {
-        self.give_up(now, before, out);
+    fn leave_for_maintenance(&mut self, now: Instant, before: InstanceConditions, out: &mut Vec<Action>) {
+        self.release_under(now, before, out);
         self.enter_backup(now, Wait::MasterDown, Reason::Maintenance, out);
     }
 
     /// Lets a backup become MASTER again: it waits as if it had just received an advert. `before` is its
     /// previous administrative state.
-    fn rejoin_election(&mut self, now: Instant, before: Duty) {
-        if before == Duty::Maintenance {
+    fn rejoin_election(&mut self, now: Instant, before: AdminState) {
+        if before == AdminState::Maintenance {
             info!(instance = %self.name, "the maintenance is over");
         }
         let since = now.max(self.quiet_until);
@@ -1966,10 +1948,9 @@ impl Instance {
     }
 
     /// Forgets a master that has timed out, in a backup that may not become MASTER itself.
-    //=> expire_master
-    fn miss_master(&mut self, now: Instant) {
+    fn expire_master(&mut self, now: Instant) {
         if let Phase::Backup(backup) = self.phase
-            && !self.may_serve()
+            && !self.may_be_master()
             && now >= backup.since + self.wait(backup.wait)
         {
             self.master = None;
@@ -1981,100 +1962,98 @@ impl Instance {
 impl Instance {
     /// Sets whether the instance's lease is valid. A master without one must then
     /// [leave](Self::leave_for_want_of_a_lease).
-    //=> set_lease_valid
-    pub fn permit(&mut self, is_permitted: bool) {
+    pub fn set_lease_valid(&mut self, is_permitted: bool) {
         self.lease = match self.lease {
-            Permission::Valid { .. } if is_permitted => return,
-            _ if is_permitted => Permission::Valid { is_doubted: false, is_alone: false },
-            _ => Permission::Lacking,
+            LeaseStatus::Valid { .. } if is_permitted => return,
+            _ if is_permitted => LeaseStatus::Valid { is_doubted: false, is_alone: false },
+            _ => LeaseStatus::Lacking,
         };
     }
 
     /// Sets whether the instance runs without etcd, as `on_store_loss` permits.
-    //=> set_store_lost
-    pub fn go_without_the_store(&mut self, is_lost: bool) {
-        if let Permission::Valid { is_alone, .. } = &mut self.lease {
+    pub fn set_store_lost(&mut self, is_lost: bool) {
+        if let LeaseStatus::Valid { is_alone, .. } = &mut self.lease {
             *is_alone = is_lost;
         }
     }
 
     /// Lets the instance become MASTER without a lease.
-    //=> clear_lease
-    pub fn need_no_lease(&mut self) {
-        self.lease = Permission::Unneeded;
+    pub fn clear_lease(&mut self) {
+        self.lease = LeaseStatus::Unneeded;
     }
 
     /// Whether the instance needs a lease and does not have it.
     pub fn lacks_lease(&self) -> bool {
-        self.lease == Permission::Lacking
+        self.lease == LeaseStatus::Lacking
     }
 
     /// Whether the instance has won the election and only waits for its lease.
     pub fn waits_for_lease(&self) -> bool {
-        self.lacks_lease() && matches!(self.phase, Phase::Backup(Backup { wishes: true, .. }))
+        self.lacks_lease() && matches!(self.phase, Phase::Backup(Backup { is_ready: true, .. }))
     }
 
     /// Records that the master-down timer has expired, so that the lease is requested until a master
     /// advertises.
     pub fn wait_for_lease(&mut self, now: Instant) {
-        self.miss_loser(now);
+        self.expire_lower_master(now);
         if let Phase::Backup(backup) = &mut self.phase {
-            match backup.loser.filter(|_| backup.loser_ends.is_some()) {
+            match backup.lower_master.filter(|_| backup.lower_master_until.is_some()) {
                 Some((from, priority)) => {
                     info!(instance = %self.name, "{from} serves with the lower priority {priority}; asking for its lease");
                 }
                 None => info!(instance = %self.name, "no master is heard; asking for the lease"),
             }
-            backup.wishes = true;
+            backup.is_ready = true;
         }
     }
 
     /// Returns the lower-priority master whose lease this instance is waiting for. That master stops its
     /// services first.
-    //=> preempted_master
-    pub fn replaces(&self) -> Option<(IpAddr, Priority)> {
+    pub fn preempted_master(&self) -> Option<(IpAddr, Priority)> {
         match self.phase {
-            Phase::Backup(Backup { loser, loser_ends: Some(_), .. }) if self.waits_for_lease() => loser,
+            Phase::Backup(Backup { lower_master: loser, lower_master_until: Some(_), .. })
+                if self.waits_for_lease() =>
+            {
+                loser
+            }
             _ => None,
         }
     }
 
     /// Forgets a lower-priority master that has timed out. The lease is then requested as after any failed
     /// master.
-    //=> expire_lower_master
-    fn miss_loser(&mut self, now: Instant) {
+    fn expire_lower_master(&mut self, now: Instant) {
         if let Phase::Backup(backup) = &mut self.phase {
-            backup.loser_ends.take_if(|ends| *ends <= now);
+            backup.lower_master_until.take_if(|ends| *ends <= now);
         }
     }
 
     /// Releases the VIPs for the higher-priority node that requested the lease, and takes them back if it
     /// does not take over.
-    //=> yield_lease_to
-    pub fn leave_to(&mut self, now: Instant, challenger: (IpAddr, Priority), out: &mut Vec<Action>) {
+    pub fn yield_lease_to(&mut self, now: Instant, challenger: (IpAddr, Priority), out: &mut Vec<Action>) {
         if matches!(self.phase, Phase::Master(_)) {
             self.send(now, WirePriority::Release, out);
             self.withdraw(out);
-            self.enter_backup(now, Wait::Asker, Reason::BetterMaster(challenger.0, challenger.1), out);
+            self.enter_backup(now, Wait::Challenger, Reason::BetterMaster(challenger.0, challenger.1), out);
         }
     }
 
     /// Whether another master has advertised since [`Self::clear_lease_doubt`], so that the lease must be
     /// verified in etcd.
     pub fn doubts_lease(&self) -> bool {
-        matches!(self.lease, Permission::Valid { is_doubted: true, .. })
+        matches!(self.lease, LeaseStatus::Valid { is_doubted: true, .. })
     }
 
     /// Resets [`Self::doubts_lease`].
     pub fn clear_lease_doubt(&mut self) {
-        if let Permission::Valid { is_doubted, .. } = &mut self.lease {
+        if let LeaseStatus::Valid { is_doubted, .. } = &mut self.lease {
             *is_doubted = false;
         }
     }
 
     /// Records an advert from another master. One of the two has no valid lease.
     fn doubt_lease(&mut self) {
-        if let Permission::Valid { is_doubted, .. } = &mut self.lease {
+        if let LeaseStatus::Valid { is_doubted, .. } = &mut self.lease {
             *is_doubted = true;
         }
     }
@@ -2088,19 +2067,20 @@ impl Instance {
         priority: Priority,
         out: &mut Vec<Action>,
     ) -> bool {
-        if !matches!(self.lease, Permission::Valid { is_alone: false, .. })
-            || self.conditions.duty == Duty::Yielding
+        if !matches!(self.lease, LeaseStatus::Valid { is_alone: false, .. })
+            || self.conditions.admin_state == AdminState::Yielding
         {
             return false;
         }
-        self.disagrees(now, Conflict::SecondMaster(from, priority), out);
-        let is_old =
-            |(since, what)| matches!(what, Conflict::SecondMaster(..)) && now.since(since) >= NO_LEASE;
+        self.record_router_conflict(now, Conflict::SecondMaster(from, priority), out);
+        let is_old = |(since, what)| {
+            matches!(what, Conflict::SecondMaster(..)) && now.since(since) >= LEASELESS_MASTER_TIMEOUT
+        };
         if self.conflicts().any(is_old) {
             warn!(instance = %self.name, "{from} goes on to advertise without a lease");
             return false;
         }
-        if self.remarks.is_new(now, Remark::Rival) {
+        if self.log_limiter.admit(now, PacketMessage::SecondMaster) {
             info!(instance = %self.name, "{from} advertises with priority {priority}, and we have the lease");
         }
         true
@@ -2108,12 +2088,11 @@ impl Instance {
 
     /// Leaves MASTER and removes the VIPs at once, because the lease has ended. The new lease holder will
     /// advertise shortly.
-    //=> leave_without_lease
-    pub fn leave_for_want_of_a_lease(&mut self, now: Instant, out: &mut Vec<Action>) {
+    pub fn leave_without_lease(&mut self, now: Instant, out: &mut Vec<Action>) {
         if !matches!(self.phase, Phase::Master(_)) {
             return;
         }
-        if !self.keeps_silent(now) {
+        if !self.is_stalled(now) {
             self.send(now, WirePriority::Release, out);
         }
         self.withdraw(out);
@@ -2123,8 +2102,7 @@ impl Instance {
 
 /// Returns the arrival time of a packet that was read at `now`. A packet that was queued for a whole interval
 /// counts from `now`, because later adverts may have been dropped from the full socket buffer.
-//=> arrival_time
-fn came_at(now: Instant, waited: Duration, interval: AdvertInterval) -> Instant {
+fn arrival_time(now: Instant, waited: Duration, interval: AdvertInterval) -> Instant {
     if waited < interval.duration() { now - waited } else { now }
 }
 
@@ -2137,19 +2115,16 @@ fn is_short(interval: Duration) -> bool {
 /// interval.
 fn lead(groups: usize, interval: Duration) -> Duration {
     /// The time between two batches, if the interval is long enough.
-    //=> BATCH_GAP
-    const A_GROUP: Duration = Duration::from_millis(2);
-    //=> POSITIONS
-    const PLACES: u32 = 64;
-    let (position, round) = (groups as u32 % PLACES, groups as u32 / PLACES);
+    const BATCH_GAP: Duration = Duration::from_millis(2);
+    const POSITIONS: u32 = 64;
+    let (position, round) = (groups as u32 % POSITIONS, groups as u32 / POSITIONS);
     // Two batches with exactly the same deadline would be taken for one, and moved again.
-    A_GROUP.min(interval / (2 * PLACES)) * position + Duration::from_nanos(round.into())
+    BATCH_GAP.min(interval / (2 * POSITIONS)) * position + Duration::from_nanos(round.into())
 }
 
 /// Returns the VIPs to list in adverts. The configuration ensures one family and a size that fits a packet;
 /// otherwise the list is truncated or empty.
-//=> addresses_to_advertise
-fn listed(settings: &VrrpInstance) -> Addresses {
+fn addresses_to_advertise(settings: &VrrpInstance) -> Addresses {
     let list = settings.addresses.iter().map(|address| address.prefix.address());
     Addresses::new(settings.family, list.take(Addresses::MAX))
         .unwrap_or_else(|| Addresses::none(settings.family))
@@ -2178,8 +2153,7 @@ fn old_group(settings: &VrrpInstance) -> Option<Ipv4Addr> {
     }
 }
 
-//=> add_routing
-fn hold_routing(routing: &Arc<[Routing]>, out: &mut Vec<Action>) {
+fn add_routing(routing: &Arc<[Routing]>, out: &mut Vec<Action>) {
     if !routing.is_empty() {
         out.push(Action::AddRouting(routing.clone()));
     }

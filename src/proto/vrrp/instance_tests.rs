@@ -11,8 +11,8 @@ use vrrpd_model::units::{Centiseconds, Family, IfIndex, IfName, MacAddr, Vrid};
 
 use super::*;
 use crate::packet::{self, Advert, ChecksumForm, Datagram};
-use crate::vrrp::{Announcement, InterfaceAddress, Notice, Path, WayOut};
-use crate::vrrp::{HeldResources, Past};
+use crate::vrrp::{Announcement, InterfaceAddress, Notice, Path, ReleasePath};
+use crate::vrrp::{HeldResources, ResumeState};
 
 const OWN: [u8; 4] = [10, 0, 0, 5];
 const BELOW: [u8; 4] = [10, 0, 0, 4];
@@ -31,13 +31,12 @@ pub(in crate::vrrp) fn settings() -> VrrpInstance {
     }
 }
 
-//=> healthy
-pub(in crate::vrrp) fn well(settings: &VrrpInstance) -> Circumstances {
+pub(in crate::vrrp) fn healthy(settings: &VrrpInstance) -> InstanceConditions {
     let interface = IfIndex::new(2).unwrap();
     let announcement =
         |address: IpAddr| Announcement { interface, mac: MacAddr([2, 0, 0, 0, 0, 1]), address };
     let place = |address: &VirtualAddress| InterfaceAddress { interface, address: address.clone() };
-    Circumstances {
+    InstanceConditions {
         path: Some(Path {
             interface: Some(interface),
             source: OWN.into(),
@@ -53,20 +52,19 @@ pub(in crate::vrrp) fn well(settings: &VrrpInstance) -> Circumstances {
         abstains: false,
         waiting: false,
         priority: settings.priority,
-        duty: Duty::Ordinary,
-        way_out: Some(WayOut { interface: Some(interface) }),
+        admin_state: AdminState::Ordinary,
+        release_path: Some(ReleasePath { interface: Some(interface) }),
     }
 }
 
-//=> resources
-fn places() -> HeldResources {
-    HeldResources { addresses: well(&settings()).path.unwrap().addresses, routing: Arc::new([]) }
+fn resources() -> HeldResources {
+    HeldResources { addresses: healthy(&settings()).path.unwrap().addresses, routing: Arc::new([]) }
 }
 
-fn faulty(settings: &VrrpInstance, fault: Fault) -> Circumstances {
-    let well = well(settings);
-    let way_out = well.way_out.filter(|_| !matches!(fault, Fault::InterfaceDown(_)));
-    Circumstances { faults: vec![fault], way_out, ..well }
+fn faulty(settings: &VrrpInstance, fault: Fault) -> InstanceConditions {
+    let well = healthy(settings);
+    let way_out = well.release_path.filter(|_| !matches!(fault, Fault::InterfaceDown(_)));
+    InstanceConditions { faults: vec![fault], release_path: way_out, ..well }
 }
 
 fn at(milliseconds: u64) -> Instant {
@@ -78,24 +76,20 @@ const BEFORE: u64 = 0;
 const NOW: u64 = 500;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-//=> Input
-enum What {
-    //=> Healthy
-    Well,
+enum Input {
+    Healthy,
     Waiting,
     LinkDown,
     ScriptFailed,
     Due,
-    //=> Advert
-    Heard(u8, [u8; 4]),
-    //=> InvalidAdvert
-    Wrong,
+    Advert(u8, [u8; 4]),
+    InvalidAdvert,
     AddressLost,
     Stop,
 }
 
 fn instance(settings: VrrpInstance, state: State) -> Instance {
-    let circumstances = well(&settings);
+    let circumstances = healthy(&settings);
     let down = faulty(&settings, Fault::InterfaceDown(IfName::new("eth0").unwrap()));
     let mut instance = Instance::new(Arc::new(settings), Instant::ZERO);
     let mut out = Vec::new();
@@ -113,47 +107,45 @@ fn instance(settings: VrrpInstance, state: State) -> Instance {
     instance
 }
 
-//=> apply
-fn tell(instance: &mut Instance, what: What) -> Vec<String> {
+fn apply(instance: &mut Instance, what: Input) -> Vec<String> {
     let mut out = Vec::new();
     let (settings, now) = (instance.settings().clone(), at(NOW));
     match what {
-        What::Well => instance.update(now, well(&settings), &mut out),
-        What::Waiting => {
-            instance.update(now, Circumstances { waiting: true, ..well(&settings) }, &mut out);
+        Input::Healthy => instance.update(now, healthy(&settings), &mut out),
+        Input::Waiting => {
+            instance.update(now, InstanceConditions { waiting: true, ..healthy(&settings) }, &mut out);
         }
-        What::LinkDown => {
+        Input::LinkDown => {
             let fault = Fault::InterfaceDown(IfName::new("eth0").unwrap());
             instance.update(now, faulty(&settings, fault), &mut out);
         }
-        What::ScriptFailed => {
+        Input::ScriptFailed => {
             instance.update(now, faulty(&settings, Fault::Script("check".into())), &mut out);
         }
-        What::Due => instance.due(instance.deadline().unwrap_or(now), &mut out),
-        What::Heard(priority, from) => hear(instance, priority, from, 255, &mut out),
-        What::Wrong => hear(instance, 254, ABOVE, 254, &mut out),
-        What::AddressLost => instance.address_lost(now, &mut out),
-        What::Stop => instance.end(now, NoticeKind::Stopped, &mut out),
+        Input::Due => instance.due(instance.deadline().unwrap_or(now), &mut out),
+        Input::Advert(priority, from) => receive(instance, priority, from, 255, &mut out),
+        Input::InvalidAdvert => receive(instance, 254, ABOVE, 254, &mut out),
+        Input::AddressLost => instance.address_lost(now, &mut out),
+        Input::Stop => instance.end(now, NoticeKind::Stopped, &mut out),
     }
     // SNMP reports of dropped packets do not affect the state machine.
     out.iter().filter(|action| !matches!(action, Action::Reject(_))).map(describe).collect()
 }
 
-//=> receive
-fn hear(instance: &mut Instance, priority: u8, from: [u8; 4], hop_limit: u8, out: &mut Vec<Action>) {
+fn receive(instance: &mut Instance, priority: u8, from: [u8; 4], hop_limit: u8, out: &mut Vec<Action>) {
     let settings = instance.settings().clone();
     let advert = Advert {
         vrid: settings.vrid,
         priority: WirePriority::from_byte(priority),
         interval: settings.advert_interval,
-        addresses: listed(&settings),
+        addresses: addresses_to_advertise(&settings),
     };
     let (source, destination) = (from.into(), GROUP.into());
     let mut payload = Vec::new();
     let form = ChecksumForm::PseudoHeader;
     advert.encode(&packet::Authentication::None, form, source, destination, &mut payload);
     let datagram = Datagram { hop_limit: Some(hop_limit), ..Datagram::new(source, destination, &payload) };
-    instance.hear(at(NOW), &datagram, out);
+    instance.receive(at(NOW), &datagram, out);
 }
 
 fn describe(action: &Action) -> String {
@@ -168,7 +160,7 @@ fn describe(action: &Action) -> String {
         Action::Announce { repeat, .. } => format!("announce {repeat}"),
         Action::Notify(Notice { kind: NoticeKind::Entered(state), .. }) => state.to_string(),
         Action::Notify(Notice { kind, .. }) => format!("{kind:?}"),
-        Action::Remember(..) => "Remember".to_owned(),
+        Action::SaveReplayState(..) => "Remember".to_owned(),
         Action::Reject(rejection) => format!("{:?}", rejection.mistake),
     }
 }
@@ -182,84 +174,82 @@ const HALF_SECOND: u64 = 500_000_000;
 
 /// A late wake-up often means that the whole physical machine was paused, and the master with it.
 #[test]
-//=> late_wakeup_extends_the_timeout_of_a_lower_priority_master_once
-fn a_worse_master_is_not_taken_for_silent_by_one_that_was_late() {
+fn late_wakeup_extends_the_timeout_of_a_lower_priority_master_once() {
     let mut instance = instance(settings(), State::Backup);
-    instance.permit(false);
-    hear(&mut instance, 50, BELOW, 255, &mut Vec::new());
+    instance.set_lease_valid(false);
+    receive(&mut instance, 50, BELOW, 255, &mut Vec::new());
     instance.wait_for_lease(at(3_700));
-    assert!(instance.replaces().is_some());
+    assert!(instance.preempted_master().is_some());
     let late = Duration::from_secs(4);
     for (now, is_excused, is_heard) in [(8_000, true, true), (9_000, false, true), (10_000, false, false)] {
-        assert_eq!(instance.was_held_up(at(now), late), is_excused, "{now}");
+        assert_eq!(instance.handle_late_wakeup(at(now), late), is_excused, "{now}");
         instance.due(at(now), &mut Vec::new());
-        assert_eq!(instance.replaces().is_some(), is_heard, "{now}");
+        assert_eq!(instance.preempted_master().is_some(), is_heard, "{now}");
     }
 }
 
 #[test]
-//=> every_state_handles_every_event_as_in_rfc_9568_6_4
-fn every_state_meets_every_event_as_rfc_9568_6_4_has_it() {
+fn every_state_handles_every_event_as_in_rfc_9568_6_4() {
+    use Input::{AddressLost, Advert, Due, Healthy, InvalidAdvert, LinkDown, ScriptFailed, Stop, Waiting};
     use State::{Backup, Fault, Init, Master};
-    use What::{AddressLost, Due, Heard, LinkDown, ScriptFailed, Stop, Waiting, Well, Wrong};
     let claim: &[&str] = &["advert 100", "add", "announce 5", "MASTER"];
     let answer: &[&str] = &["advert 100", "announce 5", "HeardLowerPriority"];
     let none: &[&str] = &[];
     let cases = [
-        (Init, Well, &["BACKUP"] as &[&str], Backup, Some(DOWN)),
+        (Init, Healthy, &["BACKUP"] as &[&str], Backup, Some(DOWN)),
         (Init, Waiting, none, Init, None),
         (Init, LinkDown, &["FAULT"], Fault, None),
         (Init, ScriptFailed, &["FAULT"], Fault, None),
         (Init, Due, none, Init, None),
-        (Init, Heard(200, ABOVE), none, Init, None),
-        (Init, Heard(0, ABOVE), none, Init, None),
-        (Init, Wrong, none, Init, None),
+        (Init, Advert(200, ABOVE), none, Init, None),
+        (Init, Advert(0, ABOVE), none, Init, None),
+        (Init, InvalidAdvert, none, Init, None),
         (Init, AddressLost, none, Init, None),
         (Init, Stop, &["Stopped"], Init, None),
-        (Fault, Well, &["BACKUP"], Backup, Some(DOWN)),
+        (Fault, Healthy, &["BACKUP"], Backup, Some(DOWN)),
         (Fault, Waiting, none, Fault, None),
         (Fault, LinkDown, none, Fault, None),
         (Fault, ScriptFailed, none, Fault, None),
         (Fault, Due, none, Fault, None),
-        (Fault, Heard(200, ABOVE), none, Fault, None),
-        (Fault, Heard(0, ABOVE), none, Fault, None),
-        (Fault, Wrong, none, Fault, None),
+        (Fault, Advert(200, ABOVE), none, Fault, None),
+        (Fault, Advert(0, ABOVE), none, Fault, None),
+        (Fault, InvalidAdvert, none, Fault, None),
         (Fault, AddressLost, none, Fault, None),
         (Fault, Stop, &["Stopped"], Init, None),
-        (Backup, Well, none, Backup, Some(DOWN - HALF_SECOND)),
+        (Backup, Healthy, none, Backup, Some(DOWN - HALF_SECOND)),
         (Backup, Waiting, none, Backup, Some(DOWN - HALF_SECOND)),
         (Backup, LinkDown, &["FAULT"], Fault, None),
         (Backup, ScriptFailed, &["FAULT"], Fault, None),
         (Backup, Due, claim, Master, Some(SECOND)),
-        (Backup, Heard(200, BELOW), none, Backup, Some(DOWN)),
-        (Backup, Heard(255, BELOW), none, Backup, Some(DOWN)),
-        (Backup, Heard(100, BELOW), none, Backup, Some(DOWN)),
-        (Backup, Heard(100, ABOVE), none, Backup, Some(DOWN)),
-        (Backup, Heard(99, ABOVE), none, Backup, Some(DOWN - HALF_SECOND)),
-        (Backup, Heard(0, BELOW), none, Backup, Some(SKEW)),
-        (Backup, Wrong, none, Backup, Some(DOWN - HALF_SECOND)),
+        (Backup, Advert(200, BELOW), none, Backup, Some(DOWN)),
+        (Backup, Advert(255, BELOW), none, Backup, Some(DOWN)),
+        (Backup, Advert(100, BELOW), none, Backup, Some(DOWN)),
+        (Backup, Advert(100, ABOVE), none, Backup, Some(DOWN)),
+        (Backup, Advert(99, ABOVE), none, Backup, Some(DOWN - HALF_SECOND)),
+        (Backup, Advert(0, BELOW), none, Backup, Some(SKEW)),
+        (Backup, InvalidAdvert, none, Backup, Some(DOWN - HALF_SECOND)),
         (Backup, AddressLost, none, Backup, Some(DOWN - HALF_SECOND)),
         (Backup, Stop, &["Stopped"], Init, None),
-        (Master, Well, none, Master, Some(HALF_SECOND)),
+        (Master, Healthy, none, Master, Some(HALF_SECOND)),
         (Master, Waiting, none, Master, Some(HALF_SECOND)),
         (Master, LinkDown, &["remove", "FAULT"], Fault, None),
         (Master, ScriptFailed, &["advert 0", "remove", "FAULT"], Fault, None),
         (Master, Due, &["advert 100"], Master, Some(SECOND)),
-        (Master, Heard(101, BELOW), &["remove", "BACKUP"], Backup, Some(DOWN)),
-        (Master, Heard(255, BELOW), &["remove", "BACKUP"], Backup, Some(DOWN)),
-        (Master, Heard(100, ABOVE), &["remove", "BACKUP"], Backup, Some(DOWN)),
-        (Master, Heard(100, BELOW), answer, Master, Some(SECOND)),
-        (Master, Heard(100, OWN), none, Master, Some(HALF_SECOND)),
-        (Master, Heard(99, ABOVE), answer, Master, Some(SECOND)),
-        (Master, Heard(0, ABOVE), &["advert 100"], Master, Some(SECOND)),
-        (Master, Wrong, none, Master, Some(HALF_SECOND)),
+        (Master, Advert(101, BELOW), &["remove", "BACKUP"], Backup, Some(DOWN)),
+        (Master, Advert(255, BELOW), &["remove", "BACKUP"], Backup, Some(DOWN)),
+        (Master, Advert(100, ABOVE), &["remove", "BACKUP"], Backup, Some(DOWN)),
+        (Master, Advert(100, BELOW), answer, Master, Some(SECOND)),
+        (Master, Advert(100, OWN), none, Master, Some(HALF_SECOND)),
+        (Master, Advert(99, ABOVE), answer, Master, Some(SECOND)),
+        (Master, Advert(0, ABOVE), &["advert 100"], Master, Some(SECOND)),
+        (Master, InvalidAdvert, none, Master, Some(HALF_SECOND)),
         (Master, AddressLost, &["advert 0", "remove", "BACKUP"], Backup, Some(SKEW)),
         (Master, Stop, &["advert 0", "remove", "Stopped"], Init, None),
     ];
     for (state, what, expected, next_state, wait) in cases {
         let mut instance = instance(settings(), state);
         let now = if what == Due { instance.deadline().unwrap_or(at(NOW)) } else { at(NOW) };
-        let got = tell(&mut instance, what);
+        let got = apply(&mut instance, what);
         assert_eq!(got, expected, "{state} {what:?}");
         assert_eq!(instance.state(), next_state, "{state} {what:?}");
         let deadline = instance.deadline().map(|at| at.since(now).as_nanos());
@@ -287,25 +277,25 @@ fn options_change_single_decisions() {
         ..settings()
     };
     let cases = [
-        (&nopreempt, Backup, What::Heard(1, BELOW), &[] as &[&str], Backup, Some(DOWN)),
-        (&nopreempt, Backup, What::Heard(0, BELOW), &[], Backup, Some(SKEW)),
-        (&delayed, Backup, What::Heard(1, BELOW), &[], Backup, Some(DOWN)),
+        (&nopreempt, Backup, Input::Advert(1, BELOW), &[] as &[&str], Backup, Some(DOWN)),
+        (&nopreempt, Backup, Input::Advert(0, BELOW), &[], Backup, Some(SKEW)),
+        (&delayed, Backup, Input::Advert(1, BELOW), &[], Backup, Some(DOWN)),
         (
             &curt,
             Master,
-            What::Heard(1, BELOW),
+            Input::Advert(1, BELOW),
             &["announce 5", "HeardLowerPriority"],
             Master,
             Some(HALF_SECOND),
         ),
-        (&polite, Master, What::Heard(200, BELOW), &["advert 100", "remove", "BACKUP"], Backup, Some(DOWN)),
-        (&owner, Master, What::Heard(255, ABOVE), &[], Master, Some(HALF_SECOND)),
-        (&unicast, Fault, What::Well, &["announce 1", "BACKUP"], Backup, Some(DOWN)),
-        (&unicast, Master, What::Stop, &["advert 0", "advert 0", "remove", "Stopped"], State::Init, None),
+        (&polite, Master, Input::Advert(200, BELOW), &["advert 100", "remove", "BACKUP"], Backup, Some(DOWN)),
+        (&owner, Master, Input::Advert(255, ABOVE), &[], Master, Some(HALF_SECOND)),
+        (&unicast, Fault, Input::Healthy, &["announce 1", "BACKUP"], Backup, Some(DOWN)),
+        (&unicast, Master, Input::Stop, &["advert 0", "advert 0", "remove", "Stopped"], State::Init, None),
     ];
     for (settings, state, what, expected, next_state, wait) in cases {
         let mut instance = instance(settings.clone(), state);
-        assert_eq!(tell(&mut instance, what), expected, "{state} {what:?}");
+        assert_eq!(apply(&mut instance, what), expected, "{state} {what:?}");
         assert_eq!(instance.state(), next_state, "{state} {what:?}");
         let deadline = instance.deadline().map(|deadline| deadline.since(at(NOW)).as_nanos());
         assert_eq!(deadline, wait.map(u128::from), "{state} {what:?}");
@@ -316,20 +306,19 @@ fn options_change_single_decisions() {
 fn an_owner_claims_as_it_starts_and_waits_after_a_fault() {
     let owner = || VrrpInstance { priority: Priority::OWNER, ..settings() };
     let mut starting = instance(owner(), State::Init);
-    assert_eq!(tell(&mut starting, What::Well), ["advert 255", "add", "announce 5", "MASTER"]);
+    assert_eq!(apply(&mut starting, Input::Healthy), ["advert 255", "add", "announce 5", "MASTER"]);
     let modest = VrrpInstance { initial_state: InitialState::Backup, ..owner() };
-    assert_eq!(tell(&mut instance(modest, State::Init), What::Well), ["BACKUP"]);
+    assert_eq!(apply(&mut instance(modest, State::Init), Input::Healthy), ["BACKUP"]);
     let mut recovering = instance(owner(), State::Fault);
-    assert_eq!(tell(&mut recovering, What::Well), ["BACKUP"]);
+    assert_eq!(apply(&mut recovering, Input::Healthy), ["BACKUP"]);
 }
 
 #[test]
-//=> priority_change_rescales_the_running_skew_timer
-fn the_priority_of_the_moment_decides_and_its_change_moves_no_other_timer() {
+fn priority_change_rescales_the_running_skew_timer() {
     let mut backup = instance(settings(), State::Backup);
     let mut out = Vec::new();
-    hear(&mut backup, 0, ABOVE, 255, &mut out);
-    let better = Circumstances { priority: Priority::new(228).unwrap(), ..well(&settings()) };
+    receive(&mut backup, 0, ABOVE, 255, &mut out);
+    let better = InstanceConditions { priority: Priority::new(228).unwrap(), ..healthy(&settings()) };
     backup.update(at(NOW + 100), better, &mut out);
     assert_eq!(out, []);
     // 28/256 s after the priority 0 advert. keepalived waits three more intervals here.
@@ -340,19 +329,19 @@ fn the_priority_of_the_moment_decides_and_its_change_moves_no_other_timer() {
 fn packets_are_blocked_before_the_addresses_come_and_until_they_are_gone() {
     let closed = || VrrpInstance { accept: false, ..settings() };
     let mut claiming = instance(closed(), State::Backup);
-    assert_eq!(tell(&mut claiming, What::Due), ["advert 100", "block", "add", "announce 5", "MASTER"]);
+    assert_eq!(apply(&mut claiming, Input::Due), ["advert 100", "block", "add", "announce 5", "MASTER"]);
     let endings = [
-        (What::Stop, &["advert 0", "remove", "unblock", "Stopped"] as &[&str]),
-        (What::ScriptFailed, &["advert 0", "remove", "unblock", "FAULT"]),
-        (What::Heard(200, BELOW), &["remove", "unblock", "BACKUP"]),
-        (What::AddressLost, &["advert 0", "remove", "unblock", "BACKUP"]),
+        (Input::Stop, &["advert 0", "remove", "unblock", "Stopped"] as &[&str]),
+        (Input::ScriptFailed, &["advert 0", "remove", "unblock", "FAULT"]),
+        (Input::Advert(200, BELOW), &["remove", "unblock", "BACKUP"]),
+        (Input::AddressLost, &["advert 0", "remove", "unblock", "BACKUP"]),
     ];
     for (what, expected) in endings {
-        assert_eq!(tell(&mut instance(closed(), State::Master), what), expected, "{what:?}");
+        assert_eq!(apply(&mut instance(closed(), State::Master), what), expected, "{what:?}");
     }
     let owner = VrrpInstance { priority: Priority::OWNER, ..closed() };
     let mut starting = instance(owner, State::Init);
-    assert_eq!(tell(&mut starting, What::Well), ["advert 255", "add", "announce 5", "MASTER"]);
+    assert_eq!(apply(&mut starting, Input::Healthy), ["advert 255", "add", "announce 5", "MASTER"]);
 }
 
 #[test]
@@ -365,28 +354,27 @@ fn a_master_blocks_what_it_holds_when_a_reload_asks_for_it_and_unblocks_it_again
     ] {
         let mut master = instance(before, State::Master);
         let mut out = Vec::new();
-        master.retire(&well(&after), &mut out);
-        master.reconfigure(at(NOW), Arc::new(after.clone()), well(&after), &mut out);
+        master.retire(&healthy(&after), &mut out);
+        master.reconfigure(at(NOW), Arc::new(after.clone()), healthy(&after), &mut out);
         assert_eq!(describe(&out[0]), expected);
         assert!(out.iter().all(|action| !["add", "remove"].contains(&&*describe(action))), "{out:?}");
     }
 }
 
 #[test]
-//=> resumed_master_that_must_listen_first_blocks_packets_at_once
-fn a_successor_that_has_to_listen_first_blocks_packets_at_once() {
+fn resumed_master_that_must_listen_first_blocks_packets_at_once() {
     let closed = VrrpInstance { accept: false, ..settings() };
     let last_advert = at(0) - Duration::from_secs(10);
-    let past = Past {
+    let past = ResumeState {
         key: closed.key(),
         state: State::Master,
         last_advert,
         hooks_wait: false,
-        memory: Memory::default(),
+        memory: ReplayState::default(),
     };
     let mut instance = Instance::new(Arc::new(closed.clone()), at(0));
     let mut out = Vec::new();
-    instance.begin(at(0), well(&closed), places(), Some(&past), &mut out);
+    instance.start(at(0), healthy(&closed), resources(), Some(&past), &mut out);
     assert_eq!(out.iter().map(describe).collect::<Vec<_>>(), ["block"]);
 }
 
@@ -407,8 +395,7 @@ fn the_identification_counts_adverts_and_skips_0() {
 }
 
 #[test]
-//=> of_two_owners_the_higher_address_wins_and_no_priority_changes
-fn of_two_owners_the_higher_address_serves_and_no_priority_changes() {
+fn of_two_owners_the_higher_address_wins_and_no_priority_changes() {
     let owner = || VrrpInstance { priority: Priority::OWNER, ..settings() };
     let cases = [
         (ABOVE, &["remove", "BACKUP"] as &[&str], State::Backup),
@@ -416,8 +403,8 @@ fn of_two_owners_the_higher_address_serves_and_no_priority_changes() {
     ];
     for (from, expected, next_state) in cases {
         let mut instance = Instance::new(Arc::new(owner()), Instant::ZERO);
-        instance.update(at(NOW), well(&owner()), &mut Vec::new());
-        assert_eq!(tell(&mut instance, What::Heard(255, from)), expected, "{from:?}");
+        instance.update(at(NOW), healthy(&owner()), &mut Vec::new());
+        assert_eq!(apply(&mut instance, Input::Advert(255, from)), expected, "{from:?}");
         assert_eq!((instance.state(), instance.priority()), (next_state, Priority::OWNER));
     }
 }
@@ -433,7 +420,7 @@ fn refreshes_of_an_earlier_mastership_are_gone() {
     let refreshing = VrrpInstance { announce: schedule, ..settings() };
     let mut instance = instance(refreshing, State::Master);
     for _ in 0..3 {
-        tell(&mut instance, What::AddressLost);
+        apply(&mut instance, Input::AddressLost);
         let claim = instance.deadline().unwrap();
         instance.due(claim, &mut Vec::new());
         assert_eq!(instance.state(), State::Master);
@@ -449,13 +436,13 @@ fn refreshes_of_an_earlier_mastership_are_gone() {
 #[test]
 fn routes_and_rules_are_taken_after_the_addresses_and_given_up_before_them() {
     let owner = Arc::new(VrrpInstance { priority: Priority::OWNER, ..settings() });
-    let mut conditions = well(&owner);
+    let mut conditions = healthy(&owner);
     let rule = Routing::Rule(Box::new(Rule::plain(Family::V4, 5, RuleAction::Nop)));
     conditions.path.as_mut().unwrap().routing = Arc::new([rule.clone()]);
     let mut instance = Instance::new(owner, at(0));
     let mut out = Vec::new();
     let done = |out: &mut Vec<Action>| out.drain(..).map(|action| describe(&action)).collect::<Vec<_>>();
-    instance.begin(at(0), conditions, HeldResources::default(), None, &mut out);
+    instance.start(at(0), conditions, HeldResources::default(), None, &mut out);
     assert_eq!(done(&mut out), ["advert 255", "add", "route", "announce 5", "MASTER"]);
     instance.routing_lost(at(1), &rule, &mut out);
     assert_eq!(done(&mut out), ["advert 0", "unroute", "remove", "BACKUP"]);
@@ -467,10 +454,9 @@ fn routes_and_rules_are_taken_after_the_addresses_and_given_up_before_them() {
 mod resume;
 
 #[test]
-//=> reason_distinguishes_preemption_from_a_silent_master
-fn who_preempts_says_so_and_who_hears_nobody_too() {
+fn reason_distinguishes_preemption_from_a_silent_master() {
     let mut preempts = instance(settings(), State::Backup);
-    hear(&mut preempts, 90, BELOW, 255, &mut Vec::new());
+    receive(&mut preempts, 90, BELOW, 255, &mut Vec::new());
     let mut alone = instance(settings(), State::Backup);
     for instance in [&mut preempts, &mut alone] {
         instance.due(at(5_000), &mut Vec::new());
@@ -480,13 +466,16 @@ fn who_preempts_says_so_and_who_hears_nobody_too() {
 }
 
 #[test]
-//=> instance_in_init_has_no_conflicts
-fn who_takes_part_no_longer_has_no_conflicts() {
+fn instance_in_init_has_no_conflicts() {
     let mut instance = Instance::new(Arc::new(settings()), Instant::ZERO);
     let mut out = Vec::new();
     for time in (0..10_000).step_by(100) {
         assert!(
-            !instance.disagrees(at(time), Conflict::SecondMaster(ABOVE.into(), Priority::DEFAULT), &mut out),
+            !instance.record_router_conflict(
+                at(time),
+                Conflict::SecondMaster(ABOVE.into(), Priority::DEFAULT),
+                &mut out
+            ),
             "another master is expected in INIT"
         );
     }

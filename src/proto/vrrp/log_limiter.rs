@@ -8,18 +8,15 @@ use vrrpd_model::units::{Instant, LogLimit};
 use crate::packet::{DecodeError, TrailerError};
 
 /// Maximum number of messages in one [`WINDOW`].
-//=> MAX_MESSAGES
-const MOST: u32 = 10;
+const MAX_MESSAGES: u32 = 10;
 /// Length of the rate-limit window.
 const WINDOW: Duration = Duration::from_secs(10);
 /// Interval at which a message is repeated while its cause persists.
-//=> REPEAT_INTERVAL
-const MEMORY: Duration = Duration::from_secs(3600);
+const REPEAT_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// A kind of log message about a received packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> PacketMessage
-pub(super) enum Remark {
+pub(super) enum PacketMessage {
     /// The packet was dropped by [`crate::packet::vrrp::decode`].
     Dropped(DecodeError),
     /// The VRRPv3 advert interval differs from ours.
@@ -29,8 +26,7 @@ pub(super) enum Remark {
     /// The address list differs from ours.
     AddressList,
     /// The source is not a configured unicast peer.
-    //=> UnknownSource
-    Stranger,
+    UnknownSource,
     /// The TTL is outside the peer's range.
     PeerHops,
     /// The address owner ignores adverts (`owner_ignore_adverts`).
@@ -50,17 +46,20 @@ pub(super) enum Remark {
     /// Another host keeps claiming a VIP.
     Contested,
     /// Another master does not yield to this one.
-    //=> SecondMaster
-    Rival,
+    SecondMaster,
 }
 
 /// The rate-limit key of a message: its variant, without the values from the packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Kind(Discriminant<Remark>, Option<Discriminant<DecodeError>>, Option<Discriminant<TrailerError>>);
+struct Kind(
+    Discriminant<PacketMessage>,
+    Option<Discriminant<DecodeError>>,
+    Option<Discriminant<TrailerError>>,
+);
 
 impl Kind {
-    fn of(remark: Remark) -> Self {
-        let error = if let Remark::Dropped(error) = &remark { Some(error) } else { None };
+    fn of(remark: PacketMessage) -> Self {
+        let error = if let PacketMessage::Dropped(error) = &remark { Some(error) } else { None };
         let trailer = if let Some(DecodeError::Trailer(error)) = error { Some(error) } else { None };
         Self(discriminant(&remark), error.map(discriminant), trailer.map(discriminant))
     }
@@ -68,30 +67,28 @@ impl Kind {
 
 /// The messages logged since the last change of state or of master, within the last hour.
 #[derive(Debug)]
-//=> PacketLogLimiter
-pub(super) struct Remarks {
+pub(super) struct PacketLogLimiter {
     /// Allocated on first use, because most instances never log such a message.
-    //=> limit
-    made: Option<Box<LogLimit<Kind>>>,
+    limit: Option<Box<LogLimit<Kind>>>,
 }
 
-impl Remarks {
+impl PacketLogLimiter {
     pub(super) const fn new() -> Self {
-        Self { made: None }
+        Self { limit: None }
     }
 
     /// Returns whether to log the message, and records it if so. Each kind is logged once until it is reset
     /// or an hour has passed, and the total per [`WINDOW`] is limited.
-    //=> admit
-    pub(super) fn is_new(&mut self, now: Instant, remark: Remark) -> bool {
-        let made = self.made.get_or_insert_with(|| Box::new(LogLimit::new(MEMORY).at_most(MOST, WINDOW)));
+    pub(super) fn admit(&mut self, now: Instant, remark: PacketMessage) -> bool {
+        let made = self
+            .limit
+            .get_or_insert_with(|| Box::new(LogLimit::new(REPEAT_INTERVAL).at_most(MAX_MESSAGES, WINDOW)));
         made.admit(now, &Kind::of(remark)).is_some()
     }
 
     /// Lets each kind of message be logged again, after a change of state or of master.
-    //=> reset
-    pub(super) fn forget(&mut self) {
-        if let Some(limit) = &mut self.made {
+    pub(super) fn reset(&mut self) {
+        if let Some(limit) = &mut self.limit {
             limit.forget();
         }
     }
@@ -102,37 +99,38 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> message_is_logged_once_until_reset
-    fn a_remark_is_made_once_until_forgotten() {
-        let mut remarks = Remarks::new();
-        assert!(remarks.is_new(Instant::ZERO, Remark::Interval));
-        assert!(!remarks.is_new(Instant::ZERO, Remark::Interval));
-        assert!(remarks.is_new(Instant::ZERO, Remark::Dropped(DecodeError::Password)));
-        assert!(remarks.is_new(Instant::ZERO, Remark::Dropped(DecodeError::HopLimit(9))));
-        assert!(!remarks.is_new(Instant::ZERO, Remark::Dropped(DecodeError::HopLimit(8))), "of one kind");
-        remarks.forget();
-        assert!(remarks.is_new(Instant::ZERO, Remark::Interval));
+    fn message_is_logged_once_until_reset() {
+        let mut remarks = PacketLogLimiter::new();
+        assert!(remarks.admit(Instant::ZERO, PacketMessage::Interval));
+        assert!(!remarks.admit(Instant::ZERO, PacketMessage::Interval));
+        assert!(remarks.admit(Instant::ZERO, PacketMessage::Dropped(DecodeError::Password)));
+        assert!(remarks.admit(Instant::ZERO, PacketMessage::Dropped(DecodeError::HopLimit(9))));
+        assert!(
+            !remarks.admit(Instant::ZERO, PacketMessage::Dropped(DecodeError::HopLimit(8))),
+            "of one kind"
+        );
+        remarks.reset();
+        assert!(remarks.admit(Instant::ZERO, PacketMessage::Interval));
     }
 
     #[test]
-    //=> lasting_problem_is_logged_every_hour
-    fn what_stays_wrong_is_told_every_hour() {
-        let mut remarks = Remarks::new();
-        let logged = (0..=180)
-            .filter(|minute| remarks.is_new(Instant::ZERO + Duration::from_secs(minute * 60), Remark::Rival));
+    fn lasting_problem_is_logged_every_hour() {
+        let mut remarks = PacketLogLimiter::new();
+        let logged = (0..=180).filter(|minute| {
+            remarks.admit(Instant::ZERO + Duration::from_secs(minute * 60), PacketMessage::SecondMaster)
+        });
         assert_eq!(logged.collect::<Vec<_>>(), [0, 60, 120, 180]);
     }
 
     #[test]
-    //=> frequent_resets_do_not_lift_the_rate_limit
-    fn forgetting_often_does_not_open_the_flood_gate() {
-        let mut remarks = Remarks::new();
+    fn frequent_resets_do_not_lift_the_rate_limit() {
+        let mut remarks = PacketLogLimiter::new();
         let made = (0..1_000).filter(|_| {
-            remarks.forget();
-            remarks.is_new(Instant::ZERO, Remark::Interval)
+            remarks.reset();
+            remarks.admit(Instant::ZERO, PacketMessage::Interval)
         });
-        assert_eq!(made.count(), MOST as usize);
-        remarks.forget();
-        assert!(remarks.is_new(Instant::ZERO + WINDOW, Remark::Interval));
+        assert_eq!(made.count(), MAX_MESSAGES as usize);
+        remarks.reset();
+        assert!(remarks.admit(Instant::ZERO + WINDOW, PacketMessage::Interval));
     }
 }

@@ -23,27 +23,30 @@ pub(super) struct Backup {
     pub(super) wait: Wait,
     /// The end of `preempt_delay`, until which lower-priority adverts are accepted. Set by the first such
     /// advert.
-    //=> preempt_at
-    pub(super) patience_ends: Option<Instant>,
+    pub(super) preempt_at: Option<Instant>,
     /// The timer has expired, and the instance waits for its sync group or its lease. Any accepted advert
     /// clears this.
-    //=> is_ready
-    pub(super) wishes: bool,
+    pub(super) is_ready: bool,
     /// The timer has already been extended once, because this process woke up late.
-    //=> is_extended
-    pub(super) is_excused: bool,
+    pub(super) is_extended: bool,
     /// The lower-priority master whose adverts have been discarded since the timer started.
-    //=> lower_master
-    pub(super) loser: Option<(IpAddr, Priority)>,
+    pub(super) lower_master: Option<(IpAddr, Priority)>,
     /// When the lower-priority master times out unless it advertises again.
-    //=> lower_master_until
-    pub(super) loser_ends: Option<Instant>,
+    pub(super) lower_master_until: Option<Instant>,
 }
 
 impl Backup {
     pub(super) fn waiting(since: Instant, wait: Wait) -> Self {
         let (patience_ends, loser, loser_ends) = (None, None, None);
-        Self { since, wait, patience_ends, wishes: false, is_excused: false, loser, loser_ends }
+        Self {
+            since,
+            wait,
+            preempt_at: patience_ends,
+            is_ready: false,
+            is_extended: false,
+            lower_master: loser,
+            lower_master_until: loser_ends,
+        }
     }
 }
 
@@ -55,14 +58,12 @@ pub(super) enum Wait {
     /// Skew_Time: the master sent priority 0, or this instance resigned.
     Skew,
     /// This node has released the VIPs for a peer, and waits as long as the lowest-priority peer may take.
-    //=> Handover
-    Others,
+    Handover,
     /// The peer that took over from this node has failed: other backups claim first, except those with the lowest priorities.
     Deferred,
     /// This node has released the VIPs for a peer that requested the lease. The peer may have missed the
     /// priority 0 advert, so the wait covers its master-down interval and its etcd request.
-    //=> Challenger
-    Asker,
+    Challenger,
     /// One advert interval: an address owner that `vrrp_startup_delay` or its sync group holds back.
     OwnInterval,
 }
@@ -91,8 +92,7 @@ impl Master {
 
 /// The state of an instance's etcd lease.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-//=> LeaseStatus
-pub(super) enum Permission {
+pub(super) enum LeaseStatus {
     /// The instance has no lease configured.
     #[default]
     Unneeded,

@@ -45,8 +45,7 @@ pub enum Reason {
 
 impl Reason {
     /// Returns the code used in JSON output and notify scripts.
-    //=> code
-    pub fn word(self) -> &'static str {
+    pub fn code(self) -> &'static str {
         match self {
             Self::Start => "start",
             Self::Stop => "stop",
@@ -67,7 +66,7 @@ impl Reason {
     }
 }
 
-/// Formats the details that [`Reason::word`] lacks. They are empty for some reasons.
+/// Formats the details that [`Reason::code`] lacks. They are empty for some reasons.
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

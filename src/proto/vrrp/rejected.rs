@@ -18,13 +18,12 @@ pub struct Rejection {
     /// The source address of the packet.
     pub from: IpAddr,
     /// Why the packet was dropped.
-    pub mistake: Mistake,
+    pub mistake: RejectReason,
 }
 
 /// The packet errors that the VRRP MIBs distinguish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> RejectReason
-pub enum Mistake {
+pub enum RejectReason {
     /// The authentication type is unknown.
     AuthenticationType,
     /// The authentication type differs from the configured one.
@@ -39,7 +38,7 @@ pub enum Mistake {
     Checksum,
 }
 
-impl Mistake {
+impl RejectReason {
     /// Returns `None` for an error that the MIBs do not define.
     pub(super) const fn of(error: DecodeError) -> Option<Self> {
         Some(match error {
@@ -115,8 +114,7 @@ mod tests {
 
     /// The expected messages are those that keepalived 2.4.3 logged for such packets.
     #[test]
-    //=> messages_match_keepalived
-    fn operators_read_what_they_know() {
+    fn messages_match_keepalived() {
         let cases = [
             (DecodeError::Password, "received an invalid passwd from 192.0.2.65!"),
             (

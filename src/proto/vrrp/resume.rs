@@ -5,12 +5,11 @@ use vrrpd_model::config::InstanceKey;
 use vrrpd_model::units::Instant;
 
 use super::State;
-use super::authenticator::Memory;
+use super::authenticator::ReplayState;
 
 /// The last state of an instance in the previous VRRP worker, from which a restarted worker resumes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> ResumeState
-pub struct Past {
+pub struct ResumeState {
     /// Identifies the instance.
     pub key: InstanceKey,
     /// The state that was last notified.
@@ -20,5 +19,5 @@ pub struct Past {
     /// The notify scripts for `state` had not been started yet.
     pub hooks_wait: bool,
     /// The replay-protection state.
-    pub memory: Memory,
+    pub memory: ReplayState,
 }

@@ -3,14 +3,13 @@
 use super::*;
 
 #[test]
-//=> saved_state_decides_how_an_instance_starts
-fn a_predecessor_decides_how_an_instance_begins() {
-    let past = |state, last_advert| Past {
+fn saved_state_decides_how_an_instance_starts() {
+    let past = |state, last_advert| ResumeState {
         key: settings().key(),
         state,
         last_advert,
         hooks_wait: false,
-        memory: Memory::default(),
+        memory: ReplayState::default(),
     };
     let resumed: &[&str] = &["advert 100", "add", "announce 5"];
     let cases = [
@@ -24,72 +23,69 @@ fn a_predecessor_decides_how_an_instance_begins() {
     for (past, expected, next_state) in cases {
         let mut instance = Instance::new(Arc::new(settings()), at(60_000));
         let mut out = Vec::new();
-        instance.begin(at(0), well(&settings()), places(), past.as_ref(), &mut out);
+        instance.start(at(0), healthy(&settings()), resources(), past.as_ref(), &mut out);
         assert_eq!(out.iter().map(describe).collect::<Vec<_>>(), expected, "{past:?}");
         assert_eq!(instance.state(), next_state, "{past:?}");
     }
 }
 
 #[test]
-//=> pending_notify_scripts_run_once_after_a_restart
-fn hooks_that_waited_when_a_predecessor_died_are_told_once() {
+fn pending_notify_scripts_run_once_after_a_restart() {
     for (state, expected) in [
         (State::Master, &["advert 100", "add", "announce 5", "MASTER"] as &[&str]),
         (State::Backup, &["remove", "BACKUP"]),
     ] {
-        let past = Past {
+        let past = ResumeState {
             key: settings().key(),
             state,
             last_advert: at(0),
             hooks_wait: true,
-            memory: Memory::default(),
+            memory: ReplayState::default(),
         };
         let mut instance = Instance::new(Arc::new(settings()), at(0));
         let mut out = Vec::new();
-        instance.begin(at(0), well(&settings()), places(), Some(&past), &mut out);
+        instance.start(at(0), healthy(&settings()), resources(), Some(&past), &mut out);
         assert_eq!(out.iter().map(describe).collect::<Vec<_>>(), expected);
-        assert!(!instance.tells_again);
+        assert!(!instance.must_renotify);
     }
 }
 
 #[test]
-//=> leftover_vips_are_removed_even_without_a_source_address
-fn without_a_source_what_a_predecessor_left_is_removed_all_the_same() {
-    let past = Past {
+fn leftover_vips_are_removed_even_without_a_source_address() {
+    let past = ResumeState {
         key: settings().key(),
         state: State::Master,
         last_advert: at(0),
         hooks_wait: false,
-        memory: Memory::default(),
+        memory: ReplayState::default(),
     };
     for past in [None, Some(&past)] {
         let mut instance = Instance::new(Arc::new(settings()), at(0));
         let mut out = Vec::new();
-        let nowhere = Circumstances { path: None, ..faulty(&settings(), Fault::NoSource) };
-        instance.begin(at(0), nowhere, places(), past, &mut out);
+        let nowhere = InstanceConditions { path: None, ..faulty(&settings(), Fault::NoSource) };
+        instance.start(at(0), nowhere, resources(), past, &mut out);
         assert_eq!(out.iter().map(describe).collect::<Vec<_>>(), ["remove", "FAULT"]);
     }
 }
 
 #[test]
-//=> resumed_master_with_a_fault_sends_priority_0
-fn a_successor_that_cannot_go_on_sends_the_release_of_its_predecessor() {
-    let past = Past {
+fn resumed_master_with_a_fault_sends_priority_0() {
+    let past = ResumeState {
         key: settings().key(),
         state: State::Master,
         last_advert: at(0),
         hooks_wait: false,
-        memory: Memory::default(),
+        memory: ReplayState::default(),
     };
     let fault = Fault::Script("check".to_owned());
-    let open = well(&settings()).way_out;
+    let open = healthy(&settings()).release_path;
     for (way_out, expected) in
         [(open, &["advert 0", "remove", "FAULT"] as &[&str]), (None, &["remove", "FAULT"])]
     {
         let mut instance = Instance::new(Arc::new(settings()), at(0));
         let mut out = Vec::new();
-        let conditions = Circumstances { way_out, ..faulty(&settings(), fault.clone()) };
-        instance.begin(at(0), conditions, places(), Some(&past), &mut out);
+        let conditions = InstanceConditions { release_path: way_out, ..faulty(&settings(), fault.clone()) };
+        instance.start(at(0), conditions, resources(), Some(&past), &mut out);
         assert_eq!(out.iter().map(describe).collect::<Vec<_>>(), expected, "{way_out:?}");
     }
 }

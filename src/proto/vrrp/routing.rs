@@ -30,8 +30,7 @@ impl Routing {
 
     /// Whether the kernel may have dropped the entry while `interface` was down: a route over that interface,
     /// or one that names no interface.
-    //=> may_depend_on
-    pub fn may_go_with(&self, interface: IfIndex) -> bool {
+    pub fn may_depend_on(&self, interface: IfIndex) -> bool {
         match self {
             Self::Route(placed) => {
                 let named = [placed.interface].into_iter().chain(placed.hops.iter().copied());

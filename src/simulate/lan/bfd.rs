@@ -9,21 +9,18 @@ use vrrpd_proto::bfd::{LENGTH, Scope};
 /// Maps the name of a BFD session to the host and the session name at its other end, or to `None` if a reload
 /// has removed that end. Sessions that are not listed lead to an external router, and are up unless their
 /// path is set down.
-//=> BfdPeers
-pub(super) type Ends = BTreeMap<String, Option<(usize, String)>>;
+pub(super) type BfdPeers = BTreeMap<String, Option<(usize, String)>>;
 
 /// A BFD packet in transit, with the receiver's name for the session.
 #[derive(Debug)]
-//=> BfdPacket
-pub(super) struct Carried {
+pub(super) struct BfdPacket {
     pub(super) session: String,
     pub(super) bytes: [u8; LENGTH],
 }
 
 /// Pairs the BFD sessions of all hosts. `before` is the pairing before the last reload.
-//=> pair_sessions
-pub(super) fn ends(hosts: &[&Model], before: &[Ends]) -> Vec<Ends> {
-    let mut all: Vec<Ends> = vec![Ends::new(); hosts.len()];
+pub(super) fn pair_sessions(hosts: &[&Model], before: &[BfdPeers]) -> Vec<BfdPeers> {
+    let mut all: Vec<BfdPeers> = vec![BfdPeers::new(); hosts.len()];
     for (host, one) in hosts.iter().enumerate() {
         for session in &one.bfd_instances {
             if all[host].contains_key(&session.name) {

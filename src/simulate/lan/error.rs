@@ -2,7 +2,7 @@
 
 use vrrpd_model::units::IfName;
 
-use super::Life;
+use super::HostState;
 
 /// A request that does not fit the simulated hosts.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -18,8 +18,7 @@ pub enum Error {
     NoInterface(usize, IfName),
     /// Two interfaces of the host have this name.
     #[error("host {0} has two interfaces {1}")]
-    //=> DuplicateInterface
-    SameName(usize, IfName),
+    DuplicateInterface(usize, IfName),
     /// The host's configuration has no `vrrp_script` of this name.
     #[error("host {0} has no check `{1}`")]
     NoCheck(usize, String),
@@ -28,6 +27,5 @@ pub enum Error {
     NoSession(usize, String),
     /// The operation is not possible in the host's current state.
     #[error("host {0} cannot do that while it is {1:?}")]
-    //=> WrongState
-    NotNow(usize, Life),
+    WrongState(usize, HostState),
 }

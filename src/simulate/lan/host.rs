@@ -10,26 +10,26 @@ use vrrpd_model::config::{InstanceKey, Model, OwnInterface, OwnKind, Prefix, Vrr
 use vrrpd_model::units::{Family, IfIndex, IfName, Instant, MacAddr};
 use vrrpd_proto::bfd::Sessions;
 use vrrpd_proto::engine::{
-    Engine, InstanceId, KnownLease, Listen, ListenTo, Make, Ordered, ScriptId, Steered, Unmanaged,
+    AdminOverride, Engine, InstanceId, InterfaceRequest, Listen, ListenTo, OperatorReply, SavedLease,
+    ScriptId, Unmanaged,
 };
 use vrrpd_proto::packet::ReceivedClaim;
 use vrrpd_proto::takeover::fence;
-use vrrpd_proto::takeover::lease::Answer;
+use vrrpd_proto::takeover::lease::QueryReply;
 use vrrpd_proto::takeover::services::{CallId, CallResult, Task};
-use vrrpd_proto::track::{Link, LinkAddress, Outcome, Over, OverKind};
-use vrrpd_proto::vrrp::{Past, Routing};
+use vrrpd_proto::track::{Link, LinkAddress, Outcome, Stacking, StackingKind};
+use vrrpd_proto::vrrp::{ResumeState, Routing};
 
-use super::bfd::Carried;
+use super::bfd::BfdPacket;
 use super::saved::SavedServices;
 use super::services::Services;
-use super::{Error, Life, Packet};
+use super::{Error, HostState, Packet};
 
 /// Index of a host's first interface. On a real host, 1 is the loopback interface.
 const FIRST_INDEX: IfIndex = IfIndex::new(2).expect("2 is not 0");
 
 /// Maximum number of hosts, limited by the /24 from which they get their default addresses.
-//=> MAX_HOSTS
-pub(super) const MOST_HOSTS: usize = 254;
+pub(super) const MAX_HOSTS: usize = 254;
 
 /// The description of a simulated host.
 #[derive(Clone, Debug)]
@@ -59,8 +59,7 @@ pub(super) struct Port {
 
 /// An input for the VRRP process other than an advert or a timer.
 #[derive(Clone, Debug)]
-//=> Input
-pub(super) enum Fact {
+pub(super) enum Input {
     Link(Link),
     LinkGone(IfIndex),
     Address(LinkAddress),
@@ -75,20 +74,18 @@ pub(super) enum Fact {
     /// A track script has exited: the worker that started it, the script, and whether it succeeded.
     CheckEnded(u32, ScriptId, Arc<VrrpScript>, bool),
     /// An etcd response for the worker with this number.
-    StoreAnswered(u32, Answer),
+    StoreAnswered(u32, QueryReply),
     /// A fence agent has exited: the worker that waits for it, the call and the outcome.
     FenceEnded(u32, CallId, Outcome),
 }
 
 /// A VIP or static address in the simulated kernel.
 #[derive(Clone, Copy, Debug)]
-//=> HeldAddress
-pub(super) struct Held {
+pub(super) struct HeldAddress {
     pub(super) since: Instant,
     pub(super) prefix_len: u8,
     /// The instance that added the address, if that instance has a lease.
-    //=> instance
-    pub(super) of: Option<InstanceId>,
+    pub(super) instance: Option<InstanceId>,
     /// When the address's lifetime ends and the kernel removes it.
     pub(super) until: Option<Instant>,
 }
@@ -98,34 +95,31 @@ pub(super) struct Held {
 pub(super) struct FenceCall {
     pub(super) id: CallId,
     pub(super) node: String,
-    pub(super) task: fence::Task,
+    pub(super) task: fence::AgentAction,
 }
 
 /// A simulated host.
 #[derive(Debug)]
 pub struct Host {
     pub(super) model: Model,
-    //=> state
-    pub(super) life: Life,
+    pub(super) state: HostState,
     pub(super) engine: Option<Engine>,
     pub(super) ports: Vec<Port>,
-    pub(super) held: BTreeMap<(IpAddr, IfIndex), Held>,
+    pub(super) held: BTreeMap<(IpAddr, IfIndex), HeldAddress>,
     pub(super) routing: Vec<Routing>,
     pub(super) blocked: BTreeSet<IpAddr>,
     pub(super) listens: Vec<Listen>,
     /// Packets that arrived while the daemon was paused, with their arrival times.
     pub(super) packets: VecDeque<(Instant, Listen, Rc<Packet>)>,
-    //=> queued_inputs
-    pub(super) facts: VecDeque<Fact>,
+    pub(super) queued_inputs: VecDeque<Input>,
     /// The instance states that a dead worker has left for its successor.
-    //=> resume_states
-    pub(super) past: Vec<Past>,
+    pub(super) resume_states: Vec<ResumeState>,
     /// Switchovers and maintenance in effect, as the supervisor stores them.
-    pub(super) duties: Vec<(InstanceKey, Ordered)>,
+    pub(super) duties: Vec<(InstanceKey, AdminOverride)>,
     /// The unmanaged services, which the supervisor keeps on disk.
     pub(super) unmanaged: Unmanaged,
     /// Results of operator commands, with their numbers.
-    pub(super) answers: Vec<(u32, Steered)>,
+    pub(super) answers: Vec<(u32, OperatorReply)>,
     /// The engine's deadline, and the slightly later time at which the daemon will wake for it.
     pub(super) wake: Option<(Instant, Instant)>,
     /// Names of the track scripts that fail.
@@ -138,7 +132,7 @@ pub struct Host {
     /// For each instance with a lease, the time by which its addresses must have expired.
     pub(super) expiries: Vec<(InstanceId, Instant)>,
     /// The leases that a dead worker has left for its successor.
-    pub(super) leases: Vec<KnownLease>,
+    pub(super) leases: Vec<SavedLease>,
     /// The daemon is shutting down, and exits when its services have stopped.
     pub(super) is_stopping: bool,
     /// The supervisor was killed: a new daemon takes over when this worker has exited.
@@ -148,15 +142,13 @@ pub struct Host {
     /// The BFD sessions with other simulated hosts, or `None` while no BFD process runs.
     pub(super) sessions: Option<Sessions>,
     /// BFD packets that arrived while the daemon was paused.
-    pub(super) session_packets: Vec<Carried>,
+    pub(super) session_packets: Vec<BfdPacket>,
     /// Names of the BFD sessions whose path is down.
-    //=> broken_sessions
-    pub(super) pathless: BTreeSet<String>,
+    pub(super) broken_sessions: BTreeSet<String>,
     /// Generation number of the VRRP process. Results for an earlier generation are discarded.
     pub(super) worker: u32,
     /// Total time spent suspended, by which the host's monotonic clock lags the simulation clock.
-    //=> clock_lag
-    pub(super) asleep: Duration,
+    pub(super) clock_lag: Duration,
     pub(super) suspended_at: Instant,
 }
 
@@ -166,7 +158,7 @@ impl Host {
         let mut ports: Vec<Port> = Vec::with_capacity(machine.interfaces.len());
         for Interface { name, segment, addresses } in machine.interfaces {
             if ports.iter().any(|port| port.link.name == name) {
-                return Err(Error::SameName(number, name));
+                return Err(Error::DuplicateInterface(number, name));
             }
             let index = free_index(&ports);
             let [_, _, high, low] = index.get().to_be_bytes();
@@ -181,7 +173,7 @@ impl Host {
     pub(super) fn off(model: Model, ports: Vec<Port>) -> Self {
         Self {
             model,
-            life: Life::Off,
+            state: HostState::Off,
             engine: None,
             ports,
             held: BTreeMap::new(),
@@ -189,8 +181,8 @@ impl Host {
             blocked: BTreeSet::new(),
             listens: Vec::new(),
             packets: VecDeque::new(),
-            facts: VecDeque::new(),
-            past: Vec::new(),
+            queued_inputs: VecDeque::new(),
+            resume_states: Vec::new(),
             duties: Vec::new(),
             unmanaged: Unmanaged::new(),
             answers: Vec::new(),
@@ -207,9 +199,9 @@ impl Host {
             store_process_since: Instant::ZERO,
             sessions: None,
             session_packets: Vec::new(),
-            pathless: BTreeSet::new(),
+            broken_sessions: BTreeSet::new(),
             worker: 0,
-            asleep: Duration::ZERO,
+            clock_lag: Duration::ZERO,
             suspended_at: Instant::ZERO,
         }
     }
@@ -220,19 +212,18 @@ impl Host {
     }
 
     /// Returns the switchovers and maintenance in effect.
-    pub fn duties(&self) -> &[(InstanceKey, Ordered)] {
+    pub fn duties(&self) -> &[(InstanceKey, AdminOverride)] {
         &self.duties
     }
 
     /// The answers to commands, with their numbers, that [`Lan::answers`](super::Lan::answers) has not removed yet.
-    pub fn answers(&self) -> &[(u32, Steered)] {
+    pub fn answers(&self) -> &[(u32, OperatorReply)] {
         &self.answers
     }
 
     /// Returns the run state of the host.
-    //=> state
-    pub fn life(&self) -> Life {
-        self.life
+    pub fn state(&self) -> HostState {
+        self.state
     }
 
     /// Returns the host's engine, or `None` if no VRRP process runs.
@@ -242,7 +233,7 @@ impl Host {
 
     /// Returns the engine's next deadline on the simulation clock.
     pub fn deadline(&self) -> Option<Instant> {
-        self.engine.as_ref().and_then(Engine::deadline).map(|deadline| deadline + self.asleep)
+        self.engine.as_ref().and_then(Engine::deadline).map(|deadline| deadline + self.clock_lag)
     }
 
     /// Returns the VIPs and static addresses that the host holds, in ascending order.
@@ -254,7 +245,7 @@ impl Host {
     /// is powered off.
     pub fn holds_since(&self, address: IpAddr) -> Option<Instant> {
         let held = self.held.iter().filter(|((held, _), _)| *held == address).map(|(_, held)| held.since);
-        let is_own = self.life != Life::Off && self.ports.iter().any(|port| port.has(address));
+        let is_own = self.state != HostState::Off && self.ports.iter().any(|port| port.has(address));
         held.min().or(is_own.then_some(Instant::ZERO))
     }
 
@@ -313,17 +304,18 @@ impl Host {
     }
 
     /// Returns the links and addresses that a starting worker reads from the kernel.
-    //=> initial_inputs
-    pub(super) fn facts_at_start(&self) -> Vec<Fact> {
-        let links = self.ports.iter().map(|port| Fact::Link(port.link.clone()));
+    pub(super) fn initial_inputs(&self) -> Vec<Input> {
+        let links = self.ports.iter().map(|port| Input::Link(port.link.clone()));
         let own = self.ports.iter().flat_map(Port::link_addresses);
-        let held = self.held.iter().map(|((address, interface), held)| held.told(*address, *interface));
-        links.chain(own.chain(held).map(Fact::Address)).collect()
+        let held =
+            self.held.iter().map(|((address, interface), held)| held.to_link_address(*address, *interface));
+        links.chain(own.chain(held).map(Input::Address)).collect()
     }
 
     /// Returns the interface through which a packet for `destination` arrives from `segment`.
     pub(super) fn interface_for(&self, segment: usize, destination: IpAddr) -> Option<IfIndex> {
-        let mut there = self.ports.iter().filter(|port| port.segment == segment && port.link.over.is_none());
+        let mut there =
+            self.ports.iter().filter(|port| port.segment == segment && port.link.stacking.is_none());
         let meant = |port: &&Port| destination.is_multicast() || port.has(destination);
         there.find(meant).map(|port| port.link.index)
     }
@@ -339,10 +331,9 @@ impl Host {
     }
 
     /// Whether the socket `listen` receives a packet that arrived on `interface`.
-    //=> socket_receives
-    pub(super) fn hears(&self, listen: Listen, interface: IfIndex, packet: &Packet) -> bool {
+    pub(super) fn socket_receives(&self, listen: Listen, interface: IfIndex, packet: &Packet) -> bool {
         let is_over = |index| {
-            let over = self.port(index).and_then(|port| port.link.over);
+            let over = self.port(index).and_then(|port| port.link.stacking);
             over.is_some_and(|over| over.parent == Some(interface))
         };
         let by = listen.interface.is_none_or(|index| index == interface || is_over(index));
@@ -364,13 +355,12 @@ impl Host {
     }
 
     /// Creates a VMAC or an ipvlan. Its link state is that of its parent.
-    //=> create_interface
-    pub(super) fn make(&mut self, make: &Make, notifications: &mut Vec<Fact>) {
+    pub(super) fn create_interface(&mut self, make: &InterfaceRequest, notifications: &mut Vec<Input>) {
         let Some(parent) = self.port(make.parent) else { return };
         let own = &make.interface;
         let (mac, kind, address) = match own.kind {
-            OwnKind::Vmac(mac) => (Some(mac), OverKind::PrivateMacvlan, None),
-            OwnKind::Ipvlan { address, .. } => (parent.link.mac, OverKind::IpvlanL2, address),
+            OwnKind::Vmac(mac) => (Some(mac), StackingKind::PrivateMacvlan, None),
+            OwnKind::Ipvlan { address, .. } => (parent.link.mac, StackingKind::IpvlanL2, address),
         };
         let before = self.ports.iter().find(|port| port.link.name == own.name);
         let index = before.map_or_else(|| free_index(&self.ports), |port| port.link.index);
@@ -378,32 +368,31 @@ impl Host {
             up: parent.link.up,
             mac,
             mtu: parent.link.mtu,
-            over: Some(Over { parent: Some(make.parent), kind }),
+            stacking: Some(Stacking { parent: Some(make.parent), kind }),
             vrf: make.vrf,
             ..Link::plain(index, own.name.clone())
         };
         let link_local = make.link_local.and_then(|address| Prefix::new(address.into(), 64));
         let addresses = link_local.into_iter().chain(address).collect();
         let port = Port { link, segment: parent.segment, addresses };
-        notifications.push(Fact::Link(port.link.clone()));
-        notifications.extend(port.link_addresses().map(Fact::Address));
+        notifications.push(Input::Link(port.link.clone()));
+        notifications.extend(port.link_addresses().map(Input::Address));
         self.ports.retain(|port| port.link.index != index);
         self.ports.push(port);
     }
 
-    //=> remove_interface
-    pub(super) fn remove(&mut self, own: &OwnInterface, notifications: &mut Vec<Fact>) {
+    pub(super) fn remove_interface(&mut self, own: &OwnInterface, notifications: &mut Vec<Input>) {
         let Some(place) = self.ports.iter().position(|port| port.link.name == own.name) else { return };
         let index = self.ports.remove(place).link.index;
         self.held.retain(|(_, interface), _| *interface != index);
-        notifications.push(Fact::LinkGone(index));
+        notifications.push(Input::LinkGone(index));
     }
 
     /// Returns the next BFD deadline on the simulation clock, or `None` while the BFD process does not run.
     pub(super) fn session_deadline(&self) -> Option<Instant> {
-        let speaks = matches!(self.life, Life::Running | Life::WorkerDead);
+        let speaks = matches!(self.state, HostState::Running | HostState::WorkerDead);
         let deadline = self.sessions.as_ref().filter(|_| speaks)?.deadline();
-        (deadline != Instant::MAX).then(|| deadline + self.asleep)
+        (deadline != Instant::MAX).then(|| deadline + self.clock_lag)
     }
 }
 
@@ -419,9 +408,8 @@ impl Port {
     }
 }
 
-impl Held {
-    //=> to_link_address
-    pub(super) fn told(self, address: IpAddr, interface: IfIndex) -> LinkAddress {
+impl HeldAddress {
+    pub(super) fn to_link_address(self, address: IpAddr, interface: IfIndex) -> LinkAddress {
         link_address(interface, address, self.prefix_len)
     }
 }

@@ -2,8 +2,7 @@
 
 /// The run state of a simulated host and its daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> HostState
-pub enum Life {
+pub enum HostState {
     /// The host is powered off and holds no addresses.
     Off,
     /// The daemon runs normally.

@@ -41,14 +41,14 @@ mod store;
 mod wiring;
 
 pub use error::Error;
-pub use history::{Happening, History, What};
+pub use history::{History, HistoryEntry, HostEvent};
 pub use host::{Host, Interface, Machine};
-pub use host_state::Life;
+pub use host_state::HostState;
 pub use network::Network;
-pub use observer::{Cause, Step, Witness};
+pub use observer::{Cause, Observer, Step};
 pub use packet::Packet;
 pub use random::Random;
-pub use services::Habit;
+pub use services::AgentBehavior;
 pub use simulator::{Holder, Lan};
 pub use store::Store;
 pub use wiring::wire;

@@ -43,8 +43,7 @@ impl Network {
     }
 
     /// Undoes [`Self::cut`].
-    //=> restore
-    pub fn mend(&mut self, segment: usize, from: usize, to: usize) {
+    pub fn restore(&mut self, segment: usize, from: usize, to: usize) {
         self.cuts.remove(&(segment, from, to));
     }
 
@@ -68,8 +67,7 @@ impl Network {
     }
 
     /// Draws the transit times of one packet: none if it is lost, two if it is duplicated.
-    //=> transit_times
-    pub(super) fn journeys(&self, random: &mut Random) -> [Option<Duration>; 2] {
+    pub(super) fn transit_times(&self, random: &mut Random) -> [Option<Duration>; 2] {
         let first = (!random.chance(self.loss)).then(|| self.delay + random.up_to(self.jitter));
         let second = first.filter(|_| random.chance(self.duplication));
         [first, second.map(|_| self.delay + random.up_to(self.jitter))]

@@ -10,11 +10,9 @@ use vrrpd_proto::track::Link;
 use super::{Host, Network, Packet};
 
 /// Observes a simulation.
-//=> Observer
-pub trait Witness {
+pub trait Observer {
     /// Called after a host has handled an event and its actions have been executed.
-    //=> observe
-    fn saw(&mut self, step: &Step<'_>);
+    fn observe(&mut self, step: &Step<'_>);
 }
 
 /// One event of one host, with its consequences.
@@ -28,11 +26,9 @@ pub struct Step<'a> {
     /// The actions that the host's engine returned.
     pub actions: &'a [Action],
     /// Addresses that this step added to the host.
-    //=> added
-    pub took: &'a [IpAddr],
+    pub added: &'a [IpAddr],
     /// Addresses that this step removed from the host.
-    //=> removed
-    pub released: &'a [IpAddr],
+    pub removed: &'a [IpAddr],
     /// All hosts, in their state after the step.
     pub hosts: &'a [Host],
     pub network: &'a Network,
@@ -42,8 +38,7 @@ pub struct Step<'a> {
 #[derive(Clone, Copy, Debug)]
 pub enum Cause<'a> {
     /// The worker reads existing state, before it starts or applies a new configuration.
-    //=> Setup
-    Gathering,
+    Setup,
     /// The daemon starts.
     Start,
     /// A new worker resumes the state of a dead one.
@@ -91,8 +86,7 @@ pub enum Cause<'a> {
     /// A response from etcd arrived.
     Store,
     /// An operator sent a command.
-    //=> Command
-    Ordered,
+    Command,
     /// The configuration was reloaded.
     Reload,
     /// The daemon was asked to stop.

@@ -8,8 +8,7 @@ use vrrpd_proto::packet::authentication_header::{IP_HEADER, LEN};
 use vrrpd_proto::packet::{Advert, Authentication, ChecksumForm, Datagram, SealedPacket};
 
 /// The kernel's default TTL, for packets whose sender sets none.
-//=> DEFAULT_HOP_LIMIT
-const USUAL_HOP_LIMIT: u8 = 64;
+const DEFAULT_HOP_LIMIT: u8 = 64;
 
 /// The encoded bytes of an advert, together with its decoded form.
 #[derive(Clone, Debug)]
@@ -40,15 +39,14 @@ impl Packet {
     ) -> Self {
         let mut payload = Vec::with_capacity(96);
         advert.encode(authentication, form, source, destination, &mut payload);
-        let hop_limit = hop_limit.or(Some(USUAL_HOP_LIMIT));
+        let hop_limit = hop_limit.or(Some(DEFAULT_HOP_LIMIT));
         let mut packet = Self { advert, sent, source, destination, hop_limit, payload, headers: None };
-        packet.headers = packet.sealed_by(authentication);
+        packet.headers = packet.ah_headers(authentication);
         packet
     }
 
     /// Returns the IP header and the authentication header if `authentication` is AH.
-    //=> ah_headers
-    fn sealed_by(&self, authentication: &Authentication) -> Option<([u8; IP_HEADER], [u8; LEN])> {
+    fn ah_headers(&self, authentication: &Authentication) -> Option<([u8; IP_HEADER], [u8; LEN])> {
         let (Authentication::Header(seal), IpAddr::V4(from), IpAddr::V4(to)) =
             (authentication, self.source, self.destination)
         else {
@@ -56,7 +54,7 @@ impl Packet {
         };
         let mut whole = vec![0; IP_HEADER + LEN];
         whole[0] = 0x45;
-        whole[8] = self.hop_limit.unwrap_or(USUAL_HOP_LIMIT);
+        whole[8] = self.hop_limit.unwrap_or(DEFAULT_HOP_LIMIT);
         whole[12..16].copy_from_slice(&from.octets());
         whole[16..20].copy_from_slice(&to.octets());
         whole.extend(&self.payload);

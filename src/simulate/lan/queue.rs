@@ -6,24 +6,21 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use vrrpd_model::units::{IfIndex, Instant};
-use vrrpd_proto::engine::ToStore;
+use vrrpd_proto::engine::EtcdQuery;
 use vrrpd_proto::takeover::services::CallId;
 
 use super::Packet;
-use super::bfd::Carried;
-use super::host::Fact;
+use super::bfd::BfdPacket;
+use super::host::Input;
 
 /// An event that will happen to a host.
-//=> Scheduled
-pub(super) enum Coming {
+pub(super) enum Scheduled {
     /// An advert arrives on this interface.
     Packet(IfIndex, Rc<Packet>),
-    Session(Carried),
-    //=> Input
-    Fact(Fact),
+    Session(BfdPacket),
+    Input(Input),
     /// A request reaches etcd, with the worker that sent it and the send time on that host's clock.
-    //=> StoreRequest
-    Question(Box<ToStore>, u32, Instant),
+    StoreRequest(Box<EtcdQuery>, u32, Instant),
     /// The lifetime of an address may have ended.
     Expiry(IpAddr, IfIndex),
     /// A fence agent that this worker called finishes.
@@ -42,7 +39,7 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    pub(super) fn push(&mut self, at: Instant, host: usize, what: Coming) {
+    pub(super) fn push(&mut self, at: Instant, host: usize, what: Scheduled) {
         self.last_order += 1;
         self.heap.push(Reverse(Pending { at, order: self.last_order, host, what }));
     }
@@ -52,7 +49,7 @@ impl Queue {
     }
 
     /// Removes the earliest event, and returns it with its time and its host.
-    pub(super) fn pop(&mut self) -> Option<(Instant, usize, Coming)> {
+    pub(super) fn pop(&mut self) -> Option<(Instant, usize, Scheduled)> {
         self.heap.pop().map(|Reverse(Pending { at, host, what, .. })| (at, host, what))
     }
 }
@@ -61,7 +58,7 @@ struct Pending {
     at: Instant,
     order: u64,
     host: usize,
-    what: Coming,
+    what: Scheduled,
 }
 
 impl PartialEq for Pending {

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use vrrpd_proto::takeover::services::{CallId, CallResult, How, Task};
+use vrrpd_proto::takeover::services::{AgentSignal, CallId, CallResult, Task};
 use vrrpd_proto::track::Outcome;
 
 /// Duration of an ordinary agent call.
 pub(super) const CALL: Duration = Duration::from_millis(200);
-/// Duration of a call with [`Habit::Dawdles`].
+/// Duration of a call with [`AgentBehavior::Sluggish`].
 const LONG_CALL: Duration = Duration::from_secs(2);
 /// `OCF_ERR_GENERIC`.
 const FAILED: i32 = 1;
@@ -17,8 +17,7 @@ const NOT_RUNNING: i32 = 7;
 
 /// How an agent behaves when it is called.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-//=> AgentBehavior
-pub enum Habit {
+pub enum AgentBehavior {
     /// Performs the action in 200 ms.
     #[default]
     Works,
@@ -27,11 +26,9 @@ pub enum Habit {
     /// Ignores `SIGTERM` and never exits by itself.
     Hangs,
     /// Exits with status 0 without completing the action.
-    //=> FalseSuccess
-    Lies,
+    FalseSuccess,
     /// Performs the action in 2 s.
-    //=> Sluggish
-    Dawdles,
+    Sluggish,
     /// Performs the action in this time.
     Slow(Duration),
     /// Waits for another daemon, which performs the action after this time even if the agent has been killed. Until
@@ -41,12 +38,12 @@ pub enum Habit {
     FailsIfStopped,
 }
 
-impl Habit {
+impl AgentBehavior {
     /// How long a call takes; `None` if it never ends.
     fn duration(self) -> Option<Duration> {
         match self {
-            Self::Works | Self::Fails | Self::Lies | Self::FailsIfStopped => Some(CALL),
-            Self::Dawdles => Some(LONG_CALL),
+            Self::Works | Self::Fails | Self::FalseSuccess | Self::FailsIfStopped => Some(CALL),
+            Self::Sluggish => Some(LONG_CALL),
             Self::Slow(duration) | Self::Delegates(duration) => Some(duration),
             Self::Hangs => None,
         }
@@ -66,8 +63,7 @@ enum Activity {
 struct Job {
     service: String,
     task: Task,
-    //=> behavior
-    habit: Habit,
+    behavior: AgentBehavior,
     /// The worker that waits for the agent, and its ID for the call. `None` once the agent has been killed.
     caller: Option<(u32, CallId)>,
     /// The agent was adopted, and the kernel does not report its exit status (Linux before 6.15).
@@ -78,8 +74,7 @@ struct Job {
 #[derive(Debug, Default)]
 pub(super) struct Services {
     active: BTreeMap<String, Activity>,
-    //=> behaviors
-    habits: BTreeMap<(String, Task), Habit>,
+    behaviors: BTreeMap<(String, Task), AgentBehavior>,
     /// Keyed by a number that is never reused on this host.
     jobs: BTreeMap<u64, Job>,
     next_job: u64,
@@ -90,9 +85,13 @@ pub(super) struct Services {
 impl Services {
     /// The state after a power loss: nothing runs, and agents keep their design but not their faults.
     pub(super) fn after_power_loss(mut self) -> Self {
-        self.habits
-            .retain(|_, habit| matches!(habit, Habit::Slow(_) | Habit::Delegates(_) | Habit::FailsIfStopped));
-        Self { habits: self.habits, next_job: self.next_job, ..Self::default() }
+        self.behaviors.retain(|_, habit| {
+            matches!(
+                habit,
+                AgentBehavior::Slow(_) | AgentBehavior::Delegates(_) | AgentBehavior::FailsIfStopped
+            )
+        });
+        Self { behaviors: self.behaviors, next_job: self.next_job, ..Self::default() }
     }
 
     /// Names of the services that are running or partly started.
@@ -135,23 +134,28 @@ impl Services {
         service: &str,
         task: Task,
     ) -> (u64, Option<Duration>) {
-        let habit = self.habits.get(&(service.to_owned(), task)).copied().unwrap_or_default();
-        if task == Task::Start && !matches!(habit, Habit::Delegates(_)) {
+        let habit = self.behaviors.get(&(service.to_owned(), task)).copied().unwrap_or_default();
+        if task == Task::Start && !matches!(habit, AgentBehavior::Delegates(_)) {
             self.active.entry(service.to_owned()).or_insert(Activity::Partial);
         }
         self.next_job += 1;
-        let job =
-            Job { service: service.to_owned(), task, habit, caller: Some(caller), is_status_lost: false };
+        let job = Job {
+            service: service.to_owned(),
+            task,
+            behavior: habit,
+            caller: Some(caller),
+            is_status_lost: false,
+        };
         self.jobs.insert(self.next_job, job);
         (self.next_job, habit.duration())
     }
 
     /// Signals the agent of a call. Returns whether that terminates it.
-    pub(super) fn signal(&mut self, caller: (u32, CallId), how: How) -> bool {
+    pub(super) fn signal(&mut self, caller: (u32, CallId), how: AgentSignal) -> bool {
         let Some((&number, job)) = self.jobs.iter().find(|(_, job)| job.caller == Some(caller)) else {
             return false;
         };
-        let terminates = job.habit != Habit::Hangs || how == How::ByForce;
+        let terminates = job.behavior != AgentBehavior::Hangs || how == AgentSignal::Kill;
         if terminates {
             if job.task == Task::Stop {
                 *self.failed_stops.entry(job.service.clone()).or_default() += 1;
@@ -161,8 +165,8 @@ impl Services {
         terminates
     }
 
-    pub(super) fn set_behavior(&mut self, service: &str, task: Task, habit: Habit) {
-        self.habits.insert((service.to_owned(), task), habit);
+    pub(super) fn set_behavior(&mut self, service: &str, task: Task, habit: AgentBehavior) {
+        self.behaviors.insert((service.to_owned(), task), habit);
     }
 
     /// Starts or stops a service without its agent.
@@ -186,7 +190,7 @@ impl Services {
     }
 
     fn kill(&mut self, number: u64) {
-        let job = self.jobs.remove(&number).filter(|job| matches!(job.habit, Habit::Delegates(_)));
+        let job = self.jobs.remove(&number).filter(|job| matches!(job.behavior, AgentBehavior::Delegates(_)));
         if let Some(job) = job {
             self.jobs.insert(number, Job { caller: None, ..job });
         }
@@ -195,11 +199,15 @@ impl Services {
     /// Applies the effect of a finished job and returns the agent's exit status.
     fn apply(&mut self, job: &Job) -> i32 {
         let activity = self.active.get(&job.service).copied();
-        match job.habit {
-            Habit::Lies => return 0,
-            Habit::Fails | Habit::Hangs => return FAILED,
-            Habit::FailsIfStopped if activity.is_none() => return FAILED,
-            Habit::Works | Habit::Dawdles | Habit::Slow(_) | Habit::Delegates(_) | Habit::FailsIfStopped => {}
+        match job.behavior {
+            AgentBehavior::FalseSuccess => return 0,
+            AgentBehavior::Fails | AgentBehavior::Hangs => return FAILED,
+            AgentBehavior::FailsIfStopped if activity.is_none() => return FAILED,
+            AgentBehavior::Works
+            | AgentBehavior::Sluggish
+            | AgentBehavior::Slow(_)
+            | AgentBehavior::Delegates(_)
+            | AgentBehavior::FailsIfStopped => {}
         }
         match job.task {
             Task::Start => {

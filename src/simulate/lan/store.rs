@@ -4,24 +4,21 @@
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
-use vrrpd_proto::engine::ToStore;
-use vrrpd_proto::takeover::lease::{Asker, Finding, LeaseId, Mark, Question};
+use vrrpd_proto::engine::EtcdQuery;
+use vrrpd_proto::takeover::lease::{Challenger, FencingRecord, LeaseId, Query, Response};
 
 /// How long etcd keeps a node's request to take over a lease.
-//=> CHALLENGE_TTL
-const REQUEST: Duration = Duration::from_secs(4);
+const CHALLENGE_TTL: Duration = Duration::from_secs(4);
 
 /// The simulated etcd cluster that all hosts share.
 #[derive(Debug, Default)]
 pub struct Store {
     /// Per thousand, how many requests are delayed, how many are lost, and how many responses are lost.
-    //=> loss
-    pub trouble: u64,
+    pub loss: u64,
     /// Hosts that cannot reach etcd.
     pub cut: Vec<usize>,
     /// No host can reach etcd.
-    //=> is_down
-    pub is_away: bool,
+    pub is_down: bool,
     /// The NOSPACE alarm is active: leases are renewed and revoked, but none is granted.
     pub is_full: bool,
     /// Extra time that every query takes.
@@ -33,19 +30,18 @@ pub struct Store {
     /// The holder keys, as takeover name, lease and node.
     holders: Vec<(String, LeaseId, String)>,
     /// The fencing records of nodes that may still run services, by takeover name.
-    marks: Vec<(String, Mark)>,
+    marks: Vec<(String, FencingRecord)>,
     /// Requests to take over a lease, as takeover name, challenger and expiry time.
-    requests: Vec<(String, Asker, Instant)>,
+    requests: Vec<(String, Challenger, Instant)>,
     /// Imitates a lease holder of an older version, which ignores requests to take over.
     pub ignores_requests: bool,
 }
 
 impl Store {
     /// Whether etcd currently responds to every host without loss or delay.
-    //=> is_healthy
-    pub fn serves_all(&self, now: Instant) -> bool {
+    pub fn is_healthy(&self, now: Instant) -> bool {
         let elects = self.election_end(now).is_some();
-        !self.is_away && !self.is_full && !elects && self.cut.is_empty() && self.trouble == 0
+        !self.is_down && !self.is_full && !elects && self.cut.is_empty() && self.loss == 0
     }
 
     /// Starts a leader election that lasts for `time`, and extends all live leases beyond its end.
@@ -63,87 +59,86 @@ impl Store {
     }
 
     /// Executes one request at the simulation time `now`.
-    pub(super) fn answer(&mut self, now: Instant, asked: &ToStore) -> Finding {
+    pub(super) fn answer(&mut self, now: Instant, asked: &EtcdQuery) -> Response {
         self.leases.retain(|(_, ends, _)| *ends > now);
         self.holders.retain(|(_, lease, _)| self.leases.iter().any(|(known, ..)| known == lease));
         self.requests.retain(|(.., ends)| *ends > now);
         let holder = self.holders.iter().find(|(takeover, ..)| *takeover == asked.takeover);
         match asked.question {
-            Question::Take(_) | Question::Request(..) | Question::Mark(_) | Question::Probe(_)
+            Query::Acquire(_) | Query::Challenge(..) | Query::WriteRecord(_) | Query::Probe(_)
                 if self.is_full =>
             {
-                Finding::Unknown("etcd is full".to_owned())
+                Response::Failed("etcd is full".to_owned())
             }
-            Question::Return(id) => {
+            Query::Release(id) => {
                 self.marks.retain(|(_, mark)| mark.lease != id || asked.mark.is_none());
                 self.leases.retain(|(known, ..)| *known != id);
-                Finding::Free
+                Response::Free
             }
             // Acquiring a lease that the node already holds renews it with its original TTL.
-            Question::Renew(id) | Question::Take(id) if holder.is_some_and(|(_, lease, _)| *lease == id) => {
+            Query::Renew(id) | Query::Acquire(id) if holder.is_some_and(|(_, lease, _)| *lease == id) => {
                 let lease = self.leases.iter_mut().find(|(known, ..)| *known == id);
-                lease.map_or(Finding::Free, |(_, ends, ttl)| {
+                lease.map_or(Response::Free, |(_, ends, ttl)| {
                     *ends = now + *ttl;
-                    let best = best(&self.requests, asked).filter(|_| !self.ignores_requests);
-                    best.map_or(Finding::Ours(*ttl), |asker| Finding::Wanted(*ttl, asker))
+                    let best = best_challenger(&self.requests, asked).filter(|_| !self.ignores_requests);
+                    best.map_or(Response::Granted(*ttl), |asker| Response::Challenged(*ttl, asker))
                 })
             }
-            Question::Take(id) if holder.is_none() => {
+            Query::Acquire(id) if holder.is_none() => {
                 debug_assert!(self.leases.iter().all(|(known, ..)| *known != id), "a number is used again");
                 self.leases.push((id, now + asked.store.ttl, asked.store.ttl));
                 self.holders.push((asked.takeover.clone(), id, asked.node.clone()));
                 self.mark(id, asked);
                 self.requests.retain(|(takeover, ..)| *takeover != asked.takeover);
-                Finding::Ours(asked.store.ttl)
+                Response::Granted(asked.store.ttl)
             }
-            Question::Marks | Question::Mark(_) | Question::Unmark(_) => {
+            Query::ListRecords | Query::WriteRecord(_) | Query::DeleteRecord(_) => {
                 let held = holder.map(|(_, lease, _)| *lease);
                 match asked.question {
-                    Question::Mark(id) if held == Some(id) => self.mark(id, asked),
-                    Question::Unmark(id) => self.marks.retain(|(_, mark)| {
+                    Query::WriteRecord(id) if held == Some(id) => self.mark(id, asked),
+                    Query::DeleteRecord(id) => self.marks.retain(|(_, mark)| {
                         mark.lease != id || (held == Some(id) && asked.mark.as_ref() != Some(&mark.node))
                     }),
                     _ => {}
                 }
                 let theirs = self.marks.iter().filter(|(takeover, _)| *takeover == asked.takeover);
-                Finding::Marked(theirs.map(|(_, mark)| mark.clone()).collect())
+                Response::Records(theirs.map(|(_, mark)| mark.clone()).collect())
             }
-            Question::Request(_, claim) if holder.is_some() => {
-                let finding = holder.map(|(.., node)| Finding::HeldBy(node.clone()));
-                let asker = asked.node.parse().ok().map(|address| Asker { address, claim });
+            Query::Challenge(_, claim) if holder.is_some() => {
+                let finding = holder.map(|(.., node)| Response::HeldBy(node.clone()));
+                let asker = asked.node.parse().ok().map(|address| Challenger { address, challenge: claim });
                 self.requests.retain(|(takeover, other, _)| {
                     *takeover != asked.takeover || Some(other.address) != asker.map(|asker| asker.address)
                 });
-                self.requests.extend(asker.map(|asker| (asked.takeover.clone(), asker, now + REQUEST)));
-                finding.unwrap_or(Finding::Free)
+                self.requests.extend(asker.map(|asker| (asked.takeover.clone(), asker, now + CHALLENGE_TTL)));
+                finding.unwrap_or(Response::Free)
             }
-            Question::Look | Question::Probe(_) if holder.is_none() => {
-                let known_as = |asker: &Asker| asker.address.to_string();
+            Query::ReadHolder | Query::Probe(_) if holder.is_none() => {
+                let known_as = |asker: &Challenger| asker.address.to_string();
                 let has_asked = self
                     .requests
                     .iter()
                     .any(|(takeover, asker, _)| *takeover == asked.takeover && known_as(asker) == asked.node);
-                let best = best(&self.requests, asked).filter(|_| !has_asked);
-                best.map_or(Finding::Free, |asker| Finding::HeldBy(known_as(&asker)))
+                let best = best_challenger(&self.requests, asked).filter(|_| !has_asked);
+                best.map_or(Response::Free, |asker| Response::HeldBy(known_as(&asker)))
             }
-            Question::Look
-            | Question::Probe(_)
-            | Question::Request(..)
-            | Question::Take(_)
-            | Question::Renew(_) => holder.map_or(Finding::Free, |(.., node)| Finding::HeldBy(node.clone())),
+            Query::ReadHolder
+            | Query::Probe(_)
+            | Query::Challenge(..)
+            | Query::Acquire(_)
+            | Query::Renew(_) => holder.map_or(Response::Free, |(.., node)| Response::HeldBy(node.clone())),
         }
     }
 
-    fn mark(&mut self, lease: LeaseId, asked: &ToStore) {
+    fn mark(&mut self, lease: LeaseId, asked: &EtcdQuery) {
         let Some(node) = &asked.mark else { return };
         self.marks.retain(|(takeover, mark)| (takeover, &mark.node) != (&asked.takeover, node));
-        self.marks.push((asked.takeover.clone(), Mark { node: node.clone(), lease }));
+        self.marks.push((asked.takeover.clone(), FencingRecord { node: node.clone(), lease }));
     }
 }
 
 /// Returns the highest-priority challenger for the takeover of this request.
-//=> best_challenger
-fn best(requests: &[(String, Asker, Instant)], asked: &ToStore) -> Option<Asker> {
+fn best_challenger(requests: &[(String, Challenger, Instant)], asked: &EtcdQuery) -> Option<Challenger> {
     let theirs = requests.iter().filter(|(takeover, ..)| *takeover == asked.takeover);
-    theirs.map(|(_, asker, _)| *asker).max_by_key(|asker| (asker.claim.priority, asker.address))
+    theirs.map(|(_, asker, _)| *asker).max_by_key(|asker| (asker.challenge.priority, asker.address))
 }

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use vrrpd_model::config::{Model, Prefix, Transport, VrrpInstance};
 use vrrpd_model::units::{Family, IfName};
 
-use super::host::MOST_HOSTS;
+use super::host::MAX_HOSTS;
 use super::{Error, Interface, Machine};
 
 /// Returns one host for each configuration.
@@ -19,15 +19,15 @@ use super::{Error, Interface, Machine};
 /// [`Error::TooManyHosts`].
 pub fn wire(models: impl IntoIterator<Item = Model>) -> Result<Vec<Machine>, Error> {
     let models: Vec<Model> = models.into_iter().collect();
-    if models.len() > MOST_HOSTS {
-        return Err(Error::TooManyHosts(MOST_HOSTS));
+    if models.len() > MAX_HOSTS {
+        return Err(Error::TooManyHosts(MAX_HOSTS));
     }
     let mut machines: Vec<Machine> = Vec::with_capacity(models.len());
     let mut segments = 0;
     for (number, model) in models.iter().enumerate() {
-        let host = u8::try_from(number + 1).map_err(|_| Error::TooManyHosts(MOST_HOSTS))?;
+        let host = u8::try_from(number + 1).map_err(|_| Error::TooManyHosts(MAX_HOSTS))?;
         let mut interfaces = Vec::new();
-        for name in names(model) {
+        for name in interface_names(model) {
             let segment = segment_of(&name, model, &machines).unwrap_or_else(|| {
                 segments += 1;
                 segments - 1
@@ -41,15 +41,14 @@ pub fn wire(models: impl IntoIterator<Item = Model>) -> Result<Vec<Machine>, Err
 }
 
 /// Returns every interface that the configuration refers to and does not create itself.
-//=> interface_names
-fn names(model: &Model) -> Vec<IfName> {
+fn interface_names(model: &Model) -> Vec<IfName> {
     let made: Vec<IfName> = model.own_interfaces().into_iter().map(|own| own.name).collect();
     let of_instance = |instance: &VrrpInstance| {
         let tracked = instance.track_interfaces.iter().map(|tracked| &tracked.name);
         let addresses = instance.all_addresses().filter_map(|address| address.dev.as_ref());
         let routes = instance.routes.iter().filter_map(|route| route.dev.as_ref());
         let others = tracked.chain(addresses).chain(routes).cloned();
-        home(instance).into_iter().chain(others).collect::<Vec<_>>()
+        interface_of(instance).into_iter().chain(others).collect::<Vec<_>>()
     };
     let of_instances = model.instances.iter().flat_map(|instance| of_instance(instance));
     let statics = model.statics.addresses.iter().filter_map(|address| address.dev.clone());
@@ -63,8 +62,7 @@ fn names(model: &Model) -> Vec<IfName> {
 }
 
 /// Returns the interface on which an instance sends. A unicast instance that names none gets `eth0`.
-//=> interface_of
-fn home(instance: &VrrpInstance) -> Option<IfName> {
+fn interface_of(instance: &VrrpInstance) -> Option<IfName> {
     let named = instance.interface.as_ref().or(instance.vrf.as_ref());
     named.cloned().or_else(|| IfName::new("eth0"))
 }
@@ -73,7 +71,7 @@ fn home(instance: &VrrpInstance) -> Option<IfName> {
 /// same name.
 fn segment_of(name: &IfName, model: &Model, before: &[Machine]) -> Option<usize> {
     let on = |name: &IfName, model: &Model| -> Vec<_> {
-        let there = model.instances.iter().filter(|instance| home(instance).as_ref() == Some(name));
+        let there = model.instances.iter().filter(|instance| interface_of(instance).as_ref() == Some(name));
         there.cloned().collect()
     };
     let ours = on(name, model);
@@ -95,7 +93,8 @@ fn is_same_router(one: &VrrpInstance, other: &VrrpInstance) -> bool {
 
 fn own_addresses(name: &IfName, number: usize, models: &[Model], host: u8) -> Vec<Prefix> {
     let mut addresses: Vec<IpAddr> = Vec::new();
-    let here = models[number].instances.iter().filter(|instance| home(instance).as_ref() == Some(name));
+    let here =
+        models[number].instances.iter().filter(|instance| interface_of(instance).as_ref() == Some(name));
     for instance in here {
         let known = instance.source.or_else(|| known_to_peers(instance, number, models));
         addresses.extend(known.filter(|address| !addresses.contains(address)));

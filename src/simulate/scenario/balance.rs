@@ -12,54 +12,45 @@ use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer as rules;
 use vrrpd_proto::balancer::{Action, Balancer, CheckId, Outcome, Probe, ProbeKind, TableEntry};
-use vrrpd_proto::bfd::News;
+use vrrpd_proto::bfd::SessionUpdate;
 
-use super::event::{Event, What};
+use super::event::{Effect, Event};
 use super::record::{Owners, Record};
 use super::time::Time;
 
 /// Duration of a health check that succeeds.
-//=> CHECK_DURATION
-const LOOK: Duration = Duration::from_millis(10);
+const CHECK_DURATION: Duration = Duration::from_millis(10);
 /// Initial value of a balancer's clock. It is not zero, so that times in the past can be represented.
-//=> START_TIME
-const BEGINNING: Duration = Duration::from_secs(1_000);
+const START_TIME: Duration = Duration::from_secs(1_000);
 
 /// The real servers that get traffic, from each of these times on.
-//=> Timeline
-type Served = Vec<(Time, Vec<String>)>;
+type Timeline = Vec<(Time, Vec<String>)>;
 
 /// The timeline of a virtual server: from each time on, the nodes that clients reach and the real servers
 /// that get traffic.
 #[derive(Clone, Debug)]
-//=> ServerTimeline
-pub(super) struct Balanced {
+pub(super) struct ServerTimeline {
     pub(super) name: String,
-    //=> changes
-    pub(super) turns: Vec<(Time, Vec<usize>, Vec<String>)>,
+    pub(super) changes: Vec<(Time, Vec<usize>, Vec<String>)>,
 }
 
 /// A virtual server that one or more nodes configure.
-//=> SharedServer
-struct Directed {
+struct SharedServer {
     /// The virtual server's IP address, unless it is a group or a firewall mark.
     address: Option<IpAddr>,
     /// Each node that has the virtual server, with its index in that node's configuration.
-    //=> indices
-    places: Vec<(usize, usize)>,
+    indices: Vec<(usize, usize)>,
 }
 
 /// An event that affects the balancer of a node.
 #[derive(Clone, Debug)]
-//=> Input
-enum Turn {
+enum Input {
     Starts,
     /// The daemon is killed, and its IPVS table stays in the kernel.
     Crashes,
     Ends,
     Freezes,
-    //=> Resumes
-    GoesOn,
+    Resumes,
     Holds(IpAddr, bool),
     Session(String, bool),
     Server(SocketAddr, bool),
@@ -74,15 +65,13 @@ struct Director<'m> {
     /// The IPVS table that a killed daemon has left.
     table: Vec<TableEntry>,
     /// Health checks in progress, by completion time, with whether they will succeed.
-    //=> checks
-    looks: BTreeMap<(Instant, CheckId), bool>,
+    checks: BTreeMap<(Instant, CheckId), bool>,
     dead: BTreeSet<SocketAddr>,
     held: BTreeSet<IpAddr>,
     /// Whether each BFD session is up.
     sessions: BTreeMap<String, bool>,
     /// The timeline of each virtual server. It lists no real servers while the node has no IPVS table.
-    //=> timelines
-    served: Vec<Served>,
+    timelines: Vec<Timeline>,
 }
 
 /// Returns the addresses of all real servers in these configurations, as `--server` and `--expect` name them.
@@ -97,54 +86,53 @@ pub(super) fn balance(
     events: &[Event],
     Record { owners, sessions, .. }: &Record,
     length: Time,
-) -> Vec<Balanced> {
-    let mut served: Vec<Vec<Served>> = Vec::new();
+) -> Vec<ServerTimeline> {
+    let mut served: Vec<Vec<Timeline>> = Vec::new();
     for (node, model) in models.iter().enumerate() {
-        let mut turns = vec![(Time::default(), Turn::Starts)];
-        events.iter().for_each(|event| turns.extend(turns_of(event, node)));
+        let mut turns = vec![(Time::default(), Input::Starts)];
+        events.iter().for_each(|event| turns.extend(inputs_of(event, node)));
         for (address, owners) in owners.iter().filter(|_| !model.virtual_servers.is_empty()) {
-            turns.extend(owners.iter().map(|(at, who)| (*at, Turn::Holds(*address, who.contains(&node)))));
+            turns.extend(owners.iter().map(|(at, who)| (*at, Input::Holds(*address, who.contains(&node)))));
         }
         let here = sessions.iter().filter(|session| session.node == node);
-        turns.extend(here.map(|session| (session.at, Turn::Session(session.name.clone(), session.up))));
+        turns.extend(here.map(|session| (session.at, Input::Session(session.name.clone(), session.up))));
         turns.sort_by_key(|(at, _)| *at);
         let mut director = Director::new(model);
         for (at, input) in &turns {
             director.run_until(*at);
-            director.take(input);
+            director.apply(input);
         }
         director.run_until(length);
-        served.push(director.served);
+        served.push(director.timelines);
     }
-    let mut directed: BTreeMap<String, Directed> = BTreeMap::new();
+    let mut directed: BTreeMap<String, SharedServer> = BTreeMap::new();
     for (node, model) in models.iter().enumerate() {
         for (place, (name, _)) in rules::titles(model).enumerate() {
             let address = match model.virtual_servers.get(place).map(|server| &server.service) {
                 Some(Service::Address { address, .. }) => Some(*address),
                 _ => None,
             };
-            let one = directed.entry(name).or_insert_with(|| Directed { address, places: Vec::new() });
-            one.places.push((node, place));
+            let one = directed.entry(name).or_insert_with(|| SharedServer { address, indices: Vec::new() });
+            one.indices.push((node, place));
         }
     }
-    let all = directed.into_iter().map(|(name, Directed { address, places })| {
+    let all = directed.into_iter().map(|(name, SharedServer { address, indices: places })| {
         let owners = address.and_then(|address| owners.get(&address));
-        let tables: HashMap<usize, &Served> =
+        let tables: HashMap<usize, &Timeline> =
             places.iter().map(|(node, place)| (*node, &served[*node][*place])).collect();
-        Balanced { name, turns: together(owners, &tables) }
+        ServerTimeline { name, changes: merge_timelines(owners, &tables) }
     });
     all.collect()
 }
 
 /// Returns the balancer inputs that a scenario event causes on `node`, if any.
-//=> inputs_of
-fn turns_of(event: &Event, node: usize) -> Vec<(Time, Turn)> {
-    let (begin, end) = match &event.what {
-        What::Kill(whose) | What::Stop(whose) if *whose == node => (Turn::Ends, Turn::Starts),
-        What::Crash(whose) if *whose == node => (Turn::Crashes, Turn::Starts),
-        What::Freeze(whose) if *whose == node => (Turn::Freezes, Turn::GoesOn),
-        What::Server { node: whose, real, passes } if whose.is_none_or(|whose| whose == node) => {
-            (Turn::Server(*real, *passes), Turn::Server(*real, !passes))
+fn inputs_of(event: &Event, node: usize) -> Vec<(Time, Input)> {
+    let (begin, end) = match &event.effect {
+        Effect::Kill(whose) | Effect::Stop(whose) if *whose == node => (Input::Ends, Input::Starts),
+        Effect::Crash(whose) if *whose == node => (Input::Crashes, Input::Starts),
+        Effect::Freeze(whose) if *whose == node => (Input::Freezes, Input::Resumes),
+        Effect::Server { node: whose, real, passes } if whose.is_none_or(|whose| whose == node) => {
+            (Input::Server(*real, *passes), Input::Server(*real, !passes))
         }
         _ => return Vec::new(),
     };
@@ -153,10 +141,9 @@ fn turns_of(event: &Event, node: usize) -> Vec<(Time, Turn)> {
 
 /// Merges the nodes' timelines into what clients see: the tables of the nodes that hold the VIP, or of all
 /// nodes if no instance manages that address.
-//=> merge_timelines
-fn together(
+fn merge_timelines(
     owners: Option<&Owners>,
-    tables: &HashMap<usize, &Served>,
+    tables: &HashMap<usize, &Timeline>,
 ) -> Vec<(Time, Vec<usize>, Vec<String>)> {
     fn at<T>(list: &[(Time, T)], time: Time) -> Option<&T> {
         let after = list.partition_point(|(since, _)| *since <= time);
@@ -188,55 +175,58 @@ impl<'m> Director<'m> {
     fn new(model: &'m Model) -> Self {
         Self {
             model,
-            now: Instant::ZERO + BEGINNING,
+            now: Instant::ZERO + START_TIME,
             balancer: None,
             is_frozen: false,
             table: Vec::new(),
-            looks: BTreeMap::new(),
+            checks: BTreeMap::new(),
             dead: BTreeSet::new(),
             held: BTreeSet::new(),
             sessions: BTreeMap::new(),
-            served: vec![vec![(Time::default(), Vec::new())]; model.virtual_servers.len()],
+            timelines: vec![vec![(Time::default(), Vec::new())]; model.virtual_servers.len()],
         }
     }
 
-    //=> apply
-    fn take(&mut self, input: &Turn) {
+    fn apply(&mut self, input: &Input) {
         match input {
-            Turn::Starts if !self.served.is_empty() => {
+            Input::Starts if !self.timelines.is_empty() => {
                 let table = std::mem::take(&mut self.table);
                 self.balancer = Some(Balancer::new(self.model, &table, self.now));
                 for address in self.held.clone() {
-                    self.tell(rules::Event::AddressHeld(address, true));
+                    self.dispatch(rules::Event::AddressHeld(address, true));
                 }
                 for (name, up) in self.sessions.clone() {
-                    self.tell(rules::Event::Bfd(News { name, up, sent: self.now }));
+                    self.dispatch(rules::Event::Bfd(SessionUpdate { name, up, sent: self.now }));
                 }
             }
-            Turn::Starts => {}
-            Turn::Crashes => {
+            Input::Starts => {}
+            Input::Crashes => {
                 self.table = self.balancer.take().map(|balancer| balancer.table()).unwrap_or_default();
-                self.looks.clear();
+                self.checks.clear();
             }
-            Turn::Ends => {
+            Input::Ends => {
                 self.balancer = None;
-                self.looks.clear();
-                let nothing = vec![Vec::new(); self.served.len()];
-                self.note(nothing);
+                self.checks.clear();
+                let nothing = vec![Vec::new(); self.timelines.len()];
+                self.record(nothing);
             }
-            Turn::Freezes => self.is_frozen = true,
-            Turn::GoesOn => self.is_frozen = false,
-            Turn::Holds(address, is_held) => {
+            Input::Freezes => self.is_frozen = true,
+            Input::Resumes => self.is_frozen = false,
+            Input::Holds(address, is_held) => {
                 let changes = if *is_held { self.held.insert(*address) } else { self.held.remove(address) };
                 if changes {
-                    self.tell(rules::Event::AddressHeld(*address, *is_held));
+                    self.dispatch(rules::Event::AddressHeld(*address, *is_held));
                 }
             }
-            Turn::Session(name, up) => {
+            Input::Session(name, up) => {
                 self.sessions.insert(name.clone(), *up);
-                self.tell(rules::Event::Bfd(News { name: name.clone(), up: *up, sent: self.now }));
+                self.dispatch(rules::Event::Bfd(SessionUpdate {
+                    name: name.clone(),
+                    up: *up,
+                    sent: self.now,
+                }));
             }
-            Turn::Server(real, answers) => {
+            Input::Server(real, answers) => {
                 self.dead.remove(real);
                 self.dead.extend((!answers).then_some(*real));
             }
@@ -244,58 +234,56 @@ impl<'m> Director<'m> {
     }
 
     fn run_until(&mut self, end: Time) {
-        let end = Instant::ZERO + BEGINNING + end.0;
+        let end = Instant::ZERO + START_TIME + end.0;
         while let Some(balancer) = self.balancer.as_ref().filter(|_| !self.is_frozen) {
-            let check = self.looks.first_key_value().map(|((at, _), _)| *at);
+            let check = self.checks.first_key_value().map(|((at, _), _)| *at);
             let Some(next) = balancer.deadline().into_iter().chain(check).min().filter(|next| *next <= end)
             else {
                 break;
             };
             self.now = self.now.max(next);
-            let ended = self.looks.first_key_value().filter(|((at, _), _)| *at <= next);
+            let ended = self.checks.first_key_value().filter(|((at, _), _)| *at <= next);
             if let Some((check, passes)) = ended.map(|(check, passes)| (*check, *passes)) {
-                self.looks.remove(&check);
+                self.checks.remove(&check);
                 let failed = || Outcome::Failed("it does not answer".to_owned());
                 let found = if passes { Outcome::Passed { weight: None } } else { failed() };
-                self.tell(rules::Event::Checked(check.1, found));
+                self.dispatch(rules::Event::Checked(check.1, found));
             } else {
-                self.tell(rules::Event::Due);
+                self.dispatch(rules::Event::Due);
             }
         }
         self.now = self.now.max(end);
     }
 
-    //=> dispatch
-    fn tell(&mut self, event: rules::Event) {
+    fn dispatch(&mut self, event: rules::Event) {
         let Some(balancer) = &mut self.balancer else { return };
         let mut orders = Vec::new();
         balancer.handle(self.now, event, &mut orders);
         for order in &orders {
             match order {
                 Action::Check(id, probe) => {
-                    let is_dead = balancer.looked_at(*id).is_some_and(|real| self.dead.contains(&real));
-                    let takes = if is_dead { patience(probe) } else { LOOK };
-                    self.looks.insert((self.now + takes, *id), !is_dead);
+                    let is_dead = balancer.real_server_of(*id).is_some_and(|real| self.dead.contains(&real));
+                    let takes = if is_dead { check_timeout(probe) } else { CHECK_DURATION };
+                    self.checks.insert((self.now + takes, *id), !is_dead);
                 }
-                Action::Cancel(cancelled) => self.looks.retain(|(_, id), _| id != cancelled),
+                Action::Cancel(cancelled) => self.checks.retain(|(_, id), _| id != cancelled),
                 Action::Change(_)
                 | Action::Run(_)
                 | Action::AwaitDownScripts
-                | Action::Tell(_)
-                | Action::Turned(_)
+                | Action::FifoLine(_)
+                | Action::Transition(_)
                 | Action::Mail { .. } => {}
             }
         }
         if orders.iter().any(|order| matches!(order, Action::Change(_))) {
             let receivers = balancer.receivers();
-            self.note(receivers);
+            self.record(receivers);
         }
     }
 
-    //=> record
-    fn note(&mut self, receivers: Vec<Vec<String>>) {
-        let at = Time(self.now.since(Instant::ZERO + BEGINNING));
-        for (served, now) in self.served.iter_mut().zip(receivers) {
+    fn record(&mut self, receivers: Vec<Vec<String>>) {
+        let at = Time(self.now.since(Instant::ZERO + START_TIME));
+        for (served, now) in self.timelines.iter_mut().zip(receivers) {
             if served.last().is_none_or(|(_, before)| *before != now) {
                 served.push((at, now));
             }
@@ -304,8 +292,7 @@ impl<'m> Director<'m> {
 }
 
 /// Returns the time after which a health check of an unresponsive server fails.
-//=> check_timeout
-fn patience(probe: &Probe) -> Duration {
+fn check_timeout(probe: &Probe) -> Duration {
     match &probe.kind {
         ProbeKind::Misc { timeout, .. } => *timeout,
         _ => probe.target.timeout,

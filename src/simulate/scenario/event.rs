@@ -57,8 +57,7 @@ impl Kind {
 
 /// The effect of an event. Nodes are given by their numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> Effect
-pub(super) enum What {
+pub(super) enum Effect {
     Kill(usize),
     Crash(usize),
     Stop(usize),
@@ -85,8 +84,7 @@ pub(super) enum What {
 /// A parsed scenario event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Event {
-    //=> effect
-    pub(super) what: What,
+    pub(super) effect: Effect,
     pub(super) at: Time,
     /// When the event is undone: the node starts again, the link is restored, or the script returns its
     /// earlier result.
@@ -95,30 +93,29 @@ pub(super) struct Event {
 
 impl Event {
     /// Parses the argument of an event option. `nodes` lists the valid node names.
-    //=> parse
-    pub(super) fn read(kind: Kind, argument: &str, nodes: &[String]) -> Result<Self, ArgumentError> {
+    pub(super) fn parse(kind: Kind, argument: &str, nodes: &[String]) -> Result<Self, ArgumentError> {
         let malformed = || ArgumentError::syntax(kind.syntax());
         let (target, when) = argument.rsplit_once('@').ok_or_else(malformed)?;
         let (at, duration) = when.split_once('+').map_or((when, None), |(at, span)| (at, Some(span)));
-        let at = Time::read(at)?;
-        let duration = duration.map(Time::read).transpose()?;
+        let at = Time::parse(at)?;
+        let duration = duration.map(Time::parse).transpose()?;
         let node = |name: &str| number_of(name, nodes);
         let what = match kind {
-            Kind::Kill => What::Kill(node(target)?),
-            Kind::Crash => What::Crash(node(target)?),
-            Kind::Stop => What::Stop(node(target)?),
-            Kind::Freeze => What::Freeze(node(target)?),
+            Kind::Kill => Effect::Kill(node(target)?),
+            Kind::Crash => Effect::Crash(node(target)?),
+            Kind::Stop => Effect::Stop(node(target)?),
+            Kind::Freeze => Effect::Freeze(node(target)?),
             Kind::Cut => {
-                let (one, other) = pair(target, nodes)?;
-                What::Cut(one, other)
+                let (one, other) = parse_pair(target, nodes)?;
+                Effect::Cut(one, other)
             }
             Kind::Script | Kind::Bfd => {
                 let (assignment, node_name) = target.rsplit_once('@').ok_or_else(malformed)?;
                 let (name, result) = assignment.rsplit_once('=').ok_or_else(malformed)?;
                 let (node, name) = (node(node_name)?, name.to_owned());
                 match kind {
-                    Kind::Bfd => What::Session { node, name, up: is_up(result)? },
-                    _ => What::Script { node, name, passes: passes(result)? },
+                    Kind::Bfd => Effect::Session { node, name, up: is_up(result)? },
+                    _ => Effect::Script { node, name, passes: passes(result)? },
                 }
             }
             Kind::Server => {
@@ -127,10 +124,10 @@ impl Event {
                     rest.split_once('@').map_or((rest, None), |(result, name)| (result, Some(name)));
                 let real = real.parse().map_err(|_| ArgumentError::NotSocketAddress(real.to_owned()))?;
                 let node = node_name.map(node).transpose()?;
-                What::Server { node, real, passes: passes(result)? }
+                Effect::Server { node, real, passes: passes(result)? }
             }
         };
-        Ok(Self { what, at, until: duration.map(|span| Time(at.0 + span.0)) })
+        Ok(Self { effect: what, at, until: duration.map(|span| Time(at.0 + span.0)) })
     }
 }
 
@@ -163,8 +160,7 @@ pub(super) fn number_of(name: &str, nodes: &[String]) -> Result<usize, ArgumentE
 }
 
 /// Parses `NODE-NODE`, where the node names may contain hyphens themselves.
-//=> parse_pair
-fn pair(argument: &str, nodes: &[String]) -> Result<(usize, usize), ArgumentError> {
+fn parse_pair(argument: &str, nodes: &[String]) -> Result<(usize, usize), ArgumentError> {
     let known = |name: &str| nodes.iter().position(|node| node == name);
     let splits = argument.match_indices('-').map(|(at, _)| (&argument[..at], &argument[at + 1..]));
     match splits.clone().find_map(|(one, other)| Some((known(one)?, known(other)?))) {
@@ -196,48 +192,47 @@ mod tests {
     #[test]
     fn events_name_nodes_and_times() {
         let cases = [
-            (Kind::Kill, "a@5s", What::Kill(0), 5, None),
-            (Kind::Freeze, "lb-1@30s+4s", What::Freeze(1), 30, Some(34)),
-            (Kind::Cut, "a-lb-1@10s", What::Cut(0, 1), 10, None),
-            (Kind::Cut, "lb-1-lb-2@10s+1m", What::Cut(1, 2), 10, Some(70)),
+            (Kind::Kill, "a@5s", Effect::Kill(0), 5, None),
+            (Kind::Freeze, "lb-1@30s+4s", Effect::Freeze(1), 30, Some(34)),
+            (Kind::Cut, "a-lb-1@10s", Effect::Cut(0, 1), 10, None),
+            (Kind::Cut, "lb-1-lb-2@10s+1m", Effect::Cut(1, 2), 10, Some(70)),
             (
                 Kind::Server,
                 "10.0.0.5:80=fail@20s+5s",
-                What::Server { node: None, real: "10.0.0.5:80".parse().unwrap(), passes: false },
+                Effect::Server { node: None, real: "10.0.0.5:80".parse().unwrap(), passes: false },
                 20,
                 Some(25),
             ),
             (
                 Kind::Server,
                 "[fd00::5]:80=fail@lb-1@20s",
-                What::Server { node: Some(1), real: "[fd00::5]:80".parse().unwrap(), passes: false },
+                Effect::Server { node: Some(1), real: "[fd00::5]:80".parse().unwrap(), passes: false },
                 20,
                 None,
             ),
             (
                 Kind::Bfd,
                 "wan=down@lb-1@20s",
-                What::Session { node: 1, name: "wan".to_owned(), up: false },
+                Effect::Session { node: 1, name: "wan".to_owned(), up: false },
                 20,
                 None,
             ),
             (
                 Kind::Script,
                 "chk=fail@a@20s",
-                What::Script { node: 0, name: "chk".to_owned(), passes: false },
+                Effect::Script { node: 0, name: "chk".to_owned(), passes: false },
                 20,
                 None,
             ),
         ];
         for (kind, argument, what, at, until) in cases {
-            let event = Event { what, at: seconds(at), until: until.map(seconds) };
-            assert_eq!(Event::read(kind, argument, &names()), Ok(event), "{argument}");
+            let event = Event { effect: what, at: seconds(at), until: until.map(seconds) };
+            assert_eq!(Event::parse(kind, argument, &names()), Ok(event), "{argument}");
         }
     }
 
     #[test]
-    //=> errors_name_the_option_and_its_argument
-    fn what_cannot_be_is_named_with_its_option() {
+    fn errors_name_the_option_and_its_argument() {
         let cases = [
             (Kind::Kill, "a", "--kill a: expected NODE@TIME[+TIME]"),
             (Kind::Kill, "lb-3@5s", "--kill lb-3@5s: no node `lb-3`; did you mean `lb-1`?"),
@@ -250,7 +245,7 @@ mod tests {
             (Kind::Script, "chk=bad@a@5s", "--script chk=bad@a@5s: `bad` is neither ok nor fail"),
         ];
         for (kind, argument, message) in cases {
-            let error = Event::read(kind, argument, &names()).unwrap_err();
+            let error = Event::parse(kind, argument, &names()).unwrap_err();
             assert_eq!(error.in_option(kind.option(), argument).to_string(), message);
         }
     }

@@ -10,7 +10,7 @@ use super::balance::real_servers;
 use super::error::ArgumentError;
 use super::event::number_of;
 use super::record::Condition;
-use super::report::{Change, Judgement, Report, Traffic, VirtualServer};
+use super::report::{Change, ExpectationResult, Report, Traffic, VirtualServer};
 use super::time::Time;
 
 /// Overlap that `one-owner` tolerates. In a handover both nodes hold the VIP until the old master receives
@@ -26,8 +26,7 @@ const FORMS: &str = "one-owner, unserved<TIME, master=NODE@TIME, traffic=ADDRESS
 /// A parsed `--expect` option.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Expectation {
-    //=> text
-    words: String,
+    text: String,
     /// The instance that the expectation is about, or `None` for all instances.
     instance: Option<String>,
     what: Expected,
@@ -53,8 +52,7 @@ enum Expected {
 
 impl Expectation {
     /// Parses an expectation for a scenario with these node names, configurations and length.
-    //=> parse
-    pub(super) fn read<'m>(
+    pub(super) fn parse<'m>(
         words: &str,
         nodes: &[String],
         models: impl Iterator<Item = &'m Model> + Clone,
@@ -73,14 +71,14 @@ impl Expectation {
             |at: Time| if at > length { Err(ArgumentError::AfterEnd(length)) } else { Ok(at) };
         let what = match (rest, rest.split_once('<'), rest.split_once('=')) {
             ("one-owner", ..) => Expected::OneOwner,
-            (_, Some(("unserved", span)), _) => Expected::Unserved(Time::read(span)?),
+            (_, Some(("unserved", span)), _) => Expected::Unserved(Time::parse(span)?),
             (_, Some(("no-server", _)), _) if known.is_empty() => return Err(ArgumentError::NoVirtualServer),
-            (_, Some(("no-server", span)), _) => Expected::NoServer(Time::read(span)?),
+            (_, Some(("no-server", span)), _) => Expected::NoServer(Time::parse(span)?),
             (_, _, Some(("traffic", value))) => {
                 let malformed = || ArgumentError::syntax("traffic=ADDRESS:PORT@TIME");
                 let (real, at) = value.rsplit_once('@').ok_or_else(malformed)?;
                 let real = real.parse().map_err(|_| malformed())?;
-                let at = within_length(Time::read(at)?)?;
+                let at = within_length(Time::parse(at)?)?;
                 if !known.contains(&real) {
                     return Err(ArgumentError::unknown_real_server(real, &known));
                 }
@@ -91,7 +89,7 @@ impl Expectation {
                     .rsplit_once('@')
                     .ok_or_else(|| ArgumentError::Syntax(format!("{state}=NODE@TIME")))?;
                 let node = number_of(node, nodes)?;
-                let at = within_length(Time::read(at)?)?;
+                let at = within_length(Time::parse(at)?)?;
                 if named.is_none() && names.len() > 1 {
                     let example = format!("{}.{rest}", names[0]);
                     return Err(ArgumentError::AmbiguousInstance { count: names.len(), example });
@@ -107,12 +105,11 @@ impl Expectation {
                 });
             }
         };
-        Ok(Self { words: words.to_owned(), instance: named.map(|name| (*name).to_owned()), what })
+        Ok(Self { text: words.to_owned(), instance: named.map(|name| (*name).to_owned()), what })
     }
 
     /// Evaluates the expectation against the results of a scenario.
-    //=> evaluate
-    pub(super) fn judge(&self, report: &Report) -> Judgement {
+    pub(super) fn evaluate(&self, report: &Report) -> ExpectationResult {
         let Report { changes, addresses, virtual_servers: servers, .. } = report;
         let is_meant = |name: &str| self.instance.as_deref().is_none_or(|meant| meant == name);
         let meant = || addresses.iter().filter(|address| is_meant(&address.instance));
@@ -170,10 +167,10 @@ impl Expectation {
                     change.node_number == *node && is_meant(&change.instance) && change.at <= *at
                 };
                 let found =
-                    changes.iter().rev().find(before).map_or(Condition::Off.word(), |change| change.state);
+                    changes.iter().rev().find(before).map_or(Condition::Off.name(), |change| change.state);
                 (found == state, format!("it is {found}"))
             }
         };
-        Judgement { expected: self.words.clone(), met, found }
+        ExpectationResult { expected: self.text.clone(), met, found }
     }
 }

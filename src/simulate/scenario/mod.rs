@@ -18,5 +18,5 @@ mod time;
 pub use error::{ArgumentError, Error};
 pub use event::Kind;
 pub use report::Report;
-pub use run::{Node, Plan, try_out};
+pub use run::{Node, Plan, run_scenario};
 pub use time::{ParseTimeError, Time};

@@ -11,11 +11,10 @@ use vrrpd_proto::notify::command_lines;
 use vrrpd_proto::vrrp::{self, NoticeKind, State, Subject};
 
 use super::time::Time;
-use crate::lan::{Cause, Host, Life, Step, Witness};
+use crate::lan::{Cause, Host, HostState, Observer, Step};
 
 /// Maximum number of state changes and of notify scripts that are recorded. Further ones are only counted.
-//=> MAX_ENTRIES
-const MOST: usize = 100_000;
+const MAX_ENTRIES: usize = 100_000;
 
 /// The VRRP state of an instance, or the reason why its node is not running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,8 +31,7 @@ pub(super) enum Condition {
 
 impl Condition {
     /// Returns the name used in the JSON report.
-    //=> name
-    pub(super) fn word(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         match self {
             Self::Running(State::Init) => "init",
             Self::Running(State::Backup) => "backup",
@@ -54,8 +52,7 @@ pub(super) struct Change {
     pub(super) node: usize,
     pub(super) instance: Arc<str>,
     pub(super) condition: Condition,
-    //=> reason
-    pub(super) why: String,
+    pub(super) reason: String,
 }
 
 /// A notify script that would run.
@@ -63,14 +60,12 @@ pub(super) struct Change {
 pub(super) struct Hook {
     pub(super) at: Time,
     pub(super) node: usize,
-    //=> command
-    pub(super) words: Vec<String>,
+    pub(super) command: Vec<String>,
 }
 
 /// A reported state of a BFD session.
 #[derive(Clone, Debug)]
-//=> SessionState
-pub(super) struct SessionTurn {
+pub(super) struct SessionState {
     pub(super) at: Time,
     pub(super) node: usize,
     pub(super) name: String,
@@ -89,10 +84,9 @@ pub(super) struct Record {
     pub(super) changes: Vec<Change>,
     pub(super) hooks: Vec<Hook>,
     pub(super) owners: BTreeMap<IpAddr, Owners>,
-    pub(super) sessions: Vec<SessionTurn>,
+    pub(super) sessions: Vec<SessionState>,
     /// Number of state changes and notify scripts beyond [`MAX_ENTRIES`].
-    //=> omitted
-    pub(super) left_out: usize,
+    pub(super) omitted: usize,
 }
 
 impl Record {
@@ -106,26 +100,32 @@ impl Record {
         Time(at.since(Instant::ZERO).saturating_sub(self.began))
     }
 
-    //=> record_change
-    fn note(&mut self, at: Instant, node: usize, instance: &Arc<str>, condition: Condition, why: String) {
+    fn record_change(
+        &mut self,
+        at: Instant,
+        node: usize,
+        instance: &Arc<str>,
+        condition: Condition,
+        why: String,
+    ) {
         if self.last.insert((node, instance.clone()), condition) == Some(condition) {
             return;
         }
-        if self.changes.len() >= MOST {
-            self.left_out += 1;
+        if self.changes.len() >= MAX_ENTRIES {
+            self.omitted += 1;
             return;
         }
         let (at, instance) = (self.time(at), instance.clone());
-        self.changes.push(Change { at, node, instance, condition, why });
+        self.changes.push(Change { at, node, instance, condition, reason: why });
     }
 
-    //=> record_owners
-    fn note_owners(&mut self, at: Instant, address: IpAddr, hosts: &[Host]) {
+    fn record_owners(&mut self, at: Instant, address: IpAddr, hosts: &[Host]) {
         let at = self.time(at);
         let Some(owners) = self.owners.get_mut(&address) else { return };
         let has_it = |(_, host): &(usize, &Host)| {
             // A suspended node does not answer for its addresses.
-            let answers = matches!(host.life(), Life::Running | Life::Paused | Life::WorkerDead);
+            let answers =
+                matches!(host.state(), HostState::Running | HostState::Paused | HostState::WorkerDead);
             answers && host.holds_since(address).is_some()
         };
         let now: Vec<usize> = hosts.iter().enumerate().filter(has_it).map(|(node, _)| node).collect();
@@ -135,25 +135,23 @@ impl Record {
     }
 
     /// Records which nodes hold each VIP now.
-    //=> sample_addresses
-    pub(super) fn look_at_addresses(&mut self, at: Instant, hosts: &[Host]) {
+    pub(super) fn sample_addresses(&mut self, at: Instant, hosts: &[Host]) {
         for address in self.owners.keys().copied().collect::<Vec<_>>() {
-            self.note_owners(at, address, hosts);
+            self.record_owners(at, address, hosts);
         }
     }
 
     /// Records all VIPs and instance conditions after an injected fault, which may change them without an
     /// engine event.
-    //=> sample
-    pub(super) fn look(&mut self, at: Instant, hosts: &[Host]) {
-        self.look_at_addresses(at, hosts);
+    pub(super) fn sample(&mut self, at: Instant, hosts: &[Host]) {
+        self.sample_addresses(at, hosts);
         for (node, host) in hosts.iter().enumerate() {
-            let condition = match host.life() {
-                Life::Running | Life::Paused => None,
-                Life::Off => Some(Condition::Off),
-                Life::WorkerDead => Some(Condition::Crashed),
-                Life::Suspended => Some(Condition::Frozen),
-                Life::Stopped => Some(Condition::Stopped),
+            let condition = match host.state() {
+                HostState::Running | HostState::Paused => None,
+                HostState::Off => Some(Condition::Off),
+                HostState::WorkerDead => Some(Condition::Crashed),
+                HostState::Suspended => Some(Condition::Frozen),
+                HostState::Stopped => Some(Condition::Stopped),
             };
             let states: Vec<(Arc<str>, Condition)> = match (condition, host.engine()) {
                 (None, Some(engine)) => {
@@ -168,38 +166,38 @@ impl Record {
                 }
             };
             for (instance, condition) in states {
-                self.note(at, node, &instance, condition, String::new());
+                self.record_change(at, node, &instance, condition, String::new());
             }
         }
     }
 }
 
-impl Witness for Record {
-    fn saw(&mut self, step: &Step<'_>) {
+impl Observer for Record {
+    fn observe(&mut self, step: &Step<'_>) {
         if let Cause::Session { name, up } = step.cause
-            && self.sessions.len() < MOST
+            && self.sessions.len() < MAX_ENTRIES
         {
             let (at, name) = (self.time(step.at), name.to_owned());
-            self.sessions.push(SessionTurn { at, node: step.host, name, up });
+            self.sessions.push(SessionState { at, node: step.host, name, up });
         }
         for action in step.actions {
             let Action::Vrrp(_, vrrp::Action::Notify(notice)) = action else { continue };
             if let (NoticeKind::Entered(state), Subject::Instance(_)) = (notice.kind, notice.subject) {
                 let detail = notice.reason.to_string();
-                let why = if detail.is_empty() { notice.reason.word().replace('_', " ") } else { detail };
-                self.note(step.at, step.host, &notice.name, Condition::Running(state), why);
+                let why = if detail.is_empty() { notice.reason.code().replace('_', " ") } else { detail };
+                self.record_change(step.at, step.host, &notice.name, Condition::Running(state), why);
             }
             for words in command_lines(notice) {
-                if self.hooks.len() >= MOST {
-                    self.left_out += 1;
+                if self.hooks.len() >= MAX_ENTRIES {
+                    self.omitted += 1;
                     continue;
                 }
                 let at = self.time(step.at);
-                self.hooks.push(Hook { at, node: step.host, words });
+                self.hooks.push(Hook { at, node: step.host, command: words });
             }
         }
-        for address in step.took.iter().chain(step.released) {
-            self.note_owners(step.at, *address, step.hosts);
+        for address in step.added.iter().chain(step.removed) {
+            self.record_owners(step.at, *address, step.hosts);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use serde::Serialize;
 
-use super::balance::Balanced;
+use super::balance::ServerTimeline;
 use super::record::{Owners, Record};
 use super::time::Time;
 
@@ -23,7 +23,7 @@ pub struct Report {
     pub(super) addresses: Vec<Address>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) virtual_servers: Vec<VirtualServer>,
-    pub(super) expectations: Vec<Judgement>,
+    pub(super) expectations: Vec<ExpectationResult>,
     /// Number of state changes and notify scripts that were omitted because there were too many.
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) left_out: usize,
@@ -93,8 +93,7 @@ pub(super) struct Traffic {
 
 /// The result of one `--expect` option.
 #[derive(Clone, Debug, Serialize)]
-//=> ExpectationResult
-pub(super) struct Judgement {
+pub(super) struct ExpectationResult {
     pub(super) expected: String,
     pub(super) met: bool,
     pub(super) found: String,
@@ -129,7 +128,7 @@ impl Report {
         events: Vec<(Time, String)>,
         addresses: &BTreeSet<(IpAddr, String)>,
         record: Record,
-        balanced: Vec<Balanced>,
+        balanced: Vec<ServerTimeline>,
     ) -> Self {
         let name = |node: usize| nodes[node].clone();
         let changes = record.changes.into_iter().map(|change| Change {
@@ -137,11 +136,11 @@ impl Report {
             node: name(change.node),
             node_number: change.node,
             instance: change.instance.to_string(),
-            state: change.condition.word(),
-            reason: change.why,
+            state: change.condition.name(),
+            reason: change.reason,
         });
         let hook =
-            |hook: super::record::Hook| Hook { at: hook.at, node: name(hook.node), command: hook.words };
+            |hook: super::record::Hook| Hook { at: hook.at, node: name(hook.node), command: hook.command };
         let hooks = record.hooks.into_iter().map(hook).collect();
         let spans = |owners: &Owners| {
             let ends = owners.iter().skip(1).map(|(at, _)| *at).chain([seconds]);
@@ -158,7 +157,7 @@ impl Report {
         });
         let (changes, addresses): (Vec<_>, Vec<_>) = (changes.collect(), addresses.collect());
         let traffic =
-            |Balanced { name: server, turns }| {
+            |ServerTimeline { name: server, changes: turns }| {
                 let ends: Vec<Time> = turns.iter().skip(1).map(|(at, ..)| *at).chain([seconds]).collect();
                 let spans = turns.into_iter().zip(ends).map(|((from, directors, real_servers), to)| {
                     Traffic { from, to, directors: directors.into_iter().map(name).collect(), real_servers }
@@ -167,7 +166,7 @@ impl Report {
             };
         let virtual_servers: Vec<_> = balanced.into_iter().map(traffic).collect();
         let events = events.into_iter().map(|(at, what)| Event { at, what }).collect();
-        let left_out = record.left_out;
+        let left_out = record.omitted;
         Self {
             schema: 1,
             seconds,

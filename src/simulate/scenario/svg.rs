@@ -9,15 +9,13 @@ use super::report::{Address, Report, VirtualServer};
 use super::time::Time;
 
 /// Maximum number of lanes in the image.
-//=> MAX_LANES
-const MOST: usize = 400;
+const MAX_LANES: usize = 400;
 const LEFT: f64 = 190.0;
 const WIDTH: f64 = 900.0;
 const LANE: f64 = 20.0;
 const TOP: f64 = 60.0;
 /// Approximate width of one character in the small font.
-//=> CHAR_WIDTH
-const LETTER: f64 = 5.2;
+const CHAR_WIDTH: f64 = 5.2;
 
 const STYLE: &str = "text{font:12px system-ui,sans-serif;fill:#222}.b{fill:#fff}.title{font-weight:600}.small{font-size:10px;fill:#666}\
     .axis{stroke:#ccc}.event{stroke:#555;stroke-dasharray:3 3}\
@@ -34,8 +32,7 @@ struct Picture<'r> {
 
 impl Report {
     /// Renders the report as an SVG timeline, with one lane for each node and each VIP.
-    //=> svg
-    pub fn picture(&self) -> String {
+    pub fn svg(&self) -> String {
         let mut picture = Picture { report: self, svg: String::new(), y: TOP, lanes: 0 };
         let mut instances: Vec<&str> = Vec::new();
         for change in &self.changes {
@@ -66,8 +63,7 @@ impl Picture<'_> {
     }
 
     /// Draws one segment of the current lane.
-    //=> segment
-    fn part(&mut self, from: Time, to: Time, class: &str, what: &str) {
+    fn segment(&mut self, from: Time, to: Time, class: &str, what: &str) {
         let (x, end, y) = (self.x(from), self.x(to), self.y);
         // Even an instantaneous segment must be visible.
         let width = (end - x).max(1.0);
@@ -81,7 +77,7 @@ impl Picture<'_> {
 
     fn lane(&mut self, label: &str) -> bool {
         self.lanes += 1;
-        if self.lanes > MOST {
+        if self.lanes > MAX_LANES {
             return false;
         }
         self.text(12.0, self.y + 12.0, "label", label);
@@ -89,7 +85,7 @@ impl Picture<'_> {
     }
 
     fn instance(&mut self, instance: &str) {
-        if self.lanes >= MOST {
+        if self.lanes >= MAX_LANES {
             return;
         }
         self.text(4.0, self.y + 12.0, "title", instance);
@@ -104,7 +100,7 @@ impl Picture<'_> {
             }
             let ends = changes.iter().skip(1).map(|change| change.at).chain([report.seconds]);
             for (change, end) in changes.iter().zip(ends) {
-                self.part(change.at, end, change.state, &format!("{node} is {}", change.state));
+                self.segment(change.at, end, change.state, &format!("{node} is {}", change.state));
             }
             self.y += LANE;
         }
@@ -125,7 +121,7 @@ impl Picture<'_> {
                 (_, []) => ("nobody", "no real server".to_owned()),
                 (_, reals) => ("one", reals.join(", ")),
             };
-            self.part(span.from, span.to, class, &what);
+            self.segment(span.from, span.to, class, &what);
         }
         self.y += LANE;
     }
@@ -140,7 +136,7 @@ impl Picture<'_> {
                 [only] => ("one", format!("{only} has it")),
                 several => ("two", format!("{} have it at once", several.join(" and "))),
             };
-            self.part(span.from, span.to, class, &who);
+            self.segment(span.from, span.to, class, &who);
         }
         self.y += LANE;
     }
@@ -177,7 +173,7 @@ impl Picture<'_> {
             let is_free = |row: &usize| rows[*row] <= x;
             let first_to_end = || (0..rows.len()).min_by(|one, other| rows[*one].total_cmp(&rows[*other]));
             let row = (0..rows.len()).find(is_free).or_else(first_to_end).unwrap_or_default();
-            rows[row] = x + 6.0 + LETTER * event.what.chars().count() as f64;
+            rows[row] = x + 6.0 + CHAR_WIDTH * event.what.chars().count() as f64;
             let y = 14.0 + 14.0 * row as f64;
             let _ = writeln!(
                 self.svg,
@@ -208,8 +204,8 @@ impl Picture<'_> {
             );
             self.text(x + 17.0, y + 6.0, "small", what);
         }
-        if self.lanes > MOST {
-            let more = self.lanes - MOST;
+        if self.lanes > MAX_LANES {
+            let more = self.lanes - MAX_LANES;
             self.text(4.0, y + 6.0, "small", &format!("{more} more lanes"));
         }
     }

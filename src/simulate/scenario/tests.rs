@@ -32,13 +32,12 @@ fn plan(events: &[(Kind, &str)], expectations: &[&str]) -> Plan {
 
 /// Runs a pair through `events`, and returns whether each expectation is met.
 fn met(events: &[(Kind, &str)], expectations: &[&str]) -> Vec<bool> {
-    let report = try_out(pair(""), &plan(events, expectations)).unwrap();
+    let report = run_scenario(pair(""), &plan(events, expectations)).unwrap();
     report.expectations.iter().map(|one| one.met).collect()
 }
 
 #[test]
-//=> a_pair_fails_over_and_back_and_expectations_are_evaluated
-fn a_pair_fails_over_and_back_and_what_was_expected_is_judged() {
+fn a_pair_fails_over_and_back_and_expectations_are_evaluated() {
     let kill = [(Kind::Kill, "a@10s+10s")];
     let expected = [
         ("one-owner", true),
@@ -53,8 +52,7 @@ fn a_pair_fails_over_and_back_and_what_was_expected_is_judged() {
 }
 
 #[test]
-//=> a_cut_causes_a_split_brain
-fn nodes_that_do_not_hear_each_other_both_serve() {
+fn a_cut_causes_a_split_brain() {
     assert_eq!(
         met(&[(Kind::Cut, "a-b@10s+5s")], &["one-owner", "master=a@14s", "master=b@14s", "backup=b@20s"]),
         [false, true, true, true]
@@ -62,8 +60,7 @@ fn nodes_that_do_not_hear_each_other_both_serve() {
 }
 
 #[test]
-//=> crash_stop_freeze_and_script_events_differ_from_a_power_loss
-fn what_happens_to_a_daemon_is_not_what_happens_to_its_machine() {
+fn crash_stop_freeze_and_script_events_differ_from_a_power_loss() {
     // The kernel keeps the VIP of a killed daemon.
     assert_eq!(met(&[(Kind::Crash, "a@10s")], &["one-owner", "master=b@20s"]), [false, true]);
     assert_eq!(met(&[(Kind::Stop, "a@10s")], &["one-owner", "unserved<1s"]), [true, true]);
@@ -78,11 +75,10 @@ fn what_happens_to_a_daemon_is_not_what_happens_to_its_machine() {
 }
 
 #[test]
-//=> the_report_renders_as_text_json_and_svg
-fn the_course_is_told_in_text_json_and_a_picture() {
+fn the_report_renders_as_text_json_and_svg() {
     let mut nodes = pair("");
     nodes[1].name = "<b>".to_owned();
-    let report = try_out(nodes, &plan(&[(Kind::Kill, "a@10s")], &["one-owner"])).unwrap();
+    let report = run_scenario(nodes, &plan(&[(Kind::Kill, "a@10s")], &["one-owner"])).unwrap();
     let text = report.text();
     for line in [
         "-- a loses power --",
@@ -94,14 +90,13 @@ fn the_course_is_told_in_text_json_and_a_picture() {
     }
     let json: serde_json::Value = serde_json::from_str(&report.json()).unwrap();
     assert_eq!(json["addresses"][0]["spans"][3]["owners"], serde_json::json!(["<b>"]));
-    let picture = report.picture();
+    let picture = report.svg();
     assert!(picture.contains("&lt;b&gt;") && !picture.contains("<b>"), "{picture}");
     assert!(picture.contains(r#"class="nobody""#));
 }
 
 #[test]
-//=> invalid_events_and_expectations_are_rejected
-fn what_cannot_happen_or_be_judged_is_refused_in_words() {
+fn invalid_events_and_expectations_are_rejected() {
     type Case<'c> = (&'c [(Kind, &'c str)], &'c [&'c str], &'c str);
     let cases: [Case<'_>; 7] = [
         (&[(Kind::Kill, "a@50s")], &[], "--kill a@50s: the trial ends after 40.000 s"),
@@ -117,15 +112,14 @@ fn what_cannot_happen_or_be_judged_is_refused_in_words() {
         ),
     ];
     for (events, expectations, message) in cases {
-        assert_eq!(try_out(pair(""), &plan(events, expectations)).unwrap_err().to_string(), message);
+        assert_eq!(run_scenario(pair(""), &plan(events, expectations)).unwrap_err().to_string(), message);
     }
 }
 
 #[test]
-//=> an_event_on_a_powered_off_node_is_reported_as_having_no_effect
-fn what_happens_to_a_node_without_power_changes_nothing_and_is_told() {
+fn an_event_on_a_powered_off_node_is_reported_as_having_no_effect() {
     let events = [(Kind::Kill, "a@5s"), (Kind::Freeze, "a@6s+4s")];
-    let text = try_out(pair(""), &plan(&events, &[])).unwrap().text();
+    let text = run_scenario(pair(""), &plan(&events, &[])).unwrap().text();
     for line in [
         "6.000  -- a stands still, which changes nothing: it has no power already --",
         "10.000  -- a goes on, which",
@@ -135,8 +129,7 @@ fn what_happens_to_a_node_without_power_changes_nothing_and_is_told() {
 }
 
 #[test]
-//=> traffic_goes_to_healthy_real_servers
-fn clients_find_the_real_servers_that_answer() {
+fn traffic_goes_to_healthy_real_servers() {
     let node = |name: &str, priority: u8| {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("keepalived.conf");
@@ -169,22 +162,21 @@ fn clients_find_the_real_servers_that_answer() {
         ("traffic=10.0.1.2:80@39s", false),
         ("no-server<1s", true),
     ];
-    let report = try_out(nodes(), &plan(&events, &expected.map(|(words, _)| words))).unwrap();
+    let report = run_scenario(nodes(), &plan(&events, &expected.map(|(words, _)| words))).unwrap();
     let met: Vec<_> = report.expectations.iter().map(|one| (one.expected.as_str(), one.met)).collect();
     assert_eq!(met, expected, "{}", report.text());
     assert!(report.text().contains("a to 10.0.1.1:80, 10.0.1.2:80 for"), "{}", report.text());
     let both = [(Kind::Server, "10.0.1.1:80=fail@10s"), (Kind::Server, "10.0.1.2:80=fail@10s")];
-    let report = try_out(nodes(), &plan(&both, &["no-server<5s"])).unwrap();
+    let report = run_scenario(nodes(), &plan(&both, &["no-server<5s"])).unwrap();
     assert!(!report.is_met(), "{}", report.text());
-    let wrong = |event| try_out(nodes(), &plan(&[(Kind::Server, event)], &[])).unwrap_err().to_string();
+    let wrong = |event| run_scenario(nodes(), &plan(&[(Kind::Server, event)], &[])).unwrap_err().to_string();
     let message = "--server 10.0.1.1:81=fail@5s: no real server 10.0.1.1:81; did you mean 10.0.1.1:80?";
     assert_eq!(wrong("10.0.1.1:81=fail@5s"), message);
 }
 
 /// Returns two nodes with BFD sessions to each other (`peer`) and to a router (`wan`). Their instance tracks
 /// `tracked`.
-//=> bfd_pair
-fn watchful(sessions: [&str; 2], tracked: &str) -> Vec<Node> {
+fn bfd_pair(sessions: [&str; 2], tracked: &str) -> Vec<Node> {
     let node = |(place, name): (usize, &str)| {
         let (own, other) = (place + 1, 2 - place);
         let router = format!("bfd_instance wan {{\n neighbor_ip 10.0.0.254\n {}\n}}\n", sessions[1]);
@@ -208,7 +200,7 @@ fn watchful(sessions: [&str; 2], tracked: &str) -> Vec<Node> {
 fn a_path_that_is_lost_moves_the_address_after_its_detection_time() {
     let judged = |tracked, events: &[_], expected: &[(&str, bool)]| {
         let words: Vec<&str> = expected.iter().map(|(words, _)| *words).collect();
-        let report = try_out(watchful(["multiplier 3", ""], tracked), &plan(events, &words)).unwrap();
+        let report = run_scenario(bfd_pair(["multiplier 3", ""], tracked), &plan(events, &words)).unwrap();
         let met: Vec<_> = report.expectations.iter().map(|one| (one.expected.as_str(), one.met)).collect();
         assert_eq!(met, expected, "{}", report.text());
     };

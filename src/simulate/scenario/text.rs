@@ -8,12 +8,10 @@ use super::report::{Address, Report, VirtualServer};
 use super::time::Time;
 
 /// Maximum number of lines in each section. The JSON and SVG output have the rest.
-//=> MAX_LINES
-const MOST: usize = 1_000;
+const MAX_LINES: usize = 1_000;
 
 /// Maximum number of real servers that are listed by address. For more, only their number is printed.
-//=> MAX_LISTED_SERVERS
-const NAMED: usize = 8;
+const MAX_LISTED_SERVERS: usize = 8;
 
 impl Report {
     /// Renders the report as text for a terminal.
@@ -35,10 +33,10 @@ impl Report {
         }
         lines.sort_by_key(|(at, kind, _)| (*at, *kind));
         let mut text = String::new();
-        for (at, _, line) in lines.iter().take(MOST) {
+        for (at, _, line) in lines.iter().take(MAX_LINES) {
             let _ = writeln!(text, "{:>10.3}  {line}", at.seconds());
         }
-        let left_out = self.left_out + lines.len().saturating_sub(MOST);
+        let left_out = self.left_out + lines.len().saturating_sub(MAX_LINES);
         if left_out > 0 {
             let _ = writeln!(text, "            ... and {left_out} more");
         }
@@ -55,7 +53,7 @@ impl Report {
 
 fn owners(text: &mut String, address: &Address) {
     let _ = writeln!(text, "{} ({})", address.address, visible(&address.instance));
-    for span in address.spans.iter().take(MOST) {
+    for span in address.spans.iter().take(MAX_LINES) {
         let who = match &span.owners[..] {
             [] => "nobody".to_owned(),
             [only] => visible(only).into_owned(),
@@ -67,11 +65,11 @@ fn owners(text: &mut String, address: &Address) {
 
 fn traffic(text: &mut String, server: &VirtualServer) {
     let _ = writeln!(text, "{}", visible(&server.name));
-    for span in server.spans.iter().take(MOST) {
+    for span in server.spans.iter().take(MAX_LINES) {
         let (count, length) = (span.real_servers.len(), Time(span.to.0.saturating_sub(span.from.0)));
         let servers = match count {
             0 => "no real server".to_owned(),
-            _ if count > NAMED => format!("{count} real servers"),
+            _ if count > MAX_LISTED_SERVERS => format!("{count} real servers"),
             _ => span.real_servers.join(", "),
         };
         let who = if span.directors.is_empty() {

@@ -6,8 +6,7 @@ use std::time::Duration;
 use serde::{Serialize, Serializer};
 
 /// Longest accepted time. The run time grows with it, because every advert is simulated.
-//=> MAX_TIME
-const LONGEST: Duration = Duration::from_secs(30 * 86_400);
+const MAX_TIME: Duration = Duration::from_secs(30 * 86_400);
 
 /// A duration, or a point in time measured from the start of the scenario.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,17 +17,16 @@ pub struct Time(pub(super) Duration);
 pub enum ParseTimeError {
     #[error("`{0}` is no time; write 5s, 300ms or 1m30s")]
     Invalid(String),
-    #[error("`{0}` is longer than {days} days", days = LONGEST.as_secs() / 86_400)]
+    #[error("`{0}` is longer than {days} days", days = MAX_TIME.as_secs() / 86_400)]
     TooLong(String),
 }
 
 impl Time {
     /// Parses a time such as `1m30s`.
-    //=> parse
-    pub(super) fn read(text: &str) -> Result<Self, ParseTimeError> {
+    pub(super) fn parse(text: &str) -> Result<Self, ParseTimeError> {
         let sum = if text.contains(char::is_alphabetic) { sum(text) } else { part(text, "s") };
         match sum {
-            Some(time) if time <= LONGEST => Ok(Self(time)),
+            Some(time) if time <= MAX_TIME => Ok(Self(time)),
             Some(_) => Err(ParseTimeError::TooLong(text.to_owned())),
             None => Err(ParseTimeError::Invalid(text.to_owned())),
         }
@@ -83,8 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> times_parse_with_units
-    fn times_are_written_as_people_write_them() {
+    fn times_parse_with_units() {
         let cases = [
             ("5s", 5_000),
             ("300ms", 300),
@@ -95,7 +92,7 @@ mod tests {
             ("1h", 3_600_000),
         ];
         for (text, milliseconds) in cases {
-            assert_eq!(Time::read(text), Ok(Time(Duration::from_millis(milliseconds))), "{text}");
+            assert_eq!(Time::parse(text), Ok(Time(Duration::from_millis(milliseconds))), "{text}");
         }
         for text in [
             "",
@@ -111,7 +108,7 @@ mod tests {
             "99999999999999999999d",
             "5 s",
         ] {
-            assert!(Time::read(text).is_err(), "{text}");
+            assert!(Time::parse(text).is_err(), "{text}");
         }
     }
 }

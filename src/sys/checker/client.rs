@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use vrrpd_host::resources::blocking;
 use vrrpd_model::config::TlsClient;
 
-use super::error::Fault;
+use super::error::ProbeError;
 use super::libraries::TlsContext;
 
 /// A lazily loaded, shared TLS client context.
@@ -26,7 +26,7 @@ impl Client {
 
     /// Returns the context, and loads it on a helper thread if necessary, since the files may be on a slow
     /// file server.
-    pub(super) async fn context(&self) -> Result<Arc<TlsContext>, Fault> {
+    pub(super) async fn context(&self) -> Result<Arc<TlsContext>, ProbeError> {
         let shared = self.0.clone();
         if let Some(context) = &*shared.context.lock().unwrap_or_else(PoisonError::into_inner) {
             return Ok(context.clone());
@@ -36,6 +36,6 @@ impl Client {
             *shared.context.lock().unwrap_or_else(PoisonError::into_inner) = Some(context.clone());
             Ok(context)
         };
-        blocking::try_spawn(read).map_err(|error| Fault::not_started(&error))?.await
+        blocking::try_spawn(read).map_err(|error| ProbeError::not_started(&error))?.await
     }
 }

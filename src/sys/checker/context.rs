@@ -4,21 +4,20 @@ use vrrpd_model::config::TlsClient;
 use vrrpd_proto::balancer::{Outcome, Target};
 
 use super::client::Client;
-use super::error::Fault;
+use super::error::ProbeError;
 use super::misc::Programs;
 use super::vips::Vips;
 use crate::script::ScriptPermissions;
 
 /// The shared resources that probes need: script permissions, the TLS context and the list of VIPs.
 #[derive(Clone, Debug)]
-//=> ProbeContext
-pub struct Means {
+pub struct ProbeContext {
     programs: Programs,
     client: Client,
     vips: Vips,
 }
 
-impl Means {
+impl ProbeContext {
     /// Creates the context from the script permissions and the `SSL` block.
     pub fn new(permissions: ScriptPermissions, tls: TlsClient) -> Self {
         Self { programs: Programs::new(permissions), client: Client::new(tls), vips: Vips::default() }
@@ -39,9 +38,11 @@ impl Means {
     }
 
     /// A check that is bound to a VIP has no result while this node does not hold the VIP.
-    pub(super) fn outcome_of(&self, error: Fault, target: &Target) -> Outcome {
+    pub(super) fn outcome_of(&self, error: ProbeError, target: &Target) -> Outcome {
         match error {
-            Fault::NoSource(message) if target.source.is_some_and(|source| self.vips.contains(source)) => {
+            ProbeError::NoSource(message)
+                if target.source.is_some_and(|source| self.vips.contains(source)) =>
+            {
                 Outcome::Unknown(message)
             }
             error => error.into(),

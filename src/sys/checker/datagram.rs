@@ -12,44 +12,43 @@ use tokio::net::UdpSocket;
 use vrrpd_proto::balancer::Target;
 
 use super::deadline::Deadline;
-use super::error::{Fault, unreachable, words_of};
+use super::error::{ProbeError, describe, unreachable};
 use super::socket::{open, peer};
 
 /// The largest UDP payload, rounded up.
 const MAX_DATAGRAM: usize = 64 * 1024;
 
 /// Opens a datagram socket that is connected to the target and receives ICMP errors.
-pub(super) fn socket(target: &Target, kind: Type, protocol: Protocol) -> Result<UdpSocket, Fault> {
+pub(super) fn socket(target: &Target, kind: Type, protocol: Protocol) -> Result<UdpSocket, ProbeError> {
     let socket = open(target, kind, Some(protocol))?;
     let result = match target.address {
         IpAddr::V4(_) => setsockopt(&socket, Ipv4RecvErr, &true),
         IpAddr::V6(_) => setsockopt(&socket, Ipv6RecvErr, &true),
     };
-    result.map_err(|error| Fault::host("cannot hear of errors", &error.into()))?;
+    result.map_err(|error| ProbeError::host("cannot hear of errors", &error.into()))?;
     socket.connect(&peer(target).into()).map_err(|error| unreachable(&error))?;
-    UdpSocket::from_std(socket.into()).map_err(|error| Fault::host("cannot wait", &error))
+    UdpSocket::from_std(socket.into()).map_err(|error| ProbeError::host("cannot wait", &error))
 }
 
 /// Sends `request` and passes each received datagram to `evaluate`, until that returns a result. Returns
 /// `None` on timeout.
-//=> exchange
-pub(super) async fn ask(
+pub(super) async fn exchange(
     socket: &UdpSocket,
     request: &[u8],
     deadline: Deadline,
-    mut evaluate: impl FnMut(&[u8]) -> Option<Result<(), Fault>>,
-) -> Option<Result<(), Fault>> {
+    mut evaluate: impl FnMut(&[u8]) -> Option<Result<(), ProbeError>>,
+) -> Option<Result<(), ProbeError>> {
     let attempt = async {
         socket.send(request).await.map_err(|error| unreachable(&error))?;
         loop {
             // Any error here comes from an ICMP message, and so from the network.
-            let reply = receive(socket).await.map_err(|error| Fault::Server(words_of(&error)))?;
+            let reply = receive(socket).await.map_err(|error| ProbeError::Server(describe(&error)))?;
             if let Some(verdict) = evaluate(&reply) {
                 return verdict;
             }
         }
     };
-    deadline.keep(attempt).await
+    deadline.limit(attempt).await
 }
 
 /// Receives one datagram or error. After an ICMP error the socket is neither readable nor writable, hence

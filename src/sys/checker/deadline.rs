@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
 
-use super::error::Fault;
+use super::error::ProbeError;
 
 /// The time at which one step, or a whole check, times out.
 #[derive(Clone, Copy, Debug)]
@@ -21,14 +21,12 @@ impl Deadline {
     }
 
     /// Runs `work` until the deadline; `None` if it times out.
-    //=> limit
-    pub(super) async fn keep<T>(self, work: impl Future<Output = T>) -> Option<T> {
+    pub(super) async fn limit<T>(self, work: impl Future<Output = T>) -> Option<T> {
         timeout_at(self.at, work).await.ok()
     }
 
     /// The failure for a timeout while waiting for `missing`: "no answer in 5 s".
-    //=> timeout_error
-    pub(super) fn passed_without(self, missing: &str) -> Fault {
-        Fault::Server(format!("no {missing} in {} s", self.after.as_secs_f64()))
+    pub(super) fn timeout_error(self, missing: &str) -> ProbeError {
+        ProbeError::Server(format!("no {missing} in {} s", self.after.as_secs_f64()))
     }
 }

@@ -7,34 +7,31 @@ use vrrpd_model::config::virtual_server::DnsType;
 use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_proto::balancer::Target;
 
-use super::datagram::{ask, socket};
+use super::datagram::{exchange, socket};
 use super::deadline::Deadline;
-use super::error::Fault;
+use super::error::ProbeError;
 
 /// Length of a DNS header in bytes.
 const HEADER: usize = 12;
 /// Maximum length in bytes of a label, and of an encoded name.
-//=> MAX_LENGTHS
-const LONGEST: (usize, usize) = (63, 255);
+const MAX_LENGTHS: (usize, usize) = (63, 255);
 /// The RD (recursion desired) bit in the first flags byte.
 const RECURSE: u8 = 0x01;
 /// The QR bit in the first flags byte, which marks a response.
-//=> RESPONSE
-const ANSWER: u8 = 0x80;
+const RESPONSE: u8 = 0x80;
 /// The class `IN`.
 const INTERNET: u16 = 1;
 
-//=> check
-pub(super) async fn look(target: &Target, kind: DnsType, name: Option<&str>) -> Result<(), Fault> {
+pub(super) async fn check(target: &Target, kind: DnsType, name: Option<&str>) -> Result<(), ProbeError> {
     let deadline = Deadline::after(target.timeout);
     let id = RandomState::new().build_hasher().finish() as u16;
     let query = query(id, kind, name.unwrap_or_default())?;
     let socket = socket(target, Type::DGRAM, Protocol::UDP)?;
-    let result = ask(&socket, &query, deadline, |response| judge(id, response)).await;
-    result.unwrap_or_else(|| Err(deadline.passed_without("answer")))
+    let result = exchange(&socket, &query, deadline, |response| evaluate(id, response)).await;
+    result.unwrap_or_else(|| Err(deadline.timeout_error("answer")))
 }
 
-fn query(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, Fault> {
+fn query(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, ProbeError> {
     let mut query = id.to_be_bytes().to_vec();
     // The flags, and a count of one question and no records.
     query.extend([RECURSE, 0, 0, 1, 0, 0, 0, 0, 0, 0]);
@@ -44,14 +41,14 @@ fn query(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, Fault> {
         for label in labels.split(|byte| *byte == b'.') {
             let length = u8::try_from(label.len())
                 .ok()
-                .filter(|length| (1..=LONGEST.0).contains(&usize::from(*length)));
-            query.push(length.ok_or_else(|| Fault::Host(format!("`{name}` is no name")))?);
+                .filter(|length| (1..=MAX_LENGTHS.0).contains(&usize::from(*length)));
+            query.push(length.ok_or_else(|| ProbeError::Host(format!("`{name}` is no name")))?);
             query.extend(label);
         }
     }
     query.push(0);
-    if query.len() - HEADER > LONGEST.1 {
-        return Err(Fault::Host(format!("`{name}` is too long")));
+    if query.len() - HEADER > MAX_LENGTHS.1 {
+        return Err(ProbeError::Host(format!("`{name}` is too long")));
     }
     query.extend(number_of(kind).to_be_bytes());
     query.extend(INTERNET.to_be_bytes());
@@ -59,11 +56,10 @@ fn query(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, Fault> {
 }
 
 /// The result for a received datagram; `None` if it is not the response to query `id`.
-//=> evaluate
-fn judge(id: u16, response: &[u8]) -> Option<Result<(), Fault>> {
+fn evaluate(id: u16, response: &[u8]) -> Option<Result<(), ProbeError>> {
     let (header, _) = response.split_first_chunk::<HEADER>()?;
     let [high, low, flags, code, ..] = *header;
-    if u16::from_be_bytes([high, low]) != id || flags & ANSWER == 0 {
+    if u16::from_be_bytes([high, low]) != id || flags & RESPONSE == 0 {
         return None;
     }
     let error = match code & 0x0f {
@@ -73,9 +69,9 @@ fn judge(id: u16, response: &[u8]) -> Option<Result<(), Fault>> {
         3 => "NXDOMAIN",
         4 => "NOTIMP",
         5 => "REFUSED",
-        other => return Some(Err(Fault::Server(format!("answered with error {other}")))),
+        other => return Some(Err(ProbeError::Server(format!("answered with error {other}")))),
     };
-    Some(Err(Fault::Server(format!("answered with {error}"))))
+    Some(Err(ProbeError::Server(format!("answered with {error}"))))
 }
 
 fn number_of(kind: DnsType) -> u16 {

@@ -5,11 +5,10 @@ use tokio::net::UdpSocket;
 use vrrpd_proto::balancer::ProbeKind;
 
 use super::*;
-use crate::checker::test_support::{PASSED, SHORT, deaf, failed, look_at, refuse, target};
+use crate::checker::test_support::{PASSED, SHORT, failed, refuse, run_probe_kind, target, unused_port};
 
 #[test]
-//=> query_encodes_the_name_and_the_type
-fn a_question_has_the_name_and_the_type() {
+fn query_encodes_the_name_and_the_type() {
     let header = b"\x12\x34\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00";
     let cases: [(&str, DnsType, &[u8]); 4] = [
         ("", DnsType::Soa, b"\0\0\x06\0\x01"),
@@ -21,25 +20,24 @@ fn a_question_has_the_name_and_the_type() {
         assert_eq!(query(0x1234, kind, name).unwrap(), [header, want].concat(), "{name}");
     }
     for wrong in ["a..b", &"x".repeat(64), &"abc.".repeat(64)] {
-        assert!(matches!(query(1, DnsType::A, wrong), Err(Fault::Host(_))), "{wrong}");
+        assert!(matches!(query(1, DnsType::A, wrong), Err(ProbeError::Host(_))), "{wrong}");
     }
 }
 
 #[test]
-//=> only_a_response_to_our_query_is_evaluated
-fn only_an_answer_to_the_question_counts() {
-    type Verdict = Option<Result<(), Fault>>;
+fn only_a_response_to_our_query_is_evaluated() {
+    type Verdict = Option<Result<(), ProbeError>>;
     let cases: [(&[u8], Verdict); 7] = [
         (b"\x12\x34\x81\x80\0\x01\0\0\0\0\0\0", Some(Ok(()))),
-        (b"\x12\x34\x81\x82\0\x01\0\0\0\0\0\0", Some(Err(Fault::server("answered with SERVFAIL")))),
-        (b"\x12\x34\x81\x8b\0\x01\0\0\0\0\0\0", Some(Err(Fault::server("answered with error 11")))),
+        (b"\x12\x34\x81\x82\0\x01\0\0\0\0\0\0", Some(Err(ProbeError::server("answered with SERVFAIL")))),
+        (b"\x12\x34\x81\x8b\0\x01\0\0\0\0\0\0", Some(Err(ProbeError::server("answered with error 11")))),
         (b"\x12\x35\x81\x80\0\x01\0\0\0\0\0\0", None),
         (b"\x12\x34\x01\x00\0\x01\0\0\0\0\0\0", None),
         (b"\x12\x34\x81\x80", None),
         (b"", None),
     ];
     for (answer, want) in cases {
-        assert_eq!(judge(0x1234, answer), want, "{answer:02x?}");
+        assert_eq!(evaluate(0x1234, answer), want, "{answer:02x?}");
     }
 }
 
@@ -58,22 +56,21 @@ async fn servers_answer_late_wrongly_or_not_at_all() {
                 server.send_to(b"garbage", from).await.unwrap();
                 server.send_to(&packet[..length], from).await.unwrap();
             }
-            packet[2] |= ANSWER;
+            packet[2] |= RESPONSE;
             packet[3] |= error;
             server.send_to(&packet[..length], from).await.unwrap();
         };
-        assert_eq!(tokio::join!(look_at(&endpoint, kind()), answer).0, want);
+        assert_eq!(tokio::join!(run_probe_kind(&endpoint, kind()), answer).0, want);
     }
-    let (mut silent, socket) = deaf(Type::DGRAM);
+    let (mut silent, socket) = unused_port(Type::DGRAM);
     silent.timeout = SHORT;
-    assert_eq!(look_at(&silent, kind()).await, failed("no answer in 1 s"));
+    assert_eq!(run_probe_kind(&silent, kind()).await, failed("no answer in 1 s"));
     refuse(&socket);
-    assert_eq!(look_at(&silent, kind()).await, failed("connection refused"));
+    assert_eq!(run_probe_kind(&silent, kind()).await, failed("connection refused"));
 }
 
 #[tokio::test]
-//=> flood_of_unrelated_responses_still_times_out
-async fn a_flood_of_other_answers_is_none_in_time() {
+async fn flood_of_unrelated_responses_still_times_out() {
     let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let mut endpoint = target(server.local_addr().unwrap());
     endpoint.timeout = SHORT;
@@ -83,7 +80,6 @@ async fn a_flood_of_other_answers_is_none_in_time() {
         // The client has closed its socket.
     };
     let kind = ProbeKind::Dns { kind: DnsType::Soa, name: None };
-    let found =
-        tokio::select! { found = look_at(&endpoint, kind) => found, () = flood => failed("the flood ended") };
+    let found = tokio::select! { found = run_probe_kind(&endpoint, kind) => found, () = flood => failed("the flood ended") };
     assert_eq!(found, failed("no answer in 1 s"));
 }

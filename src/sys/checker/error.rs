@@ -10,8 +10,7 @@ use super::libraries::TlsError;
 
 /// Why a health check probe did not pass, with a message for the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> ProbeError
-pub(super) enum Fault {
+pub(super) enum ProbeError {
     /// The real server, or the path to it, has failed.
     Server(String),
     /// A local error, which reveals nothing about the real server.
@@ -20,33 +19,33 @@ pub(super) enum Fault {
     NoSource(String),
 }
 
-impl Fault {
+impl ProbeError {
     pub(super) fn server(message: impl Into<String>) -> Self {
         Self::Server(message.into())
     }
 
     /// A local error during the operation `context`.
     pub(super) fn host(context: &str, error: &io::Error) -> Self {
-        Self::Host(format!("{context}: {}", words_of(error)))
+        Self::Host(format!("{context}: {}", describe(error)))
     }
 
     /// The host could not create a thread or a process for the check.
     pub(super) fn not_started(error: &io::Error) -> Self {
-        let cause = shortage::cause(error).map_or_else(|| words_of(error), str::to_owned);
+        let cause = shortage::cause(error).map_or_else(|| describe(error), str::to_owned);
         Self::Host(format!("cannot be started: {cause}"))
     }
 }
 
-impl From<Fault> for Outcome {
-    fn from(failure: Fault) -> Self {
+impl From<ProbeError> for Outcome {
+    fn from(failure: ProbeError) -> Self {
         match failure {
-            Fault::Server(message) | Fault::NoSource(message) => Self::Failed(message),
-            Fault::Host(message) => Self::Unknown(message),
+            ProbeError::Server(message) | ProbeError::NoSource(message) => Self::Failed(message),
+            ProbeError::Host(message) => Self::Unknown(message),
         }
     }
 }
 
-impl From<TlsError> for Fault {
+impl From<TlsError> for ProbeError {
     fn from(error: TlsError) -> Self {
         match error {
             TlsError::Protocol(_)
@@ -63,8 +62,7 @@ impl From<TlsError> for Fault {
 }
 
 /// Describes an I/O error without its number, such as "connection refused".
-//=> describe
-pub(super) fn words_of(error: &io::Error) -> String {
+pub(super) fn describe(error: &io::Error) -> String {
     let number = error.raw_os_error().map(Errno::from_raw);
     number.map_or_else(|| error.to_string(), |number| number.desc().to_lowercase())
 }
@@ -82,7 +80,7 @@ pub(super) fn quoted(bytes: &[u8]) -> String {
 
 /// Classifies an error from `connect` or `send`. Only a shortage of local resources is not a failure of the path to the
 /// real server.
-pub(super) fn unreachable(error: &io::Error) -> Fault {
+pub(super) fn unreachable(error: &io::Error) -> ProbeError {
     match error.raw_os_error().map(Errno::from_raw) {
         Some(
             Errno::ENOMEM
@@ -93,11 +91,11 @@ pub(super) fn unreachable(error: &io::Error) -> Fault {
             | Errno::EADDRINUSE
             | Errno::EINTR,
         )
-        | None => Fault::host("cannot connect", error),
+        | None => ProbeError::host("cannot connect", error),
         // The kernel's errors for these two route types do not suggest a route.
-        Some(Errno::EINVAL) => Fault::server("invalid argument (blackhole route?)"),
-        Some(Errno::EACCES) => Fault::server("permission denied (prohibit route?)"),
-        Some(_) => Fault::Server(words_of(error)),
+        Some(Errno::EINVAL) => ProbeError::server("invalid argument (blackhole route?)"),
+        Some(Errno::EACCES) => ProbeError::server("permission denied (prohibit route?)"),
+        Some(_) => ProbeError::Server(describe(error)),
     }
 }
 
@@ -106,17 +104,16 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> network_errors_fail_the_server_and_local_shortages_do_not
-    fn what_the_network_says_fails_the_server_and_what_this_host_says_does_not() {
+    fn network_errors_fail_the_server_and_local_shortages_do_not() {
         let cases = [
-            (libc::ECONNREFUSED, Fault::server("connection refused")),
-            (libc::EHOSTUNREACH, Fault::server("no route to host")),
-            (libc::ENETUNREACH, Fault::server("network is unreachable")),
-            (libc::EMFILE, Fault::Host("cannot connect: too many open files".to_owned())),
-            (libc::ENOBUFS, Fault::Host("cannot connect: no buffer space available".to_owned())),
-            (libc::EINVAL, Fault::server("invalid argument (blackhole route?)")),
-            (libc::EACCES, Fault::server("permission denied (prohibit route?)")),
-            (libc::EPERM, Fault::server("operation not permitted")),
+            (libc::ECONNREFUSED, ProbeError::server("connection refused")),
+            (libc::EHOSTUNREACH, ProbeError::server("no route to host")),
+            (libc::ENETUNREACH, ProbeError::server("network is unreachable")),
+            (libc::EMFILE, ProbeError::Host("cannot connect: too many open files".to_owned())),
+            (libc::ENOBUFS, ProbeError::Host("cannot connect: no buffer space available".to_owned())),
+            (libc::EINVAL, ProbeError::server("invalid argument (blackhole route?)")),
+            (libc::EACCES, ProbeError::server("permission denied (prohibit route?)")),
+            (libc::EPERM, ProbeError::server("operation not permitted")),
         ];
         for (number, want) in cases {
             assert_eq!(unreachable(&io::Error::from_raw_os_error(number)), want);
@@ -124,8 +121,7 @@ mod tests {
     }
 
     #[test]
-    //=> quoted_output_is_truncated_and_escaped
-    fn what_a_server_said_is_cut_and_steers_no_terminal() {
+    fn quoted_output_is_truncated_and_escaped() {
         assert_eq!(quoted(b"220 hello\r\x1b[2J"), "`220 hello\\r\\u{1b}[2J`");
         assert_eq!(quoted(b"gr\xfcn"), "`gr\u{fffd}n`");
         assert_eq!(quoted(&[b'x'; 5000]), format!("`{}...`", "x".repeat(60)));

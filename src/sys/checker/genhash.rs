@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use vrrpd_proto::balancer::{HttpProbe, Target};
 
-use super::error::Fault;
+use super::error::ProbeError;
 use super::http;
 use super::socket::connect;
 
@@ -49,8 +49,8 @@ async fn fetch(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, St
     }
 }
 
-fn message(failure: Fault) -> String {
-    let (Fault::Server(message) | Fault::Host(message) | Fault::NoSource(message)) = failure;
+fn message(failure: ProbeError) -> String {
+    let (ProbeError::Server(message) | ProbeError::Host(message) | ProbeError::NoSource(message)) = failure;
     format!("{message}\n")
 }
 

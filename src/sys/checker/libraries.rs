@@ -80,7 +80,7 @@ macro_rules! library {
                 let missing = || {
                     let why = MissingLibrary { file: $file, package: $package };
                     if !IS_LOGGED.swap(true, Ordering::Relaxed) {
-                        error!("{}: {why}; {}", $keyword, UNJUDGED);
+                        error!("{}: {why}; {}", $keyword, CONSEQUENCE);
                     }
                     why
                 };
@@ -99,8 +99,7 @@ macro_rules! library {
 
 /// The consequence of a missing library. Checks have no result then, since failing them would take all real
 /// servers down at once.
-//=> CONSEQUENCE
-const UNJUDGED: &str =
+const CONSEQUENCE: &str =
     "until it is installed real servers are not judged by this, and stay in the table or out of it";
 
 library!(OpenSsl, "libssl.so.3", "libssl3 or libssl3t64", "SSL_GET", {
@@ -335,8 +334,7 @@ impl TlsSession {
     }
 
     /// Requires a certificate for this IP address. Returns whether OpenSSL accepts the address.
-    //=> expect_address
-    pub(super) fn expect(&self, address: &CStr) -> bool {
+    pub(super) fn expect_address(&self, address: &CStr) -> bool {
         let Self { library, ssl, .. } = *self;
         // SAFETY: the session is valid and copies the string.
         unsafe {
@@ -352,8 +350,7 @@ impl TlsSession {
     }
 
     /// Why the server's certificate failed verification, if it did.
-    //=> verify_error
-    pub(super) fn distrust(&self) -> Option<TlsError> {
+    pub(super) fn verify_error(&self) -> Option<TlsError> {
         // SAFETY: the session is valid, and the error string is static.
         let (result, reason) = unsafe {
             let result = (self.library.SSL_get_verify_result)(self.ssl);
@@ -433,8 +430,7 @@ fn length(bytes: &[u8]) -> c_int {
 
 /// Why a regex search has no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> SearchError
-pub(super) enum NoResult {
+pub(super) enum SearchError {
     /// The pattern is invalid or PCRE2 is missing, regardless of the text.
     Pattern(String),
     /// The search failed on this text, for example by exceeding a limit.
@@ -442,30 +438,27 @@ pub(super) enum NoResult {
 }
 
 /// The state of the PCRE2 callout that aborts a search at `until`.
-//=> SearchTimer
-struct Watch {
+struct SearchTimer {
     until: Instant,
     steps: u32,
 }
 
-impl Watch {
+impl SearchTimer {
     /// Number of matching steps between two reads of the clock.
     const PACE: u32 = 256;
     /// `PCRE2_ERROR_CALLOUT`: the result of an aborted search.
-    //=> ABORTED
-    const OVER: c_int = -37;
+    const ABORTED: c_int = -37;
 
     unsafe extern "C" fn step(_: Pointer, watch: Pointer) -> c_int {
         // SAFETY: `search` passes a pointer to its own value and does not access it during the match.
         let watch = unsafe { &mut *watch.cast::<Self>() };
         watch.steps = watch.steps.wrapping_add(1);
-        if watch.steps % Self::PACE == 0 && Instant::now() >= watch.until { Self::OVER } else { 0 }
+        if watch.steps % Self::PACE == 0 && Instant::now() >= watch.until { Self::ABORTED } else { 0 }
     }
 }
 
 /// Whether PCRE2 can be loaded on this host.
-//=> is_pcre2_available
-pub(super) fn are_patterns_known() -> bool {
+pub(super) fn is_pcre2_available() -> bool {
     Pcre2::loaded().is_ok()
 }
 
@@ -488,7 +481,7 @@ pub(super) struct Search {
 
 impl Search {
     /// Whether the pattern matches.
-    pub(super) fn run(&self) -> Result<bool, NoResult> {
+    pub(super) fn run(&self) -> Result<bool, SearchError> {
         if self.first > self.text.len() || self.last.is_some_and(|last| last < self.first) {
             return Ok(false);
         }
@@ -496,15 +489,15 @@ impl Search {
     }
 }
 
-fn search(request: &Search) -> Result<bool, NoResult> {
+fn search(request: &Search) -> Result<bool, SearchError> {
     const AUTO_CALLOUT: u32 = 0x4;
     const USE_OFFSET_LIMIT: u32 = 0x80_0000;
     const NO_MATCH: c_int = -1;
-    let library = Pcre2::loaded().map_err(|error| NoResult::Pattern(error.to_string()))?;
+    let library = Pcre2::loaded().map_err(|error| SearchError::Pattern(error.to_string()))?;
     let Search { pattern, text, until, .. } = request;
     let limited = if request.last.is_some() { USE_OFFSET_LIMIT } else { 0 };
     let options = request.options | limited;
-    let (mut error, mut place, mut watch) = (0, 0, Watch { until: *until, steps: 0 });
+    let (mut error, mut place, mut watch) = (0, 0, SearchTimer { until: *until, steps: 0 });
     // SAFETY: the pattern and the text have the stated lengths, and the library keeps no pointer to either.
     // All calls except the match accept the null pointers of a failed allocation. Each allocation is freed
     // once.
@@ -513,7 +506,7 @@ fn search(request: &Search) -> Result<bool, NoResult> {
         let code =
             (library.pcre2_compile_8)(bytes, pattern.len(), options, &mut error, &mut place, null_mut());
         if code.is_null() {
-            return Err(NoResult::Pattern(format!("{} at {place} of the regex", message(library, error))));
+            return Err(SearchError::Pattern(format!("{} at {place} of the regex", message(library, error))));
         }
         let data = (library.pcre2_match_data_create_from_pattern_8)(code, null_mut());
         let context = (library.pcre2_match_context_create_8)(null_mut());
@@ -525,7 +518,7 @@ fn search(request: &Search) -> Result<bool, NoResult> {
             if let Some(last) = request.last {
                 (library.pcre2_set_offset_limit_8)(context, last);
             }
-            (library.pcre2_set_callout_8)(context, Watch::step, (&raw mut watch).cast());
+            (library.pcre2_set_callout_8)(context, SearchTimer::step, (&raw mut watch).cast());
             (library.pcre2_match_8)(code, text.as_ptr(), text.len(), request.first, 0, data, context)
         };
         (library.pcre2_match_context_free_8)(context);
@@ -536,8 +529,8 @@ fn search(request: &Search) -> Result<bool, NoResult> {
     match found {
         0.. => Ok(true),
         NO_MATCH => Ok(false),
-        Watch::OVER => Err(NoResult::Text("it takes too long".to_owned())),
-        error => Err(NoResult::Text(message(library, error))),
+        SearchTimer::ABORTED => Err(SearchError::Text("it takes too long".to_owned())),
+        error => Err(SearchError::Text(message(library, error))),
     }
 }
 

@@ -25,8 +25,7 @@ fn search(pattern: &str, options: u32, text: &str) -> Search {
 }
 
 #[test]
-//=> match_respects_the_offset_limits
-fn a_match_begins_where_it_may() {
+fn match_respects_the_offset_limits() {
     for (first, last, want) in [
         (0, None, true),
         (4, None, true),
@@ -51,7 +50,7 @@ fn patterns_are_those_of_pcre2() {
         ("HELLO", CASELESS, "say hello", Ok(true)),
         (r"^(?<a>\w)\w*(?=\k<a>$)", 0, "level", Ok(true)),
         ("", 0, "", Ok(true)),
-        ("a(b", 0, "", Err(NoResult::Pattern("missing closing parenthesis at 3 of the regex".to_owned()))),
+        ("a(b", 0, "", Err(SearchError::Pattern("missing closing parenthesis at 3 of the regex".to_owned()))),
         ("(*UTF)a", 0, "\u{e4}a", Ok(true)),
     ];
     for (pattern, options, text, want) in cases {
@@ -60,9 +59,8 @@ fn patterns_are_those_of_pcre2() {
 }
 
 #[test]
-//=> catastrophic_backtracking_is_aborted
-fn a_search_that_would_never_end_ends_in_time() {
+fn catastrophic_backtracking_is_aborted() {
     let until = Instant::now() + Duration::from_millis(200);
     let found = Search { until, ..search("(x+x+)+[yz]", 0, &"x".repeat(100_000)) }.run();
-    assert!(matches!(found, Err(NoResult::Text(_))), "{found:?}");
+    assert!(matches!(found, Err(SearchError::Text(_))), "{found:?}");
 }

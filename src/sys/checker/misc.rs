@@ -12,7 +12,7 @@ use vrrpd_host::resources::blocking;
 use vrrpd_model::config::Command;
 
 use super::deadline::Deadline;
-use super::error::Fault;
+use super::error::ProbeError;
 use crate::script::{Group, ScriptPermission, ScriptPermissions, Starter};
 
 /// How long a script may take to exit after SIGTERM.
@@ -34,66 +34,63 @@ impl Programs {
     }
 
     /// Resolves the permission on a helper thread, since that may query name services and file servers.
-    async fn permission(&self, command: &Command) -> Result<ScriptPermission, Fault> {
+    async fn permission(&self, command: &Command) -> Result<ScriptPermission, ProbeError> {
         let (permissions, command) = (self.permissions.clone(), command.clone());
         let decide = move || {
             let mut permissions = permissions.lock().unwrap_or_else(PoisonError::into_inner);
             let allowed = permissions.get(&command).cloned();
-            allowed.map_err(|refusal| Fault::Host(format!("{} {refusal}", command.argv.join(" "))))
+            allowed.map_err(|refusal| ProbeError::Host(format!("{} {refusal}", command.argv.join(" "))))
         };
-        blocking::try_spawn(decide).map_err(|error| Fault::not_started(&error))?.await
+        blocking::try_spawn(decide).map_err(|error| ProbeError::not_started(&error))?.await
     }
 }
 
 /// Kills the script's process group when the probe is dropped. It has no effect once the script has exited.
-//=> KillOnDrop
-struct Abandoned(Group);
+struct KillOnDrop(Group);
 
-impl Drop for Abandoned {
+impl Drop for KillOnDrop {
     fn drop(&mut self) {
         self.0.end(Signal::SIGKILL);
     }
 }
 
 /// Runs the script. Returns the weight that it sets with `misc_dynamic`, if any.
-//=> check
-pub(super) async fn look(
+pub(super) async fn check(
     command: &Command,
     timeout: Duration,
     dynamic: bool,
     programs: &Programs,
-) -> Result<Option<u32>, Fault> {
+) -> Result<Option<u32>, ProbeError> {
     let deadline = Deadline::after(timeout);
     let group = Group::default();
-    let guard = Abandoned(group.clone());
+    let guard = KillOnDrop(group.clone());
     let start = async {
         let permission = programs.permission(command).await?;
         let args = command.argv.iter().skip(1).cloned().collect();
         let started = programs.starter.start(group.clone(), permission, args, None).await;
-        started.map_err(|error| Fault::not_started(&error))
+        started.map_err(|error| ProbeError::not_started(&error))
     };
-    let late = || Err(Fault::Host(format!("not started in {} s", timeout.as_secs_f64())));
-    let mut leader = deadline.keep(start).await.unwrap_or_else(late)?;
+    let late = || Err(ProbeError::Host(format!("not started in {} s", timeout.as_secs_f64())));
+    let mut leader = deadline.limit(start).await.unwrap_or_else(late)?;
     // Dropped before `leader`, because the PID cannot be reused until then.
     let _guard = guard;
-    if let Some(ended) = deadline.keep(leader.ended()).await {
-        return judge(ended.map_err(|error| Fault::host("cannot be waited for", &error))?, dynamic);
+    if let Some(ended) = deadline.limit(leader.ended()).await {
+        return evaluate(ended.map_err(|error| ProbeError::host("cannot be waited for", &error))?, dynamic);
     }
     group.end(Signal::SIGTERM);
     // As in keepalived, a program that handles SIGTERM and exits with a passing status passes. One that is still running
     // after the grace period is killed.
     let status = at_most(GRACE, leader.ended()).await.ok().and_then(Result::ok);
     let status = status.filter(|status| status.code() != Some(TERMINATED));
-    status.and_then(|status| judge(status, dynamic).ok()).ok_or_else(|| deadline.passed_without("end"))
+    status.and_then(|status| evaluate(status, dynamic).ok()).ok_or_else(|| deadline.timeout_error("end"))
 }
 
-//=> evaluate
-fn judge(status: ExitStatus, dynamic: bool) -> Result<Option<u32>, Fault> {
+fn evaluate(status: ExitStatus, dynamic: bool) -> Result<Option<u32>, ProbeError> {
     match status.code() {
         Some(0) => Ok(None),
         Some(code @ 2..) if dynamic => Ok(u32::try_from(code - 2).ok()),
-        Some(code) => Err(Fault::Server(format!("exited with status {code}"))),
-        None => Err(Fault::Server(format!("killed by signal {}", status.signal().unwrap_or_default()))),
+        Some(code) => Err(ProbeError::Server(format!("exited with status {code}"))),
+        None => Err(ProbeError::Server(format!("killed by signal {}", status.signal().unwrap_or_default()))),
     }
 }
 

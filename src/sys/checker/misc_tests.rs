@@ -8,8 +8,8 @@ use vrrpd_model::config::TlsClient;
 use vrrpd_proto::balancer::{Outcome, Probe, ProbeKind};
 
 use super::*;
-use crate::checker::Means;
-use crate::checker::look as look_at;
+use crate::checker::ProbeContext;
+use crate::checker::run_probe as look_at;
 use crate::checker::test_support::{LONG, PASSED, SHORT, failed, target};
 use crate::script::{own_account, write_executable};
 
@@ -24,7 +24,7 @@ fn program(directory: &Path, text: &str) -> Command {
 async fn run(command: Command, timeout: Duration, dynamic: bool) -> Outcome {
     let kind = ProbeKind::Misc { command: Box::new(command), timeout, dynamic };
     let probe = Probe { target: target("127.0.0.1:0".parse().unwrap()), kind };
-    look_at(&probe, &Means::new(ScriptPermissions::default(), TlsClient::default())).await
+    look_at(&probe, &ProbeContext::new(ScriptPermissions::default(), TlsClient::default())).await
 }
 
 #[tokio::test]
@@ -46,16 +46,14 @@ async fn the_exit_status_is_the_verdict_or_the_weight() {
 }
 
 #[tokio::test]
-//=> script_is_terminated_on_timeout
-async fn one_that_does_not_end_is_ended() {
+async fn script_is_terminated_on_timeout() {
     let directory = TempDir::new().unwrap();
     let command = program(directory.path(), "#!/bin/sh\nexec sleep 600\n");
     assert_eq!(run(command, SHORT, false).await, failed("no end in 1 s"));
 }
 
 #[tokio::test]
-//=> script_that_cannot_run_has_an_unknown_result
-async fn one_that_cannot_run_says_nothing_of_the_server() {
+async fn script_that_cannot_run_has_an_unknown_result() {
     let command = Command { argv: vec!["/nonexistent".to_owned()], account: Some(own_account()) };
     let unknown = Outcome::Unknown("/nonexistent does not exist".to_owned());
     assert_eq!(run(command, LONG, false).await, unknown);
@@ -63,8 +61,7 @@ async fn one_that_cannot_run_says_nothing_of_the_server() {
 
 /// The script holds the FIFO open until it is killed.
 #[tokio::test]
-//=> script_of_a_dropped_probe_is_killed
-async fn one_for_which_nobody_waits_any_more_is_killed() {
+async fn script_of_a_dropped_probe_is_killed() {
     let directory = TempDir::new().unwrap();
     let fifo = directory.path().join("fifo");
     nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::S_IRWXU).unwrap();

@@ -26,11 +26,11 @@ mod udp;
 mod verifying_client;
 mod vips;
 
-pub use context::Means;
+pub use context::ProbeContext;
 pub use genhash::genhash;
-pub use http::{fault_of_pattern, http_answer};
+pub use http::{parse_http_response, pattern_error};
 pub use libraries::TlsError;
-pub use probe::look;
-pub use tcp::{begin_connection, judge_connection};
-pub use verifying_client::Verified;
+pub use probe::run_probe;
+pub use tcp::{begin_connection, connection_outcome};
+pub use verifying_client::VerifyingClient;
 pub use vips::Vips;

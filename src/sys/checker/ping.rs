@@ -8,9 +8,9 @@ use pnet::util::checksum;
 use socket2::{Protocol, Type};
 use vrrpd_proto::balancer::Target;
 
-use super::datagram::{ask, socket};
+use super::datagram::{exchange, socket};
 use super::deadline::Deadline;
-use super::error::Fault;
+use super::error::ProbeError;
 
 /// Length of the echo payload, the same as keepalived's.
 const DATA: usize = 128;
@@ -19,8 +19,7 @@ const HEADER: usize = 8;
 /// The position of the sequence number in the header.
 const SEQUENCE: Range<usize> = 6..HEADER;
 
-//=> check
-pub(super) async fn look(target: &Target) -> Result<(), Fault> {
+pub(super) async fn check(target: &Target) -> Result<(), ProbeError> {
     let deadline = Deadline::after(target.timeout);
     // ICMP has no ports.
     let target = Target { port: 0, source_port: 0, ..target.clone() };
@@ -36,8 +35,8 @@ pub(super) async fn look(target: &Target) -> Result<(), Fault> {
     let socket = open(&target).or_else(|_| open(&unbound))?;
     let request = types.request();
     let result =
-        ask(&socket, &request, deadline, |packet| types.is_reply(&request, packet).then_some(Ok(())));
-    result.await.unwrap_or_else(|| Err(deadline.passed_without("answer")))
+        exchange(&socket, &request, deadline, |packet| types.is_reply(&request, packet).then_some(Ok(())));
+    result.await.unwrap_or_else(|| Err(deadline.timeout_error("answer")))
 }
 
 /// The ICMP types of echo request and echo reply for one address family.

@@ -3,7 +3,7 @@
 use vrrpd_proto::balancer::{Outcome, ProbeKind};
 
 use super::*;
-use crate::checker::test_support::{PASSED, look_at, target};
+use crate::checker::test_support::{PASSED, run_probe_kind, target};
 
 #[test]
 fn only_the_echo_of_the_request_is_its_reply() {
@@ -36,10 +36,9 @@ fn only_the_echo_of_the_request_is_its_reply() {
 
 /// Whether this process may send pings depends on `ping_group_range` and CAP_NET_RAW.
 #[tokio::test]
-//=> loopback_answers_if_pings_are_permitted
-async fn this_host_answers_whoever_may_ask() {
+async fn loopback_answers_if_pings_are_permitted() {
     for own in ["127.0.0.1:0", "[::1]:0"] {
-        let outcome = look_at(&target(own.parse().unwrap()), ProbeKind::Ping).await;
+        let outcome = run_probe_kind(&target(own.parse().unwrap()), ProbeKind::Ping).await;
         let forbidden = Outcome::Unknown("cannot open a socket: operation not permitted".to_owned());
         let may = nix::unistd::geteuid().is_root();
         assert!(outcome == PASSED || (!may && outcome == forbidden), "{own}: {outcome:?}");

@@ -3,24 +3,21 @@
 use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_proto::balancer::Target;
 
-use super::conversation::{Dialogue, Turn, hold};
-use super::error::{Fault, quoted};
+use super::conversation::{Dialogue, Step, converse};
+use super::error::{ProbeError, quoted};
 
 /// The `HELO` name used when `helo_name` is not configured.
 const HELO_NAME: &str = "smtpchecker.keepalived.org";
 /// Maximum length of a reply line in bytes. RFC 5321 §4.5.3.1.5 allows 512.
-//=> MAX_LINE
-const LONGEST_LINE: usize = 4096;
+const MAX_LINE: usize = 4096;
 
-//=> check
-pub(super) async fn look(target: &Target, helo_name: Option<&str>) -> Result<(), Fault> {
-    hold(target, &mut Smtp::new(helo_name)).await
+pub(super) async fn check(target: &Target, helo_name: Option<&str>) -> Result<(), ProbeError> {
+    converse(target, &mut Smtp::new(helo_name)).await
 }
 
 /// The reply that the check is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> Stage
-enum Step {
+enum Stage {
     Greeting,
     Helo,
     Quit,
@@ -30,31 +27,34 @@ enum Step {
 #[derive(Debug)]
 struct Smtp<'p> {
     helo_name: &'p str,
-    step: Step,
+    step: Stage,
     /// The received part of an incomplete line.
     line: Vec<u8>,
 }
 
 impl<'p> Smtp<'p> {
     fn new(helo_name: Option<&'p str>) -> Self {
-        Self { helo_name: helo_name.unwrap_or(HELO_NAME), step: Step::Greeting, line: Vec::new() }
+        Self { helo_name: helo_name.unwrap_or(HELO_NAME), step: Stage::Greeting, line: Vec::new() }
     }
 
     /// Handles the last line of a reply.
-    fn replied(&mut self, last: &[u8]) -> Result<Turn, Fault> {
+    fn replied(&mut self, last: &[u8]) -> Result<Step, ProbeError> {
         let (answered, expected, next, command) = match self.step {
-            Step::Greeting => {
+            Stage::Greeting => {
                 let helo = [b"HELO ", &*bytes_of(self.helo_name), b"\r\n"].concat();
-                ("the connection", "220", Step::Helo, helo)
+                ("the connection", "220", Stage::Helo, helo)
             }
-            Step::Helo => ("HELO", "250", Step::Quit, b"QUIT\r\n".to_vec()),
-            Step::Quit => return Ok(Turn::Over(Vec::new())),
+            Stage::Helo => ("HELO", "250", Stage::Quit, b"QUIT\r\n".to_vec()),
+            Stage::Quit => return Ok(Step::Done(Vec::new())),
         };
         if code_of(last) != Some(expected.as_bytes()) {
-            return Err(Fault::Server(format!("{} after {answered}, expected {expected}", quoted(last))));
+            return Err(ProbeError::Server(format!(
+                "{} after {answered}, expected {expected}",
+                quoted(last)
+            )));
         }
         self.step = next;
-        Ok(Turn::Say(command))
+        Ok(Step::Send(command))
     }
 }
 
@@ -71,22 +71,22 @@ fn is_continued(line: &[u8]) -> bool {
 }
 
 impl Dialogue for Smtp<'_> {
-    fn begin(&mut self) -> Result<Vec<u8>, Fault> {
+    fn begin(&mut self) -> Result<Vec<u8>, ProbeError> {
         Ok(Vec::new())
     }
 
-    async fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault> {
+    async fn receive(&mut self, bytes: &[u8]) -> Result<Step, ProbeError> {
         self.line.extend(bytes);
         let mut output = Vec::new();
         while let Some(end) = self.line.iter().position(|byte| *byte == b'\n') {
             let line: Vec<u8> = self.line.drain(..=end).collect();
             let line = line.trim_ascii_end();
             // Any line is accepted after QUIT.
-            if is_continued(line) && self.step != Step::Quit {
+            if is_continued(line) && self.step != Stage::Quit {
                 continue;
             }
             match self.replied(line) {
-                Ok(Turn::Say(command)) => output.extend(command),
+                Ok(Step::Send(command)) => output.extend(command),
                 // keepalived ignores whatever follows a reply in the same read.
                 Err(_) if !output.is_empty() => {}
                 result => return result,
@@ -95,21 +95,21 @@ impl Dialogue for Smtp<'_> {
         if !output.is_empty() {
             self.line.clear();
         }
-        if self.line.len() > LONGEST_LINE {
-            return Err(Fault::Server(format!("a line without end: {}", quoted(&self.line))));
+        if self.line.len() > MAX_LINE {
+            return Err(ProbeError::Server(format!("a line without end: {}", quoted(&self.line))));
         }
-        Ok(if output.is_empty() { Turn::Listen } else { Turn::Say(output) })
+        Ok(if output.is_empty() { Step::Read } else { Step::Send(output) })
     }
 
-    async fn closed(&mut self) -> Result<(), Fault> {
-        Err(Fault::Server(format!("closed the connection without {}", self.missing())))
+    async fn closed(&mut self) -> Result<(), ProbeError> {
+        Err(ProbeError::Server(format!("closed the connection without {}", self.missing())))
     }
 
     fn missing(&self) -> &'static str {
         match self.step {
-            Step::Greeting => "greeting",
-            Step::Helo => "answer to HELO",
-            Step::Quit => "answer to QUIT",
+            Stage::Greeting => "greeting",
+            Stage::Helo => "answer to HELO",
+            Stage::Quit => "answer to QUIT",
         }
     }
 }

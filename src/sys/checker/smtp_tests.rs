@@ -4,17 +4,17 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use vrrpd_proto::balancer::{Outcome, ProbeKind};
 
 use super::*;
-use crate::checker::test_support::{PASSED, SHORT, failed, look_at, server};
+use crate::checker::test_support::{PASSED, SHORT, failed, run_probe_kind, server};
 
 /// Feeds these replies to the dialogue. Returns what it sent, and the result.
 async fn run_dialogue(replies: &[&str]) -> (String, Outcome) {
     let mut smtp = Smtp::new(Some("probe.example"));
     let mut sent = smtp.begin().unwrap();
     for reply in replies {
-        match smtp.hear(reply.as_bytes()).await {
-            Ok(Turn::Listen) => {}
-            Ok(Turn::Say(command)) => sent.extend(command),
-            Ok(Turn::Over(_)) => return (String::from_utf8(sent).unwrap(), PASSED),
+        match smtp.receive(reply.as_bytes()).await {
+            Ok(Step::Read) => {}
+            Ok(Step::Send(command)) => sent.extend(command),
+            Ok(Step::Done(_)) => return (String::from_utf8(sent).unwrap(), PASSED),
             Err(error) => return (String::from_utf8(sent).unwrap(), error.into()),
         }
     }
@@ -22,8 +22,7 @@ async fn run_dialogue(replies: &[&str]) -> (String, Outcome) {
 }
 
 #[tokio::test]
-//=> last_line_of_a_reply_decides
-async fn replies_are_judged_by_their_last_line() {
+async fn last_line_of_a_reply_decides() {
     let (helo, quit) = ("HELO probe.example\r\n", "HELO probe.example\r\nQUIT\r\n");
     let long = "x".repeat(5000);
     let cases: &[(&[&str], &str, Outcome)] = &[
@@ -50,8 +49,7 @@ async fn replies_are_judged_by_their_last_line() {
 }
 
 #[tokio::test]
-//=> smtp_server_passes_and_a_stalled_one_fails
-async fn a_server_that_speaks_smtp_passes_and_one_that_stops_speaking_does_not() {
+async fn smtp_server_passes_and_a_stalled_one_fails() {
     for (replies, want) in [
         (&["250 hello\r\n", "221 bye\r\n"][..], PASSED),
         (&["250 hello\r\n"], failed("no answer to QUIT in 1 s")),
@@ -72,7 +70,7 @@ async fn a_server_that_speaks_smtp_passes_and_one_that_stops_speaking_does_not()
         if want != PASSED {
             endpoint.timeout = SHORT;
         }
-        assert_eq!(look_at(&endpoint, ProbeKind::Smtp { helo_name: None }).await, want);
+        assert_eq!(run_probe_kind(&endpoint, ProbeKind::Smtp { helo_name: None }).await, want);
     }
 }
 
@@ -85,6 +83,9 @@ async fn an_endless_greeting_is_limited_to_ten_timeouts() {
     })
     .await;
     endpoint.timeout = SHORT;
-    assert_eq!(look_at(&endpoint, ProbeKind::Smtp { helo_name: None }).await, failed("no greeting in 10 s"));
+    assert_eq!(
+        run_probe_kind(&endpoint, ProbeKind::Smtp { helo_name: None }).await,
+        failed("no greeting in 10 s")
+    );
     task.await.unwrap();
 }

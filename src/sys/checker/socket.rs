@@ -9,10 +9,10 @@ use tokio::net::TcpStream;
 use vrrpd_proto::balancer::Target;
 
 use super::deadline::Deadline;
-use super::error::{Fault, unreachable, words_of};
+use super::error::{ProbeError, describe, unreachable};
 
 /// Starts a non-blocking TCP connect.
-pub(super) fn begin(target: &Target) -> Result<Socket, Fault> {
+pub(super) fn begin(target: &Target) -> Result<Socket, ProbeError> {
     let socket = open(target, Type::STREAM, None)?;
     match socket.connect(&peer(target).into()) {
         Ok(()) => Ok(socket),
@@ -21,7 +21,7 @@ pub(super) fn begin(target: &Target) -> Result<Socket, Fault> {
             // Besides a prohibit route or a missing IPv6 source address, these can mean that a security module denies the
             // port or that no local port is free. That would affect all real servers, and says nothing about any of them.
             Some(libc::EACCES | libc::EPERM | libc::EADDRNOTAVAIL) if !is_unroutable(target) => {
-                Err(Fault::host("cannot connect", &error))
+                Err(ProbeError::host("cannot connect", &error))
             }
             _ => Err(unreachable(&error)),
         },
@@ -35,16 +35,16 @@ fn is_unroutable(target: &Target) -> bool {
 }
 
 /// Opens a connection within the target's timeout.
-pub(super) async fn connect(target: &Target) -> Result<TcpStream, Fault> {
+pub(super) async fn connect(target: &Target) -> Result<TcpStream, ProbeError> {
     let deadline = Deadline::after(target.timeout);
-    let stream =
-        TcpStream::from_std(begin(target)?.into()).map_err(|error| Fault::host("cannot wait", &error))?;
-    let writable = deadline.keep(stream.writable()).await;
-    writable.ok_or_else(|| deadline.passed_without("answer"))?.map_err(|error| unreachable(&error))?;
+    let stream = TcpStream::from_std(begin(target)?.into())
+        .map_err(|error| ProbeError::host("cannot wait", &error))?;
+    let writable = deadline.limit(stream.writable()).await;
+    writable.ok_or_else(|| deadline.timeout_error("answer"))?.map_err(|error| unreachable(&error))?;
     match stream.take_error() {
         Ok(None) => Ok(stream),
         // An error at this stage comes from the network or the server, not from this host.
-        Ok(Some(error)) | Err(error) => Err(Fault::Server(words_of(&error))),
+        Ok(Some(error)) | Err(error) => Err(ProbeError::Server(describe(&error))),
     }
 }
 
@@ -53,22 +53,22 @@ pub(super) fn peer(target: &Target) -> SocketAddr {
 }
 
 /// Opens and binds a socket, without connecting it.
-pub(super) fn open(target: &Target, kind: Type, protocol: Option<Protocol>) -> Result<Socket, Fault> {
-    let step = |context: &str, done: io::Result<()>| done.map_err(|error| Fault::host(context, &error));
+pub(super) fn open(target: &Target, kind: Type, protocol: Option<Protocol>) -> Result<Socket, ProbeError> {
+    let step = |context: &str, done: io::Result<()>| done.map_err(|error| ProbeError::host(context, &error));
     let domain = Domain::for_address(peer(target));
     let socket = Socket::new(domain, kind.nonblocking(), protocol);
-    let socket = socket.map_err(|error| Fault::host("cannot open a socket", &error))?;
+    let socket = socket.map_err(|error| ProbeError::host("cannot open a socket", &error))?;
     if target.fwmark != 0 {
         step("cannot set the fwmark", socket.set_mark(target.fwmark))?;
     }
     // Bind the interface first: a link-local address cannot be bound without one.
     if let Some(interface) = &target.interface {
         socket.bind_device(Some(interface.as_str().as_bytes())).map_err(|error| {
-            let message = format!("cannot use interface {interface}: {}", words_of(&error));
+            let message = format!("cannot use interface {interface}: {}", describe(&error));
             if error.raw_os_error() == Some(libc::ENODEV) {
-                Fault::Server(message)
+                ProbeError::Server(message)
             } else {
-                Fault::Host(message)
+                ProbeError::Host(message)
             }
         })?;
     }
@@ -86,9 +86,9 @@ pub(super) fn open(target: &Target, kind: Type, protocol: Option<Protocol>) -> R
         };
         let own = SocketAddr::new(target.source.unwrap_or(any), target.source_port);
         socket.bind(&own.into()).map_err(|error| {
-            let message = format!("cannot bind to {own}: {}", words_of(&error));
+            let message = format!("cannot bind to {own}: {}", describe(&error));
             let is_missing = error.raw_os_error() == Some(libc::EADDRNOTAVAIL);
-            if is_missing { Fault::NoSource(message) } else { Fault::Host(message) }
+            if is_missing { ProbeError::NoSource(message) } else { ProbeError::Host(message) }
         })?;
     }
     Ok(socket)

@@ -7,40 +7,38 @@ use tokio::net::TcpListener;
 use vrrpd_model::units::IfName;
 use vrrpd_proto::balancer::{Outcome, ProbeKind};
 
-use crate::checker::test_support::{PASSED, SHORT, deaf, failed, look_at, server, target};
+use crate::checker::test_support::{PASSED, SHORT, failed, run_probe_kind, server, target, unused_port};
 
 #[tokio::test]
 async fn a_server_that_listens_passes_and_one_that_does_not_refuses() {
     for own in ["127.0.0.1:0", "[::1]:0"] {
         let listener = TcpListener::bind(own).await.unwrap();
         let endpoint = target(listener.local_addr().unwrap());
-        assert_eq!(look_at(&endpoint, ProbeKind::Tcp).await, PASSED, "{own}");
+        assert_eq!(run_probe_kind(&endpoint, ProbeKind::Tcp).await, PASSED, "{own}");
     }
-    let (closed, _port) = deaf(Type::STREAM);
-    assert_eq!(look_at(&closed, ProbeKind::Tcp).await, failed("connection refused"));
+    let (closed, _port) = unused_port(Type::STREAM);
+    assert_eq!(run_probe_kind(&closed, ProbeKind::Tcp).await, failed("connection refused"));
 }
 
 #[tokio::test]
-//=> full_accept_queue_times_out
-async fn a_server_that_takes_no_more_connections_has_no_answer_in_time() {
-    let (mut full, socket) = deaf(Type::STREAM);
+async fn full_accept_queue_times_out() {
+    let (mut full, socket) = unused_port(Type::STREAM);
     socket.listen(0).unwrap();
     let _only = TcpStream::connect((full.address, full.port)).unwrap();
     full.timeout = SHORT;
-    assert_eq!(look_at(&full, ProbeKind::Tcp).await, failed("no answer in 1 s"));
+    assert_eq!(run_probe_kind(&full, ProbeKind::Tcp).await, failed("no answer in 1 s"));
 }
 
 #[tokio::test]
-//=> configured_source_is_used_repeatedly
-async fn the_connection_comes_from_where_the_target_says_again_and_again() {
+async fn configured_source_is_used_repeatedly() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut endpoint = target(listener.local_addr().unwrap());
     endpoint.source = Some("127.0.0.2".parse().unwrap());
     endpoint.interface = IfName::new("lo");
-    let (reserved, _port) = deaf(Type::STREAM);
+    let (reserved, _port) = unused_port(Type::STREAM);
     endpoint.source_port = reserved.port;
     for _ in 0..3 {
-        assert_eq!(look_at(&endpoint, ProbeKind::Tcp).await, PASSED);
+        assert_eq!(run_probe_kind(&endpoint, ProbeKind::Tcp).await, PASSED);
         let (_, from) = listener.accept().await.unwrap();
         assert_eq!(from, SocketAddr::new(endpoint.source.unwrap(), endpoint.source_port));
     }
@@ -58,17 +56,16 @@ async fn a_missing_source_address_or_interface_fails_the_check() {
         (unplugged, "cannot use interface no-such-if: no such device"),
     ];
     for (target, want) in cases {
-        assert_eq!(look_at(&target, ProbeKind::Tcp).await, failed(want));
+        assert_eq!(run_probe_kind(&target, ProbeKind::Tcp).await, failed(want));
     }
 }
 
 /// Whether this process may set a firewall mark depends on its capabilities.
 #[tokio::test]
-//=> fwmark_is_set_or_the_error_is_reported
-async fn packets_are_marked_or_the_reason_is_told() {
+async fn fwmark_is_set_or_the_error_is_reported() {
     let (mut endpoint, _server) = server(|_| async {}).await;
     endpoint.fwmark = 7;
-    let outcome = look_at(&endpoint, ProbeKind::Tcp).await;
+    let outcome = run_probe_kind(&endpoint, ProbeKind::Tcp).await;
     let forbidden = Outcome::Unknown("cannot set the fwmark: operation not permitted".to_owned());
     assert!([PASSED, forbidden].contains(&outcome), "{outcome:?}");
 }

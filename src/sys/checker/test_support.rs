@@ -9,7 +9,7 @@ use tokio::task::JoinHandle;
 use vrrpd_model::config::TlsClient;
 use vrrpd_proto::balancer::{Outcome, Probe, ProbeKind, Target};
 
-use super::{Means, look};
+use super::{ProbeContext, run_probe};
 use crate::script::ScriptPermissions;
 
 /// The probe timeout for tests in which the server answers.
@@ -35,16 +35,14 @@ pub(super) fn target(address: SocketAddr) -> Target {
     }
 }
 
-//=> run_probe_kind
-pub(super) async fn look_at(target: &Target, kind: ProbeKind) -> Outcome {
-    look_showing(TlsClient::default(), target, kind).await
+pub(super) async fn run_probe_kind(target: &Target, kind: ProbeKind) -> Outcome {
+    run_probe_with_tls(TlsClient::default(), target, kind).await
 }
 
 /// Runs a probe with a TLS client certificate.
-//=> run_probe_with_tls
-pub(super) async fn look_showing(tls: TlsClient, target: &Target, kind: ProbeKind) -> Outcome {
-    let context = Means::new(ScriptPermissions::default(), tls);
-    look(&Probe { target: target.clone(), kind }, &context).await
+pub(super) async fn run_probe_with_tls(tls: TlsClient, target: &Target, kind: ProbeKind) -> Outcome {
+    let context = ProbeContext::new(ScriptPermissions::default(), tls);
+    run_probe(&Probe { target: target.clone(), kind }, &context).await
 }
 
 /// Starts a server that handles its first connection with `serve`. The task ends when that returns.
@@ -59,8 +57,7 @@ pub(super) async fn server<S: Future<Output = ()> + Send>(
 
 /// Reserves a port without listening on it, for as long as the socket lives. A TCP port can still be used as
 /// a source port.
-//=> unused_port
-pub(super) fn deaf(kind: Type) -> (Target, Socket) {
+pub(super) fn unused_port(kind: Type) -> (Target, Socket) {
     let socket = Socket::new(Domain::IPV4, kind, None).unwrap();
     socket.set_reuse_address(kind == Type::STREAM).unwrap();
     socket.bind(&"127.0.0.1:0".parse::<SocketAddr>().unwrap().into()).unwrap();

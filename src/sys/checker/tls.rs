@@ -4,8 +4,8 @@ use std::ffi::CString;
 
 use vrrpd_model::units::any_bytes::bytes_of;
 
-use super::conversation::{Dialogue, Turn};
-use super::error::Fault;
+use super::conversation::{Dialogue, Step};
+use super::error::ProbeError;
 use super::libraries::{Progress, TlsContext, TlsError, TlsSession};
 
 /// Wraps another dialogue in TLS. The inner dialogue begins after the handshake.
@@ -15,8 +15,7 @@ pub(super) struct Tls<'d, D> {
     inner: &'d mut D,
     has_begun: bool,
     /// Whether to send `close_notify` before closing (`tls_compliant`).
-    //=> sends_close_notify
-    announces_end: bool,
+    sends_close_notify: bool,
 }
 
 impl<'d, D: Dialogue> Tls<'d, D> {
@@ -26,55 +25,54 @@ impl<'d, D: Dialogue> Tls<'d, D> {
         inner: &'d mut D,
         name: Option<&str>,
         announces_end: bool,
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, ProbeError> {
         let name = name.map(|name| CString::new(&*bytes_of(name))).transpose();
         let name = name.map_err(TlsError::from)?;
         let session = TlsSession::new(context, name.as_deref())?;
-        Ok(Self { session, inner, has_begun: false, announces_end })
+        Ok(Self { session, inner, has_begun: false, sends_close_notify: announces_end })
     }
 
     /// Passes all decrypted data to the inner dialogue.
-    async fn read(&mut self) -> Result<Turn, Fault> {
+    async fn read(&mut self) -> Result<Step, ProbeError> {
         let mut piece = vec![0; 16 * 1024];
         loop {
             match self.session.read(&mut piece) {
-                Err(error) => return self.aborted(error.into()).await.map(|()| Turn::Over(Vec::new())),
-                Ok(Progress::Wait) => return Ok(Turn::Say(self.session.outgoing())),
+                Err(error) => return self.aborted(error.into()).await.map(|()| Step::Done(Vec::new())),
+                Ok(Progress::Wait) => return Ok(Step::Send(self.session.outgoing())),
                 Ok(Progress::End) => {
                     self.inner.closed().await?;
-                    return Ok(self.over());
+                    return Ok(self.finish());
                 }
                 Ok(Progress::Done(length)) => {
-                    match self.inner.hear(piece.get(..length).unwrap_or_default()).await? {
-                        Turn::Listen => {}
-                        Turn::Say(text) => drop(self.session.write(&text)?),
-                        Turn::Over(_) => return Ok(self.over()),
+                    match self.inner.receive(piece.get(..length).unwrap_or_default()).await? {
+                        Step::Read => {}
+                        Step::Send(text) => drop(self.session.write(&text)?),
+                        Step::Done(_) => return Ok(self.finish()),
                     }
                 }
             }
         }
     }
 
-    //=> finish
-    fn over(&mut self) -> Turn {
-        if self.announces_end {
+    fn finish(&mut self) -> Step {
+        if self.sends_close_notify {
             self.session.finish();
         }
-        Turn::Over(self.session.outgoing())
+        Step::Done(self.session.outgoing())
     }
 }
 
 impl<D: Dialogue> Dialogue for Tls<'_, D> {
-    fn begin(&mut self) -> Result<Vec<u8>, Fault> {
+    fn begin(&mut self) -> Result<Vec<u8>, ProbeError> {
         self.session.handshake()?;
         Ok(self.session.outgoing())
     }
 
-    async fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault> {
+    async fn receive(&mut self, bytes: &[u8]) -> Result<Step, ProbeError> {
         self.session.receive(bytes);
         if !self.has_begun {
             if self.session.handshake()? == Progress::Wait {
-                return Ok(Turn::Say(self.session.outgoing()));
+                return Ok(Step::Send(self.session.outgoing()));
             }
             self.has_begun = true;
             let text = self.inner.begin()?;
@@ -84,7 +82,7 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
     }
 
     /// Many servers close without `close_notify`, so that is not an error.
-    async fn closed(&mut self) -> Result<(), Fault> {
+    async fn closed(&mut self) -> Result<(), ProbeError> {
         if self.has_begun {
             return self.inner.closed().await;
         }
@@ -93,9 +91,9 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
 
     /// As in keepalived, a reset or a TLS error ends the data like a close. Servers that close without reading the
     /// client's last TLS record cause a reset.
-    async fn aborted(&mut self, cause: Fault) -> Result<(), Fault> {
+    async fn aborted(&mut self, cause: ProbeError) -> Result<(), ProbeError> {
         match self.closed().await {
-            Err(Fault::Server(_)) => Err(cause),
+            Err(ProbeError::Server(_)) => Err(cause),
             result => result,
         }
     }

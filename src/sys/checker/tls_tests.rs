@@ -11,7 +11,9 @@ use vrrpd_model::config::TlsClient;
 use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
 use vrrpd_proto::balancer::{HttpProbe, Outcome, ProbeKind, Target};
 
-use crate::checker::test_support::{PASSED, SHORT, failed, look_at, look_showing, server, target};
+use crate::checker::test_support::{
+    PASSED, SHORT, failed, run_probe_kind, run_probe_with_tls, server, target,
+};
 
 /// An `openssl s_server` whose page describes the TLS connection. Dropping it kills the process.
 struct Server {
@@ -56,12 +58,11 @@ fn probe(name: Option<&str>, regex: &str) -> HttpProbe {
 }
 
 async fn check_url(endpoint: &Target, probe: HttpProbe) -> Outcome {
-    look_at(endpoint, ProbeKind::Http(Box::new(probe))).await
+    run_probe_kind(endpoint, ProbeKind::Http(Box::new(probe))).await
 }
 
 #[tokio::test]
-//=> tls_1_0_to_1_3_are_supported
-async fn servers_of_every_age_are_asked() {
+async fn tls_1_0_to_1_3_are_supported() {
     for (option, version) in
         [("-tls1", "TLSv1"), ("-tls1_1", "TLSv1.1"), ("-tls1_2", "TLSv1.2"), ("-tls1_3", "TLSv1.3")]
     {
@@ -75,14 +76,13 @@ async fn servers_of_every_age_are_asked() {
 }
 
 #[tokio::test]
-//=> client_certificate_is_presented
-async fn a_server_that_asks_who_we_are_is_told() {
+async fn client_certificate_is_presented() {
     let server = Server::start(&["-Verify", "1", "-verify_return_error", "-CAfile", "cert"]).await;
     let file = |name: &str| Some(server.directory.path().join(name).to_str().unwrap().to_owned());
     let own = TlsClient { ca: file("cert"), certificate: file("cert"), key: file("key"), password: None };
     let show = async |tls: &TlsClient| {
         let kind = ProbeKind::Http(Box::new(probe(None, "Cipher")));
-        look_showing(tls.clone(), &server.target, kind).await
+        run_probe_with_tls(tls.clone(), &server.target, kind).await
     };
     assert_eq!(show(&own).await, PASSED);
     let refused = show(&TlsClient::default()).await;
@@ -110,8 +110,7 @@ async fn a_server_that_asks_who_we_are_is_told() {
 }
 
 #[tokio::test]
-//=> server_name_is_sent_as_sni
-async fn the_server_hears_which_host_is_meant() {
+async fn server_name_is_sent_as_sni() {
     let server = Server::start(&["-servername", "a.example", "-servername_fatal"]).await;
     assert_eq!(check_url(&server.target, probe(Some("a.example"), "Cipher")).await, PASSED);
     let refused = check_url(&server.target, probe(Some("b.example"), "Cipher")).await;
@@ -121,8 +120,7 @@ async fn the_server_hears_which_host_is_meant() {
 }
 
 #[tokio::test]
-//=> server_without_tls_fails_with_a_reason
-async fn what_is_no_tls_is_told() {
+async fn server_without_tls_fails_with_a_reason() {
     for (answer, want) in [
         (Some("HTTP/1.1 400 Bad Request\r\n\r\n"), "TLS: wrong version number"),
         (Some(""), "closed the connection before TLS began"),

@@ -3,9 +3,9 @@
 use socket2::{Protocol, Type};
 use vrrpd_proto::balancer::Target;
 
-use super::datagram::{ask, socket};
+use super::datagram::{exchange, socket};
 use super::deadline::Deadline;
-use super::error::Fault;
+use super::error::ProbeError;
 
 /// The default payload. It is keepalived's, because `require_reply` may expect its echo.
 const PAYLOAD: &[u8] = b"keepalived check - keepalived ch";
@@ -14,44 +14,39 @@ const PAYLOAD: &[u8] = b"keepalived check - keepalived ch";
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Expected<'p> {
     /// The expected leading bytes, each with a mask of the bits to compare.
-    //=> prefix
-    pub(super) begin: &'p [(u8, u8)],
-    //=> min_len
-    pub(super) least: u16,
-    //=> max_len
-    pub(super) most: u16,
+    pub(super) prefix: &'p [(u8, u8)],
+    pub(super) min_len: u16,
+    pub(super) max_len: u16,
 }
 
 /// Sends the payload. If no reply is `expected`, a timeout counts as a pass.
-//=> check
-pub(super) async fn look(
+pub(super) async fn check(
     target: &Target,
     payload: &[u8],
     expected: Option<Expected<'_>>,
-) -> Result<(), Fault> {
+) -> Result<(), ProbeError> {
     let deadline = Deadline::after(target.timeout);
     let socket = socket(target, Type::DGRAM, Protocol::UDP)?;
     let payload = if payload.is_empty() { PAYLOAD } else { payload };
-    let judge = |reply: &[u8]| Some(expected.map_or(Ok(()), |expected| expected.judge(reply)));
-    let silence = || if expected.is_some() { Err(deadline.passed_without("reply")) } else { Ok(()) };
-    ask(&socket, payload, deadline, judge).await.unwrap_or_else(silence)
+    let judge = |reply: &[u8]| Some(expected.map_or(Ok(()), |expected| expected.evaluate(reply)));
+    let silence = || if expected.is_some() { Err(deadline.timeout_error("reply")) } else { Ok(()) };
+    exchange(&socket, payload, deadline, judge).await.unwrap_or_else(silence)
 }
 
 impl Expected<'_> {
     /// As in keepalived, a reply may be shorter than the expected bytes, and the length limits apply only if bytes are
     /// expected.
-    //=> evaluate
-    fn judge(self, reply: &[u8]) -> Result<(), Fault> {
-        let Self { begin, least, most } = self;
+    fn evaluate(self, reply: &[u8]) -> Result<(), ProbeError> {
+        let Self { prefix: begin, min_len: least, max_len: most } = self;
         if begin.is_empty() {
             return Ok(());
         }
         let wrong = reply.iter().zip(begin).position(|(byte, (wanted, mask))| (byte ^ wanted) & mask != 0);
         if let Some(at) = wrong {
-            return Err(Fault::Server(format!("byte {} of the reply is not what it should be", at + 1)));
+            return Err(ProbeError::Server(format!("byte {} of the reply is not what it should be", at + 1)));
         }
         if !(usize::from(least)..=usize::from(most)).contains(&reply.len()) {
-            return Err(Fault::Server(format!(
+            return Err(ProbeError::Server(format!(
                 "a reply of {} bytes, expected {least} to {most}",
                 reply.len()
             )));

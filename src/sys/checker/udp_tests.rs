@@ -4,7 +4,7 @@ use socket2::Type;
 use tokio::net::UdpSocket;
 use vrrpd_proto::balancer::{Outcome, ProbeKind};
 
-use crate::checker::test_support::{PASSED, SHORT, deaf, failed, look_at, refuse, target};
+use crate::checker::test_support::{PASSED, SHORT, failed, refuse, run_probe_kind, target, unused_port};
 
 fn kind(reply: Option<&[(u8, u8)]>) -> ProbeKind {
     ProbeKind::Udp { payload: b"ping".to_vec(), reply: reply.map(<[_]>::to_vec), min_reply: 2, max_reply: 5 }
@@ -20,12 +20,11 @@ async fn answered(reply: &[u8], expected: Option<&[(u8, u8)]>) -> Outcome {
         assert_eq!(&packet[..length], b"ping");
         server.send_to(reply, from).await.unwrap();
     };
-    tokio::join!(look_at(&endpoint, kind(expected)), answer).0
+    tokio::join!(run_probe_kind(&endpoint, kind(expected)), answer).0
 }
 
 #[tokio::test]
-//=> reply_is_compared_under_its_mask
-async fn a_reply_is_compared_where_it_counts() {
+async fn reply_is_compared_under_its_mask() {
     let pong = [(b'p', 0xff), (0x60, 0xf0), (b'n', 0xff)];
     type Expected<'e> = Option<&'e [(u8, u8)]>;
     let cases: &[(&[u8], Expected<'_>, Outcome)] = &[
@@ -45,14 +44,13 @@ async fn a_reply_is_compared_where_it_counts() {
 }
 
 #[tokio::test]
-//=> timeout_passes_unless_a_reply_is_required_and_port_unreachable_fails
-async fn silence_is_good_unless_a_reply_is_needed_and_a_refusal_never_is() {
-    let (mut silent, socket) = deaf(Type::DGRAM);
+async fn timeout_passes_unless_a_reply_is_required_and_port_unreachable_fails() {
+    let (mut silent, socket) = unused_port(Type::DGRAM);
     silent.timeout = SHORT;
-    assert_eq!(look_at(&silent, kind(None)).await, PASSED);
-    assert_eq!(look_at(&silent, kind(Some(&[]))).await, failed("no reply in 1 s"));
+    assert_eq!(run_probe_kind(&silent, kind(None)).await, PASSED);
+    assert_eq!(run_probe_kind(&silent, kind(Some(&[]))).await, failed("no reply in 1 s"));
     refuse(&socket);
     for reply in [None, Some(&[][..])] {
-        assert_eq!(look_at(&silent, kind(reply)).await, failed("connection refused"));
+        assert_eq!(run_probe_kind(&silent, kind(reply)).await, failed("connection refused"));
     }
 }

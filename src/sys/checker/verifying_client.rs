@@ -11,10 +11,9 @@ use super::libraries::{Progress, TlsContext, TlsError, TlsSession};
 
 /// A TLS client with its trusted authorities and its own certificate. All files are read at construction.
 #[derive(Debug)]
-//=> VerifyingClient
-pub struct Verified(TlsContext);
+pub struct VerifyingClient(TlsContext);
 
-impl Verified {
+impl VerifyingClient {
     /// Creates a client that trusts the authorities in `ca`, or else those of the host.
     ///
     /// # Errors
@@ -29,8 +28,7 @@ impl Verified {
     ///
     /// # Errors
     /// The handshake, the verification or the transport failed.
-    //=> request
-    pub fn ask(
+    pub fn request(
         &self,
         server: &str,
         request: &[u8],
@@ -39,11 +37,12 @@ impl Verified {
         let is_name = server.parse::<IpAddr>().is_err();
         let identity = CString::new(server)?;
         let mut session = TlsSession::new(&self.0, is_name.then_some(&*identity))?;
-        let is_set = if is_name { session.expect_host(&identity) } else { session.expect(&identity) };
+        let is_set = if is_name { session.expect_host(&identity) } else { session.expect_address(&identity) };
         if !is_set {
             return Err(TlsError::ServerName(server.to_owned()));
         }
-        while session.handshake().map_err(|error| session.distrust().unwrap_or(error))? == Progress::Wait {
+        while session.handshake().map_err(|error| session.verify_error().unwrap_or(error))? == Progress::Wait
+        {
             let received = exchange(&session.outgoing())?;
             if received.is_empty() {
                 return Err(TlsError::ClosedInHandshake);
@@ -77,8 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> request_is_sent_only_to_a_verified_server
-    fn only_who_proves_to_have_the_address_is_told_anything() {
+    fn request_is_sent_only_to_a_verified_server() {
         let directory = tempfile::tempdir().unwrap();
         let openssl = |args: &str| {
             let mut command = Command::new("openssl");
@@ -111,9 +109,9 @@ mod tests {
             let address = lines.find_map(|line| Some(line.unwrap().strip_prefix("ACCEPT ")?.to_owned()));
             let mut stream = TcpStream::connect(address.unwrap()).unwrap();
             let ca = ca.map(|name| directory.path().join(name).display().to_string());
-            let verified = Verified::new(&TlsClient { ca, ..TlsClient::default() }).unwrap();
+            let verified = VerifyingClient::new(&TlsClient { ca, ..TlsClient::default() }).unwrap();
             let mut sent = Vec::new();
-            let received = verified.ask(server_name, b"GET / HTTP/1.0\r\n\r\n", &mut |args| {
+            let received = verified.request(server_name, b"GET / HTTP/1.0\r\n\r\n", &mut |args| {
                 sent.extend_from_slice(args);
                 stream.write_all(args)?;
                 let mut part = vec![0; 4096];

@@ -8,7 +8,7 @@ use vrrpd_model::units::Instant;
 /// Time since boot without time spent suspended (`CLOCK_MONOTONIC`), the clock of [`super::DeadlineTimer`].
 pub fn now() -> Instant {
     // Called several times per advert; avoiding the conversion through `Duration` halves the cost.
-    let time = clock_gettime(ClockId::CLOCK_MONOTONIC).expect(KNOWN);
+    let time = clock_gettime(ClockId::CLOCK_MONOTONIC).expect(CLOCK_EXISTS);
     Instant::from_nanos(time.tv_sec().cast_unsigned() * 1_000_000_000 + time.tv_nsec().cast_unsigned())
 }
 
@@ -23,12 +23,11 @@ pub fn time_asleep() -> Duration {
     read(ClockId::CLOCK_BOOTTIME).saturating_sub(read(ClockId::CLOCK_MONOTONIC))
 }
 
-//=> CLOCK_EXISTS
-const KNOWN: &str = "every Linux since 2.6.39 has this clock";
+const CLOCK_EXISTS: &str = "every Linux since 2.6.39 has this clock";
 
 #[inline]
 fn read(clock: ClockId) -> Duration {
-    let time = clock_gettime(clock).expect(KNOWN);
+    let time = clock_gettime(clock).expect(CLOCK_EXISTS);
     let nanoseconds = u32::try_from(time.tv_nsec()).unwrap_or(0);
     u64::try_from(time.tv_sec()).map_or(Duration::ZERO, |seconds| Duration::new(seconds, nanoseconds))
 }

@@ -16,25 +16,20 @@ use vrrpd_model::units::Instant;
 use super::sys::Watched;
 
 /// Maximum number of events per `epoll_wait` call.
-//=> MAX_EVENTS
-const LOOK: usize = 64;
+const MAX_EVENTS: usize = 64;
 /// Delay before new connections are polled. Nearly all are established by then, and one `poll` for all is
 /// cheaper than registering each with epoll.
-//=> FIRST_POLL_DELAY
-const SOON: Duration = Duration::from_millis(10);
+const FIRST_POLL_DELAY: Duration = Duration::from_millis(10);
 
 /// TCP connections in progress, each with an ID and caller data of type `T`.
 pub struct Connections<T> {
     /// Connections that have not been polled yet; `poll_at` is when they will be.
-    //=> unpolled
-    young: Vec<(u32, Opening<T>)>,
-    //=> poll_at
-    look_at: Option<Instant>,
+    unpolled: Vec<(u32, Opening<T>)>,
+    poll_at: Option<Instant>,
     epoll: Watched<Epoll>,
     /// Connections that were still in progress at the first poll, and are registered with epoll.
     slow: FxHashMap<u32, Opening<T>>,
-    //=> timeouts
-    late: BTreeSet<(Instant, u32)>,
+    timeouts: BTreeSet<(Instant, u32)>,
 }
 
 struct Opening<T> {
@@ -51,28 +46,28 @@ impl<T> Connections<T> {
     pub fn new() -> io::Result<Self> {
         let epoll = Watched::new(Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?)?;
         let (slow, late) = (FxHashMap::default(), BTreeSet::new());
-        Ok(Self { young: Vec::new(), look_at: None, epoll, slow, late })
+        Ok(Self { unpolled: Vec::new(), poll_at: None, epoll, slow, timeouts: late })
     }
 
     /// Adds a socket whose connect is in progress and times out at `until`. `number` must be unique. The
     /// socket is closed on completion.
     pub fn add(&mut self, now: Instant, number: u32, socket: OwnedFd, until: Instant, data: T) {
-        self.young.push((number, Opening { socket, until, data }));
-        let soon = until.min(now + SOON);
-        self.look_at = Some(self.look_at.map_or(soon, |at| at.min(soon)));
+        self.unpolled.push((number, Opening { socket, until, data }));
+        let soon = until.min(now + FIRST_POLL_DELAY);
+        self.poll_at = Some(self.poll_at.map_or(soon, |at| at.min(soon)));
     }
 
     /// Aborts a connection.
     pub fn remove(&mut self, number: u32) {
         if self.take(number).is_none() {
-            self.young.retain(|(young, _)| *young != number);
+            self.unpolled.retain(|(young, _)| *young != number);
         }
     }
 
     /// The latest time to call [`Self::take_completed`].
     pub fn deadline(&self) -> Option<Instant> {
-        let late = self.late.first().map(|(until, _)| *until);
-        self.look_at.into_iter().chain(late).min()
+        let late = self.timeouts.first().map(|(until, _)| *until);
+        self.poll_at.into_iter().chain(late).min()
     }
 
     /// Waits until a connection that is registered with epoll completes. Cancel-safe.
@@ -84,23 +79,21 @@ impl<T> Connections<T> {
     }
 
     /// Closes and returns the connections that have completed or timed out.
-    //=> take_completed
-    pub fn ended(&mut self, now: Instant) -> Vec<(u32, T, Connected)> {
+    pub fn take_completed(&mut self, now: Instant) -> Vec<(u32, T, Connected)> {
         let mut ended = Vec::new();
-        if self.look_at.is_some_and(|at| at <= now) {
-            self.look_at_young(now, &mut ended);
+        if self.poll_at.is_some_and(|at| at <= now) {
+            self.poll_new(now, &mut ended);
         }
-        self.look_at_slow(&mut ended);
-        while let Some((_, number)) = self.late.first().copied().filter(|(until, _)| *until <= now) {
+        self.poll_slow(&mut ended);
+        while let Some((_, number)) = self.timeouts.first().copied().filter(|(until, _)| *until <= now) {
             ended.extend(self.take(number).map(|opening| (number, opening.data, Err(None))));
         }
         ended
     }
 
-    //=> poll_new
-    fn look_at_young(&mut self, now: Instant, ended: &mut Vec<(u32, T, Connected)>) {
-        self.look_at = None;
-        let young = std::mem::take(&mut self.young);
+    fn poll_new(&mut self, now: Instant, ended: &mut Vec<(u32, T, Connected)>) {
+        self.poll_at = None;
+        let young = std::mem::take(&mut self.unpolled);
         let sockets = young.iter().map(|(_, opening)| opening.socket.as_fd());
         let mut fds: Vec<_> = sockets.map(|socket| PollFd::new(socket, PollFlags::POLLOUT)).collect();
         // If `poll` fails, every socket is registered with epoll below.
@@ -119,14 +112,13 @@ impl<T> Connections<T> {
                 self.add(now, number, opening.socket, opening.until, opening.data);
                 continue;
             }
-            self.late.insert((opening.until, number));
+            self.timeouts.insert((opening.until, number));
             self.slow.insert(number, opening);
         }
     }
 
-    //=> poll_slow
-    fn look_at_slow(&mut self, ended: &mut Vec<(u32, T, Connected)>) {
-        let mut ready = [EpollEvent::empty(); LOOK];
+    fn poll_slow(&mut self, ended: &mut Vec<(u32, T, Connected)>) {
+        let mut ready = [EpollEvent::empty(); MAX_EVENTS];
         loop {
             let found = match self.epoll.get().wait(&mut ready, EpollTimeout::ZERO) {
                 Err(Errno::EINTR) => continue,
@@ -147,7 +139,7 @@ impl<T> Connections<T> {
     /// Removes a connection that is registered with epoll.
     fn take(&mut self, number: u32) -> Option<Opening<T>> {
         let opening = self.slow.remove(&number)?;
-        self.late.remove(&(opening.until, number));
+        self.timeouts.remove(&(opening.until, number));
         // Closing the socket is not enough. A child process holds a copy until it calls `exec`, which a dead
         // file server can delay, and epoll would keep reporting the socket.
         let _ = self.epoll.get().delete(&opening.socket);
@@ -183,8 +175,7 @@ mod tests {
     }
 
     #[tokio::test]
-    //=> duplicated_socket_completes_once
-    async fn one_that_somebody_else_holds_too_ends_once() {
+    async fn duplicated_socket_completes_once() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let here = listener.local_addr().unwrap();
         let mut connections = Connections::new().unwrap();
@@ -192,8 +183,8 @@ mod tests {
         let _held = socket.try_clone().unwrap();
         connections.add(now(), 1, socket, now() + Duration::from_secs(60), ());
         let soon = connections.deadline().unwrap();
-        assert!(matches!(connections.ended(soon)[..], [(1, (), Ok(()))]));
-        assert!(connections.ended(soon).is_empty());
+        assert!(matches!(connections.take_completed(soon)[..], [(1, (), Ok(()))]));
+        assert!(connections.take_completed(soon).is_empty());
     }
 
     #[tokio::test]
@@ -209,7 +200,7 @@ mod tests {
             connections.add(now(), number, connect(to), later, to);
         }
         connections.remove(98);
-        let ended = connections.ended(connections.deadline().unwrap());
+        let ended = connections.take_completed(connections.deadline().unwrap());
         assert_eq!(ended.len(), 99);
         for (number, to, connected) in ended {
             assert_eq!(to == here, number % 2 == 0);
@@ -220,8 +211,7 @@ mod tests {
     }
 
     #[tokio::test]
-    //=> immediate_reset_counts_as_established
-    async fn one_that_the_server_resets_at_once_was_open() {
+    async fn immediate_reset_counts_as_established() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut connections = Connections::new().unwrap();
         let socket = connect(listener.local_addr().unwrap());
@@ -229,12 +219,11 @@ mod tests {
         accepted.set_linger(Some(Duration::ZERO)).unwrap();
         drop(accepted);
         connections.add(now(), 1, socket, now() + Duration::from_secs(60), ());
-        assert!(matches!(connections.ended(connections.deadline().unwrap())[..], [(1, (), Ok(()))]));
+        assert!(matches!(connections.take_completed(connections.deadline().unwrap())[..], [(1, (), Ok(()))]));
     }
 
     #[tokio::test]
-    //=> slow_connection_completes_through_epoll_or_times_out
-    async fn one_that_takes_long_is_announced_by_the_kernel_or_late() {
+    async fn slow_connection_completes_through_epoll_or_times_out() {
         // With a full accept queue, the kernel does not answer further SYNs.
         let full = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
         full.bind(&"127.0.0.1:0".parse::<SocketAddr>().unwrap().into()).unwrap();
@@ -247,12 +236,12 @@ mod tests {
         connections.add(begun, 8, connect(to), later, "cancelled");
         connections.add(begun, 9, connect(to), later, "open in the end");
         assert_eq!(connections.deadline(), Some(begun));
-        assert!(matches!(connections.ended(begun)[..], [(7, "late", Err(None))]));
+        assert!(matches!(connections.take_completed(begun)[..], [(7, "late", Err(None))]));
         connections.remove(8);
         assert_eq!(connections.deadline(), Some(later));
         full.accept().unwrap();
         connections.ready().await.unwrap();
-        assert!(matches!(connections.ended(now())[..], [(9, "open in the end", Ok(()))]));
+        assert!(matches!(connections.take_completed(now())[..], [(9, "open in the end", Ok(()))]));
         assert_eq!(connections.deadline(), None);
     }
 }

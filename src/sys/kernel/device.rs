@@ -27,8 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> missing_interface_is_enodev
-    fn what_does_not_exist_has_no_name() {
+    fn missing_interface_is_enodev() {
         let error = name(IfIndex::new(4_000_000).unwrap()).unwrap_err();
         assert_eq!(error.raw_os_error(), Some(libc::ENODEV));
     }

@@ -30,22 +30,19 @@ use vrrpd_model::units::any_bytes::path_of;
 use vrrpd_proto::track::number_in_file;
 
 use super::sys::Watched;
-use super::{now, rest_until};
+use super::{now, sleep_until};
 
 /// Maximum number of bytes read from a tracked file, as in keepalived.
-//=> MAX_BYTES
-const MOST: u64 = 127;
+const MAX_BYTES: u64 = 127;
 /// Interval for polling files, and for retrying a directory that is missing or cannot be watched.
-//=> POLL_INTERVAL
-const RETRY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long to wait for the file system when all files are read or initialized. Slower files are reported
 /// when they respond.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A new value of a tracked file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> FileUpdate
-pub struct FileFact {
+pub struct FileUpdate {
     /// The path as configured.
     pub path: String,
     /// The number in the file; 0 if the file does not exist.
@@ -57,22 +54,18 @@ pub struct FileWatch {
     /// `None` if inotify is unavailable; then every file is polled.
     inotify: Option<Watched<Inotify>>,
     directories: Vec<Directory>,
-    files: Vec<Known>,
-    //=> updates
-    facts: VecDeque<FileFact>,
+    files: Vec<WatchedFile>,
+    updates: VecDeque<FileUpdate>,
     /// When to next poll files and retry unwatched directories.
     next_try: Instant,
     /// The polls in progress on helper threads, with the index of each file.
-    //=> polls
-    looks: JoinSet<(usize, Look)>,
+    polls: JoinSet<(usize, Reading)>,
 }
 
 /// The result of reading a tracked file.
 #[derive(Debug)]
-//=> Reading
-struct Look {
-    //=> needs_polling
-    is_untold: bool,
+struct Reading {
+    needs_polling: bool,
     /// `None` if the file could not be opened for lack of resources.
     text: Option<Vec<u8>>,
 }
@@ -85,8 +78,7 @@ struct Directory {
 
 /// A tracked file and its last reported value.
 #[derive(Debug)]
-//=> WatchedFile
-struct Known {
+struct WatchedFile {
     path: String,
     /// Index of the parent directory in `FileWatch::directories`.
     directory: usize,
@@ -94,11 +86,9 @@ struct Known {
     /// `None` until the file has been read once.
     value: Option<i32>,
     /// The file may change without an inotify event.
-    //=> needs_polling
-    is_untold: bool,
+    needs_polling: bool,
     /// A helper thread is reading the file.
-    //=> is_being_polled
-    is_looked_at: bool,
+    is_being_polled: bool,
     /// The last invalid contents that were logged.
     invalid: Option<Vec<u8>>,
 }
@@ -106,41 +96,41 @@ struct Known {
 impl FileWatch {
     /// Starts watching, then reads all files. Returns the values of those that can be read now. Must be
     /// called within a tokio runtime.
-    pub fn start(files: &[TrackFile]) -> (Self, Vec<FileFact>) {
+    pub fn start(files: &[TrackFile]) -> (Self, Vec<FileUpdate>) {
         let mut watch = Self {
             inotify: if files.is_empty() { None } else { open() },
             directories: Vec::new(),
             files: Vec::new(),
-            facts: VecDeque::new(),
-            next_try: now() + RETRY,
-            looks: JoinSet::new(),
+            updates: VecDeque::new(),
+            next_try: now() + POLL_INTERVAL,
+            polls: JoinSet::new(),
         };
         files.iter().for_each(|file| watch.add(&file.path));
-        let responsive = watch.answering_folders();
-        responsive.iter().for_each(|directory| watch.watch_folder(*directory));
+        let responsive = watch.responsive_directories();
+        responsive.iter().for_each(|directory| watch.watch_directory(*directory));
         for file in 0..watch.files.len() {
             if responsive.contains(&watch.files[file].directory) {
                 watch.read(file);
             }
         }
         // A value of 0 is reported too, since a previous watcher may have reported another.
-        let update = |known: &Known| Some(FileFact { path: known.path.clone(), value: known.value? });
+        let update = |known: &WatchedFile| Some(FileUpdate { path: known.path.clone(), value: known.value? });
         let all = watch.files.iter().filter_map(update).collect();
-        watch.facts.clear();
+        watch.updates.clear();
         (watch, all)
     }
 
     /// Waits for the next change of a value. Cancel-safe.
-    pub async fn next(&mut self) -> FileFact {
+    pub async fn next(&mut self) -> FileUpdate {
         loop {
-            if let Some(update) = self.facts.pop_front() {
+            if let Some(update) = self.updates.pop_front() {
                 return update;
             }
-            let is_due = self.files.iter().any(|known| self.wants_a_look(known));
+            let is_due = self.files.iter().any(|known| self.should_poll(known));
             tokio::select! {
-                Some(Ok((file, reading))) = self.looks.join_next() => self.looked(file, reading),
-                () = rest_until(self.next_try), if is_due => self.start_polls(),
-                () = readable(self.inotify.as_ref()) => self.take_notices(),
+                Some(Ok((file, reading))) = self.polls.join_next() => self.finish_poll(file, reading),
+                () = sleep_until(self.next_try), if is_due => self.start_polls(),
+                () = readable(self.inotify.as_ref()) => self.read_events(),
             }
         }
     }
@@ -160,26 +150,25 @@ impl FileWatch {
                 self.directories.push(Directory { path: parent.to_owned(), watch: None });
                 self.directories.len() - 1
             });
-        self.files.push(Known {
+        self.files.push(WatchedFile {
             path: path.to_owned(),
             directory,
             name: name.to_owned(),
             value: None,
-            is_untold: false,
-            is_looked_at: false,
+            needs_polling: false,
+            is_being_polled: false,
             invalid: None,
         });
     }
 
     /// The directories whose files, including symlink targets, can be read within the timeout.
-    //=> responsive_directories
-    fn answering_folders(&self) -> Vec<usize> {
+    fn responsive_directories(&self) -> Vec<usize> {
         let (sender, answers) = mpsc::channel();
         for directory in 0..self.directories.len() {
             let files = self.files.iter().filter(|known| known.directory == directory);
             let (paths, sender) = (files.map(|known| known.path.clone()).collect::<Vec<_>>(), sender.clone());
             blocking::spawn_or_run(move || {
-                paths.iter().for_each(|path| drop(look_at(path)));
+                paths.iter().for_each(|path| drop(read_file(path)));
                 // The receiver is gone if the timeout has passed.
                 let _ = sender.send(directory);
             });
@@ -197,8 +186,7 @@ impl FileWatch {
     }
 
     /// Adds an inotify watch. The directory must have just responded, or this could block.
-    //=> watch_directory
-    fn watch_folder(&mut self, directory: usize) {
+    fn watch_directory(&mut self, directory: usize) {
         let Some(inotify) = &self.inotify else { return };
         let flags = AddWatchFlags::IN_CLOSE_WRITE
             | AddWatchFlags::IN_CREATE
@@ -214,42 +202,39 @@ impl FileWatch {
     }
 
     /// Whether a file must be polled, because inotify does not cover it or its directory is not watched.
-    //=> should_poll
-    fn wants_a_look(&self, known: &Known) -> bool {
-        !known.is_looked_at && (known.is_untold || self.directories[known.directory].watch.is_none())
+    fn should_poll(&self, known: &WatchedFile) -> bool {
+        !known.is_being_polled && (known.needs_polling || self.directories[known.directory].watch.is_none())
     }
 
     fn start_polls(&mut self) {
         for file in 0..self.files.len() {
-            if self.wants_a_look(&self.files[file]) {
-                self.files[file].is_looked_at = true;
+            if self.should_poll(&self.files[file]) {
+                self.files[file].is_being_polled = true;
                 let path = self.files[file].path.clone();
-                self.looks.spawn(blocking::run(move || (file, look_at(&path))));
+                self.polls.spawn(blocking::run(move || (file, read_file(&path))));
             }
         }
-        self.next_try = now() + RETRY;
+        self.next_try = now() + POLL_INTERVAL;
     }
 
-    //=> finish_poll
-    fn looked(&mut self, file: usize, reading: Look) {
-        self.files[file].is_looked_at = false;
-        if reading.is_untold {
-            self.take_look(file, reading);
+    fn finish_poll(&mut self, file: usize, reading: Reading) {
+        self.files[file].is_being_polled = false;
+        if reading.needs_polling {
+            self.apply_reading(file, reading);
         } else {
             // inotify covers the file from now on, but it may have changed since the poll.
-            self.watch_folder(self.files[file].directory);
+            self.watch_directory(self.files[file].directory);
             self.read(file);
         }
     }
 
-    //=> read_events
-    fn take_notices(&mut self) {
+    fn read_events(&mut self) {
         loop {
             let Some(inotify) = &self.inotify else { return };
             match inotify.get().read_events() {
-                Ok(events) => {
-                    events.iter().for_each(|event| self.take(event.wd, event.mask, event.name.as_deref()))
-                }
+                Ok(events) => events
+                    .iter()
+                    .for_each(|event| self.handle_event(event.wd, event.mask, event.name.as_deref())),
                 Err(Errno::EINTR) => {}
                 Err(Errno::EAGAIN) => return inotify.drained(),
                 Err(error) => {
@@ -262,8 +247,7 @@ impl FileWatch {
         }
     }
 
-    //=> handle_event
-    fn take(&mut self, watch: WatchDescriptor, mask: AddWatchFlags, name: Option<&OsStr>) {
+    fn handle_event(&mut self, watch: WatchDescriptor, mask: AddWatchFlags, name: Option<&OsStr>) {
         if mask.contains(AddWatchFlags::IN_Q_OVERFLOW) {
             return self.read_where(|_| true);
         }
@@ -282,38 +266,37 @@ impl FileWatch {
             return self.read_where(|known| known.directory == directory);
         }
         // A symlink may point into the same directory, as with a configuration volume in a container.
-        let concerned = |known: &Known| Some(&*known.name) == name || path_of(&known.path).is_symlink();
+        let concerned = |known: &WatchedFile| Some(&*known.name) == name || path_of(&known.path).is_symlink();
         self.read_where(|known| known.directory == directory && concerned(known));
     }
 
     /// Reads the matching files. Those that need polling are scheduled for a helper thread instead.
-    fn read_where(&mut self, concerned: impl Fn(&Known) -> bool) {
+    fn read_where(&mut self, concerned: impl Fn(&WatchedFile) -> bool) {
         for file in 0..self.files.len() {
             match &self.files[file] {
                 known if !concerned(known) => {}
-                known if known.is_untold => self.next_try = now(),
+                known if known.needs_polling => self.next_try = now(),
                 _ => self.read(file),
             }
         }
     }
 
     fn read(&mut self, file: usize) {
-        let reading = look_at(&self.files[file].path);
-        self.take_look(file, reading);
+        let reading = read_file(&self.files[file].path);
+        self.apply_reading(file, reading);
     }
 
     /// A missing or unreadable file counts as 0. A number beyond 32 bits or a resource shortage leaves the value unchanged.
-    //=> apply_reading
-    fn take_look(&mut self, file: usize, Look { is_untold, text }: Look) {
+    fn apply_reading(&mut self, file: usize, Reading { needs_polling: is_untold, text }: Reading) {
         let known = &mut self.files[file];
-        known.is_untold = is_untold;
+        known.needs_polling = is_untold;
         let Some(text) = text else { return };
         let number = number_in_file(&text);
         let logged = std::mem::replace(&mut known.invalid, number.is_none().then(|| text.clone()));
         match number {
             Some(value) if known.value != Some(value) => {
                 known.value = Some(value);
-                self.facts.push_back(FileFact { path: known.path.clone(), value });
+                self.updates.push_back(FileUpdate { path: known.path.clone(), value });
             }
             Some(_) => {}
             None if logged.as_ref() == Some(&text) => {}
@@ -360,24 +343,22 @@ fn write_initial_content(file: &TrackFile) {
     }
 }
 
-//=> read_file
-fn look_at(path: &str) -> Look {
+fn read_file(path: &str) -> Reading {
     match OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(path_of(path)) {
         Err(error) if shortage::is_shortage(&error) => {
             shortage::report(format_args!("Cannot read tracked file {path}, keeping its last value"), &error);
             // Poll the file, because no inotify event announces the end of the shortage.
-            Look { is_untold: true, text: None }
+            Reading { needs_polling: true, text: None }
         }
-        opened => Look {
-            is_untold: is_untold(&path_of(path)),
+        opened => Reading {
+            needs_polling: needs_polling(&path_of(path)),
             text: Some(opened.and_then(content).unwrap_or_default()),
         },
     }
 }
 
 /// Whether a file may change or reappear without an inotify event on its directory.
-//=> needs_polling
-fn is_untold(path: &Path) -> bool {
+fn needs_polling(path: &Path) -> bool {
     /// `statfs(2)` magic numbers that nix does not define: CIFS, SMB2, Ceph, 9P, GFS2.
     const OTHERS: [u32; 5] = [0xff53_4d42, 0xfe53_4d42, 0x00c3_6400, 0x0102_1997, 0x0116_1970];
     const SILENT: [FsType; 10] = [
@@ -430,7 +411,7 @@ fn open() -> Option<Watched<Inotify>> {
 /// Reads the start of a file that was opened with `O_NONBLOCK`, so that a FIFO cannot block.
 fn content(file: File) -> io::Result<Vec<u8>> {
     let mut text = Vec::new();
-    file.take(MOST).read_to_end(&mut text)?;
+    file.take(MAX_BYTES).read_to_end(&mut text)?;
     Ok(text)
 }
 

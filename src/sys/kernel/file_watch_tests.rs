@@ -21,8 +21,7 @@ async fn value(watch: &mut FileWatch) -> i32 {
 }
 
 #[tokio::test]
-//=> creation_rename_removal_and_symlinks_are_reported
-async fn a_file_is_followed_however_it_comes_and_goes() {
+async fn creation_rename_removal_and_symlinks_are_reported() {
     let directory = TempDir::new().unwrap();
     let path = directory.path().join("number");
     let (mut watch, initial_values) = FileWatch::start(&[block(&path, None)]);
@@ -43,8 +42,7 @@ async fn a_file_is_followed_however_it_comes_and_goes() {
 }
 
 #[tokio::test]
-//=> file_without_inotify_events_is_polled
-async fn a_file_whose_changes_nobody_tells_of_is_followed_all_the_same() {
+async fn file_without_inotify_events_is_polled() {
     let (directory, other) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     let target = other.path().join("target");
     fs::write(&target, "1").unwrap();
@@ -67,8 +65,7 @@ async fn a_file_whose_changes_nobody_tells_of_is_followed_all_the_same() {
 }
 
 #[tokio::test]
-//=> recreated_directory_is_watched_again
-async fn a_folder_that_goes_and_comes_back_is_followed_again() {
+async fn recreated_directory_is_watched_again() {
     let outer = TempDir::new().unwrap();
     let directory = outer.path().join("inner");
     fs::create_dir(&directory).unwrap();
@@ -86,8 +83,7 @@ async fn a_folder_that_goes_and_comes_back_is_followed_again() {
 }
 
 #[tokio::test]
-//=> fifo_does_not_block
-async fn a_fifo_in_place_of_a_file_holds_nobody_up() {
+async fn fifo_does_not_block() {
     let directory = TempDir::new().unwrap();
     let path = directory.path().join("fifo");
     nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();

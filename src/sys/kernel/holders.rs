@@ -50,8 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> set_is_empty_after_all_holders_leave_in_any_order
-    fn the_last_one_to_go_is_the_last_one_whatever_the_order() {
+    fn set_is_empty_after_all_holders_leave_in_any_order() {
         let holders = [None, Some(InstanceId(1)), Some(InstanceId(2))];
         for [one, two, three] in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
             let mut all = Holders::default();

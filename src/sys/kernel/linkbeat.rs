@@ -9,23 +9,22 @@ use vrrpd_model::config::Linkbeat;
 use vrrpd_model::units::IfName;
 use vrrpd_proto::track::Link;
 
-use super::Fact;
-use super::sys::{self, LinkAnswer};
+use super::LinkChange;
+use super::sys::{self, LinkStatus};
 
 /// The polled interfaces and their last polled state.
 pub struct Linkbeats {
     methods: HashMap<IfName, Linkbeat>,
     /// All interfaces as netlink last reported them.
     links: HashMap<IfName, Link>,
-    //=> polled_states
-    answers: HashMap<IfName, bool>,
+    polled_states: HashMap<IfName, bool>,
 }
 
 impl Linkbeats {
     /// Creates a poller for these interfaces.
     pub fn new(polled: &[(IfName, Linkbeat)]) -> Self {
         let methods = polled.iter().cloned().collect();
-        Self { methods, links: HashMap::new(), answers: HashMap::new() }
+        Self { methods, links: HashMap::new(), polled_states: HashMap::new() }
     }
 
     /// Whether no interface is polled.
@@ -35,40 +34,39 @@ impl Linkbeats {
 
     /// Replaces the set of polled interfaces. Returns the current state of each interface in the old or the
     /// new set.
-    pub fn set(&mut self, polled: &[(IfName, Linkbeat)]) -> Vec<Fact> {
+    pub fn set(&mut self, polled: &[(IfName, Linkbeat)]) -> Vec<LinkChange> {
         let before = std::mem::replace(&mut self.methods, polled.iter().cloned().collect());
-        self.answers.clear();
+        self.polled_states.clear();
         let concerns = |name: &IfName| before.contains_key(name) || self.methods.contains_key(name);
         let links: Vec<Link> = self.links.values().filter(|link| concerns(&link.name)).cloned().collect();
-        links.into_iter().map(|link| self.seen(Fact::Link(link))).collect()
+        links.into_iter().map(|link| self.apply(LinkChange::Link(link))).collect()
     }
 
     /// Records a netlink change, and returns it with the polled link state substituted.
-    //=> apply
-    pub fn seen(&mut self, change: Fact) -> Fact {
+    pub fn apply(&mut self, change: LinkChange) -> LinkChange {
         match change {
-            Fact::Link(link) => {
+            LinkChange::Link(link) => {
                 self.links.insert(link.name.clone(), link.clone());
-                let up = self.methods.get(&link.name).map(|method| ask(&link.name, *method));
-                self.answers.extend(up.map(|up| (link.name.clone(), up)));
-                Fact::Link(Link { up: up.unwrap_or(link.up), ..link })
+                let up = self.methods.get(&link.name).map(|method| is_link_up(&link.name, *method));
+                self.polled_states.extend(up.map(|up| (link.name.clone(), up)));
+                LinkChange::Link(Link { up: up.unwrap_or(link.up), ..link })
             }
-            Fact::LinkGone(index) => {
+            LinkChange::LinkGone(index) => {
                 self.links.retain(|_, link| link.index != index);
                 change
             }
-            Fact::Address(_) | Fact::AddressGone(_) | Fact::AddressSwept(_) => change,
+            LinkChange::Address(_) | LinkChange::AddressGone(_) | LinkChange::AddressSwept(_) => change,
         }
     }
 
     /// Polls all interfaces and returns those whose state has changed.
-    pub fn poll(&mut self) -> Vec<Fact> {
+    pub fn poll(&mut self) -> Vec<LinkChange> {
         let mut changed = Vec::new();
         for (name, method) in &self.methods {
             let Some(link) = self.links.get(name) else { continue };
-            let up = ask(name, *method);
-            if self.answers.insert(name.clone(), up) != Some(up) {
-                changed.push(Fact::Link(Link { up, ..link.clone() }));
+            let up = is_link_up(name, *method);
+            if self.polled_states.insert(name.clone(), up) != Some(up) {
+                changed.push(LinkChange::Link(Link { up, ..link.clone() }));
             }
         }
         changed
@@ -76,15 +74,13 @@ impl Linkbeats {
 }
 
 /// Whether the interface is up and has a carrier. A failed query counts as down.
-//=> is_link_up
-fn ask(name: &IfName, method: Linkbeat) -> bool {
-    answer(name, method).unwrap_or(false)
+fn is_link_up(name: &IfName, method: Linkbeat) -> bool {
+    query(name, method).unwrap_or(false)
 }
 
-//=> query
-fn answer(name: &IfName, method: Linkbeat) -> io::Result<bool> {
+fn query(name: &IfName, method: Linkbeat) -> io::Result<bool> {
     let socket = socket(AddressFamily::Inet, SockType::Datagram, SockFlag::SOCK_CLOEXEC, None)?;
-    let LinkAnswer { up, running } = sys::link_flags(&socket, name)?;
+    let LinkStatus { up, running } = sys::link_flags(&socket, name)?;
     let ethtool = || sys::ethtool_link(&socket, name);
     // If the driver does not support the configured method, fall back to the next one, as keepalived does.
     let beats = match method {
@@ -112,21 +108,20 @@ mod tests {
             noarp: false,
             mac: None,
             mtu: 65_536,
-            over: None,
+            stacking: None,
             vrf: None,
         };
         (name, link)
     }
 
     #[test]
-    //=> polled_state_overrides_netlink_while_polling_is_on
-    fn an_answer_stands_in_the_place_of_the_kernel_s_word_while_it_is_asked_for() {
+    fn polled_state_overrides_netlink_while_polling_is_on() {
         let (name, link) = loopback();
-        let up = |change: &Fact| matches!(change, Fact::Link(link) if link.up);
+        let up = |change: &LinkChange| matches!(change, LinkChange::Link(link) if link.up);
         // The loopback interface has no MII registers, so the fallback methods apply.
         for method in [Linkbeat::Any, Linkbeat::Mii, Linkbeat::Ethtool, Linkbeat::Ioctl] {
             let mut beats = Linkbeats::new(&[(name.clone(), method)]);
-            assert!(up(&beats.seen(Fact::Link(link.clone()))), "{method:?}");
+            assert!(up(&beats.apply(LinkChange::Link(link.clone()))), "{method:?}");
             assert_eq!(beats.poll(), [], "nothing new");
             assert_eq!(beats.set(&[]).iter().map(up).collect::<Vec<_>>(), [false], "polling is off");
         }

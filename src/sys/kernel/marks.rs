@@ -9,16 +9,16 @@ use vrrpd_model::config::virtual_server::{GroupEntry, Protocol};
 use vrrpd_model::config::{Model, VirtualServerGroup};
 use vrrpd_model::units::Family;
 
-use super::netlink::Refusal;
+use super::netlink::NetlinkError;
 use super::nftables::{
-    Expressions, Header, Hook, Member, Message, Meta, Notices, SetOf, Table, Transactions, Verdict,
+    DataType, Expressions, Header, Hook, Member, Message, Meta, RemovalWatch, Table, Transactions, Verdict,
 };
 
 /// Key and value types of the maps, with the type IDs that `nft` uses to print them.
-const IPV4_ADDRESS: SetOf = SetOf { bytes: 4, printed_as: 7, native: false };
-const IPV6_ADDRESS: SetOf = SetOf { bytes: 16, printed_as: 8, native: false };
-const PORT: SetOf = SetOf { bytes: 2, printed_as: 13, native: false };
-const MARK: SetOf = SetOf { bytes: 4, printed_as: 19, native: true };
+const IPV4_ADDRESS: DataType = DataType { bytes: 4, type_id: 7, native: false };
+const IPV6_ADDRESS: DataType = DataType { bytes: 16, type_id: 8, native: false };
+const PORT: DataType = DataType { bytes: 2, type_id: 13, native: false };
+const MARK: DataType = DataType { bytes: 4, type_id: 19, native: true };
 
 const FAMILIES: [Family; 2] = [Family::V4, Family::V6];
 
@@ -36,24 +36,26 @@ type Contents = [Vec<Message>; 2];
 /// Maintains the firewall mark table in the network namespace in which it was opened.
 pub struct Marks {
     kernel: Transactions,
-    //=> removals
-    notices: Notices,
+    removals: RemovalWatch,
     /// The name and contents that the table should have.
     wanted: Option<(String, Contents)>,
     /// The name and contents that the table has in the kernel.
-    //=> installed
-    standing: Option<(String, Contents)>,
+    installed: Option<(String, Contents)>,
 }
 
 impl Marks {
     /// Opens the netlink sockets. Must be called within a tokio runtime.
     pub fn open() -> io::Result<Self> {
-        Ok(Self { kernel: Transactions::new()?, notices: Notices::new()?, wanted: None, standing: None })
+        Ok(Self {
+            kernel: Transactions::new()?,
+            removals: RemovalWatch::new()?,
+            wanted: None,
+            installed: None,
+        })
     }
 
     /// Computes the desired table from `model`; [`Self::apply`] installs it.
-    //=> configure
-    pub fn want(&mut self, model: &Model) {
+    pub fn configure(&mut self, model: &Model) {
         let marks = &model.global.balancing.marks;
         let name = marks.table.as_ref().filter(|_| !marks.given.is_empty());
         self.wanted = name.map(|name| {
@@ -66,12 +68,11 @@ impl Marks {
     ///
     /// # Errors
     /// The kernel rejected a transaction; the next call tries again.
-    //=> apply
-    pub fn settle(&mut self) -> Result<(), Refusal> {
-        if self.wanted == self.standing {
+    pub fn apply(&mut self) -> Result<(), NetlinkError> {
+        if self.wanted == self.installed {
             return Ok(());
         }
-        let before = self.standing.take();
+        let before = self.installed.take();
         let Some((name, wanted)) = self.wanted.clone() else {
             if let Some((name, _)) = before {
                 self.remove_table(&name);
@@ -94,27 +95,27 @@ impl Marks {
                 // Create the table first, since deleting a missing one is an error.
                 let begin = [table.create(), table.delete(), table.create()];
                 self.kernel.commit(&[&begin[..], &wanted[nth]].concat())?;
-            } else if self.kernel.ask(&table.get()).is_ok() {
+            } else if self.kernel.query(&table.get()).is_ok() {
                 self.kernel.commit(&[table.delete()])?;
             }
         }
-        self.standing = Some((name, wanted));
+        self.installed = Some((name, wanted));
         Ok(())
     }
 
     /// Waits until another process removes part of the table, as `nft flush ruleset` does. [`Self::apply`]
     /// restores it. Cancel-safe.
     pub async fn removed(&mut self) -> io::Result<()> {
-        let Some((name, _)) = &self.standing else { return std::future::pending().await };
-        self.notices.removal(name, Some(self.kernel.port())).await?;
+        let Some((name, _)) = &self.installed else { return std::future::pending().await };
+        self.removals.removal(name, Some(self.kernel.port())).await?;
         info!("another process removed firewall marks from the nftables table `{name}`; they are put back");
-        self.standing = None;
+        self.installed = None;
         Ok(())
     }
 
     /// Deletes the table.
     pub fn remove(&mut self) {
-        if let Some((name, _)) = self.standing.take() {
+        if let Some((name, _)) = self.installed.take() {
             self.remove_table(&name);
         }
     }
@@ -122,7 +123,7 @@ impl Marks {
     /// Deletes the table with this name, such as one left behind by an earlier process.
     pub fn remove_table(&mut self, name: &str) {
         for table in FAMILIES.map(|family| Table { family, name }) {
-            if self.kernel.ask(&table.get()).is_ok()
+            if self.kernel.query(&table.get()).is_ok()
                 && let Err(error) = self.kernel.commit(&[table.delete()])
             {
                 warn!("the nftables table `{name}` stays behind: {error}");
@@ -159,7 +160,7 @@ fn messages(model: &Model, table: Table<'_>, priority: i32) -> Vec<Message> {
         rules.push(table.rule(CHAIN, &destination.mapped_by(map).set_mark().verdict(Verdict::Return)));
     }
     if !rules.is_empty() {
-        maps.push(table.hooked_chain(CHAIN, Hook::Input, priority));
+        maps.push(table.base_chain(CHAIN, Hook::Input, priority));
     }
     maps.append(&mut rules);
     maps

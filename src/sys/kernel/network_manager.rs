@@ -17,13 +17,11 @@ const LIBNL_PROCESS: u32 = 0x3f_ffff;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Remover {
     interface: String,
-    //=> culprit
-    who: Who,
+    culprit: Culprit,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> Culprit
-enum Who {
+enum Culprit {
     Networkd,
     NetworkManager,
     Dhcpcd,
@@ -37,24 +35,24 @@ enum Who {
 impl fmt::Display for Remover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let interface = &self.interface;
-        match &self.who {
-            Who::Networkd => write!(
+        match &self.culprit {
+            Culprit::Networkd => write!(
                 f,
                 "systemd-networkd looks after {interface}; KeepConfiguration=yes in [Network] of its .network file lets \
                  addresses be, ManageForeignRoutes=no and ManageForeignRoutingPolicyRules=no in networkd.conf routes \
                  and rules",
             ),
-            Who::NetworkManager => write!(
+            Culprit::NetworkManager => write!(
                 f,
                 "NetworkManager looks after {interface}; `nmcli device set {interface} managed no` ends that, and for \
                  good unmanaged-devices in [keyfile] of NetworkManager.conf",
             ),
-            Who::Dhcpcd => write!(
+            Culprit::Dhcpcd => write!(
                 f,
                 "dhcpcd looks after {interface}; `denyinterfaces {interface}` in dhcpcd.conf ends that"
             ),
-            Who::Process(name, pid) => write!(f, "on {interface} the last time {name}, process {pid}"),
-            Who::Unknown => write!(
+            Culprit::Process(name, pid) => write!(f, "on {interface} the last time {name}, process {pid}"),
+            Culprit::Unknown => write!(
                 f,
                 "on {interface} a process that has ended since, perhaps a script with `ip address flush`"
             ),
@@ -67,13 +65,13 @@ impl Remover {
     /// known, or else from the state files of network managers in `/run`. Reads a few small files.
     pub(super) fn find(interface: IfIndex, port: Option<u32>) -> Self {
         let who = match port.and_then(|port| of_port(port, Path::new("/proc"))) {
-            Some((process, _)) if process.starts_with("systemd-network") => Who::Networkd,
-            Some((process, _)) if process == "NetworkManager" => Who::NetworkManager,
-            Some((process, _)) if process == "dhcpcd" => Who::Dhcpcd,
-            Some((process, pid)) => Who::Process(process, pid),
-            None => keeper(interface, Path::new("/run")).unwrap_or(Who::Unknown),
+            Some((process, _)) if process.starts_with("systemd-network") => Culprit::Networkd,
+            Some((process, _)) if process == "NetworkManager" => Culprit::NetworkManager,
+            Some((process, _)) if process == "dhcpcd" => Culprit::Dhcpcd,
+            Some((process, pid)) => Culprit::Process(process, pid),
+            None => manager_of(interface, Path::new("/run")).unwrap_or(Culprit::Unknown),
         };
-        Self { interface: device::name(interface).unwrap_or_default(), who }
+        Self { interface: device::name(interface).unwrap_or_default(), culprit: who }
     }
 }
 
@@ -89,16 +87,15 @@ fn of_port(port: u32, proc: &Path) -> Option<(String, u32)> {
 }
 
 /// The network manager whose state files list the interface as managed.
-//=> manager_of
-fn keeper(interface: IfIndex, run: &Path) -> Option<Who> {
+fn manager_of(interface: IfIndex, run: &Path) -> Option<Culprit> {
     let has_line = |file: &str, expected_line: &str| {
         let text = fs::read_to_string(run.join(file).join(interface.get().to_string()));
         text.is_ok_and(|text| text.lines().any(|line| line == expected_line))
     };
     if has_line("systemd/netif/links", "ADMIN_STATE=configured") {
-        Some(Who::Networkd)
+        Some(Culprit::Networkd)
     } else if has_line("NetworkManager/devices", "managed=true") {
-        Some(Who::NetworkManager)
+        Some(Culprit::NetworkManager)
     } else {
         None
     }
@@ -109,8 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> port_resolves_to_the_process_whose_pid_it_contains
-    fn a_port_names_the_process_whose_number_it_is_or_holds() {
+    fn port_resolves_to_the_process_whose_pid_it_contains() {
         let proc = tempfile::tempdir().unwrap();
         fs::create_dir(proc.path().join("812")).unwrap();
         fs::write(proc.path().join("812/comm"), "connmand\n").unwrap();
@@ -128,8 +124,7 @@ mod tests {
     }
 
     #[test]
-    //=> managers_are_identified_by_their_state_files
-    fn managers_are_known_by_what_they_say_of_the_interface() {
+    fn managers_are_identified_by_their_state_files() {
         let run = tempfile::tempdir().unwrap();
         let (networkd, nm) =
             (run.path().join("systemd/netif/links"), run.path().join("NetworkManager/devices"));
@@ -139,8 +134,8 @@ mod tests {
         fs::write(networkd.join("3"), "ADMIN_STATE=unmanaged\n").unwrap();
         fs::write(nm.join("3"), "[device]\nmanaged=true\n").unwrap();
         fs::write(nm.join("4"), "[device]\nmanaged=false\n").unwrap();
-        let known = |index| keeper(IfIndex::new(index).unwrap(), run.path());
-        let expected = [Some(Who::Networkd), Some(Who::NetworkManager), None, None];
+        let known = |index| manager_of(IfIndex::new(index).unwrap(), run.path());
+        let expected = [Some(Culprit::Networkd), Some(Culprit::NetworkManager), None, None];
         assert_eq!([known(2), known(3), known(4), known(5)], expected);
     }
 }

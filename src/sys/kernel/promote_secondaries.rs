@@ -11,7 +11,7 @@ use super::sysctl::{self, SettingError, Settings};
 
 /// Enables `promote_secondaries` on the interface, if it exists, until [`demote`].
 pub(super) fn promote(of: &IfName, settings: &mut Settings) {
-    match settings.need(&path(of.as_str()), "1", &user(of)) {
+    match settings.require(&path(of.as_str()), "1", &user(of)) {
         Err(SettingError::Io { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => {}
         Err(error) => warn!("promote_secondaries: {error}"),
         Ok(()) => {}

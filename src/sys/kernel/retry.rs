@@ -46,8 +46,7 @@ impl Retry {
     }
 
     /// Cancels the scheduled repair, because nothing was wrong.
-    //=> cancel
-    pub(super) fn calm(&mut self) {
+    pub(super) fn cancel(&mut self) {
         self.at = None;
     }
 }
@@ -61,8 +60,7 @@ mod tests {
     }
 
     #[test]
-    //=> repeated_interference_backs_off_until_a_quiet_period
-    fn in_a_fight_the_tables_come_back_ever_less_often_and_at_once_after_some_peace() {
+    fn repeated_interference_backs_off_until_a_quiet_period() {
         let (mut retry, mut now) = (Retry::default(), Instant::ZERO);
         for (pause, expect_first) in [(0, true), (1, false), (2, false), (4, false), (8, false)] {
             assert_eq!(retry.lost(now), expect_first);
@@ -77,8 +75,7 @@ mod tests {
     }
 
     #[test]
-    //=> rejected_repair_backs_off_to_one_minute
-    fn what_is_refused_is_tried_again_once_a_minute_at_last() {
+    fn rejected_repair_backs_off_to_one_minute() {
         let (mut retry, mut now) = (Retry::default(), Instant::ZERO);
         for pause in [1, 2, 4, 8, 16, 32, 60, 60] {
             retry.refused(now);

@@ -7,8 +7,7 @@ const SLICE: usize = 16;
 
 /// Items that the kernel rejected and that are retried with exponential backoff.
 #[derive(Debug)]
-//=> RetryQueue
-pub(super) struct Refused<T> {
+pub(super) struct RetryQueue<T> {
     waiting: Vec<T>,
     /// Number of items at the front that the current round has yet to retry. The others have failed again.
     untried: usize,
@@ -16,13 +15,13 @@ pub(super) struct Refused<T> {
     at: Option<Instant>,
 }
 
-impl<T> Default for Refused<T> {
+impl<T> Default for RetryQueue<T> {
     fn default() -> Self {
         Self { waiting: Vec::new(), untried: 0, backoff: Backoff::RETRY, at: None }
     }
 }
 
-impl<T: PartialEq> Refused<T> {
+impl<T: PartialEq> RetryQueue<T> {
     pub(super) fn push(&mut self, now: Instant, wanted: T) {
         if !self.waiting.contains(&wanted) {
             self.waiting.push(wanted);
@@ -57,8 +56,7 @@ impl<T: PartialEq> Refused<T> {
         batch
     }
 
-    //=> requeue
-    pub(super) fn keep(&mut self, wanted: T) {
+    pub(super) fn requeue(&mut self, wanted: T) {
         self.waiting.push(wanted);
     }
 }
@@ -72,9 +70,8 @@ mod tests {
     const FIRST: Duration = Duration::from_secs(1);
 
     #[test]
-    //=> retries_back_off_and_stop_when_the_queue_is_empty
-    fn attempts_come_ever_less_often_and_end_when_nothing_waits() {
-        let (mut queue, start) = (Refused::default(), Instant::ZERO);
+    fn retries_back_off_and_stop_when_the_queue_is_empty() {
+        let (mut queue, start) = (RetryQueue::default(), Instant::ZERO);
         assert_eq!(queue.deadline(), None);
         queue.push(start, 1);
         queue.push(start, 1);
@@ -84,7 +81,7 @@ mod tests {
             now = queue.deadline().unwrap();
             let waiting = queue.take(now, |_| true);
             assert_eq!(waiting, [1]);
-            waiting.into_iter().for_each(|wanted| queue.keep(wanted));
+            waiting.into_iter().for_each(|wanted| queue.requeue(wanted));
         }
         queue.push(now, 2);
         assert_eq!(queue.deadline(), Some(now + FIRST));
@@ -95,23 +92,22 @@ mod tests {
 
     #[test]
     fn adverts_may_come_between_the_attempts_of_one_round() {
-        let mut queue = Refused::default();
+        let mut queue = RetryQueue::default();
         (0..40).for_each(|one| queue.push(Instant::ZERO, one));
         let first = queue.deadline().unwrap();
         for round in [0..16, 16..32, 32..40] {
             assert_eq!(queue.deadline(), Some(first));
             let batch = queue.take(first, |_| true);
             assert!(batch.iter().copied().eq(round), "{batch:?}");
-            batch.into_iter().for_each(|one| queue.keep(one));
+            batch.into_iter().for_each(|one| queue.requeue(one));
         }
         assert_eq!(queue.deadline(), Some(first + 2 * FIRST));
         assert_eq!(queue.take(first, |_| true).first(), Some(&0));
     }
 
     #[test]
-    //=> unwanted_items_are_not_retried
-    fn what_nobody_wants_any_more_is_not_tried_again() {
-        let mut queue = Refused::default();
+    fn unwanted_items_are_not_retried() {
+        let mut queue = RetryQueue::default();
         (1..=3).for_each(|one| queue.push(Instant::ZERO, one));
         assert_eq!(queue.take(Instant::ZERO, |one| *one == 2), [2]);
         assert_eq!(queue.deadline(), None);

@@ -69,8 +69,7 @@ pub(super) fn key(rule: &Rule) -> RuleKey {
 }
 
 /// The key of a rule in a message from the kernel.
-//=> key_of
-pub(super) fn told_key(message: &RuleMessage) -> Option<RuleKey> {
+pub(super) fn key_of(message: &RuleMessage) -> Option<RuleKey> {
     let family = match message.header.family {
         AddressFamily::Inet => Family::V4,
         AddressFamily::Inet6 => Family::V6,
@@ -84,8 +83,7 @@ pub(super) fn told_key(message: &RuleMessage) -> Option<RuleKey> {
 }
 
 /// Whether a kernel message with the same key describes this rule, that is, has all its attributes.
-//=> describes
-pub(super) fn is_about(reported: &RuleMessage, rule: &Rule) -> bool {
+pub(super) fn describes(reported: &RuleMessage, rule: &Rule) -> bool {
     let same_action = reported.header.action == action(rule.action);
     let same_table = match rule.action {
         RuleAction::Table(table) => table_of(reported) == table,

@@ -229,19 +229,18 @@ unsafe fn contents<T: Copy>(message: *const libc::cmsghdr) -> Option<T> {
 
 /// The `IFF_UP` and `IFF_RUNNING` flags of an interface.
 #[derive(Clone, Copy, Debug)]
-//=> LinkStatus
-pub(super) struct LinkAnswer {
+pub(super) struct LinkStatus {
     pub(super) up: bool,
     pub(super) running: bool,
 }
 
 /// Reads the flags of an interface with `SIOCGIFFLAGS`.
-pub(super) fn link_flags(socket: &OwnedFd, name: &IfName) -> io::Result<LinkAnswer> {
+pub(super) fn link_flags(socket: &OwnedFd, name: &IfName) -> io::Result<LinkStatus> {
     let mut request = interface_request(name);
-    ask_interface(socket, libc::SIOCGIFFLAGS, &mut request)?;
+    interface_ioctl(socket, libc::SIOCGIFFLAGS, &mut request)?;
     // SAFETY: the kernel has just filled in the flags, and any bit pattern is a valid integer.
     let flags = i32::from(unsafe { request.ifr_ifru.ifru_flags });
-    Ok(LinkAnswer { up: flags & libc::IFF_UP != 0, running: flags & libc::IFF_RUNNING != 0 })
+    Ok(LinkStatus { up: flags & libc::IFF_UP != 0, running: flags & libc::IFF_RUNNING != 0 })
 }
 
 /// Whether the driver reports a carrier (`ETHTOOL_GLINK`).
@@ -252,7 +251,7 @@ pub(super) fn ethtool_link(socket: &OwnedFd, name: &IfName) -> io::Result<bool> 
     let mut value = [GET_LINK, 0];
     let mut request = interface_request(name);
     request.ifr_ifru.ifru_data = value.as_mut_ptr().cast();
-    ask_interface(socket, SIOCETHTOOL, &mut request)?;
+    interface_ioctl(socket, SIOCETHTOOL, &mut request)?;
     Ok(value[1] != 0)
 }
 
@@ -263,7 +262,7 @@ pub(super) fn mii_link(socket: &OwnedFd, name: &IfName) -> io::Result<bool> {
     const STATUS: u16 = 1;
     const LINK: u16 = 0x4;
     let mut request = interface_request(name);
-    ask_interface(socket, GET_PHY, &mut request)?;
+    interface_ioctl(socket, GET_PHY, &mut request)?;
     let mut link = false;
     // The register latches a link failure until it is read, so only the second read shows the current state.
     for _ in 0..2 {
@@ -271,7 +270,7 @@ pub(super) fn mii_link(socket: &OwnedFd, name: &IfName) -> io::Result<bool> {
         // pointer-aligned union, and any bit pattern is valid for it.
         let data = unsafe { &mut *(&raw mut request.ifr_ifru).cast::<[u16; 4]>() };
         data[1] = STATUS;
-        ask_interface(socket, GET_REGISTER, &mut request)?;
+        interface_ioctl(socket, GET_REGISTER, &mut request)?;
         // SAFETY: as above.
         let data = unsafe { &*(&raw const request.ifr_ifru).cast::<[u16; 4]>() };
         link = data[3] & LINK != 0;
@@ -289,8 +288,7 @@ fn interface_request(name: &IfName) -> libc::ifreq {
     request
 }
 
-//=> interface_ioctl
-fn ask_interface(socket: &OwnedFd, what: libc::c_ulong, request: &mut libc::ifreq) -> io::Result<()> {
+fn interface_ioctl(socket: &OwnedFd, what: libc::c_ulong, request: &mut libc::ifreq) -> io::Result<()> {
     // SAFETY: every command used here takes an `ifreq`, and the memory that `request` points to outlives the
     // call.
     let result = unsafe { libc::ioctl(socket.as_raw_fd(), what as libc::Ioctl, request) };

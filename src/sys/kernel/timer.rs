@@ -84,8 +84,7 @@ impl DeadlineTimer {
 }
 
 /// Sleeps until `at`, without the delay of tokio's timer wheel. Cancel-safe.
-//=> sleep_until
-pub async fn rest_until(at: Instant) {
+pub async fn sleep_until(at: Instant) {
     // A new timer is never ready at the first poll, and a busy caller may poll only once.
     if at <= clock::now() {
         return;
@@ -101,7 +100,7 @@ pub async fn rest_until(at: Instant) {
     }
 }
 
-/// Exposes the timerfd, so that another process can postpone it through [`OthersAlarm`].
+/// Exposes the timerfd, so that another process can postpone it through [`HangTimer`].
 impl AsFd for DeadlineTimer {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.timer.get().as_fd()
@@ -111,13 +110,12 @@ impl AsFd for DeadlineTimer {
 /// The supervisor's hang detection timer, as seen by a worker. It wakes the supervisor unless the worker
 /// postpones it in time.
 #[derive(Debug)]
-//=> HangTimer
-pub struct OthersAlarm {
+pub struct HangTimer {
     timer: TimerFd,
     at: Cell<Instant>,
 }
 
-impl OthersAlarm {
+impl HangTimer {
     /// Minimum postponement. Smaller ones are skipped to save system calls, so the timer may fire this much
     /// early.
     const STEP: Duration = Duration::from_secs(2);
@@ -129,8 +127,7 @@ impl OthersAlarm {
 
     /// Postpones the timer to `until`.
     #[inline]
-    //=> postpone
-    pub fn put_off(&self, until: Instant) {
+    pub fn postpone(&self, until: Instant) {
         if until.since(self.at.get()) >= Self::STEP {
             // A failure only causes a needless wake-up of the supervisor.
             let at = Expiration::OneShot(absolute(until));
@@ -172,22 +169,20 @@ mod tests {
     }
 
     #[test]
-    //=> a_sleep_ends_at_its_deadline
-    fn a_rest_ends_at_its_time() {
+    fn a_sleep_ends_at_its_deadline() {
         run(async {
             let end = now() + Duration::from_millis(5);
-            rest_until(end).await;
+            sleep_until(end).await;
             assert!(now() >= end);
         });
     }
 
     #[test]
-    //=> a_sleep_until_a_past_time_is_ready_at_the_first_poll
-    fn one_look_finds_a_rest_that_is_over() {
+    fn a_sleep_until_a_past_time_is_ready_at_the_first_poll() {
         let found = run(async {
             tokio::select! {
                 biased;
-                () = rest_until(Instant::ZERO) => true,
+                () = sleep_until(Instant::ZERO) => true,
                 () = std::future::ready(()) => false,
             }
         });
@@ -206,14 +201,13 @@ mod tests {
     }
 
     #[test]
-    //=> another_process_can_postpone_the_deadline
-    fn a_deadline_that_another_process_puts_off_does_not_expire_before() {
+    fn another_process_can_postpone_the_deadline() {
         run(async {
             let mut timer = DeadlineTimer::new().unwrap();
-            let other = OthersAlarm::new(timer.as_fd().try_clone_to_owned().unwrap());
+            let other = HangTimer::new(timer.as_fd().try_clone_to_owned().unwrap());
             timer.set(Some(now() + Duration::from_millis(20))).unwrap();
             let later = now() + Duration::from_millis(60);
-            other.put_off(later);
+            other.postpone(later);
             timer.expired().await.unwrap();
             assert!(now() >= later);
         });

@@ -5,7 +5,7 @@ use std::os::fd::AsFd;
 
 use nix::poll::PollTimeout;
 
-use super::sink::{Outlet, has_room};
+use super::sink::{Sink, has_room};
 
 /// A log sink that writes to a descriptor only when that would not block.
 pub(super) struct Console<W> {
@@ -21,7 +21,7 @@ impl<W: Write + AsFd> Console<W> {
     }
 }
 
-impl<W: Write + AsFd> Outlet for Console<W> {
+impl<W: Write + AsFd> Sink for Console<W> {
     fn offer(&mut self, line: &[u8]) -> bool {
         let line = &line[..line.len().min(Self::MAX)];
         has_room(&self.to, PollTimeout::ZERO) && self.to.write_all(line).is_ok()
@@ -40,8 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> full_pipe_does_not_block
-    fn a_pipe_that_nobody_empties_makes_nobody_wait() {
+    fn full_pipe_does_not_block() {
         let (mut reader, writer) = pipe().unwrap();
         let mut console = Console::new(writer);
         let line = [b'x'; 1000];

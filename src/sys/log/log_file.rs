@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use nix::poll::PollTimeout;
 
-use super::sink::Outlet;
+use super::sink::Sink;
 
 /// A log file that is reopened when another file takes its place, as after log rotation.
 pub(super) struct LogFile {
@@ -24,7 +24,7 @@ impl LogFile {
     }
 }
 
-impl Outlet for LogFile {
+impl Sink for LogFile {
     fn offer(&mut self, line: &[u8]) -> bool {
         let current = metadata(&self.path).ok().map(|file| identity(&file));
         if current.is_none() || current != self.open.as_ref().map(|(_, identity)| *identity) {

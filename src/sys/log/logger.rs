@@ -27,10 +27,10 @@ use super::Facility;
 use super::console::Console;
 use super::line::{InstanceField, Line};
 use super::log_file::LogFile;
-use super::sink::{Lossy, Outlet};
+use super::sink::{Lossy, Sink};
 use super::stamp::Stamp;
 use super::syslog::Syslog;
-use super::threaded::Aside;
+use super::threaded::ThreadedSink;
 
 /// The destinations and verbosity of the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,7 +60,7 @@ pub fn start_log(settings: &LogSettings) -> Result<LogHandle, SetGlobalDefaultEr
     let handle = log.handle.clone();
     set_global_default(Registry::default().with(log))?;
     let hook_handle = handle.clone();
-    panic::set_hook(Box::new(move |panic| hook_handle.last_words(&panic.to_string(), &Backtrace::capture())));
+    panic::set_hook(Box::new(move |panic| hook_handle.log_panic(&panic.to_string(), &Backtrace::capture())));
     Ok(handle)
 }
 
@@ -71,25 +71,25 @@ struct Log {
 }
 
 impl Log {
-    fn new(settings: &LogSettings, syslog: &Path, console: Box<dyn Outlet + Send>) -> Self {
+    fn new(settings: &LogSettings, syslog: &Path, console: Box<dyn Sink + Send>) -> Self {
         let level = match settings.detail {
             0 => LevelFilter::INFO,
             1 => LevelFilter::DEBUG,
             _ => LevelFilter::TRACE,
         };
-        let outlets = Outlets {
+        let outlets = Sinks {
             ident: settings.ident.clone(),
             facility: settings.facility,
             syslog: settings.syslog.then(|| Lossy::new(Syslog::new(syslog))),
             console: settings.stderr.then(|| Lossy::new(console)),
             caller: None,
             file: settings.file.as_deref().map(|path| Lossy::new(LogFile::new(path))),
-            aside: None,
+            threaded_file: None,
             stamp: Stamp::default(),
             line: Line::default(),
-            held: None,
-            not_held: 0,
-            has_held: Arc::default(),
+            deferred: None,
+            overflow: 0,
+            has_deferred: Arc::default(),
         };
         Self { level, handle: LogHandle(Arc::new(Mutex::new(outlets))) }
     }
@@ -120,64 +120,57 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {
             span.extensions().get::<SpanInstance>().map(|instance| instance.0.clone())
         };
         let instance = context.event_scope(event).and_then(|mut scope| scope.find_map(|span| named(&span)));
-        self.handle.outlets().say(event, instance.as_deref());
+        self.handle.sinks().log(event, instance.as_deref());
     }
 }
 
 /// The log's destinations and formatting buffers.
-//=> Sinks
-struct Outlets {
+struct Sinks {
     ident: String,
     facility: Facility,
     syslog: Option<Lossy<Syslog>>,
-    console: Option<Lossy<Box<dyn Outlet + Send>>>,
+    console: Option<Lossy<Box<dyn Sink + Send>>>,
     /// The console of the command that started the daemon and waits for the result, with the prefix for its
     /// lines.
-    caller: Option<(String, Lossy<Box<dyn Outlet + Send>>)>,
+    caller: Option<(String, Lossy<Box<dyn Sink + Send>>)>,
     file: Option<Lossy<LogFile>>,
     /// Replaces `file` while a dedicated thread writes to it.
-    //=> threaded_file
-    aside: Option<Lossy<Aside<LogFile>>>,
+    threaded_file: Option<Lossy<ThreadedSink<LogFile>>>,
     stamp: Stamp,
     line: Line,
     /// The buffered records, while output is deferred.
-    //=> deferred
-    held: Option<Vec<Said>>,
-    //=> overflow
-    not_held: u64,
+    deferred: Option<Vec<Record>>,
+    overflow: u64,
     /// Whether records are buffered; readable without the lock.
-    //=> has_deferred
-    has_held: Arc<AtomicBool>,
+    has_deferred: Arc<AtomicBool>,
 }
 
-impl Outlets {
+impl Sinks {
     /// Maximum line length in bytes: longer than any of our messages, and below the limit of syslog daemons.
     const MAX: usize = 4000;
     /// Maximum number of buffered records.
-    //=> MAX_DEFERRED
-    const MOST_HELD: usize = 1000;
+    const MAX_DEFERRED: usize = 1000;
 
-    //=> log
-    fn say(&mut self, event: &Event<'_>, instance: Option<&str>) {
+    fn log(&mut self, event: &Event<'_>, instance: Option<&str>) {
         self.line.clear();
         event.record(&mut self.line);
         let mut text = String::new();
         self.line.write(instance, &mut text);
-        let record = Said { at: Utc::now(), level: *event.metadata().level(), text };
-        let Some(held) = &mut self.held else { return self.write(&record) };
-        if held.len() < Self::MOST_HELD {
+        let record = Record { at: Utc::now(), level: *event.metadata().level(), text };
+        let Some(held) = &mut self.deferred else { return self.write(&record) };
+        if held.len() < Self::MAX_DEFERRED {
             held.push(record);
         } else {
-            self.not_held += 1;
+            self.overflow += 1;
         }
-        self.has_held.store(true, Ordering::Release);
+        self.has_deferred.store(true, Ordering::Release);
     }
 
     /// Formats a record and writes it to each sink. Conversion to local time happens only here, because it
     /// may read the disk.
-    fn write(&mut self, record: &Said) {
+    fn write(&mut self, record: &Record) {
         if record.level == Level::ERROR {
-            self.tell_caller(&record.text);
+            self.write_to_caller(&record.text);
         }
         self.stamp.set(record.at);
         let tag = Tag { facility: self.facility, ident: &self.ident, stamp: &self.stamp };
@@ -186,9 +179,9 @@ impl Outlets {
             tag.write(record.level, &mut line);
             line.push_str(&record.text);
             truncate(&mut line);
-            syslog.say(line.as_bytes(), |lost| tag.notice(lost));
+            syslog.write(line.as_bytes(), |lost| tag.notice(lost));
         }
-        if self.console.is_none() && self.file.is_none() && self.aside.is_none() {
+        if self.console.is_none() && self.file.is_none() && self.threaded_file.is_none() {
             return;
         }
         let time = self.stamp.console();
@@ -197,39 +190,38 @@ impl Outlets {
         truncate(&mut line);
         line.push('\n');
         if let Some(console) = &mut self.console {
-            console.say(line.as_bytes(), notice);
+            console.write(line.as_bytes(), notice);
         }
         if let Some(file) = &mut self.file {
-            file.say(line.as_bytes(), notice);
+            file.write(line.as_bytes(), notice);
         }
-        if let Some(file) = &mut self.aside {
-            file.say(line.as_bytes(), notice);
+        if let Some(file) = &mut self.threaded_file {
+            file.write(line.as_bytes(), notice);
         }
     }
 
-    //=> write_to_caller
-    fn tell_caller(&mut self, text: &str) {
+    fn write_to_caller(&mut self, text: &str) {
         if let Some((name, caller)) = &mut self.caller {
             let mut line = format!("{name}: {text}");
             truncate(&mut line);
             line.push('\n');
-            caller.say(line.as_bytes(), |lost| format!("{name}: {lost} lines lost\n"));
+            caller.write(line.as_bytes(), |lost| format!("{name}: {lost} lines lost\n"));
         }
     }
 
     /// Writes up to `limit` buffered records. Returns whether the buffer is now empty.
     fn flush(&mut self, limit: usize) -> bool {
-        let Some(held) = &mut self.held else { return true };
+        let Some(held) = &mut self.deferred else { return true };
         let mut lines = std::mem::take(held);
         let some = limit.min(lines.len());
         lines.drain(..some).for_each(|record| self.write(&record));
         let rest = lines.len();
-        self.held = Some(lines);
+        self.deferred = Some(lines);
         if rest > 0 {
             return false;
         }
-        self.has_held.store(false, Ordering::Release);
-        let lost = std::mem::take(&mut self.not_held);
+        self.has_deferred.store(false, Ordering::Release);
+        let lost = std::mem::take(&mut self.overflow);
         if let Some(sink) = &mut self.syslog {
             sink.lose(lost);
         }
@@ -239,7 +231,7 @@ impl Outlets {
         if let Some(sink) = &mut self.file {
             sink.lose(lost);
         }
-        if let Some(sink) = &mut self.aside {
+        if let Some(sink) = &mut self.threaded_file {
             sink.lose(lost);
         }
         true
@@ -247,8 +239,7 @@ impl Outlets {
 }
 
 /// A log message before its timestamp and tag are formatted.
-//=> Record
-struct Said {
+struct Record {
     at: DateTime<Utc>,
     level: Level,
     text: String,
@@ -256,25 +247,24 @@ struct Said {
 
 /// A handle to the log of this process.
 #[derive(Clone)]
-pub struct LogHandle(Arc<Mutex<Outlets>>);
+pub struct LogHandle(Arc<Mutex<Sinks>>);
 
 impl LogHandle {
     /// Defers output until [`DeferredLog::write_some`], for as long as the guard lives, so that writing a
     /// line cannot delay urgent work.
-    //=> defer
-    pub fn hold(self) -> HeldLog {
-        let mut outlets = self.outlets();
-        outlets.held.get_or_insert_default();
-        let has_lines = Arc::clone(&outlets.has_held);
+    pub fn defer(self) -> DeferredLog {
+        let mut outlets = self.sinks();
+        outlets.deferred.get_or_insert_default();
+        let has_lines = Arc::clone(&outlets.has_deferred);
         drop(outlets);
-        HeldLog { log: self, has_lines }
+        DeferredLog { log: self, has_lines }
     }
 
     /// Blocks for at most `timeout` until the sinks can take another line. For callers that log many lines
     /// and are not time-critical.
     pub fn wait_for_room(&self, timeout: Duration) {
         let timeout = PollTimeout::try_from(timeout).unwrap_or(PollTimeout::MAX);
-        let outlets = self.outlets();
+        let outlets = self.sinks();
         if let Some(sink) = &outlets.syslog {
             sink.wait(timeout);
         }
@@ -285,52 +275,47 @@ impl LogHandle {
 
     /// Writes the log file, if any, from a dedicated thread for as long as the guard lives. The thread keeps
     /// the current privileges, and the process must not fork afterwards.
-    //=> spawn_file_thread
-    pub fn write_aside(&self) -> LogAside {
-        let file = self.outlets().file.take();
-        match file.map(|file| Aside::new(file.into_inner())).transpose() {
-            Ok(aside) => self.outlets().aside = aside.map(Lossy::new),
+    pub fn spawn_file_thread(&self) -> LogThread {
+        let file = self.sinks().file.take();
+        match file.map(|file| ThreadedSink::new(file.into_inner())).transpose() {
+            Ok(aside) => self.sinks().threaded_file = aside.map(Lossy::new),
             Err((file, error)) => {
-                self.outlets().file = Some(Lossy::new(file));
+                self.sinks().file = Some(Lossy::new(file));
                 shortage::report("Cannot create a thread, writing the log file directly", &error);
             }
         }
-        LogAside(self.clone())
+        LogThread(self.clone())
     }
 
     /// Copies errors to `console`, prefixed by `name`, until [`Self::detach_caller`]. It belongs to the
     /// command that started the daemon.
-    //=> attach_caller
-    pub fn keep_caller(&self, name: &str, console: OwnedFd) {
-        let console: Box<dyn Outlet + Send> = Box::new(Console::new(File::from(console)));
-        self.outlets().caller = Some((name.to_owned(), Lossy::new(console)));
+    pub fn attach_caller(&self, name: &str, console: OwnedFd) {
+        let console: Box<dyn Sink + Send> = Box::new(Console::new(File::from(console)));
+        self.sinks().caller = Some((name.to_owned(), Lossy::new(console)));
     }
 
     /// Writes a line only to the console of the command that started the daemon.
-    //=> write_to_caller
-    pub fn tell_caller(&self, text: &str) {
-        self.outlets().tell_caller(text);
+    pub fn write_to_caller(&self, text: &str) {
+        self.sinks().write_to_caller(text);
     }
 
     /// Stops copying errors to the console of the command that started the daemon.
-    //=> detach_caller
-    pub fn leave_caller(&self) {
-        self.outlets().caller = None;
+    pub fn detach_caller(&self) {
+        self.sinks().caller = None;
     }
 
     /// Logs a panic and flushes the buffered records, since the process may exit before anything else does.
     /// A captured `backtrace` follows line by line, because the length of a log line is limited.
-    //=> log_panic
-    fn last_words(&self, panic: &str, backtrace: &Backtrace) {
+    fn log_panic(&self, panic: &str, backtrace: &Backtrace) {
         let is_captured = backtrace.status() == BacktraceStatus::Captured;
         let frames = if is_captured { backtrace.to_string() } else { String::new() };
         // A panic that occurred while logging would deadlock on the lock.
         if !matches!(self.0.try_lock(), Err(TryLockError::WouldBlock)) {
             error!("this is a fault of vrrpd, please report it: {panic}");
             frames.lines().for_each(|line| error!("{line}"));
-            self.outlets().flush(usize::MAX);
+            self.sinks().flush(usize::MAX);
             // Wait for the log thread, which would die with the process.
-            drop(LogAside(self.clone()));
+            drop(LogThread(self.clone()));
         } else {
             let _ = io::Write::write_all(&mut stderr(), format!("{panic}\n{frames}").as_bytes());
         }
@@ -340,70 +325,65 @@ impl LogHandle {
 
     /// Changes the syslog tag of the process.
     pub fn rename(&self, ident: String) {
-        self.outlets().ident = ident;
+        self.sinks().ident = ident;
     }
 
-    //=> sinks
-    fn outlets(&self) -> MutexGuard<'_, Outlets> {
+    fn sinks(&self) -> MutexGuard<'_, Sinks> {
         // Poisoning is harmless: the next line clears any half-formatted state.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// A guard that defers log output while it lives.
-//=> DeferredLog
-pub struct HeldLog {
+pub struct DeferredLog {
     log: LogHandle,
     has_lines: Arc<AtomicBool>,
 }
 
-impl HeldLog {
+impl DeferredLog {
     /// Writes a few buffered records, at about 15 µs each. Returns whether more remain.
     pub fn write_some(&self) -> bool {
         const SOME: usize = 64;
-        self.has_lines.load(Ordering::Acquire) && !self.log.outlets().flush(SOME)
+        self.has_lines.load(Ordering::Acquire) && !self.log.sinks().flush(SOME)
     }
 
     /// See [`LogHandle::spawn_file_thread`].
-    //=> spawn_file_thread
-    pub fn write_aside(&self) -> LogAside {
-        self.log.write_aside()
+    pub fn spawn_file_thread(&self) -> LogThread {
+        self.log.spawn_file_thread()
     }
 }
 
 /// Writes the buffered records and ends the deferral.
-impl Drop for HeldLog {
+impl Drop for DeferredLog {
     fn drop(&mut self) {
-        let mut outlets = self.log.outlets();
+        let mut outlets = self.log.sinks();
         outlets.flush(usize::MAX);
-        outlets.held = None;
+        outlets.deferred = None;
     }
 }
 
 /// A guard that keeps the log file on a dedicated thread while it lives.
-//=> LogThread
-pub struct LogAside(LogHandle);
+pub struct LogThread(LogHandle);
 
-impl LogAside {
+impl LogThread {
     /// How long to wait for the thread to write the remaining lines.
-    //=> FLUSH_TIMEOUT
-    const PATIENCE: Duration = Duration::from_secs(1);
+    const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 }
 
 /// Waits for the remaining lines. Later lines are written directly.
-impl Drop for LogAside {
+impl Drop for LogThread {
     fn drop(&mut self) {
-        let aside = self.0.outlets().aside.take();
-        let file = aside.and_then(|aside| aside.into_inner().end(Self::PATIENCE));
+        let aside = self.0.sinks().threaded_file.take();
+        let file = aside.and_then(|aside| aside.into_inner().end(Self::FLUSH_TIMEOUT));
         if let Some(file) = file {
-            self.0.outlets().file = Some(Lossy::new(file));
+            self.0.sinks().file = Some(Lossy::new(file));
         }
     }
 }
 
 fn truncate(text: &mut String) {
     let boundary = |at: &usize| text.is_char_boundary(*at);
-    let end = (0..=Outlets::MAX.min(text.len())).rev().find(boundary);
+    let end = (0..=Sinks::MAX.min(text.len())).rev().find(boundary);
     text.truncate(end.unwrap_or(0));
 }
 

@@ -30,8 +30,7 @@ fn untimed(line: &[u8]) -> String {
 }
 
 #[test]
-//=> instance_name_prefixes_the_message
-fn an_instance_stands_before_the_text_as_operators_know_it() {
+fn instance_name_prefixes_the_message() {
     let lines = logged(0, || {
         info!(instance = "VI_1", "Entering MASTER STATE");
         let _span = info_span!("vrrp", instance = %"VI_2").entered();
@@ -71,19 +70,18 @@ fn a_console_line_looks_like_one_of_keepalived() {
 }
 
 #[test]
-//=> caller_gets_only_errors_until_it_is_detached
-fn whoever_waits_for_a_start_reads_errors_only_and_only_until_then() {
+fn caller_gets_only_errors_until_it_is_detached() {
     let (reader, writer) = io::pipe().unwrap();
     let (ident, facility) = ("vrrpd".to_owned(), Facility::Daemon);
     let settings = LogSettings { ident, facility, syslog: false, stderr: false, file: None, detail: 0 };
     let log = Log::new(&settings, Path::new("/nonexistent"), Box::new(Console::new(stderr())));
     let handle = log.handle.clone();
     subscriber::with_default(Registry::default().with(log), || {
-        handle.keep_caller("vrrpd", writer.into());
+        handle.attach_caller("vrrpd", writer.into());
         warn!("a warning");
         error!("no such\nfile");
-        handle.tell_caller("it runs already");
-        handle.leave_caller();
+        handle.write_to_caller("it runs already");
+        handle.detach_caller();
         error!("later");
     });
     let output = io::read_to_string(reader).unwrap();
@@ -91,8 +89,7 @@ fn whoever_waits_for_a_start_reads_errors_only_and_only_until_then() {
 }
 
 #[test]
-//=> fields_follow_the_message
-fn facts_follow_the_text() {
+fn fields_follow_the_message() {
     let lines = logged(0, || error!(from = %"10.0.0.1", count = 3, why = ?Some("x"), "dropped"));
     assert_eq!(lines, ["<139>vrrpd_vrrp[PID]: dropped from=10.0.0.1 count=3 why=Some(\"x\")"]);
 }
@@ -108,8 +105,7 @@ fn detail_chooses_the_levels() {
 }
 
 #[test]
-//=> control_characters_cannot_forge_a_line
-fn nothing_in_a_text_can_begin_another_line() {
+fn control_characters_cannot_forge_a_line() {
     let lines = logged(0, || info!(instance = "a\nb", name = "\u{1b}[2J", "c\r\nd"));
     assert_eq!(lines, ["<142>vrrpd_vrrp[PID]: (a b) c  d name= [2J"]);
 }
@@ -129,7 +125,7 @@ fn held_lines_are_written_in_order_when_asked_or_at_a_panic_and_lost_ones_are_co
         detail: 0,
     };
     let log = Log::new(&settings, &path, Box::new(Console::new(stderr())));
-    let held = log.handle.clone().hold();
+    let held = log.handle.clone().defer();
     let mut line = [0; 512];
     let mut next = || {
         let len = system.recv(&mut line).ok()?;
@@ -143,14 +139,14 @@ fn held_lines_are_written_in_order_when_asked_or_at_a_panic_and_lost_ones_are_co
         assert!(next().is_some_and(|line| line.ends_with("first")));
         assert!(next().is_some_and(|line| line.ends_with("second")));
         info!("third");
-        held.log.last_words("panicked at this test:\nand why", &Backtrace::disabled());
+        held.log.log_panic("panicked at this test:\nand why", &Backtrace::disabled());
         assert!(next().is_some_and(|line| line.ends_with("third")));
         assert!(next().is_some_and(|line| line.ends_with("panicked at this test: and why")));
-        (0..Outlets::MOST_HELD + 3).for_each(|_| info!("many"));
-        assert_eq!(held.log.outlets().not_held, 3);
+        (0..Sinks::MAX_DEFERRED + 3).for_each(|_| info!("many"));
+        assert_eq!(held.log.sinks().overflow, 3);
         assert!(held.write_some(), "more than adverts may wait for");
         while held.write_some() {}
-        assert_eq!(held.log.outlets().not_held, 0);
+        assert_eq!(held.log.sinks().overflow, 0);
         drop(held);
         while next().is_some() {}
         info!("at once");
@@ -160,8 +156,7 @@ fn held_lines_are_written_in_order_when_asked_or_at_a_panic_and_lost_ones_are_co
 }
 
 #[test]
-//=> waiting_for_room_loses_no_line
-fn who_waits_for_room_loses_no_line() {
+fn waiting_for_room_loses_no_line() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("log");
     let system = UnixDatagram::bind(&path).unwrap();
@@ -202,7 +197,7 @@ fn panic_is_logged_with_its_backtrace() {
     let log = Log::new(&settings, Path::new("/nonexistent"), Box::new(Console::new(stderr())));
     let handle = log.handle.clone();
     subscriber::with_default(Registry::default().with(log), || {
-        handle.last_words("panicked", &Backtrace::force_capture());
+        handle.log_panic("panicked", &Backtrace::force_capture());
     });
     let output = std::fs::read_to_string(path).unwrap();
     assert!(

@@ -12,4 +12,4 @@ mod syslog;
 mod threaded;
 
 pub use facility::Facility;
-pub use logger::{HeldLog, LogAside, LogHandle, LogSettings, start_log};
+pub use logger::{DeferredLog, LogHandle, LogSettings, LogThread, start_log};

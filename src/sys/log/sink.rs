@@ -5,8 +5,7 @@ use std::os::fd::AsFd;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
 /// A log destination that accepts or rejects a whole line without blocking.
-//=> Sink
-pub(super) trait Outlet {
+pub(super) trait Sink {
     /// Writes a line. Returns whether it was accepted.
     fn offer(&mut self, line: &[u8]) -> bool;
 
@@ -19,7 +18,7 @@ pub(super) trait Outlet {
     }
 }
 
-impl Outlet for Box<dyn Outlet + Send> {
+impl Sink for Box<dyn Sink + Send> {
     fn offer(&mut self, line: &[u8]) -> bool {
         (**self).offer(line)
     }
@@ -35,23 +34,22 @@ impl Outlet for Box<dyn Outlet + Send> {
 
 /// A log sink with a count of the lines that it has lost.
 pub(super) struct Lossy<O> {
-    //=> sink
-    outlet: O,
+    sink: O,
     lost: u64,
 }
 
-impl<O: Outlet> Lossy<O> {
+impl<O: Sink> Lossy<O> {
     pub(super) fn new(outlet: O) -> Self {
-        Self { outlet, lost: 0 }
+        Self { sink: outlet, lost: 0 }
     }
 
     /// Blocks for at most `timeout` until the sink would accept a line.
     pub(super) fn wait(&self, timeout: PollTimeout) {
-        self.outlet.wait(timeout);
+        self.sink.wait(timeout);
     }
 
     pub(super) fn into_inner(self) -> O {
-        self.outlet
+        self.sink
     }
 
     /// Adds lines that were dropped before they reached this sink to the count.
@@ -61,13 +59,12 @@ impl<O: Outlet> Lossy<O> {
 
     /// Writes a line. If earlier lines were lost, first writes the message that `notice` formats from their
     /// number.
-    //=> write
-    pub(super) fn say(&mut self, line: &[u8], notice: impl FnOnce(u64) -> String) {
-        self.lost += self.outlet.take_refused();
-        if self.lost > 0 && self.outlet.offer(notice(self.lost).as_bytes()) {
+    pub(super) fn write(&mut self, line: &[u8], notice: impl FnOnce(u64) -> String) {
+        self.lost += self.sink.take_refused();
+        if self.lost > 0 && self.sink.offer(notice(self.lost).as_bytes()) {
             self.lost = 0;
         }
-        if self.lost > 0 || !self.outlet.offer(line) {
+        if self.lost > 0 || !self.sink.offer(line) {
             self.lost += 1;
         }
     }
@@ -85,13 +82,12 @@ mod tests {
     use super::*;
 
     /// A sink that accepts a limited number of lines.
-    //=> LimitedSink
-    struct Shelf {
+    struct LimitedSink {
         room: usize,
         lines: Vec<String>,
     }
 
-    impl Outlet for Shelf {
+    impl Sink for LimitedSink {
         fn offer(&mut self, line: &[u8]) -> bool {
             let fits = self.lines.len() < self.room;
             if fits {
@@ -102,16 +98,15 @@ mod tests {
     }
 
     #[test]
-    //=> lost_lines_are_counted_and_reported_before_the_next_line
-    fn lost_lines_are_counted_and_told_before_the_next_line() {
-        let mut outlet = Lossy::new(Shelf { room: 1, lines: vec![] });
+    fn lost_lines_are_counted_and_reported_before_the_next_line() {
+        let mut outlet = Lossy::new(LimitedSink { room: 1, lines: vec![] });
         for line in ["a", "b", "c"] {
-            outlet.say(line.as_bytes(), |lost| format!("{lost} lost"));
+            outlet.write(line.as_bytes(), |lost| format!("{lost} lost"));
         }
-        outlet.outlet.room = 4;
+        outlet.sink.room = 4;
         for line in ["d", "e"] {
-            outlet.say(line.as_bytes(), |lost| format!("{lost} lost"));
+            outlet.write(line.as_bytes(), |lost| format!("{lost} lost"));
         }
-        assert_eq!(outlet.outlet.lines, ["a", "2 lost", "d", "e"]);
+        assert_eq!(outlet.sink.lines, ["a", "2 lost", "d", "e"]);
     }
 }

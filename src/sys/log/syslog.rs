@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use nix::poll::PollTimeout;
 
-use super::sink::{Outlet, has_room};
+use super::sink::{Sink, has_room};
 
 /// A non-blocking connection to syslog, which reconnects after the syslog daemon restarts.
 pub(super) struct Syslog {
@@ -29,7 +29,7 @@ impl Syslog {
     }
 }
 
-impl Outlet for Syslog {
+impl Sink for Syslog {
     fn offer(&mut self, line: &[u8]) -> bool {
         match self.send(line) {
             Ok(()) => true,
@@ -169,8 +169,7 @@ mod tests {
     }
 
     #[test]
-    //=> stalled_syslog_does_not_block
-    fn a_log_that_does_not_read_makes_nobody_wait() {
+    fn stalled_syslog_does_not_block() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("log");
         let log = UnixDatagram::bind(&path).unwrap();

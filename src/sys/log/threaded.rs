@@ -9,17 +9,15 @@ use std::time::Duration;
 
 use vrrpd_host::resources::blocking;
 
-use super::sink::Outlet;
+use super::sink::Sink;
 
 /// Capacity of the queue in lines, at most 4 MB. Further lines are dropped.
-//=> QUEUE_CAPACITY
-const ROOM: usize = 1000;
+const QUEUE_CAPACITY: usize = 1000;
 /// Stack size of the log thread, which needs very little.
 const STACK: usize = 128 * 1024;
 
 /// A log sink that forwards lines to another sink on a dedicated thread.
-//=> ThreadedSink
-pub(super) struct Aside<O> {
+pub(super) struct ThreadedSink<O> {
     lines: SyncSender<Vec<u8>>,
     /// Number of queued lines that the inner sink rejected.
     refused: Arc<AtomicU64>,
@@ -27,13 +25,13 @@ pub(super) struct Aside<O> {
     over: Receiver<O>,
 }
 
-impl<O: Outlet + Send + 'static> Aside<O> {
+impl<O: Sink + Send + 'static> ThreadedSink<O> {
     /// Starts the thread.
     ///
     /// # Errors
     /// The thread cannot be created. `outlet` is returned with the error.
     pub(super) fn new(outlet: O) -> Result<Self, (O, io::Error)> {
-        let (lines, waiting) = sync_channel::<Vec<u8>>(ROOM);
+        let (lines, waiting) = sync_channel::<Vec<u8>>(QUEUE_CAPACITY);
         let (end, over) = sync_channel(1);
         let refused = Arc::<AtomicU64>::default();
         let count = refused.clone();
@@ -61,7 +59,7 @@ impl<O: Outlet + Send + 'static> Aside<O> {
     }
 }
 
-impl<O> Outlet for Aside<O> {
+impl<O> Sink for ThreadedSink<O> {
     fn offer(&mut self, line: &[u8]) -> bool {
         self.lines.try_send(line.to_vec()).is_ok()
     }
@@ -82,7 +80,7 @@ mod tests {
     #[derive(Debug)]
     struct Disk(Arc<Mutex<Vec<String>>>);
 
-    impl Outlet for Disk {
+    impl Sink for Disk {
         fn offer(&mut self, line: &[u8]) -> bool {
             let line = String::from_utf8(line.to_vec()).unwrap();
             let mut written = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -93,34 +91,34 @@ mod tests {
     }
 
     #[test]
-    //=> hanging_disk_does_not_block_and_lost_lines_are_counted
-    fn a_disk_that_hangs_makes_nobody_wait_and_what_it_lost_is_counted() {
+    fn hanging_disk_does_not_block_and_lost_lines_are_counted() {
         let written = Arc::new(Mutex::new(Vec::new()));
-        let mut log = Lossy::new(Aside::new(Disk(written.clone())).unwrap());
+        let mut log = Lossy::new(ThreadedSink::new(Disk(written.clone())).unwrap());
         let notice = |lost| format!("{lost} lost");
         let hangs = written.lock().unwrap();
         // The thread may already hold one more line.
-        (0..ROOM + 10).for_each(|number| log.say(number.to_string().as_bytes(), notice));
+        (0..QUEUE_CAPACITY + 10).for_each(|number| log.write(number.to_string().as_bytes(), notice));
         drop(hangs);
         let until = std::time::Instant::now() + Duration::from_secs(10);
-        while written.lock().unwrap().len() < ROOM {
+        while written.lock().unwrap().len() < QUEUE_CAPACITY {
             assert!(std::time::Instant::now() < until);
             thread::yield_now();
         }
-        log.say(b"later", notice);
+        log.write(b"later", notice);
         assert!(log.into_inner().end(Duration::from_secs(10)).is_some());
         let written = written.lock().unwrap();
-        let lost = ROOM + 10 - (written.len() - 2);
+        let lost = QUEUE_CAPACITY + 10 - (written.len() - 2);
         assert!((9..=10).contains(&lost), "{lost}");
         assert_eq!(written[written.len() - 2..], [format!("{lost} lost"), "later".to_owned()]);
-        assert!(written[..ROOM].iter().enumerate().all(|(number, line)| *line == number.to_string()));
+        assert!(
+            written[..QUEUE_CAPACITY].iter().enumerate().all(|(number, line)| *line == number.to_string())
+        );
     }
 
     #[test]
-    //=> rejected_line_is_reported_with_the_next
-    fn a_line_that_the_disk_refused_is_told_with_the_next() {
+    fn rejected_line_is_reported_with_the_next() {
         let written = Arc::new(Mutex::new(Vec::new()));
-        let mut threaded = Aside::new(Disk(written.clone())).unwrap();
+        let mut threaded = ThreadedSink::new(Disk(written.clone())).unwrap();
         assert!(threaded.offer(b"no"));
         let until = std::time::Instant::now() + Duration::from_secs(10);
         while threaded.refused.load(Ordering::Relaxed) == 0 {
@@ -128,7 +126,7 @@ mod tests {
             thread::yield_now();
         }
         let mut log = Lossy::new(threaded);
-        log.say(b"yes", |lost| format!("{lost} lost"));
+        log.write(b"yes", |lost| format!("{lost} lost"));
         assert!(log.into_inner().end(Duration::from_secs(10)).is_some());
         assert_eq!(*written.lock().unwrap(), ["1 lost", "yes"]);
     }

@@ -15,7 +15,7 @@ use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::notify::{Call, calls};
 use vrrpd_proto::vrrp::{Notice, NoticeKind};
 
-use super::instance_queue::{Lane, Turn};
+use super::instance_queue::{InstanceQueue, StartReason};
 use super::queue::{HookId, Queue, Step};
 use crate::script::{Group, ScriptPermissions, Starter};
 
@@ -34,20 +34,17 @@ pub struct Hooks {
     groups: HashMap<HookId, (Group, Call)>,
     starter: Starter,
     /// Scripts that started a moment ago and may still be using the CPU.
-    //=> starting
-    fresh: HashSet<HookId>,
+    starting: HashSet<HookId>,
     settled: (UnboundedSender<HookId>, UnboundedReceiver<HookId>),
     ended: JoinSet<HookId>,
 }
 
 /// A notify script has exited or no longer counts as starting. Pass it to [`Hooks::ended`].
 #[derive(Debug)]
-//=> HookEvent
-pub struct HookEnded(News);
+pub struct HookEvent(EventKind);
 
 #[derive(Debug)]
-//=> EventKind
-enum News {
+enum EventKind {
     /// The script is still running, but is assumed to be waiting rather than using the CPU.
     Settled(HookId),
     Ended(HookId),
@@ -63,14 +60,11 @@ impl Hooks {
     /// Maximum number of scripts that are starting at once. The scripts of a thousand new MASTERs must not
     /// take the CPU from their adverts. It also bounds the scripts lost in a worker crash, since the next
     /// worker assumes that they ran.
-    //=> MAX_STARTING
-    const MOST_FRESH: usize = 4;
+    const MAX_STARTING: usize = 4;
     /// A script that runs longer than this is assumed to be waiting for something.
-    //=> BUSY_TIME
-    const FRESH: Duration = Duration::from_millis(5);
+    const BUSY_TIME: Duration = Duration::from_millis(5);
     /// A spawn that takes longer than this, as on a dead file server, no longer delays other scripts.
-    //=> SPAWN_TIMEOUT
-    const STARTING: Duration = Duration::from_secs(1);
+    const SPAWN_TIMEOUT: Duration = Duration::from_secs(1);
     /// Number of scripts spawned in one step, so that adverts can be sent between steps.
     const BURST: usize = 2;
     /// keepalived gives a script this long at shutdown, even with `child_wait_time 0`.
@@ -86,7 +80,7 @@ impl Hooks {
             ready_of: HashMap::new(),
             groups: HashMap::new(),
             starter: Starter::default(),
-            fresh: HashSet::new(),
+            starting: HashSet::new(),
             settled: unbounded_channel(),
             ended: JoinSet::new(),
         }
@@ -116,7 +110,7 @@ impl Hooks {
             NoticeKind::Stopped => self.queue.stop(now, instance, calls, &mut self.steps),
             NoticeKind::HeardLowerPriority => {
                 if let Some(call) = calls.pop() {
-                    self.queue.heard_lower(instance, call, &mut self.steps);
+                    self.queue.lower_priority_advert(instance, call, &mut self.steps);
                 }
             }
             NoticeKind::Conflict { .. } | NoticeKind::Trouble { .. } => {
@@ -128,9 +122,8 @@ impl Hooks {
     }
 
     /// Whether scripts of this instance are queued or running.
-    //=> has_scripts
-    pub fn has_some(&self, instance: InstanceId) -> bool {
-        self.queue.has_some(instance)
+    pub fn has_scripts(&self, instance: InstanceId) -> bool {
+        self.queue.has_scripts(instance)
     }
 
     /// When to call [`Self::due`]; in the past while scripts are ready to start.
@@ -152,46 +145,47 @@ impl Hooks {
             }
             let Some((_, id, call)) = self.ready.pop_front() else { return };
             if let Some(instance) = self.queue.instance(id) {
-                self.not_ready_any_more(instance);
+                self.decrement_ready(instance);
             }
-            if let Some(instance) = self.queue.instance(id).filter(|instance| !self.wait(*instance)) {
+            if let Some(instance) = self.queue.instance(id).filter(|instance| !self.has_unstarted(*instance))
+            {
                 on_last(instance);
             }
             if !self.start(id, call) {
-                self.ended(now, HookEnded(News::Ended(id)));
+                self.ended(now, HookEvent(EventKind::Ended(id)));
             }
         }
     }
 
     fn has_room(&self) -> bool {
-        self.fresh.len() < Self::MOST_FRESH
+        self.starting.len() < Self::MAX_STARTING
     }
 
     /// Waits until a script exits or makes room for another; forever while none runs. Cancel-safe.
-    pub async fn next(&mut self) -> HookEnded {
+    pub async fn next(&mut self) -> HookEvent {
         loop {
             tokio::select! {
                 biased;
-                Some(id) = self.settled.1.recv() => return HookEnded(News::Settled(id)),
+                Some(id) = self.settled.1.recv() => return HookEvent(EventKind::Settled(id)),
                 Some(ended) = self.ended.join_next() => {
                     // These tasks neither panic nor get cancelled.
                     let Ok(id) = ended else { continue };
-                    return HookEnded(News::Ended(id));
+                    return HookEvent(EventKind::Ended(id));
                 }
             }
         }
     }
 
     /// Handles an event from [`Self::next`], which may make queued scripts ready.
-    pub fn ended(&mut self, now: Instant, ended: HookEnded) {
+    pub fn ended(&mut self, now: Instant, ended: HookEvent) {
         let id = match ended.0 {
-            News::Settled(id) => {
-                self.fresh.remove(&id);
+            EventKind::Settled(id) => {
+                self.starting.remove(&id);
                 return;
             }
-            News::Ended(id) => id,
+            EventKind::Ended(id) => id,
         };
-        self.fresh.remove(&id);
+        self.starting.remove(&id);
         self.groups.remove(&id);
         self.queue.ended(now, id, &mut self.steps);
         self.take_steps(now, "");
@@ -199,7 +193,7 @@ impl Hooks {
 
     /// The longest time that [`Self::stop`] can return.
     pub fn longest_stop(child_wait_time: Duration) -> Duration {
-        child_wait_time.max(Self::MIN_TIME_AT_STOP) + Lane::<Call>::PATIENCE_AT_STOP
+        child_wait_time.max(Self::MIN_TIME_AT_STOP) + InstanceQueue::<Call>::STOP_WAIT_TIMEOUT
     }
 
     /// Begins the shutdown. Returns how long to wait, so that a script that starts late also gets `child_wait_time`.
@@ -215,13 +209,12 @@ impl Hooks {
 
     /// Whether a script has yet to be started, or a script of the shutdown is still running.
     pub fn is_stopping(&self) -> bool {
-        self.queue.is_stopping() || !self.ready.is_empty() || !self.fresh.is_empty()
+        self.queue.is_stopping() || !self.ready.is_empty() || !self.starting.is_empty()
     }
 
     /// Whether scripts of an instance have yet to be started.
-    //=> has_unstarted
-    pub fn wait(&self, instance: InstanceId) -> bool {
-        self.queue.waits(instance) || self.ready_of.contains_key(&instance)
+    pub fn has_unstarted(&self, instance: InstanceId) -> bool {
+        self.queue.has_queued(instance) || self.ready_of.contains_key(&instance)
     }
 
     /// Whether no script is queued or running.
@@ -252,7 +245,7 @@ impl Hooks {
         for step in self.steps.drain(..) {
             match step {
                 Step::Start(id, turn, call) => {
-                    if turn == Turn::Beside {
+                    if turn == StartReason::Overlapping {
                         let script = call.command.argv.join(" ");
                         warn!(
                             instance = &*call.instance,
@@ -272,8 +265,7 @@ impl Hooks {
         }
     }
 
-    //=> decrement_ready
-    fn not_ready_any_more(&mut self, instance: InstanceId) {
+    fn decrement_ready(&mut self, instance: InstanceId) {
         if let Entry::Occupied(mut count) = self.ready_of.entry(instance) {
             *count.get_mut() -= 1;
             if *count.get() == 0 {
@@ -291,7 +283,7 @@ impl Hooks {
         let (script, instance, variables) =
             (call.command.argv.join(" "), call.instance.clone(), call.variables.clone());
         self.groups.insert(id, (group.clone(), call));
-        self.fresh.insert(id);
+        self.starting.insert(id);
         let settled = self.settled.0.clone();
         self.ended.spawn(async move {
             // An error means that the receiver has been dropped.
@@ -299,7 +291,7 @@ impl Hooks {
                 let _ = settled.send(id);
             };
             let mut starts = pin!(starter.start_retrying(group, permission, args, variables));
-            let started = match timeout(Self::STARTING, &mut starts).await {
+            let started = match timeout(Self::SPAWN_TIMEOUT, &mut starts).await {
                 Ok(started) => started,
                 Err(_) => {
                     settle();
@@ -308,7 +300,7 @@ impl Hooks {
             };
             match started {
                 Ok(mut leader) => {
-                    if timeout(Self::FRESH, leader.ended()).await.is_err() {
+                    if timeout(Self::BUSY_TIME, leader.ended()).await.is_err() {
                         settle();
                         // The exit status of a notify script is ignored.
                         drop(leader.ended().await);

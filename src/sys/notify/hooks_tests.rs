@@ -20,14 +20,13 @@ const MASTER: NoticeKind = NoticeKind::Entered(State::Master);
 const BACKUP: NoticeKind = NoticeKind::Entered(State::Backup);
 
 /// A temporary directory with scripts that write to `log`, and a virtual clock.
-//=> Fixture
-struct Lab {
+struct Fixture {
     directory: TempDir,
     hooks: Hooks,
     now: Instant,
 }
 
-impl Lab {
+impl Fixture {
     fn new() -> Self {
         Self { directory: tempfile::tempdir().unwrap(), hooks: Hooks::default(), now: Instant::ZERO }
     }
@@ -44,8 +43,7 @@ impl Lab {
         self.directory.path().join(name)
     }
 
-    //=> notify
-    fn tell(&mut self, kind: NoticeKind, scripts: &Arc<NotifyScripts>) {
+    fn notify(&mut self, kind: NoticeKind, scripts: &Arc<NotifyScripts>) {
         let scripts = Arc::clone(scripts);
         let notice = Notice {
             name: "VI_1".into(),
@@ -69,7 +67,7 @@ impl Lab {
         let mut has_ended = false;
         while !has_ended {
             let event = timeout(LIMIT, self.hooks.next()).await.expect("a hook ends in time");
-            has_ended = matches!(event, HookEnded(News::Ended(_)));
+            has_ended = matches!(event, HookEvent(EventKind::Ended(_)));
             self.hooks.ended(self.now, event);
             self.drive();
         }
@@ -88,40 +86,40 @@ impl Lab {
 
 #[tokio::test]
 async fn hooks_of_successive_states_run_in_order_with_keepaliveds_arguments() {
-    let mut lab = Lab::new();
+    let mut lab = Fixture::new();
     let scripts = Arc::new(NotifyScripts {
         master: lab.hook("master", "sleep 0.1; echo \"master $#:$*\" >>$L"),
         backup: lab.hook("backup", "echo \"backup $#:$*\" >>$L"),
         ..NotifyScripts::default()
     });
-    lab.tell(MASTER, &scripts);
-    lab.tell(BACKUP, &scripts);
+    lab.notify(MASTER, &scripts);
+    lab.notify(BACKUP, &scripts);
     let generic = NotifyScripts {
         every: lab.hook("every", "echo \"$#:$1:$2:$3:$4:$5\" >>$L"),
         ..NotifyScripts::default()
     };
-    lab.tell(NoticeKind::Entered(State::Fault), &Arc::new(generic));
+    lab.notify(NoticeKind::Entered(State::Fault), &Arc::new(generic));
     lab.all_end().await;
     assert_eq!(lab.log(), "master 1:a b\nbackup 1:a b\n5:a b:INSTANCE:VI_1:FAULT:100\n");
 }
 
 #[tokio::test]
 async fn a_hook_that_never_ends_is_left_running_until_the_end_of_the_stop() {
-    let mut lab = Lab::new();
+    let mut lab = Fixture::new();
     let scripts = Arc::new(NotifyScripts {
         master: lab.hook("master", "echo started >>$L; sleep 600 & wait"),
         backup: lab.hook("backup", "echo backup >>$L"),
         stop: lab.hook("stop", "echo stop >>$L"),
         ..NotifyScripts::default()
     });
-    lab.tell(MASTER, &scripts);
-    lab.tell(BACKUP, &scripts);
+    lab.notify(MASTER, &scripts);
+    lab.notify(BACKUP, &scripts);
     assert_eq!(lab.hooks.deadline(), Some(lab.now + Duration::from_secs(10)));
     lab.now = lab.now + Duration::from_secs(10);
     lab.drive();
     lab.one_ends().await;
     assert!(!lab.hooks.is_idle(), "the first still runs");
-    lab.tell(NoticeKind::Stopped, &scripts);
+    lab.notify(NoticeKind::Stopped, &scripts);
     assert!(lab.hooks.is_stopping());
     lab.now = lab.now + Duration::from_secs(1);
     lab.drive();
@@ -142,7 +140,7 @@ async fn a_hook_that_never_ends_is_left_running_until_the_end_of_the_stop() {
 
 #[tokio::test]
 async fn a_hook_that_cannot_be_started_holds_nothing_up() {
-    let mut lab = Lab::new();
+    let mut lab = Fixture::new();
     let broken = lab.hook("broken", "");
     write_executable(&lab.path("broken"), "#!/nonexistent/interpreter\n");
     let missing = Some(Box::new(Command { argv: vec!["/nonexistent".to_owned()], account: None }));
@@ -152,15 +150,15 @@ async fn a_hook_that_cannot_be_started_holds_nothing_up() {
         every: missing,
         ..NotifyScripts::default()
     });
-    lab.tell(MASTER, &scripts);
-    lab.tell(BACKUP, &scripts);
+    lab.notify(MASTER, &scripts);
+    lab.notify(BACKUP, &scripts);
     lab.all_end().await;
     assert_eq!(lab.log(), "1:\n");
 }
 
 #[tokio::test]
 async fn a_hundred_instances_start_a_few_hooks_at_a_time() {
-    let mut lab = Lab::new();
+    let mut lab = Fixture::new();
     let scripts =
         Arc::new(NotifyScripts { master: lab.hook("master", "exit 0"), ..NotifyScripts::default() });
     for number in 0..100 {
@@ -180,21 +178,21 @@ async fn a_hundred_instances_start_a_few_hooks_at_a_time() {
     assert_eq!(lab.hooks.deadline(), Some(lab.now), "the others are ready");
     lab.drive();
     let begun = (lab.hooks.groups.len(), lab.hooks.deadline());
-    assert_eq!(begun, (Hooks::MOST_FRESH, None), "until one of these has ended or waits");
+    assert_eq!(begun, (Hooks::MAX_STARTING, None), "until one of these has ended or waits");
     lab.all_end().await;
 }
 
 #[tokio::test]
 async fn a_script_that_waits_at_shutdown_still_gets_the_whole_child_wait_time() {
-    let mut lab = Lab::new();
+    let mut lab = Fixture::new();
     let scripts = Arc::new(NotifyScripts {
         master: lab.hook("master", "true"),
         backup: lab.hook("backup", "true"),
         ..NotifyScripts::default()
     });
-    lab.tell(MASTER, &scripts);
+    lab.notify(MASTER, &scripts);
     assert!(lab.hooks.is_stopping(), "the process must not exit before the script is spawned");
-    lab.tell(BACKUP, &scripts);
+    lab.notify(BACKUP, &scripts);
     for (child_wait_time, total) in [(0, 2), (1, 2), (5, 6)] {
         assert_eq!(lab.hooks.stop(lab.now, Duration::from_secs(child_wait_time)).as_secs(), total);
     }

@@ -9,25 +9,21 @@ use vrrpd_model::units::Instant;
 #[derive(Debug)]
 pub(super) struct Batch<H> {
     pub(super) hooks: Vec<H>,
-    //=> queued_at
-    pub(super) told: Instant,
+    pub(super) queued_at: Instant,
 }
 
 /// Why a batch of notify scripts may start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> StartReason
-pub(super) enum Turn {
+pub(super) enum StartReason {
     /// The scripts of the previous state have exited.
     Due,
     /// The scripts of the previous state are still running, but their timeout has passed.
-    //=> Overlapping
-    Beside,
+    Overlapping,
 }
 
 /// The queued and running notify scripts of one instance.
 #[derive(Debug)]
-//=> InstanceQueue
-pub(super) struct Lane<H> {
+pub(super) struct InstanceQueue<H> {
     waiting: VecDeque<Batch<H>>,
     /// Number of running scripts of the most recently started state.
     of_state: usize,
@@ -43,7 +39,7 @@ pub(super) struct Lane<H> {
     pub(super) scheduled: Option<Instant>,
 }
 
-impl<H> Default for Lane<H> {
+impl<H> Default for InstanceQueue<H> {
     fn default() -> Self {
         let started = Instant::ZERO;
         Self {
@@ -58,13 +54,11 @@ impl<H> Default for Lane<H> {
     }
 }
 
-impl<H> Lane<H> {
+impl<H> InstanceQueue<H> {
     /// How long the scripts of a state wait for those of the previous state.
-    //=> WAIT_TIMEOUT
-    pub(super) const PATIENCE: Duration = Duration::from_secs(10);
+    pub(super) const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
     /// How long scripts still wait for earlier ones after the shutdown has begun.
-    //=> STOP_WAIT_TIMEOUT
-    pub(super) const PATIENCE_AT_STOP: Duration = Duration::from_secs(1);
+    pub(super) const STOP_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
     /// Maximum number of queued states.
     pub(super) const MAX_WAITING: usize = 32;
     /// Maximum number of running scripts; further ones wait until one exits.
@@ -79,14 +73,13 @@ impl<H> Lane<H> {
     }
 
     /// Whether any state is queued.
-    //=> has_waiting
-    pub(super) fn waits(&self) -> bool {
+    pub(super) fn has_waiting(&self) -> bool {
         !self.waiting.is_empty()
     }
 
     /// Begins the shutdown, which shortens the wait for earlier scripts.
     pub(super) fn stop(&mut self, now: Instant) {
-        self.ends_waiting.get_or_insert(now + Self::PATIENCE_AT_STOP);
+        self.ends_waiting.get_or_insert(now + Self::STOP_WAIT_TIMEOUT);
     }
 
     /// Whether the shutdown has begun.
@@ -95,9 +88,9 @@ impl<H> Lane<H> {
     }
 
     /// Takes the next state whose scripts may start at `now`, with its sequence number.
-    pub(super) fn next(&mut self, now: Instant) -> Option<(u64, Turn, Vec<H>)> {
+    pub(super) fn next(&mut self, now: Instant) -> Option<(u64, StartReason, Vec<H>)> {
         let turn = match self.due() {
-            Some(due) if due <= now => self.turn(),
+            Some(due) if due <= now => self.start_reason(),
             Some(_) | None => return None,
         };
         let batch = self.waiting.pop_front()?;
@@ -108,9 +101,8 @@ impl<H> Lane<H> {
         Some((self.state, turn, batch.hooks))
     }
 
-    //=> start_reason
-    fn turn(&self) -> Turn {
-        if self.of_state > 0 && !self.is_stopping() { Turn::Beside } else { Turn::Due }
+    fn start_reason(&self) -> StartReason {
+        if self.of_state > 0 && !self.is_stopping() { StartReason::Overlapping } else { StartReason::Due }
     }
 
     /// When the scripts of the next state may start; `None` if that depends on a script's exit.
@@ -122,8 +114,8 @@ impl<H> Lane<H> {
         if self.alive + first.hooks.len() > Self::MAX_ALIVE {
             return None;
         }
-        let wait = if self.of_state > 0 { Self::PATIENCE } else { Duration::ZERO };
-        Some(self.started.max(first.told) + wait)
+        let wait = if self.of_state > 0 { Self::WAIT_TIMEOUT } else { Duration::ZERO };
+        Some(self.started.max(first.queued_at) + wait)
     }
 
     /// Adds a script to the current state. Returns `false` if a state is queued or too many scripts are

@@ -8,5 +8,5 @@ mod mail;
 mod queue;
 
 pub use fifo::{FifoFiles, FifoWriters};
-pub use hooks::{HookEnded, Hooks};
+pub use hooks::{HookEvent, Hooks};
 pub use mail::{Alert, Alerts, Envelope, Mailer};

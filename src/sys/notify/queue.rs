@@ -9,7 +9,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::InstanceId;
 
-use super::instance_queue::{Batch, Lane, Turn};
+use super::instance_queue::{Batch, InstanceQueue, StartReason};
 
 /// Identifies a started notify script; never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -19,7 +19,7 @@ pub(super) struct HookId(pub(super) u64);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step<H> {
     /// Start this script, and report its exit to [`Queue::ended`].
-    Start(HookId, Turn, H),
+    Start(HookId, StartReason, H),
     /// Log that this many queued states of the instance were dropped.
     Dropped(usize),
 }
@@ -34,14 +34,12 @@ struct Running {
 /// The queued and running notify scripts of all instances.
 #[derive(Debug)]
 pub(super) struct Queue<H> {
-    //=> instances
-    lanes: HashMap<InstanceId, Lane<H>>,
+    instances: HashMap<InstanceId, InstanceQueue<H>>,
     due: BTreeSet<(Instant, InstanceId)>,
     running: HashMap<HookId, Running>,
     last: u64,
     /// The running `notify_master_rx_lower_pri` script of each instance.
-    //=> lower_priority_scripts
-    hears_lower: HashMap<InstanceId, HookId>,
+    lower_priority_scripts: HashMap<InstanceId, HookId>,
     /// Running scripts that started after the shutdown began.
     stops: HashSet<HookId>,
 }
@@ -49,11 +47,11 @@ pub(super) struct Queue<H> {
 impl<H> Default for Queue<H> {
     fn default() -> Self {
         Self {
-            lanes: HashMap::new(),
+            instances: HashMap::new(),
             due: BTreeSet::new(),
             running: HashMap::new(),
             last: 0,
-            hears_lower: HashMap::new(),
+            lower_priority_scripts: HashMap::new(),
             stops: HashSet::new(),
         }
     }
@@ -69,7 +67,7 @@ impl<H> Queue<H> {
         out: &mut Vec<Step<H>>,
     ) {
         if !hooks.is_empty() {
-            let dropped = self.lanes.entry(instance).or_default().push(Batch { hooks, told: now });
+            let dropped = self.instances.entry(instance).or_default().push(Batch { hooks, queued_at: now });
             if dropped > 0 {
                 out.push(Step::Dropped(dropped));
             }
@@ -79,7 +77,7 @@ impl<H> Queue<H> {
 
     /// Queues the stop scripts of an instance. They and all other queued scripts start soon, in order.
     pub(super) fn stop(&mut self, now: Instant, instance: InstanceId, hooks: Vec<H>, out: &mut Vec<Step<H>>) {
-        self.lanes.entry(instance).or_default().stop(now);
+        self.instances.entry(instance).or_default().stop(now);
         self.state(now, instance, hooks, out);
         self.advance(now, instance, out);
     }
@@ -87,7 +85,7 @@ impl<H> Queue<H> {
     /// Shortens the wait in every queue, including those of alerts and of deleted instances, which get no
     /// stop notice.
     pub(super) fn stop_all(&mut self, now: Instant, out: &mut Vec<Step<H>>) {
-        let instances: Vec<InstanceId> = self.lanes.keys().copied().collect();
+        let instances: Vec<InstanceId> = self.instances.keys().copied().collect();
         for instance in instances {
             self.stop(now, instance, Vec::new(), out);
         }
@@ -95,22 +93,21 @@ impl<H> Queue<H> {
 
     /// Whether any script waits for an earlier one.
     pub(super) fn has_waiting(&self) -> bool {
-        self.lanes.values().any(Lane::waits)
+        self.instances.values().any(InstanceQueue::has_waiting)
     }
 
     /// Starts `notify_master_rx_lower_pri` as part of the current state. Since a peer can trigger it at will,
     /// it is skipped while the previous run continues or a state is queued.
-    //=> lower_priority_advert
-    pub(super) fn heard_lower(&mut self, instance: InstanceId, hook: H, out: &mut Vec<Step<H>>) {
-        if self.hears_lower.contains_key(&instance) {
+    pub(super) fn lower_priority_advert(&mut self, instance: InstanceId, hook: H, out: &mut Vec<Step<H>>) {
+        if self.lower_priority_scripts.contains_key(&instance) {
             return;
         }
-        let queue = self.lanes.entry(instance).or_default();
+        let queue = self.instances.entry(instance).or_default();
         if queue.join() {
             let state = queue.state();
             let id = self.start(instance, state);
-            self.hears_lower.insert(instance, id);
-            out.push(Step::Start(id, Turn::Due, hook));
+            self.lower_priority_scripts.insert(instance, id);
+            out.push(Step::Start(id, StartReason::Due, hook));
         }
     }
 
@@ -118,10 +115,10 @@ impl<H> Queue<H> {
     pub(super) fn ended(&mut self, now: Instant, id: HookId, out: &mut Vec<Step<H>>) {
         let Some(Running { instance, state }) = self.running.remove(&id) else { return };
         self.stops.remove(&id);
-        if self.hears_lower.get(&instance) == Some(&id) {
-            self.hears_lower.remove(&instance);
+        if self.lower_priority_scripts.get(&instance) == Some(&id) {
+            self.lower_priority_scripts.remove(&instance);
         }
-        if let Some(queue) = self.lanes.get_mut(&instance) {
+        if let Some(queue) = self.instances.get_mut(&instance) {
             queue.ended(state);
         }
         self.advance(now, instance, out);
@@ -144,19 +141,18 @@ impl<H> Queue<H> {
 
     /// Whether scripts that the shutdown must wait for are queued or running.
     pub(super) fn is_stopping(&self) -> bool {
-        !self.stops.is_empty() || self.lanes.values().any(|queue| queue.is_stopping() && queue.waits())
+        !self.stops.is_empty()
+            || self.instances.values().any(|queue| queue.is_stopping() && queue.has_waiting())
     }
 
     /// Whether a state of this instance is queued.
-    //=> has_queued
-    pub(super) fn waits(&self, instance: InstanceId) -> bool {
-        self.lanes.get(&instance).is_some_and(Lane::waits)
+    pub(super) fn has_queued(&self, instance: InstanceId) -> bool {
+        self.instances.get(&instance).is_some_and(InstanceQueue::has_waiting)
     }
 
     /// Whether scripts of this instance are queued or running.
-    //=> has_scripts
-    pub(super) fn has_some(&self, instance: InstanceId) -> bool {
-        self.lanes.contains_key(&instance)
+    pub(super) fn has_scripts(&self, instance: InstanceId) -> bool {
+        self.instances.contains_key(&instance)
     }
 
     /// The instance that a running script belongs to.
@@ -167,13 +163,14 @@ impl<H> Queue<H> {
     /// Whether no script is queued or running.
     #[cfg(test)]
     pub(super) fn is_empty(&self) -> bool {
-        self.lanes.is_empty()
+        self.instances.is_empty()
     }
 
     fn advance(&mut self, now: Instant, instance: InstanceId, out: &mut Vec<Step<H>>) {
         self.unschedule(instance);
-        let stopping = self.lanes.get(&instance).is_some_and(Lane::is_stopping);
-        while let Some((state, turn, hooks)) = self.lanes.get_mut(&instance).and_then(|queue| queue.next(now))
+        let stopping = self.instances.get(&instance).is_some_and(InstanceQueue::is_stopping);
+        while let Some((state, turn, hooks)) =
+            self.instances.get_mut(&instance).and_then(|queue| queue.next(now))
         {
             for hook in hooks {
                 let id = self.start(instance, state);
@@ -194,15 +191,15 @@ impl<H> Queue<H> {
     }
 
     fn unschedule(&mut self, instance: InstanceId) {
-        if let Some(due) = self.lanes.get_mut(&instance).and_then(|queue| queue.scheduled.take()) {
+        if let Some(due) = self.instances.get_mut(&instance).and_then(|queue| queue.scheduled.take()) {
             self.due.remove(&(due, instance));
         }
     }
 
     fn schedule(&mut self, instance: InstanceId) {
-        let Some(queue) = self.lanes.get_mut(&instance) else { return };
+        let Some(queue) = self.instances.get_mut(&instance) else { return };
         if queue.is_empty() {
-            self.lanes.remove(&instance);
+            self.instances.remove(&instance);
             return;
         }
         queue.scheduled = queue.due();

@@ -7,47 +7,44 @@ const B: InstanceId = InstanceId(2);
 
 /// A queue of script names. Its steps are rendered as `name`, `name!` (overlapping) and `-n` (dropped).
 #[derive(Default)]
-//=> Fixture
-struct Lab {
+struct Fixture {
     queue: Queue<&'static str>,
     ids: HashMap<&'static str, HookId>,
     steps: Vec<Step<&'static str>>,
 }
 
-impl Lab {
+impl Fixture {
     fn state(&mut self, ms: u64, instance: InstanceId, hooks: &[&'static str]) -> String {
         self.queue.state(at(ms), instance, hooks.to_vec(), &mut self.steps);
-        self.said()
+        self.take_steps()
     }
 
     fn stop(&mut self, ms: u64, instance: InstanceId, hooks: &[&'static str]) -> String {
         self.queue.stop(at(ms), instance, hooks.to_vec(), &mut self.steps);
-        self.said()
+        self.take_steps()
     }
 
-    //=> lower_priority_advert
-    fn heard_lower(&mut self, instance: InstanceId, hook: &'static str) -> String {
-        self.queue.heard_lower(instance, hook, &mut self.steps);
-        self.said()
+    fn lower_priority_advert(&mut self, instance: InstanceId, hook: &'static str) -> String {
+        self.queue.lower_priority_advert(instance, hook, &mut self.steps);
+        self.take_steps()
     }
 
     fn ended(&mut self, ms: u64, hook: &str) -> String {
         self.queue.ended(at(ms), self.ids[hook], &mut self.steps);
-        self.said()
+        self.take_steps()
     }
 
     fn due(&mut self, ms: u64) -> String {
         self.queue.due(at(ms), &mut self.steps);
-        self.said()
+        self.take_steps()
     }
 
-    //=> take_steps
-    fn said(&mut self) -> String {
+    fn take_steps(&mut self) -> String {
         let ids = &mut self.ids;
         let words = self.steps.drain(..).map(|step| match step {
             Step::Start(id, turn, hook) => {
                 ids.insert(hook, id);
-                if turn == Turn::Beside { format!("{hook}!") } else { hook.to_owned() }
+                if turn == StartReason::Overlapping { format!("{hook}!") } else { hook.to_owned() }
             }
             Step::Dropped(states) => format!("-{states}"),
         });
@@ -61,7 +58,7 @@ fn at(milliseconds: u64) -> Instant {
 
 #[test]
 fn hooks_of_one_state_start_together_and_those_of_the_next_after_all_of_them() {
-    let mut lab = Lab::default();
+    let mut lab = Fixture::default();
     assert_eq!(lab.state(0, A, &["backup", "every1"]), "backup every1");
     assert_eq!(lab.state(10, A, &["master", "every2"]), "");
     assert_eq!(lab.ended(20, "every1"), "");
@@ -73,7 +70,7 @@ fn hooks_of_one_state_start_together_and_those_of_the_next_after_all_of_them() {
 
 #[test]
 fn instances_do_not_wait_for_each_other() {
-    let mut lab = Lab::default();
+    let mut lab = Fixture::default();
     assert_eq!(lab.state(0, A, &["a1"]), "a1");
     assert_eq!(lab.state(0, A, &["a2"]), "");
     assert_eq!(lab.state(0, B, &["b1"]), "b1");
@@ -82,7 +79,7 @@ fn instances_do_not_wait_for_each_other() {
 
 #[test]
 fn a_hook_that_never_ends_delays_the_next_state_by_ten_seconds_only() {
-    let mut lab = Lab::default();
+    let mut lab = Fixture::default();
     lab.state(0, A, &["endless"]);
     assert_eq!(lab.state(5_000, A, &["second"]), "");
     assert_eq!(lab.state(6_000, A, &["third"]), "");
@@ -97,9 +94,8 @@ fn a_hook_that_never_ends_delays_the_next_state_by_ten_seconds_only() {
 }
 
 #[test]
-//=> stop_scripts_run_after_those_already_queued
-fn hooks_of_a_stop_come_after_those_that_waited_when_it_was_told() {
-    let mut lab = Lab::default();
+fn stop_scripts_run_after_those_already_queued() {
+    let mut lab = Fixture::default();
     lab.state(0, A, &["backup"]);
     lab.state(1, A, &["master"]);
     assert_eq!(lab.stop(2, A, &["stop", "every"]), "");
@@ -113,7 +109,7 @@ fn hooks_of_a_stop_come_after_those_that_waited_when_it_was_told() {
 
 #[test]
 fn a_stop_waits_one_second_for_a_hook_that_does_not_end() {
-    let mut lab = Lab::default();
+    let mut lab = Fixture::default();
     lab.state(0, A, &["endless"]);
     lab.state(1, A, &["waiting"]);
     assert!(!lab.queue.is_stopping());
@@ -131,17 +127,16 @@ fn a_stop_waits_one_second_for_a_hook_that_does_not_end() {
 
 #[test]
 fn a_stop_without_hooks_leaves_nothing_behind() {
-    let mut lab = Lab::default();
+    let mut lab = Fixture::default();
     assert_eq!(lab.stop(0, A, &[]), "");
     assert!(lab.queue.is_empty() && !lab.queue.is_stopping());
 }
 
 #[test]
-//=> oldest_states_are_dropped_when_the_queue_is_full
-fn when_too_many_states_wait_the_oldest_are_not_told() {
-    let mut lab = Lab::default();
+fn oldest_states_are_dropped_when_the_queue_is_full() {
+    let mut lab = Fixture::default();
     lab.state(0, A, &["endless"]);
-    for _ in 0..Lane::<&str>::MAX_WAITING - 1 {
+    for _ in 0..InstanceQueue::<&str>::MAX_WAITING - 1 {
         assert_eq!(lab.state(1, A, &["old"]), "");
     }
     assert_eq!(lab.state(2_000, A, &["newer"]), "");
@@ -151,13 +146,13 @@ fn when_too_many_states_wait_the_oldest_are_not_told() {
 
 #[test]
 fn endless_hooks_are_bounded_except_by_a_stop() {
-    let mut lab = Lab::default();
+    let mut lab = Fixture::default();
     let mut started = 0;
     for turn in 0..100 {
         let said = [lab.state(turn * 20_000, A, &["endless"]), lab.due(turn * 20_000 + 19_999)].join(" ");
         started += said.matches("endless").count();
     }
-    assert_eq!(started, Lane::<&str>::MAX_ALIVE);
+    assert_eq!(started, InstanceQueue::<&str>::MAX_ALIVE);
     assert_eq!(lab.queue.deadline(), None, "only the end of one can let another start");
     assert!(lab.ended(3_000_000, "endless").starts_with("endless"));
     assert_eq!(lab.stop(3_000_001, A, &["stop"]), "");
@@ -166,21 +161,20 @@ fn endless_hooks_are_bounded_except_by_a_stop() {
 
 #[test]
 fn the_hook_of_a_losing_advert_belongs_to_the_state_and_runs_once_at_a_time() {
-    let mut lab = Lab::default();
+    let mut lab = Fixture::default();
     lab.state(0, A, &["master"]);
-    assert_eq!(lab.heard_lower(A, "lower1"), "lower1");
-    assert_eq!(lab.heard_lower(A, "lower2"), "", "the one before still runs");
+    assert_eq!(lab.lower_priority_advert(A, "lower1"), "lower1");
+    assert_eq!(lab.lower_priority_advert(A, "lower2"), "", "the one before still runs");
     lab.ended(1, "master");
     assert_eq!(lab.state(2, A, &["backup"]), "");
     assert_eq!(lab.ended(3, "lower1"), "backup");
-    assert_eq!(lab.heard_lower(A, "lower3"), "lower3");
-    assert_eq!(lab.heard_lower(B, "lower4"), "lower4", "without any state before");
+    assert_eq!(lab.lower_priority_advert(A, "lower3"), "lower3");
+    assert_eq!(lab.lower_priority_advert(B, "lower4"), "lower4", "without any state before");
 }
 
 #[test]
-//=> duplicate_exit_is_ignored
-fn an_end_that_was_told_already_changes_nothing() {
-    let mut lab = Lab::default();
+fn duplicate_exit_is_ignored() {
+    let mut lab = Fixture::default();
     lab.state(0, A, &["one"]);
     lab.state(0, A, &["two"]);
     assert_eq!(lab.ended(1, "one"), "two");
@@ -190,7 +184,7 @@ fn an_end_that_was_told_already_changes_nothing() {
 
 #[test]
 fn a_shutdown_also_starts_scripts_of_lanes_without_a_stop_notice() {
-    let mut lab = Lab::default();
+    let mut lab = Fixture::default();
     lab.state(0, B, &["endless"]);
     lab.state(1, B, &["deleted"]);
     lab.queue.stop_all(at(2), &mut lab.steps);

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use tracing::{info, warn};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{Agent, VrrpService};
-use vrrpd_proto::takeover::services::{CallId, CallResult, How, Order, RunningCall, Task};
+use vrrpd_proto::takeover::services::{AgentSignal, CallId, CallResult, RunningCall, ServiceCommand, Task};
 use vrrpd_proto::track::Outcome;
 
 use super::exit_reason::ExitReason;
@@ -23,7 +23,7 @@ use super::orphan::Orphan;
 use super::runner::outcome;
 use super::spawn::Group;
 use super::starter::Starter;
-use super::stderr::{Complaint, heard_out};
+use super::stderr::{StderrCapture, wait_capturing};
 use super::{ScriptPermission, systemd};
 
 /// `OCF_ROOT`, where agents find their shell library.
@@ -43,8 +43,7 @@ pub struct Agents {
     started: (UnboundedSender<AgentEvent>, UnboundedReceiver<AgentEvent>),
     ended: JoinSet<Finished>,
     /// The outcome of the last status call for each node.
-    //=> last_status
-    known: HashMap<String, Outcome>,
+    last_status: HashMap<String, Outcome>,
     /// Locked, for each node, while the fence agent of a previous worker runs.
     fence_orphans: HashMap<String, Arc<Mutex<()>>>,
 }
@@ -56,7 +55,7 @@ impl Default for Agents {
             starter: Starter::default(),
             started: unbounded_channel(),
             ended: JoinSet::new(),
-            known: HashMap::new(),
+            last_status: HashMap::new(),
             fence_orphans: HashMap::new(),
         }
     }
@@ -72,8 +71,7 @@ pub enum AgentEvent {
 }
 
 /// The program, arguments and environment of an agent call.
-//=> Invocation
-pub(super) struct Called {
+pub(super) struct Invocation {
     pub(super) label: Label,
     pub(super) program: PathBuf,
     pub(super) args: Vec<String>,
@@ -120,20 +118,24 @@ struct Finished {
 impl Agents {
     /// Executes a takeover's command for a service agent. `variable` returns an extra environment variable
     /// for a service name. Must be called within a runtime.
-    pub fn perform(&mut self, command: Order, variable: impl FnOnce(&str) -> Option<(String, String)>) {
+    pub fn perform(
+        &mut self,
+        command: ServiceCommand,
+        variable: impl FnOnce(&str) -> Option<(String, String)>,
+    ) {
         match command {
-            Order::Call(id, service, task) => self.call(id, &service, task, variable(&service.name)),
-            Order::End(id, how) => self.end(id, how),
+            ServiceCommand::Call(id, service, task) => self.call(id, &service, task, variable(&service.name)),
+            ServiceCommand::Signal(id, how) => self.end(id, how),
             // These commands are for VRRP instances.
-            Order::Release | Order::Withhold => {}
+            ServiceCommand::AssignVips | ServiceCommand::WithholdVips => {}
         }
     }
 
-    pub(super) fn end(&self, id: CallId, how: How) {
+    pub(super) fn end(&self, id: CallId, how: AgentSignal) {
         if let Some(group) = self.calls.get(&id) {
             group.end(match how {
-                How::Politely => Signal::SIGTERM,
-                How::ByForce => Signal::SIGKILL,
+                AgentSignal::Term => Signal::SIGTERM,
+                AgentSignal::Kill => Signal::SIGKILL,
             });
         }
     }
@@ -145,12 +147,12 @@ impl Agents {
         }
         let (program, args) = agent_command(service, task);
         let variables = variables(service, task).into_iter().chain(variable).collect();
-        self.start(id, Called { label, program, args, variables, input: None, node: None });
+        self.start(id, Invocation { label, program, args, variables, input: None, node: None });
     }
 
     /// Starts an agent in the background. Must be called within a runtime.
-    pub(super) fn start(&mut self, id: CallId, called: Called) {
-        let Called { label, program, args, mut variables, input, node } = called;
+    pub(super) fn start(&mut self, id: CallId, called: Invocation) {
+        let Invocation { label, program, args, mut variables, input, node } = called;
         let group = Group::default();
         self.calls.insert(id, group.clone());
         let permission = ScriptPermission::for_agent(program);
@@ -161,13 +163,13 @@ impl Agents {
             if let Some(running) = fence_orphan {
                 drop(running.lock().await);
             }
-            let stderr = Complaint::<ExitReason>::open().ok();
-            let errors = stderr.as_ref().and_then(Complaint::writer);
+            let stderr = StderrCapture::<ExitReason>::open().ok();
+            let errors = stderr.as_ref().and_then(StderrCapture::writer);
             let result = match starter.start_with(group, permission, args, variables, [input, errors]).await {
                 Ok(mut leader) => {
                     // The receiver lives as long as this task.
                     let _ = started.send(AgentEvent::Started(id, leader.pid()));
-                    let (status, reason) = heard_out(leader.ended(), stderr).await;
+                    let (status, reason) = wait_capturing(leader.ended(), stderr).await;
                     CallResult::Ended(status.map_or(Outcome::NotStarted, outcome), reason)
                 }
                 Err(error) => not_started(&label, &error),
@@ -228,7 +230,7 @@ impl Agents {
             Logs::Nothing => false,
             Logs::Failures => *outcome != Outcome::Exited(0),
             Logs::Changes(node) => {
-                self.known.insert(node, *outcome) != Some(*outcome)
+                self.last_status.insert(node, *outcome) != Some(*outcome)
                     && !matches!(outcome, Outcome::Exited(0 | NODE_IS_OFF))
             }
         };

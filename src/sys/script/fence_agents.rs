@@ -7,33 +7,34 @@ use std::io::{self, Seek, Write};
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use vrrpd_model::config::FenceNode;
 use vrrpd_model::units::any_bytes::bytes_of;
-use vrrpd_proto::takeover::fence::{Order, Task};
-use vrrpd_proto::takeover::services::{CallId, How};
+use vrrpd_proto::takeover::fence::{AgentAction, FenceCommand};
+use vrrpd_proto::takeover::services::{AgentSignal, CallId};
 
-use super::agents::{Agents, Called, Label, Logs};
+use super::agents::{Agents, Invocation, Label, Logs};
 
 /// Environment variable with the name of the node that a fence agent acts on.
 pub const NODE_VARIABLE: &str = "VRRPD_FENCE";
 
 impl Agents {
     /// Executes a command for a fence agent. Must be called within a runtime.
-    pub fn fence(&mut self, command: Order) {
+    pub fn fence(&mut self, command: FenceCommand) {
         match command {
-            Order::Call(id, node, task) => self.call_for(id, &node, task, options(&node, task)),
-            Order::End(id, how) => self.end(id, how),
-            Order::Late(id) => self.end(id, How::Politely),
+            FenceCommand::Call(id, node, task) => self.call_for(id, &node, task, options(&node, task)),
+            FenceCommand::Signal(id, how) => self.end(id, how),
+            FenceCommand::TimedOut(id) => self.end(id, AgentSignal::Term),
         }
     }
 
-    fn call_for(&mut self, id: CallId, node: &FenceNode, task: Task, options: io::Result<File>) {
-        let logs = if task == Task::Status { Logs::Changes(node.name.clone()) } else { Logs::Failures };
+    fn call_for(&mut self, id: CallId, node: &FenceNode, task: AgentAction, options: io::Result<File>) {
+        let logs =
+            if task == AgentAction::Status { Logs::Changes(node.name.clone()) } else { Logs::Failures };
         let label = Label { subject: format!("fence {}", node.name), action: task.to_string(), logs };
         let input = match options {
             Ok(input) => input,
             // Without its options the agent might act on the wrong node.
             Err(error) => return self.fail(id, label, &error),
         };
-        let called = Called {
+        let called = Invocation {
             label,
             program: node.program(),
             args: Vec::new(),
@@ -46,7 +47,7 @@ impl Agents {
 }
 
 /// A memfd with the options for the agent's standard input.
-fn options(node: &FenceNode, task: Task) -> io::Result<File> {
+fn options(node: &FenceNode, task: AgentAction) -> io::Result<File> {
     let mut file = File::from(memfd_create(c"fence options", MFdFlags::MFD_CLOEXEC)?);
     writeln!(file, "action={task}")?;
     for (name, value) in &node.params {
@@ -80,10 +81,15 @@ mod tests {
     #[tokio::test]
     async fn an_agent_whose_options_cannot_be_written_is_not_started() {
         let mut agents = Agents::default();
-        agents.call_for(CallId(7), &node(), Task::Off, Err(io::Error::other("no memfd")));
+        agents.call_for(CallId(7), &node(), AgentAction::Off, Err(io::Error::other("no memfd")));
         let result = CallResult::Ended(Outcome::NotStarted, Some("no memfd".to_owned()));
         assert_eq!(agents.next().await, AgentEvent::Ended(CallId(7), result));
-        agents.call_for(CallId(8), &node(), Task::Off, Err(io::Error::from_raw_os_error(libc::EMFILE)));
+        agents.call_for(
+            CallId(8),
+            &node(),
+            AgentAction::Off,
+            Err(io::Error::from_raw_os_error(libc::EMFILE)),
+        );
         assert_eq!(agents.next().await, AgentEvent::Ended(CallId(8), CallResult::Postponed));
     }
 
@@ -94,7 +100,7 @@ mod tests {
         let (began, timeout) = (std::time::Instant::now(), Duration::from_millis(200));
         let mut agents = Agents::default();
         agents.adopt_fence("node1", orphan, timeout);
-        agents.fence(Order::Call(CallId(7), node().into(), Task::Off));
+        agents.fence(FenceCommand::Call(CallId(7), node().into(), AgentAction::Off));
         assert!(matches!(agents.next().await, AgentEvent::Started(CallId(7), _)));
         assert!(began.elapsed() >= timeout);
         assert_eq!(sleeper.wait().await.unwrap().code(), None, "it was killed");

@@ -22,8 +22,7 @@ static HUGE_PAGES: OnceLock<()> = OnceLock::new();
 const HUGE: &str = "huge-pages";
 
 /// Raises the soft limit of open files to the hard limit.
-//=> raise_open_file_limit
-pub fn open_as_many_as_allowed() {
+pub fn raise_open_file_limit() {
     let raised = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(soft, hard)| {
         if soft < hard {
             setrlimit(Resource::RLIMIT_NOFILE, hard, hard)?;
@@ -37,8 +36,7 @@ pub fn open_as_many_as_allowed() {
 }
 
 /// Disables transparent huge pages for this process. A failure is harmless and ignored.
-//=> disable_huge_pages
-pub fn do_without_huge_pages() {
+pub fn disable_huge_pages() {
     if get_thp_disable() == Ok(false) && set_thp_disable(true).is_ok() {
         let _ = HUGE_PAGES.set(());
     }
@@ -59,15 +57,13 @@ impl Inherited {
     }
 
     /// Encodes the settings as command-line arguments.
-    //=> to_args
-    pub(super) fn words(self) -> impl Iterator<Item = OsString> {
+    pub(super) fn to_args(self) -> impl Iterator<Item = OsString> {
         let huge = self.huge_pages.then(|| HUGE.to_owned());
         self.files.map(|files| files.to_string()).into_iter().chain(huge).map(OsString::from)
     }
 
     /// Parses the output of [`Self::to_args`].
-    //=> from_args
-    pub(super) fn read(args: &[OsString]) -> Option<Self> {
+    pub(super) fn from_args(args: &[OsString]) -> Option<Self> {
         let (huge_pages, files) = match args {
             [files @ .., last] if last == HUGE => (true, files),
             files => (false, files),
@@ -81,8 +77,7 @@ impl Inherited {
     }
 
     /// Applies the settings to this process.
-    //=> apply
-    pub(super) fn take(self) -> io::Result<()> {
+    pub(super) fn apply(self) -> io::Result<()> {
         if self.huge_pages {
             set_thp_disable(false)?;
         }
@@ -94,8 +89,7 @@ impl Inherited {
 
 /// Resets the OOM score of a child, since the unit's `OOMScoreAdjust` is meant only for the daemon. `process`
 /// is a PID or `self`.
-//=> reset_oom_score
-pub(super) fn leave_to_the_oom_killer(process: &dyn Display) {
+pub(super) fn reset_oom_score(process: &dyn Display) {
     static PROTECTED: LazyLock<bool> = LazyLock::new(|| {
         fs::read_to_string("/proc/self/oom_score_adj").is_ok_and(|score| score.trim_start().starts_with('-'))
     });

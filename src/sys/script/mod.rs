@@ -22,7 +22,7 @@ mod test_support;
 
 pub use agents::{AgentEvent, Agents, SERVICE_VARIABLE, WORKER_VARIABLE, agent_command};
 pub use fence_agents::NODE_VARIABLE;
-pub use inherited::{do_without_huge_pages, open_as_many_as_allowed};
+pub use inherited::{disable_huge_pages, raise_open_file_limit};
 pub use orphan::Orphan;
 pub use permission::{ScriptPermission, ScriptPermissions};
 pub use role::{SCRIPT_ROLE, script_role};

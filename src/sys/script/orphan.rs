@@ -9,12 +9,12 @@ use vrrpd_proto::takeover::services::CallResult;
 use super::exit_reason::ExitReason;
 use super::runner::outcome;
 use super::spawn::Group;
-use super::stderr::{Complaint, heard_out};
+use super::stderr::{StderrCapture, wait_capturing};
 
 /// A running agent of a previous worker.
 pub struct Orphan {
     group: Group,
-    stderr: Option<Complaint<ExitReason>>,
+    stderr: Option<StderrCapture<ExitReason>>,
     exit: BoxFuture<'static, Option<ExitStatus>>,
 }
 
@@ -26,7 +26,7 @@ impl Orphan {
         stderr: Option<File>,
         exit: impl Future<Output = Option<ExitStatus>> + Send + 'static,
     ) -> Self {
-        let stderr = stderr.and_then(|pipe| Complaint::adopt(pipe).ok());
+        let stderr = stderr.and_then(|pipe| StderrCapture::adopt(pipe).ok());
         Self { group: Group::led_by(pid), stderr, exit: Box::pin(exit) }
     }
 
@@ -36,7 +36,7 @@ impl Orphan {
 
     /// Waits for the exit of the agent, and reads its standard error meanwhile so that it never blocks.
     pub(super) async fn result(self) -> CallResult {
-        let (status, reason) = heard_out(self.exit, self.stderr).await;
+        let (status, reason) = wait_capturing(self.exit, self.stderr).await;
         self.group.leader_exited();
         status.map_or(CallResult::Unknown, |status| CallResult::Ended(outcome(status), reason))
     }

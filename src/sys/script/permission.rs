@@ -77,24 +77,23 @@ impl ScriptPermissions {
         let balancing = servers.into_iter().flat_map(VirtualServer::commands);
         for command in checks.chain(hooks.chain(readers).chain(balancing).map(Cow::Borrowed)) {
             if !made.known.contains_key(&*command) {
-                made.find(command.account.as_ref());
+                made.resolve_account(command.account.as_ref());
                 let verdict = made.decide(&command);
                 made.known.insert(command.into_owned(), verdict);
             }
         }
         let process = &model.global.process;
         for TimedCommand { command, .. } in process.startup.iter().chain(&process.shutdown) {
-            made.find(command.account.as_ref());
+            made.resolve_account(command.account.as_ref());
             let verdict = made.decide(command);
             made.of_daemon.insert(command.clone(), verdict);
         }
-        model.global.fifos.iter().for_each(|fifo| made.find(fifo.account.as_ref()));
+        model.global.fifos.iter().for_each(|fifo| made.resolve_account(fifo.account.as_ref()));
         made
     }
 
     /// Resolves an account once, however many commands name it, since each lookup may take seconds.
-    //=> resolve_account
-    fn find(&mut self, account: Option<&Account>) {
+    fn resolve_account(&mut self, account: Option<&Account>) {
         match account {
             None => self.default = Some(self.owner(None)),
             Some(account) if !self.accounts.contains_key(account) => {
@@ -137,7 +136,7 @@ impl ScriptPermissions {
     fn look_up(&self, account: Option<&Account>) -> Result<Identity, AccountError> {
         let identity = match account {
             Some(account) => Identity::of(&account.user, account.group.as_deref())?,
-            None => Identity::of_nobody_named(),
+            None => Identity::default_for_scripts(),
         };
         let requested =
             self.supplementary_groups || account.is_some_and(Account::requests_supplementary_groups);
@@ -159,7 +158,7 @@ impl ScriptPermissions {
         let as_root = |(command, verdict): (&Command, &Result<ScriptPermission, BadProgram>)| {
             // A shell that only opens `/dev/tcp` or `/dev/udp` executes no script file.
             let is_network =
-                command.argv.last().and_then(|name| name.strip_prefix('<')).is_some_and(asks_network);
+                command.argv.last().and_then(|name| name.strip_prefix('<')).is_some_and(is_network_path);
             !is_network && verdict.as_ref().is_ok_and(|permission| permission.identity.uid == 0)
         };
         !self.script_security && self.known.iter().any(as_root)
@@ -224,7 +223,7 @@ impl Default for ScriptPermissions {
 pub(super) fn executed(test: &Test) -> Option<Cow<'_, Command>> {
     match test {
         Test::Run(command) => Some(Cow::Borrowed(command)),
-        Test::Readable(path) if asks_network(path) => {
+        Test::Readable(path) if is_network_path(path) => {
             let argv = vec![SHELL.to_owned(), "-c".to_owned(), format!("<{path}")];
             Some(Cow::Owned(Command { argv, account: None }))
         }
@@ -233,8 +232,7 @@ pub(super) fn executed(test: &Test) -> Option<Cow<'_, Command>> {
 }
 
 /// Whether bash would treat this path as a network connection.
-//=> is_network_path
-fn asks_network(path: &str) -> bool {
+fn is_network_path(path: &str) -> bool {
     path.starts_with("/dev/tcp/") || path.starts_with("/dev/udp/")
 }
 
@@ -272,8 +270,7 @@ mod tests {
     }
 
     #[test]
-    //=> decisions_survive_serialization
-    fn decisions_survive_the_way_to_the_worker() {
+    fn decisions_survive_serialization() {
         let mut made = ScriptPermissions::default();
         let (good, missing) = (command(&["/bin/true"], Some("daemon")), command(&["/nonexistent"], None));
         // A resolved path need not be UTF-8, although the configuration is.

@@ -17,7 +17,7 @@ use nix::unistd::{Gid, Uid, dup2_stdout, setgid, setgroups, setuid};
 use vrrpd_host::init_script;
 use vrrpd_host::resources::shortage;
 
-use super::inherited::{Inherited, leave_to_the_oom_killer};
+use super::inherited::{Inherited, reset_oom_score};
 use super::permission::SHELL;
 use super::{Identity, ScriptPermission, agent_environment};
 
@@ -30,27 +30,28 @@ const AGENT: &str = "agent";
 /// Exit status when the program cannot be executed, as in a shell.
 const CANNOT_EXECUTE: u8 = 126;
 /// Exit status for invalid arguments.
-//=> USAGE_ERROR
-const MISUSED: u8 = 125;
+const USAGE_ERROR: u8 = 125;
 
 /// Runs the script role with the arguments after [`SCRIPT_ROLE`]. Returns an exit status only if the program
 /// did not replace this process: when it cannot be executed, and for the `monitor` action of an LSB init
 /// script.
 pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
-    let Some(Wish { identity, inherited, is_agent, words }) = parse(args) else { return MISUSED };
+    let Some(Request { identity, inherited, is_agent, command_line: words }) = parse(args) else {
+        return USAGE_ERROR;
+    };
     let report = match (!identity.is_own()).then(take_report_pipe).transpose() {
         Ok(report) => report,
         Err(error) => return failed(&error, Some(io::stdout())),
     };
-    leave_to_the_oom_killer(&"self");
+    reset_oom_score(&"self");
     // The script runs even if the original settings cannot be restored.
-    let _ = inherited.take();
+    let _ = inherited.apply();
     // An unprivileged daemon cannot change its supplementary groups, but it can still run scripts as its own user.
     if !identity.is_own() && become_user(&identity).is_err() && !identity.has_own_ids() {
         return CANNOT_EXECUTE;
     }
     // `exec` returns only on failure. It also resets SIGPIPE to its default action.
-    let [program, name, args @ ..] = &words[..] else { return MISUSED };
+    let [program, name, args @ ..] = &words[..] else { return USAGE_ERROR };
     if is_agent && args == ["monitor"] && init_script::is_init_script(program.as_ref()) {
         let mut command = Command::new(program);
         agent_environment::prepare(command.arg("status"));
@@ -89,14 +90,12 @@ fn failed(error: &io::Error, report: Option<impl Write>) -> u8 {
 
 /// The parsed arguments of the script role.
 #[derive(Debug, PartialEq, Eq)]
-//=> Request
-struct Wish {
+struct Request {
     identity: Identity,
     inherited: Inherited,
     is_agent: bool,
     /// The program, its `argv[0]`, and its arguments.
-    //=> command_line
-    words: Vec<OsString>,
+    command_line: Vec<OsString>,
 }
 
 /// The arguments that make this role execute the program of `permission` with the `inherited` settings.
@@ -104,12 +103,12 @@ pub(super) fn arguments(permission: &ScriptPermission, inherited: Inherited) -> 
     let ScriptPermission { program, called: name, identity, .. } = permission;
     let groups: Vec<String> = identity.groups.iter().map(u32::to_string).collect();
     let words = [SCRIPT_ROLE.into(), identity.uid.to_string(), identity.gid.to_string(), groups.join(",")];
-    let words = words.into_iter().map(OsString::from).chain(inherited.words());
+    let words = words.into_iter().map(OsString::from).chain(inherited.to_args());
     let words = words.chain(permission.is_agent.then(|| AGENT.into()));
     words.chain(["--".into(), program.into(), name.into()]).collect()
 }
 
-fn parse(args: impl IntoIterator<Item = OsString>) -> Option<Wish> {
+fn parse(args: impl IntoIterator<Item = OsString>) -> Option<Request> {
     let mut args = args.into_iter();
     let uid = number(&args.next()?)?;
     let gid = number(&args.next()?)?;
@@ -118,9 +117,14 @@ fn parse(args: impl IntoIterator<Item = OsString>) -> Option<Wish> {
     let groups = groups.map(|group| group.parse().ok()).collect::<Option<Vec<u32>>>()?;
     let mut options: Vec<OsString> = args.by_ref().take_while(|arg| arg != "--").collect();
     let is_agent = options.pop_if(|arg| arg == AGENT).is_some();
-    let inherited = Inherited::read(&options)?;
+    let inherited = Inherited::from_args(&options)?;
     let words: Vec<OsString> = args.collect();
-    (words.len() > 1).then_some(Wish { identity: Identity { uid, gid, groups }, inherited, is_agent, words })
+    (words.len() > 1).then_some(Request {
+        identity: Identity { uid, gid, groups },
+        inherited,
+        is_agent,
+        command_line: words,
+    })
 }
 
 fn number(arg: &OsStr) -> Option<u32> {
@@ -141,8 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> arguments_round_trip
-    fn arguments_say_what_parse_reads() {
+    fn arguments_round_trip() {
         for (groups, files, huge_pages, is_agent) in [
             (vec![], None, true, false),
             (vec![1], Some(1024), false, true),
@@ -157,14 +160,13 @@ mod tests {
             let words = vec!["/bin/true".into(), "yes".into()];
             assert_eq!(
                 parse(arguments.into_iter().skip(1)),
-                Some(Wish { identity, inherited, is_agent, words })
+                Some(Request { identity, inherited, is_agent, command_line: words })
             );
         }
     }
 
     #[test]
-    //=> invalid_arguments_run_nothing
-    fn words_that_make_no_sense_run_nothing() {
+    fn invalid_arguments_run_nothing() {
         for line in [
             "",
             "1",
@@ -176,7 +178,7 @@ mod tests {
             "1 2 3 x -- /bin/true true",
             "1 2 3 4 5 -- /bin/true true",
         ] {
-            assert_eq!(script_role(line.split_whitespace().map(OsString::from)), MISUSED, "{line}");
+            assert_eq!(script_role(line.split_whitespace().map(OsString::from)), USAGE_ERROR, "{line}");
         }
     }
 }

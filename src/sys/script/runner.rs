@@ -22,7 +22,7 @@ use vrrpd_proto::track::{Outcome, Signal};
 use super::permission::executed;
 use super::spawn::Group;
 use super::starter::Starter;
-use super::stderr::{Complaint, FirstLine, heard_out};
+use super::stderr::{FirstLine, StderrCapture, wait_capturing};
 use super::{ScriptPermission, ScriptPermissions};
 
 /// The progress of one run of a track script.
@@ -44,13 +44,11 @@ pub struct Runner {
     runs: HashMap<ScriptId, Group>,
     starter: Starter,
     /// Limits the number of first runs whose standard error is captured.
-    //=> capture_permits
-    listeners: Arc<Semaphore>,
+    capture_permits: Arc<Semaphore>,
     started: (UnboundedSender<ScriptId>, UnboundedReceiver<ScriptId>),
     ended: JoinSet<(ScriptId, Result<Outcome, NotStarted>)>,
     /// Scripts whose failure to start has been logged.
-    //=> logged
-    told: HashSet<ScriptId>,
+    logged: HashSet<ScriptId>,
     ready: VecDeque<(ScriptId, Outcome)>,
 }
 
@@ -62,8 +60,7 @@ impl Default for Runner {
 
 impl Runner {
     /// Maximum number of runs whose standard error is captured at once, at two extra descriptors each.
-    //=> MAX_CAPTURES
-    const LISTENERS: usize = 64;
+    const MAX_CAPTURES: usize = 64;
 
     /// Creates a runner for the scripts that `permissions` allows.
     pub fn new(permissions: ScriptPermissions) -> Self {
@@ -71,10 +68,10 @@ impl Runner {
             permissions,
             runs: HashMap::new(),
             starter: Starter::default(),
-            listeners: Arc::new(Semaphore::new(Self::LISTENERS)),
+            capture_permits: Arc::new(Semaphore::new(Self::MAX_CAPTURES)),
             started: unbounded_channel(),
             ended: JoinSet::new(),
-            told: HashSet::new(),
+            logged: HashSet::new(),
             ready: VecDeque::new(),
         }
     }
@@ -82,7 +79,7 @@ impl Runner {
     /// Applies the permissions of a new configuration. Runs in progress continue.
     pub fn set_permissions(&mut self, permissions: ScriptPermissions) {
         self.permissions = permissions;
-        self.told.clear();
+        self.logged.clear();
     }
 
     /// Starts a run, whose result [`Self::next`] reports. If the `first` run fails, its standard error is
@@ -110,10 +107,13 @@ impl Runner {
                 started: (id, self.started.0.clone()),
             };
             let starter = self.starter.clone();
-            let permit = first.then(|| self.listeners.clone().try_acquire_owned().ok()).flatten();
+            let permit = first.then(|| self.capture_permits.clone().try_acquire_owned().ok()).flatten();
             self.ended.spawn(async move {
-                let outcome =
-                    if first { run.watched(&starter, permit).await } else { run.alone(&starter).await };
+                let outcome = if first {
+                    run.execute_capturing(&starter, permit).await
+                } else {
+                    run.execute(&starter).await
+                };
                 (id, outcome)
             });
         } else if let Test::Readable(path) = &script.test {
@@ -168,7 +168,7 @@ impl Runner {
     fn progress_of(&mut self, id: ScriptId, ended: Result<Outcome, NotStarted>) -> Progress {
         match ended {
             Ok(outcome) => {
-                self.told.remove(&id);
+                self.logged.remove(&id);
                 Progress::Ended(id, outcome)
             }
             Err(NotStarted { name, error }) if shortage::is_shortage(&error) => {
@@ -179,7 +179,7 @@ impl Runner {
                 Progress::Postponed(id)
             }
             Err(NotStarted { name, error }) => {
-                if self.told.insert(id) {
+                if self.logged.insert(id) {
                     warn!("Track script {name} cannot be started: {error}");
                 }
                 Progress::Ended(id, Outcome::NotStarted)
@@ -205,12 +205,11 @@ struct Run {
 }
 
 impl Run {
-    //=> execute
-    async fn alone(self, starter: &Starter) -> Result<Outcome, NotStarted> {
+    async fn execute(self, starter: &Starter) -> Result<Outcome, NotStarted> {
         let name = self.name;
         match starter.start(self.group, self.permission, self.args, None).await {
             Ok(mut leader) => {
-                tell(&self.started);
+                report_start(&self.started);
                 Ok(leader.ended().await.map_or(Outcome::NotStarted, outcome))
             }
             Err(error) => Err(NotStarted { name, error }),
@@ -218,22 +217,21 @@ impl Run {
     }
 
     /// Runs the script with its standard error captured, and logs a failure.
-    //=> execute_capturing
-    async fn watched(
+    async fn execute_capturing(
         self,
         starter: &Starter,
         permit: Option<OwnedSemaphorePermit>,
     ) -> Result<Outcome, NotStarted> {
         let name = self.name;
-        let stderr = permit.as_ref().and_then(|_| Complaint::<FirstLine>::open().ok());
-        let errors = stderr.as_ref().and_then(Complaint::writer);
+        let stderr = permit.as_ref().and_then(|_| StderrCapture::<FirstLine>::open().ok());
+        let errors = stderr.as_ref().and_then(StderrCapture::writer);
         let started = starter.start(self.group, self.permission, self.args, errors).await;
         let mut leader = match started {
             Ok(leader) => leader,
             Err(error) => return Err(NotStarted { name, error }),
         };
-        tell(&self.started);
-        let (status, line) = heard_out(leader.ended(), stderr).await;
+        report_start(&self.started);
+        let (status, line) = wait_capturing(leader.ended(), stderr).await;
         let outcome = status.map_or(Outcome::NotStarted, outcome);
         if outcome != Outcome::Exited(0) {
             let detail = line
@@ -245,8 +243,7 @@ impl Run {
 }
 
 /// Reports the start of a run. A send error means that the runner has been dropped.
-//=> report_start
-fn tell((id, runner): &(ScriptId, UnboundedSender<ScriptId>)) {
+fn report_start((id, runner): &(ScriptId, UnboundedSender<ScriptId>)) {
     let _ = runner.send(*id);
 }
 

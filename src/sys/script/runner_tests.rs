@@ -21,13 +21,12 @@ const B: ScriptId = ScriptId(2);
 const LIMIT: Duration = Duration::from_secs(10);
 
 /// A temporary directory with scripts, and a runner that runs them as the current user.
-//=> Fixture
-struct Lab {
+struct Fixture {
     directory: TempDir,
     runner: Runner,
 }
 
-impl Lab {
+impl Fixture {
     fn new() -> Self {
         Self { directory: tempfile::tempdir().unwrap(), runner: Runner::default() }
     }
@@ -100,9 +99,8 @@ fn is_gone(process: Pid) -> bool {
 }
 
 #[tokio::test]
-//=> exit_statuses_and_fatal_signals_are_reported
-async fn exit_statuses_and_deadly_signals_are_told() {
-    let mut lab = Lab::new();
+async fn exit_statuses_and_fatal_signals_are_reported() {
+    let mut lab = Fixture::new();
     assert_eq!(lab.outcome_of("#!/bin/sh\nexit 0\n").await, Outcome::Exited(0));
     assert_eq!(lab.outcome_of("#!/bin/sh\nexit 3\n").await, Outcome::Exited(3));
     assert_eq!(lab.outcome_of("#!/bin/sh\nkill -9 $$\n").await, Outcome::Killed(9));
@@ -111,13 +109,12 @@ async fn exit_statuses_and_deadly_signals_are_told() {
 
 #[tokio::test]
 async fn a_text_without_an_interpreter_runs_in_a_shell() {
-    assert_eq!(Lab::new().outcome_of("exit 4\n").await, Outcome::Exited(4));
+    assert_eq!(Fixture::new().outcome_of("exit 4\n").await, Outcome::Exited(4));
 }
 
 #[tokio::test]
-//=> start_failure_is_reported
-async fn what_cannot_be_started_says_so() {
-    let mut lab = Lab::new();
+async fn start_failure_is_reported() {
+    let mut lab = Fixture::new();
     assert_eq!(lab.outcome_of("#!/nonexistent/interpreter\n").await, Outcome::NotStarted);
     // A missing program is detected before any attempt to start it.
     let argv = vec!["/nonexistent".to_owned()];
@@ -128,7 +125,7 @@ async fn what_cannot_be_started_says_so() {
 
 #[tokio::test]
 async fn a_script_that_prints_endlessly_is_killed_like_any_other() {
-    let mut lab = Lab::new();
+    let mut lab = Fixture::new();
     let script = lab.script("yes.sh", "#!/bin/sh\necho $$ >$1/self\nexec yes\n");
     lab.runner.run(A, &script, true);
     lab.process("self").await;
@@ -138,7 +135,7 @@ async fn a_script_that_prints_endlessly_is_killed_like_any_other() {
 
 #[tokio::test]
 async fn a_hung_script_dies_with_its_children() {
-    let mut lab = Lab::new();
+    let mut lab = Fixture::new();
     let script = lab.script(
         "hang.sh",
         "#!/bin/sh\nsh -c 'trap \"\" TERM; echo $$ >$0/child; while :; do sleep 60; done' $1 &\nwait\n",
@@ -154,7 +151,7 @@ async fn a_hung_script_dies_with_its_children() {
 
 #[tokio::test]
 async fn a_script_that_ignores_the_first_signal_falls_to_the_second() {
-    let mut lab = Lab::new();
+    let mut lab = Fixture::new();
     let script = lab.script(
         "stubborn.sh",
         "#!/bin/sh\ntrap '' TERM\nsleep 600 & echo $! >$1/child\nwhile :; do sleep 600; done\n",
@@ -168,9 +165,8 @@ async fn a_script_that_ignores_the_first_signal_falls_to_the_second() {
 }
 
 #[tokio::test]
-//=> background_process_survives_and_does_not_delay_the_result
-async fn what_a_script_left_in_the_background_lives_on_and_holds_nothing_up() {
-    let mut lab = Lab::new();
+async fn background_process_survives_and_does_not_delay_the_result() {
+    let mut lab = Fixture::new();
     let text = "#!/bin/sh\nsleep 600 &\necho $! >$1/child\nexit 0\n";
     assert_eq!(lab.outcome_of(text).await, Outcome::Exited(0));
     let child = lab.process("child").await;
@@ -182,7 +178,7 @@ async fn what_a_script_left_in_the_background_lives_on_and_holds_nothing_up() {
 
 #[tokio::test]
 async fn a_second_run_waits_for_its_turn_and_other_checks_do_not() {
-    let mut lab = Lab::new();
+    let mut lab = Fixture::new();
     let slow = lab.script("slow.sh", "#!/bin/sh\necho x >>$1/runs\nread x <$1/gate\n");
     let fast = lab.script("fast.sh", "#!/bin/sh\nexit 7\n");
     let gate = lab.path("gate");
@@ -209,14 +205,13 @@ async fn a_network_address_as_a_path_is_left_to_the_shell() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let path = format!("/dev/tcp/127.0.0.1/{}", listener.local_addr().unwrap().port());
     let shell = std::process::Command::new("/bin/sh").args(["-c", &format!("<{path}")]).status().unwrap();
-    let mut lab = Lab::new();
+    let mut lab = Fixture::new();
     lab.runner.run(A, &check(Test::Readable(path)), true);
     assert_eq!(lab.ended().await, (A, Outcome::Exited(shell.code().unwrap())));
 }
 
 #[test]
-//=> network_path_is_resolved_before_privileges_are_dropped
-fn who_asks_the_network_is_cleared_before_rights_are_given_up() {
+fn network_path_is_resolved_before_privileges_are_dropped() {
     let mut model =
         Model { scripts: vec![check(Test::Readable("/dev/tcp/192.0.2.1/80".into()))], ..Model::default() };
     assert!(
@@ -234,7 +229,7 @@ fn who_asks_the_network_is_cleared_before_rights_are_given_up() {
 
 #[tokio::test]
 async fn a_path_is_readable_when_it_opens() {
-    let mut lab = Lab::new();
+    let mut lab = Fixture::new();
     let (file, fifo) = (lab.path("file"), lab.path("fifo"));
     fs::write(&file, "").unwrap();
     nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::S_IRWXU).unwrap();

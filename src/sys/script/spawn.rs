@@ -17,7 +17,7 @@ use tokio::time::sleep;
 use vrrpd_host::resources::shortage;
 use vrrpd_model::units::any_bytes::word_of;
 
-use super::inherited::{Inherited, leave_to_the_oom_killer};
+use super::inherited::{Inherited, reset_oom_score};
 use super::permission::SHELL;
 use super::{ScriptPermission, role};
 
@@ -36,22 +36,18 @@ pub struct Leader {
 /// A handle to the process group of a child, which may not have been started yet.
 #[derive(Clone, Debug, Default)]
 pub struct Group {
-    //=> state
-    fate: Arc<Fate>,
+    state: Arc<GroupState>,
 }
 
 /// The state of a process group, shared by the tasks that start, signal and await its leader.
 #[derive(Debug, Default)]
-//=> GroupState
-struct Fate {
+struct GroupState {
     /// The process group ID; 0 until the leader has started.
     id: AtomicI32,
     /// The last termination signal requested, or 0. If set, processes that outlive the leader are killed.
-    //=> end_signal
-    told_to_end: AtomicI32,
+    end_signal: AtomicI32,
     /// The leader has exited, so the group ID may have been reused.
-    //=> has_exited
-    over: AtomicBool,
+    has_exited: AtomicBool,
 }
 
 impl Group {
@@ -65,8 +61,8 @@ impl Group {
     /// Kills the rest of the group if it was sent a signal. Must directly follow the exit of the leader, before the group's id
     /// can be reused.
     pub(super) fn leader_exited(&self) {
-        self.fate.over.store(true, Ordering::SeqCst);
-        if self.told_to_end().is_some() {
+        self.state.has_exited.store(true, Ordering::SeqCst);
+        if self.end_signal().is_some() {
             self.send(Signal::SIGKILL);
         }
     }
@@ -74,15 +70,15 @@ impl Group {
     /// Sends `signal` to the group, or to its leader as soon as that starts. The rest of the group is killed
     /// when the leader exits. Does nothing after that.
     pub fn end(&self, signal: Signal) {
-        if !self.fate.over.load(Ordering::SeqCst) {
-            self.fate.told_to_end.store(signal as i32, Ordering::SeqCst);
+        if !self.state.has_exited.load(Ordering::SeqCst) {
+            self.state.end_signal.store(signal as i32, Ordering::SeqCst);
             self.send(signal);
         }
     }
 
     /// Signals the group. It is not an error if no process is left.
     fn send(&self, signal: Signal) {
-        match self.fate.id.load(Ordering::SeqCst) {
+        match self.state.id.load(Ordering::SeqCst) {
             // Group 0 would be our own.
             0 => {}
             id => drop(killpg(Pid::from_raw(id), signal)),
@@ -91,22 +87,20 @@ impl Group {
 
     /// Records the PID of the started leader, and delivers a pending signal.
     fn begin(&self, id: i32) {
-        self.fate.id.store(id, Ordering::SeqCst);
-        if let Some(signal) = self.told_to_end() {
+        self.state.id.store(id, Ordering::SeqCst);
+        if let Some(signal) = self.end_signal() {
             self.send(signal);
         }
     }
 
-    //=> end_signal
-    fn told_to_end(&self) -> Option<Signal> {
-        Signal::try_from(self.fate.told_to_end.load(Ordering::SeqCst)).ok()
+    fn end_signal(&self) -> Option<Signal> {
+        Signal::try_from(self.state.end_signal.load(Ordering::SeqCst)).ok()
     }
 }
 
 /// Whether this thread blocks signals. A child would inherit the mask, so it must go through the script role,
 /// which clears it.
-//=> blocks_signals
-fn holds_signals_back() -> bool {
+fn blocks_signals() -> bool {
     SigSet::thread_get_mask().is_ok_and(|mask| mask.iter().next().is_some())
 }
 
@@ -140,7 +134,7 @@ impl Leader {
     pub(super) async fn executed(mut self) -> io::Result<Self> {
         let Some(mut report) = self.child.stdout.take() else { return Ok(self) };
         let Ok(errno) = report.read_i32().await else { return Ok(self) };
-        self.group.fate.id.store(0, Ordering::SeqCst);
+        self.group.state.id.store(0, Ordering::SeqCst);
         self.child.wait().await?;
         Err(io::Error::from_raw_os_error(errno))
     }
@@ -156,16 +150,15 @@ impl Leader {
     ) -> io::Result<Self> {
         let args: Vec<Cow<'_, OsStr>> = args.into_iter().map(word_of).collect();
         let args: Vec<&OsStr> = args.iter().map(|arg| &**arg).collect();
-        let child = Self::spawn_cleared(permission, &args, variables, files)?;
+        let child = Self::spawn_permitted(permission, &args, variables, files)?;
         let id = child.id().and_then(|id| i32::try_from(id).ok());
         let id = id.ok_or_else(|| io::Error::other("the child has no number"))?;
         group.begin(id);
-        leave_to_the_oom_killer(&id);
+        reset_oom_score(&id);
         Ok(Self { child, group })
     }
 
-    //=> spawn_permitted
-    fn spawn_cleared(
+    fn spawn_permitted(
         permission: &ScriptPermission,
         args: &[&OsStr],
         variables: &[(String, String)],
@@ -175,7 +168,7 @@ impl Leader {
         let differs = inherited != Inherited::default();
         // `posix_spawn` cannot set an agent's umask. The executable of the unit tests has no script role.
         let needs_environment = permission.is_agent && !cfg!(test);
-        if !permission.identity.is_own() || holds_signals_back() || differs || needs_environment {
+        if !permission.identity.is_own() || blocks_signals() || differs || needs_environment {
             let argv = role::arguments(permission, inherited);
             let argv: Vec<&OsStr> =
                 argv.iter().map(OsString::as_os_str).chain(args.iter().copied()).collect();
@@ -226,7 +219,7 @@ impl Leader {
     }
 
     pub(super) fn pid(&self) -> i32 {
-        self.group.fate.id.load(Ordering::SeqCst)
+        self.group.state.id.load(Ordering::SeqCst)
     }
 
     /// A handle to the child's process group.

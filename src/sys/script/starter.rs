@@ -29,8 +29,7 @@ impl Default for Starter {
 
 impl Starter {
     /// How long a stalled start, as on a dead file server, delays the ones behind it.
-    //=> TURN_TIMEOUT
-    const PATIENCE: Duration = Duration::from_secs(1);
+    const TURN_TIMEOUT: Duration = Duration::from_secs(1);
 
     /// Starts the permitted program as the leader of `group`, with its standard error redirected to `errors`.
     /// Needs a tokio runtime.
@@ -54,7 +53,7 @@ impl Starter {
         variables: Vec<(String, String)>,
         files: [Option<File>; 2],
     ) -> io::Result<Leader> {
-        let turn = timeout(Self::PATIENCE, self.turn.acquire()).await;
+        let turn = timeout(Self::TURN_TIMEOUT, self.turn.acquire()).await;
         let start = move || {
             let args = args.iter().map(String::as_str);
             Leader::start_in(group, &permission, args, &variables, files.each_ref().map(Option::as_ref))

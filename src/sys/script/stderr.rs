@@ -48,23 +48,25 @@ impl Excerpt for FirstLine {
 
 /// A pipe for a child's standard error, which is read while the child runs.
 #[derive(Debug)]
-//=> StderrCapture
-pub(super) struct Complaint<E> {
+pub(super) struct StderrCapture<E> {
     reader: Receiver,
     /// The child's end. It is open for reading too, so the pipe has a reader for as long as it has a writer.
-    //=> child_end
-    theirs: File,
+    child_end: File,
     excerpt: E,
 }
 
-impl<E: Excerpt> Complaint<E> {
+impl<E: Excerpt> StderrCapture<E> {
     /// Creates a pipe for a new child. Needs the runtime.
     pub(super) fn open() -> io::Result<Self> {
         let (reader, writer) = io::pipe()?;
         fchmod(writer.as_fd(), Mode::from_bits_truncate(STDERR_MODE))?;
         let theirs = format!("/proc/self/fd/{}", writer.as_raw_fd());
         let theirs = File::options().read(true).write(true).open(theirs)?;
-        Ok(Self { reader: Receiver::from_owned_fd(OwnedFd::from(reader))?, theirs, excerpt: E::default() })
+        Ok(Self {
+            reader: Receiver::from_owned_fd(OwnedFd::from(reader))?,
+            child_end: theirs,
+            excerpt: E::default(),
+        })
     }
 
     /// Resumes reading a pipe that a previous worker created, given the child's end. Needs the runtime.
@@ -72,12 +74,12 @@ impl<E: Excerpt> Complaint<E> {
         // A separate open file description, because the child's end must keep blocking.
         let path = format!("/proc/self/fd/{}", theirs.as_raw_fd());
         let reader = File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path)?;
-        Ok(Self { reader: Receiver::from_file(reader)?, theirs, excerpt: E::default() })
+        Ok(Self { reader: Receiver::from_file(reader)?, child_end: theirs, excerpt: E::default() })
     }
 
     /// A copy of the child's end of the pipe.
     pub(super) fn writer(&self) -> Option<File> {
-        self.theirs.try_clone().ok()
+        self.child_end.try_clone().ok()
     }
 
     /// Reads the pipe until `exit` completes. Returns its result and the selected line.
@@ -105,19 +107,18 @@ impl<E: Excerpt> Complaint<E> {
         // Not `try_read`: the runtime may not have noticed the last write yet.
         drain(&mut self.excerpt, |buffer| Ok(read(&self.reader, buffer)?));
         // Those processes would otherwise block for ever once the pipe is full.
-        let flags = fcntl(&self.theirs, FcntlArg::F_GETFL).map(OFlag::from_bits_retain);
+        let flags = fcntl(&self.child_end, FcntlArg::F_GETFL).map(OFlag::from_bits_retain);
         let flags = flags.map(|flags| FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK));
         // `fcntl` cannot fail for a pipe.
-        let _ = flags.and_then(|flags| fcntl(&self.theirs, flags));
+        let _ = flags.and_then(|flags| fcntl(&self.child_end, flags));
         self.excerpt.into_line()
     }
 }
 
 /// Waits for the exit of a process while reading its standard error, if there is a pipe. Returns the selected line too.
-//=> wait_capturing
-pub(super) async fn heard_out<T>(
+pub(super) async fn wait_capturing<T>(
     exit: impl Future<Output = T>,
-    stderr: Option<Complaint<impl Excerpt>>,
+    stderr: Option<StderrCapture<impl Excerpt>>,
 ) -> (T, Option<String>) {
     match stderr {
         Some(stderr) => stderr.read_until(exit).await,
@@ -177,7 +178,7 @@ mod tests {
         let mut permissions = ScriptPermissions::default();
         let permission = permissions.get(&Command { argv, account: None }).unwrap().clone();
         let args = vec![directory.to_str().unwrap().to_owned()];
-        let stderr = Complaint::<FirstLine>::open().unwrap();
+        let stderr = StderrCapture::<FirstLine>::open().unwrap();
         let leader = Starter::default().start(Group::default(), permission, args, stderr.writer()).await;
         let mut leader = leader.unwrap();
         let ended = timeout(LIMIT, stderr.read_until(leader.ended())).await;
@@ -186,8 +187,7 @@ mod tests {
     }
 
     #[tokio::test]
-    //=> large_output_does_not_block_and_the_first_line_is_kept
-    async fn megabytes_hold_nobody_up_and_the_first_line_is_kept() {
+    async fn large_output_does_not_block_and_the_first_line_is_kept() {
         let directory = TempDir::new().unwrap();
         let text = "#!/bin/sh\necho no such process >&2\nhead -c 5000000 /dev/zero >&2 && exit 3\n";
         let expected = Some("no such process".to_owned());
@@ -195,8 +195,7 @@ mod tests {
     }
 
     #[tokio::test]
-    //=> background_process_neither_blocks_nor_gets_sigpipe
-    async fn what_is_left_in_the_background_neither_waits_nor_dies_for_want_of_a_reader() {
+    async fn background_process_neither_blocks_nor_gets_sigpipe() {
         let directory = TempDir::new().unwrap();
         let gate = directory.path().join("gate");
         nix::unistd::mkfifo(&gate, Mode::S_IRWXU).unwrap();
@@ -211,8 +210,7 @@ mod tests {
     }
 
     #[test]
-    //=> first_line_is_truncated_and_escaped
-    fn the_first_line_is_cut_and_steers_no_terminal() {
+    fn first_line_is_truncated_and_escaped() {
         let long = "x".repeat(300);
         let cases: [(&[u8], Option<&str>); 6] = [
             (b"", None),

@@ -27,14 +27,13 @@ pub(super) const INSTANCES: [Instance; 3] = [
 
 impl Instance {
     /// Returns the index of the host that is MASTER in the absence of faults.
-    //=> preferred_host
-    pub(super) fn owner(&self) -> usize {
+    pub(super) fn preferred_host(&self) -> usize {
         usize::from(self.priorities[1] > self.priorities[0])
     }
 
     /// Returns the skew time of the lower-priority node (RFC 9568 §6.1).
     pub(super) fn skew(&self) -> Duration {
-        let lower = self.priorities[1 - self.owner()];
+        let lower = self.priorities[1 - self.preferred_host()];
         let unit = if self.version == 2 { Duration::from_secs(1) } else { self.interval };
         unit * (256 - u32::from(lower)) / 256
     }

@@ -19,14 +19,13 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use vrrpd_test_support::command::{bench_main, say};
+use faults::{Cluster, FAULTS, Fault};
+use node::Node;
+use ownership::{Episode, Ownership, Times};
+use vrrpd_test_support::command::{bench_main, print_line};
 use vrrpd_test_support::keepalived;
 use vrrpd_test_support::lan::now;
 use vrrpd_test_support::lan::switch::hosts_on_a_switch;
-
-use faults::{FAULTS, Fault, Scene};
-use node::Node;
-use ownership::{Episode, Tenancy, Times};
 
 const SECONDS: u64 = 600;
 /// Maximum duration of a fault.
@@ -55,9 +54,9 @@ fn run(time: Duration, seed: u64) -> io::Result<()> {
         Some(name) if name == "keepalived" => &peer,
         _ => Path::new(env!("CARGO_BIN_EXE_vrrpd")),
     };
-    say(&format!("{} s with seed {seed}; the peer is {}", time.as_secs(), peer.display()))?;
-    let mut cluster = Scene {
-        tenancy: Tenancy::new(&hosts)?,
+    print_line(&format!("{} s with seed {seed}; the peer is {}", time.as_secs(), peer.display()))?;
+    let mut cluster = Cluster {
+        ownership: Ownership::new(&hosts)?,
         nodes: [
             Node::start(0, &hosts[0], subject, directory.path())?,
             Node::start(1, &hosts[1], &peer, directory.path())?,
@@ -65,43 +64,48 @@ fn run(time: Duration, seed: u64) -> io::Result<()> {
         hosts: &hosts,
         switch: &switch,
     };
-    if !cluster.tenancy.settles(SETTLE_TIMEOUT, STABLE_TIME) {
+    if !cluster.ownership.wait_until_stable(SETTLE_TIMEOUT, STABLE_TIME) {
         return Err(io::Error::other(format!(
             "the VIPs did not reach their preferred hosts after startup:\n{}",
             cluster.logs()
         )));
     }
-    cluster.tenancy.judge();
+    cluster.ownership.take_episode();
     let descriptors = cluster.nodes[0].descriptors()?;
 
-    let (end, mut random, mut order) = (Instant::now() + time, Dice(seed), Vec::new());
+    let (end, mut random, mut order) = (Instant::now() + time, Random(seed), Vec::new());
     let mut records = FAULTS.map(|_| Record::default());
     while Instant::now() < end {
         if order.is_empty() {
             order = (0..FAULTS.len()).collect();
         }
         let nth = order.swap_remove(random.below(order.len()));
-        cluster.tenancy.follow(random.up_to(STABLE_TIME));
-        suffer(&mut cluster, &FAULTS[nth], random.up_to(MAX_FAULT_DURATION), descriptors, &mut records[nth])?;
+        cluster.ownership.observe_for(random.up_to(STABLE_TIME));
+        run_fault(
+            &mut cluster,
+            &FAULTS[nth],
+            random.up_to(MAX_FAULT_DURATION),
+            descriptors,
+            &mut records[nth],
+        )?;
     }
     report(&records)?;
-    let mut beyond: usize = records.iter().map(|record| record.beyond).sum();
+    let mut beyond: usize = records.iter().map(|record| record.violations).sum();
     for (number, host) in hosts.iter().enumerate() {
         cluster.nodes[number].stop()?;
-        let left = host.processes().len() + cluster.tenancy.left_on(number);
-        say(&format!("host {}: {left} processes and addresses are left after the stop", number + 1))?;
+        let left = host.processes().len() + cluster.ownership.left_on(number);
+        print_line(&format!("host {}: {left} processes and addresses are left after the stop", number + 1))?;
         beyond += left;
     }
     match beyond {
-        0 => say("nothing beyond what the protocol allows"),
+        0 => print_line("nothing beyond what the protocol allows"),
         _ => Err(io::Error::other(format!("{beyond} times beyond what the protocol allows (seed {seed})"))),
     }
 }
 
 /// Injects a fault, waits for recovery and checks the outcome against the fault's limits.
-//=> run_fault
-fn suffer(
-    cluster: &mut Scene<'_>,
+fn run_fault(
+    cluster: &mut Cluster<'_>,
     fault: &Fault,
     duration: Duration,
     descriptors: usize,
@@ -109,15 +113,15 @@ fn suffer(
 ) -> io::Result<()> {
     let (mut beyond, began) = (Vec::new(), Instant::now());
     drop(cluster.logs());
-    if let Err(error) = (fault.strike)(cluster, duration) {
+    if let Err(error) = (fault.inject)(cluster, duration) {
         beyond.push(format!("cannot inject the fault: {error}"));
     }
     let lasted = began.elapsed();
-    if !cluster.tenancy.settles(SETTLE_TIMEOUT, STABLE_TIME) {
+    if !cluster.ownership.wait_until_stable(SETTLE_TIMEOUT, STABLE_TIME) {
         beyond.push(format!("the VIPs are not on their preferred hosts after {SETTLE_TIMEOUT:?}"));
     }
-    let episode = cluster.tenancy.judge();
-    beyond.extend(episode.beyond(|instance| (fault.allows)(instance, lasted)));
+    let episode = cluster.ownership.take_episode();
+    beyond.extend(episode.violations(|instance| (fault.limits)(instance, lasted)));
     match (cluster.nodes[0].orphans(), cluster.nodes[0].descriptors()) {
         (0, Ok(now)) if now <= descriptors + SPARE_DESCRIPTORS => (),
         (orphans, now) => {
@@ -126,8 +130,8 @@ fn suffer(
     }
     record.add(&episode, beyond.len());
     if !beyond.is_empty() {
-        say(&format!("BEYOND: {}, which lasted {lasted:.1?}: {}", fault.name, beyond.join("; ")))?;
-        say(&format!("{}{}", episode.tell(), cluster.logs()))?;
+        print_line(&format!("BEYOND: {}, which lasted {lasted:.1?}: {}", fault.name, beyond.join("; ")))?;
+        print_line(&format!("{}{}", episode.describe(), cluster.logs()))?;
     }
     Ok(())
 }
@@ -135,38 +139,35 @@ fn suffer(
 /// Accumulated results for one kind of fault.
 #[derive(Default)]
 struct Record {
-    //=> injections
-    strikes: usize,
+    injections: usize,
     longest: Times,
-    //=> violations
-    beyond: usize,
+    violations: usize,
 }
 
 impl Record {
     fn add(&mut self, episode: &Episode, beyond: usize) {
-        self.strikes += 1;
+        self.injections += 1;
         self.longest = episode.times.into_iter().fold(self.longest, Times::max);
-        self.beyond += beyond;
+        self.violations += beyond;
     }
 }
 
 fn report(records: &[Record]) -> io::Result<()> {
-    say(&format!(
+    print_line(&format!(
         "{:<32}{:>8}{:>16}{:>16}{:>8}",
         "ms, at most", "strikes", "on two hosts", "on none", "beyond"
     ))?;
-    for (fault, Record { strikes, longest, beyond }) in FAULTS.iter().zip(records) {
+    for (fault, Record { injections: strikes, longest, violations: beyond }) in FAULTS.iter().zip(records) {
         let [two, none] = [longest.two, longest.none].map(|time| time.as_secs_f64() * 1000.0);
-        say(&format!("{:<32}{strikes:>8}{two:>16.1}{none:>16.1}{beyond:>8}", fault.name))?;
+        print_line(&format!("{:<32}{strikes:>8}{two:>16.1}{none:>16.1}{beyond:>8}", fault.name))?;
     }
     Ok(())
 }
 
 /// A seeded random number generator (SplitMix64).
-//=> Random
-struct Dice(u64);
+struct Random(u64);
 
-impl Dice {
+impl Random {
     fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

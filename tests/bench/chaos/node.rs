@@ -17,8 +17,7 @@ pub(super) struct Node<'a> {
     directory: &'a Path,
     daemon: Option<Daemon<'a>>,
     /// Number of log bytes that have already been returned.
-    //=> log_offset
-    read: usize,
+    log_offset: usize,
 }
 
 impl<'a> Node<'a> {
@@ -28,7 +27,7 @@ impl<'a> Node<'a> {
         program: &'a Path,
         directory: &'a Path,
     ) -> io::Result<Self> {
-        let mut node = Self { number, host, program, directory, daemon: None, read: 0 };
+        let mut node = Self { number, host, program, directory, daemon: None, log_offset: 0 };
         node.set_health(true)?;
         node.restart()?;
         Ok(node)
@@ -36,10 +35,10 @@ impl<'a> Node<'a> {
 
     /// Kills every process on the host and starts the daemon.
     pub(super) fn restart(&mut self) -> io::Result<()> {
-        self.cut_the_power();
+        self.kill();
         let text = self.configuration(false);
         self.daemon = Some(Daemon::start(self.host, self.program, self.directory, &text)?);
-        self.read = 0;
+        self.log_offset = 0;
         Ok(())
     }
 
@@ -48,8 +47,7 @@ impl<'a> Node<'a> {
     }
 
     /// Kills every process on the host with SIGKILL.
-    //=> kill
-    pub(super) fn cut_the_power(&mut self) {
+    pub(super) fn kill(&mut self) {
         self.daemon = None;
     }
 
@@ -111,11 +109,10 @@ impl<'a> Node<'a> {
     }
 
     /// Returns what the daemon has logged since the previous call.
-    //=> take_log
-    pub(super) fn news(&mut self) -> String {
+    pub(super) fn take_log(&mut self) -> String {
         let log = self.daemon.as_ref().map(Daemon::log).unwrap_or_default();
-        let news = log.get(self.read..).unwrap_or_default().to_owned();
-        self.read = log.len();
+        let news = log.get(self.log_offset..).unwrap_or_default().to_owned();
+        self.log_offset = log.len();
         news
     }
 }

@@ -16,7 +16,7 @@ use vrrpd_proto::balancer::{
 };
 use vrrpd_sys::kernel::Ipvs;
 use vrrpd_test_support::lan::observer::Observer;
-use vrrpd_test_support::lan::{Host, own_time, processor_time, two_hosts};
+use vrrpd_test_support::lan::{Host, cpu_time, own_cpu_time, two_hosts};
 
 use crate::contestant::{Contestant, contestants, median};
 use crate::{guest, table};
@@ -75,35 +75,34 @@ fn measure(rounds: u32) -> io::Result<()> {
     prepare_kernel()?;
     let mut contestants = contestants()?;
     for contestant in &mut contestants {
-        contestant.keep_to_itself()?;
+        contestant.use_private_copies()?;
         real_servers(&contestant.hosts[1])?;
     }
     let mut figures = [Vec::new(), Vec::new()];
     for _ in 0..rounds {
         for (contestant, figures) in contestants.iter().zip(&mut figures) {
-            figures.push(judge(contestant)?);
+            figures.push(measure_round(contestant)?);
         }
     }
-    table::head()?;
+    table::print_header()?;
     ROWS.iter().try_for_each(|(name, column, bound)| {
         let medians = figures.each_ref().map(|figures| median(figures.iter().map(column)));
         table::compare(name, medians, *bound)
     })?;
-    table::end()
+    table::finish()
 }
 
-//=> measure_round
-fn judge(contestant: &Contestant) -> io::Result<Figures> {
-    let (start, reload) = tables(contestant)?;
+fn measure_round(contestant: &Contestant) -> io::Result<Figures> {
+    let (start, reload) = measure_start_and_reload(contestant)?;
     let host = &contestant.hosts[1];
     let mut daemon = contestant.start(&(instance() + &CHECKED.configuration(1)))?;
     sleep(WARM_UP);
     let observer = Observer::new(&contestant.hosts[0])?;
     observer.wait(TIMEOUT, |what| what.is_advert_of(host)).map_err(|error| daemon.with_log(&error))?;
     let checker = daemon.checker()?;
-    let (before, began) = (processor_time(checker), Instant::now());
+    let (before, began) = (cpu_time(checker), Instant::now());
     let adverts = adverts(&observer, host, began + WINDOW);
-    let used = processor_time(checker).saturating_sub(before).as_secs_f64();
+    let used = cpu_time(checker).saturating_sub(before).as_secs_f64();
     let checks = began.elapsed().as_secs_f64() * CHECKED.checks_a_second();
     let memory = host.memory("Pss:");
     // Measure the baseline now, because IPVS inspects every packet while virtual servers exist.
@@ -121,8 +120,7 @@ fn judge(contestant: &Contestant) -> io::Result<Figures> {
 }
 
 /// Returns the seconds until the IPVS table is complete after startup, and until it reflects a reload.
-//=> measure_start_and_reload
-fn tables(contestant: &Contestant) -> io::Result<(f64, f64)> {
+fn measure_start_and_reload(contestant: &Contestant) -> io::Result<(f64, f64)> {
     let host = &contestant.hosts[1];
     let mut ipvs = host.inside(|| Ipvs::open().map_err(io::Error::other))?;
     let mut daemon = contestant.start(&MANY.configuration(1))?;
@@ -192,7 +190,7 @@ fn adverts(observer: &Observer, host: &Host, until: Instant) -> Vec<Duration> {
     let mut all = Vec::new();
     while Instant::now() < until {
         let seen = observer.next(until);
-        all.extend(seen.filter(|seen| seen.what.is_advert_of(host)).map(|seen| seen.at));
+        all.extend(seen.filter(|seen| seen.event.is_advert_of(host)).map(|seen| seen.at));
     }
     all
 }
@@ -214,11 +212,11 @@ fn real_servers(host: &Host) -> io::Result<()> {
 
 /// Returns the CPU microseconds needed to open and close one TCP connection.
 fn bare_connection() -> io::Result<f64> {
-    let before = own_time()?;
+    let before = own_cpu_time()?;
     for number in 0..BASELINE_CONNECTIONS {
         drop(TcpStream::connect(SocketAddr::new(real_server(number / REALS, number % REALS), 80))?);
     }
-    Ok(own_time()?.saturating_sub(before).as_secs_f64() / f64::from(BASELINE_CONNECTIONS) * 1e6)
+    Ok(own_cpu_time()?.saturating_sub(before).as_secs_f64() / f64::from(BASELINE_CONNECTIONS) * 1e6)
 }
 
 /// A set of virtual servers with ten real servers each.

@@ -64,7 +64,7 @@ pub(crate) fn run(all: bool) -> io::Result<()> {
             continue;
         }
         let runs = if instances < LARGE { RUNS } else { 1 };
-        let theirs = best(runs, &test_with(&keepalived, &file, directory.path()));
+        let theirs = best(runs, &keepalived_command(&keepalived, &file, directory.path()));
         let of_theirs = (ours.seconds / theirs.seconds, ours.megabytes / theirs.megabytes);
         println!(
             "  {:10.3} {:10.1} {:8.3} {:9.2}",
@@ -121,8 +121,7 @@ fn configuration(instances: u32) -> String {
     text
 }
 
-//=> keepalived_command
-fn test_with(keepalived: &Path, file: &Path, directory: &Path) -> Vec<OsString> {
+fn keepalived_command(keepalived: &Path, file: &Path, directory: &Path) -> Vec<OsString> {
     let mut command = vec![keepalived.into(), "-t".into(), "-f".into(), file.into()];
     for (option, name) in [("-p", "pid"), ("-r", "vrrp"), ("-c", "checkers")] {
         command.extend([option.into(), directory.join(name).into()]);

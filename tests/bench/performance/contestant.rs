@@ -38,8 +38,7 @@ impl Contestant {
     /// Switches to private copies of the executable and its libraries, so that no other process shares their pages.
     ///
     /// The C library stays shared, as it is on any real host.
-    //=> use_private_copies
-    pub(crate) fn keep_to_itself(&mut self) -> io::Result<()> {
+    pub(crate) fn use_private_copies(&mut self) -> io::Result<()> {
         let copy = self.directory.path().join(self.name);
         fs::copy(&self.program, &copy)?;
         let libraries = self.directory.path().join(LIBRARIES);

@@ -7,7 +7,7 @@ use std::io;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use vrrpd_test_support::command::say;
+use vrrpd_test_support::command::print_line;
 use vrrpd_test_support::lan::now;
 use vrrpd_test_support::lan::observer::Observer;
 
@@ -24,11 +24,11 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) fn run(quick: bool) -> io::Result<()> {
     let mut contestants = contestants()?;
     for contestant in &mut contestants {
-        contestant.keep_to_itself()?;
+        contestant.use_private_copies()?;
         (1..=3).try_for_each(|link| contestant.hosts[1].add_empty_link(link))?;
     }
     let names = [contestants[0].name, contestants[1].name];
-    say(&format!("{:<40}{:>12}{:>12}{:>8}", "", names[0], names[1], "ratio"))?;
+    print_line(&format!("{:<40}{:>12}{:>12}{:>8}", "", names[0], names[1], "ratio"))?;
     for instances in SIZES.into_iter().take(if quick { 1 } else { SIZES.len() }) {
         let [ours, theirs] = both(&contestants, |contestant| masters(contestant, instances))?;
         let row = |what: &str| format!("{instances} masters: {what}");
@@ -52,7 +52,7 @@ fn both<T>(contestants: &[Contestant; 2], of: impl Fn(&Contestant) -> io::Result
 }
 
 fn report(what: &str, ours: f64, theirs: f64) -> io::Result<()> {
-    say(&format!("{what:<40}{ours:>12.2}{theirs:>12.2}{:>8.2}", ours / theirs))
+    print_line(&format!("{what:<40}{ours:>12.2}{theirs:>12.2}{:>8.2}", ours / theirs))
 }
 
 /// Memory in megabytes and shutdown time in seconds of a daemon whose instances are all MASTER.

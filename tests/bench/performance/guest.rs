@@ -5,7 +5,7 @@
 use std::io;
 use std::time::Duration;
 
-use vrrpd_test_support::command::say;
+use vrrpd_test_support::command::print_line;
 use vrrpd_test_support::{guest, keepalived};
 
 use crate::contestant::vrrpd;
@@ -27,7 +27,7 @@ pub(crate) fn run(arguments: &str, timeout: Duration) -> io::Result<()> {
     command.env("GUEST_WORDS", arguments).env("GUEST_LIMIT", timeout.as_secs().to_string());
     let output = command.env("GUEST_OPTIONS", CLOCK).output()?;
     let console = String::from_utf8_lossy(&output.stdout);
-    console.lines().filter_map(|line| line.strip_prefix(ROW)).try_for_each(say)?;
+    console.lines().filter_map(|line| line.strip_prefix(ROW)).try_for_each(print_line)?;
     if output.status.success() {
         return Ok(());
     }
@@ -41,5 +41,5 @@ pub(crate) fn run(arguments: &str, timeout: Duration) -> io::Result<()> {
 
 /// Prints a line of results, on the host or in the guest.
 pub(crate) fn row(line: &str) -> io::Result<()> {
-    say(&format!("{}{}", if is_inside() { ROW } else { "" }, line.trim_end()))
+    print_line(&format!("{}{}", if is_inside() { ROW } else { "" }, line.trim_end()))
 }

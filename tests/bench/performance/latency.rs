@@ -8,9 +8,9 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
-use vrrpd_test_support::command::say;
+use vrrpd_test_support::command::print_line;
 use vrrpd_test_support::lan::Daemon;
-use vrrpd_test_support::lan::observer::{Observer, Seen, What};
+use vrrpd_test_support::lan::observer::{NetworkEvent, Observation, Observer};
 
 use crate::contestant::{Contestant, advert_frame, contestants, median};
 
@@ -42,8 +42,8 @@ const COLUMNS: [(&str, Column); 3] = [
 
 pub(crate) fn run(runs: usize) -> io::Result<()> {
     let contestants = contestants()?;
-    say(&format!("ms after the master-down time, {runs} takeovers each: median / max"))?;
-    say(&format!(
+    print_line(&format!("ms after the master-down time, {runs} takeovers each: median / max"))?;
+    print_line(&format!(
         "{:<12}{:<12}{:>24}{:>24}{:>24}",
         "interval", "daemon", COLUMNS[0].0, COLUMNS[1].0, COLUMNS[2].0
     ))?;
@@ -68,7 +68,10 @@ pub(crate) fn run(runs: usize) -> io::Result<()> {
         let median = |takeovers: &[Takeover], column| median(takeovers.iter().map(column));
         let ratios =
             COLUMNS.map(|(_, column)| format!("{:.2}", median(ours, column) / median(theirs, column)));
-        say(&format!("{:<12}{:<12}{:>24}{:>24}{:>24}\n", "", "ratio", ratios[0], ratios[1], ratios[2]))?;
+        print_line(&format!(
+            "{:<12}{:<12}{:>24}{:>24}{:>24}\n",
+            "", "ratio", ratios[0], ratios[1], ratios[2]
+        ))?;
     }
     Ok(())
 }
@@ -89,7 +92,7 @@ impl<'a> Backup<'a> {
         let daemon = contestant.start(&configuration(interval))?;
         // The first takeover is part of startup and is not measured.
         observer
-            .wait(TIMEOUT, |what| *what == What::Announced(VIP))
+            .wait(TIMEOUT, |what| *what == NetworkEvent::GratuitousArp(VIP))
             .map_err(|error| daemon.with_log(&error))?;
         Ok(Self { contestant, interval, sender, observer, daemon })
     }
@@ -103,31 +106,33 @@ impl<'a> Backup<'a> {
             std::thread::sleep((began + interval * count).saturating_duration_since(Instant::now()));
             self.sender.send(&advert)?;
         }
-        let from_master = |what: &What| what.is_advert_of(master);
+        let from_master = |what: &NetworkEvent| what.is_advert_of(master);
         for _ in 1..ADVERTS {
             self.observer.wait(TIMEOUT, from_master)?;
         }
         let died = self.observer.wait(TIMEOUT, from_master)?.at;
         let due = died + interval * 3 + interval * (256 - u32::from(BACKUP)) / 256;
 
-        let (mut seen, mut parts) = (Vec::<Seen>::new(), 0);
+        let (mut seen, mut parts) = (Vec::<Observation>::new(), 0);
         while parts < 3 {
             let next = self.observer.wait(TIMEOUT, |what| {
-                what.is_advert_of(backup) || matches!(what, What::Announced(VIP) | What::AddressCame(VIP))
+                what.is_advert_of(backup)
+                    || matches!(what, NetworkEvent::GratuitousArp(VIP) | NetworkEvent::AddressAdded(VIP))
             })?;
-            let same_kind =
-                |seen: &Seen| std::mem::discriminant(&seen.what) == std::mem::discriminant(&next.what);
+            let same_kind = |seen: &Observation| {
+                std::mem::discriminant(&seen.event) == std::mem::discriminant(&next.event)
+            };
             parts += usize::from(!seen.iter().any(same_kind));
             seen.push(next);
         }
-        let after = |wanted: &dyn Fn(&What) -> bool| {
-            let at = seen.iter().find(|seen| wanted(&seen.what)).map(|seen| seen.at.as_secs_f64());
+        let after = |wanted: &dyn Fn(&NetworkEvent) -> bool| {
+            let at = seen.iter().find(|seen| wanted(&seen.event)).map(|seen| seen.at.as_secs_f64());
             (at.unwrap_or(f64::NAN) - due.as_secs_f64()) * 1000.0
         };
         Ok(Takeover {
             advert: after(&|what| what.is_advert_of(backup)),
-            announcement: after(&|what| *what == What::Announced(VIP)),
-            address: after(&|what| *what == What::AddressCame(VIP)),
+            announcement: after(&|what| *what == NetworkEvent::GratuitousArp(VIP)),
+            address: after(&|what| *what == NetworkEvent::AddressAdded(VIP)),
         })
     }
 }
@@ -138,7 +143,7 @@ fn report(interval: Duration, daemon: &str, takeovers: &[Takeover]) -> io::Resul
         format!("{:.3} / {largest:.3}", median(takeovers.iter().map(column)))
     });
     let interval = format!("{} ms", interval.as_millis());
-    say(&format!("{interval:<12}{daemon:<12}{:>24}{:>24}{:>24}", cells[0], cells[1], cells[2]))
+    print_line(&format!("{interval:<12}{daemon:<12}{:>24}{:>24}{:>24}", cells[0], cells[1], cells[2]))
 }
 
 fn configuration(interval: Duration) -> String {

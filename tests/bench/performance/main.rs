@@ -24,7 +24,7 @@ use std::process::{Command, ExitCode};
 use std::str::FromStr;
 use std::time::Duration;
 
-use vrrpd_test_support::command::{bench_main, say};
+use vrrpd_test_support::command::{bench_main, print_line};
 use vrrpd_test_support::keepalived;
 
 const USAGE: &str = "usage: cargo bench --bench performance -- [quick | steady [quick] [here] | latency [RUNS] | \
@@ -74,7 +74,7 @@ fn run_all(benchmarks: &[&str]) -> io::Result<()> {
     keepalived::path()?;
     let vrrpd = std::env::var_os("VRRPD").map_or_else(build_dist, |path| Ok(path.into()))?;
     for benchmark in benchmarks {
-        say(&format!("\n== {benchmark}"))?;
+        print_line(&format!("\n== {benchmark}"))?;
         let mut command = Command::new(std::env::current_exe()?);
         run(command.arg("--bench").args(benchmark.split(' ')).env("VRRPD", &vrrpd))?;
     }

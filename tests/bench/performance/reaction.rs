@@ -9,8 +9,8 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use vrrpd_test_support::command::say;
-use vrrpd_test_support::lan::observer::{Observer, What};
+use vrrpd_test_support::command::print_line;
+use vrrpd_test_support::lan::observer::{NetworkEvent, Observer};
 use vrrpd_test_support::lan::{Daemon, now};
 
 use crate::contestant::{Contestant, advert_frame, contestants, median};
@@ -23,22 +23,20 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An event that makes a MASTER send an advert immediately.
 #[derive(Clone, Copy)]
-//=> Trigger
-enum Happening {
+enum Trigger {
     /// An advert with this priority arrives, and the MASTER replies.
-    //=> Advert
-    Heard(u8),
+    Advert(u8),
     /// The second interface goes down, and the group sends priority 0.
     LinkDown,
     /// A file tracked by the second instance reports a failure, and the group sends priority 0.
     File,
 }
 
-const TRIGGERS: [(&str, Happening); 4] = [
-    ("a losing advert", Happening::Heard(PRIORITY - 1)),
-    ("a release", Happening::Heard(0)),
-    ("a sibling's link is down", Happening::LinkDown),
-    ("a sibling's file", Happening::File),
+const TRIGGERS: [(&str, Trigger); 4] = [
+    ("a losing advert", Trigger::Advert(PRIORITY - 1)),
+    ("a release", Trigger::Advert(0)),
+    ("a sibling's link is down", Trigger::LinkDown),
+    ("a sibling's file", Trigger::File),
 ];
 
 pub(crate) fn run(runs: usize) -> io::Result<()> {
@@ -48,8 +46,11 @@ pub(crate) fn run(runs: usize) -> io::Result<()> {
         contestant.hosts[1].add_empty_link(1)?;
         masters.push(Master::start(contestant)?);
     }
-    say(&format!("ms from the event to the advert, {runs} events each: median / max"))?;
-    say(&format!("{:<28}{:>20}{:>20}{:>8}", "event", contestants[0].name, contestants[1].name, "ratio"))?;
+    print_line(&format!("ms from the event to the advert, {runs} events each: median / max"))?;
+    print_line(&format!(
+        "{:<28}{:>20}{:>20}{:>8}",
+        "event", contestants[0].name, contestants[1].name, "ratio"
+    ))?;
     for (name, trigger) in TRIGGERS {
         let mut took = [Vec::new(), Vec::new()];
         for _ in 0..runs {
@@ -61,7 +62,7 @@ pub(crate) fn run(runs: usize) -> io::Result<()> {
             (median(took.iter().copied()), took.iter().copied().fold(f64::MIN, f64::max))
         });
         let cell = |(median, largest): (f64, f64)| format!("{median:.3} / {largest:.3}");
-        say(&format!("{name:<28}{:>20}{:>20}{:>8.2}", cell(ours), cell(theirs), ours.0 / theirs.0))?;
+        print_line(&format!("{name:<28}{:>20}{:>20}{:>8.2}", cell(ours), cell(theirs), ours.0 / theirs.0))?;
     }
     masters.iter_mut().try_for_each(|master| master.daemon.stop())
 }
@@ -82,47 +83,45 @@ impl<'a> Master<'a> {
         fs::write(&file, "0")?;
         let daemon = contestant.start(&configuration(&file.display().to_string()))?;
         let master = Self { contestant, file, sender, observer, daemon };
-        master.serves().map_err(|error| master.daemon.with_log(&error))?;
+        master.wait_for_advert().map_err(|error| master.daemon.with_log(&error))?;
         Ok(master)
     }
 
     /// Waits for the next advert with the configured priority.
-    //=> wait_for_advert
-    fn serves(&self) -> io::Result<()> {
-        self.observer.wait(TIMEOUT, |what| self.says(what, PRIORITY)).map(|_| ())
+    fn wait_for_advert(&self) -> io::Result<()> {
+        self.observer.wait(TIMEOUT, |what| self.is_own_advert(what, PRIORITY)).map(|_| ())
     }
 
-    //=> is_own_advert
-    fn says(&self, what: &What, wanted: u8) -> bool {
+    fn is_own_advert(&self, what: &NetworkEvent, wanted: u8) -> bool {
         what.is_advert_of(&self.contestant.hosts[1])
-            && matches!(what, What::Advert { priority, .. } if *priority == wanted)
+            && matches!(what, NetworkEvent::Advert { priority, .. } if *priority == wanted)
     }
 
     /// Returns the milliseconds from the event to the advert, after restoring the MASTER state.
-    fn react(&self, trigger: Happening) -> io::Result<f64> {
+    fn react(&self, trigger: Trigger) -> io::Result<f64> {
         let [peer, host] = &self.contestant.hosts;
         // Start right after a periodic advert, so that the next one cannot be mistaken for the reaction.
         self.observer.collect(Duration::ZERO, |_| false).err();
-        self.serves()?;
+        self.wait_for_advert()?;
         let (began, answer) = match trigger {
-            Happening::Heard(priority) => {
+            Trigger::Advert(priority) => {
                 self.sender.send(&advert_frame(peer, VRID, priority, CENTISECONDS, VIP))?;
                 (self.observer.wait(TIMEOUT, |what| what.is_advert_of(peer))?.at, PRIORITY)
             }
-            Happening::LinkDown => (host.set_link("eth1", false)?, 0),
-            Happening::File => {
+            Trigger::LinkDown => (host.set_link("eth1", false)?, 0),
+            Trigger::File => {
                 let began = now();
                 fs::write(&self.file, "1")?;
                 (began, 0)
             }
         };
-        let answered = self.observer.wait(TIMEOUT, |what| self.says(what, answer))?.at;
+        let answered = self.observer.wait(TIMEOUT, |what| self.is_own_advert(what, answer))?.at;
         match trigger {
-            Happening::Heard(_) => {}
-            Happening::LinkDown => drop(host.set_link("eth1", true)?),
-            Happening::File => fs::write(&self.file, "0")?,
+            Trigger::Advert(_) => {}
+            Trigger::LinkDown => drop(host.set_link("eth1", true)?),
+            Trigger::File => fs::write(&self.file, "0")?,
         }
-        self.serves()?;
+        self.wait_for_advert()?;
         Ok((answered.as_secs_f64() - began.as_secs_f64()) * 1000.0)
     }
 }

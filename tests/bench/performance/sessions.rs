@@ -8,7 +8,7 @@ use std::process::{Child, Command};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use vrrpd_test_support::command::say;
+use vrrpd_test_support::command::print_line;
 use vrrpd_test_support::lan::{Daemon, Host};
 
 use crate::contestant::{Contestant, contestants, median};
@@ -35,37 +35,41 @@ pub(crate) fn run(time: Duration) -> io::Result<()> {
     for host in contestants.iter().flat_map(|contestant| &contestant.hosts) {
         host.add_addresses(SESSIONS)?;
     }
-    let _busy = Busy::begin()?;
+    let _busy = Busy::start()?;
     let outcomes =
         contestants.iter().map(|contestant| outcome(contestant, time)).collect::<io::Result<Vec<_>>>()?;
-    say(&format!("{SESSIONS} sessions of 10 ms x 3 for {} s beside {LOOPS} busy loops", time.as_secs()))?;
-    say(&format!("{:<36}{:>12}{:>12}", "", contestants[0].name, contestants[1].name))?;
+    print_line(&format!(
+        "{SESSIONS} sessions of 10 ms x 3 for {} s beside {LOOPS} busy loops",
+        time.as_secs()
+    ))?;
+    print_line(&format!("{:<36}{:>12}{:>12}", "", contestants[0].name, contestants[1].name))?;
     let row = |name: &str, value: fn(&Outcome) -> f64, places: usize| {
         let [ours, theirs] = [&outcomes[0], &outcomes[1]].map(value);
-        say(&format!("{name:<36}{ours:>12.places$}{theirs:>12.places$}"))
+        print_line(&format!("{name:<36}{ours:>12.places$}{theirs:>12.places$}"))
     };
     row("sessions lost", |outcome| outcome.lost as f64, 0)?;
     row("packets, sent and received", |outcome| outcome.packets, 0)?;
     row("us of a processor a packet", |outcome| outcome.cost, 2)?;
     row("us after the detection time, median", |outcome| outcome.late.0, 0)?;
     row("us after the detection time, largest", |outcome| outcome.late.1, 0)?;
-    say(&format!("cost of a packet, vrrpd to keepalived: {:.2}", outcomes[0].cost / outcomes[1].cost))
+    print_line(&format!("cost of a packet, vrrpd to keepalived: {:.2}", outcomes[0].cost / outcomes[1].cost))
 }
 
 fn outcome(contestant: &Contestant, time: Duration) -> io::Result<Outcome> {
     let start = |end| contestant.start_at(end, &configuration(end));
     let mut ends = [start(0)?, start(1)?];
     let began = Instant::now();
-    while ends.iter().any(|end| said(end, "Entering Up state") < SESSIONS.into()) {
+    while ends.iter().any(|end| count_in_log(end, "Entering Up state") < SESSIONS.into()) {
         if began.elapsed() > TIMEOUT {
             return Err(io::Error::other(format!("not all sessions came up:\n{}", ends[0].log())));
         }
         sleep(Duration::from_millis(100));
     }
     sleep(SETTLE_TIME);
-    let lost = |ends: &[Daemon<'_>]| ends.iter().map(|end| said(end, "Entering Down state")).sum::<usize>();
+    let lost =
+        |ends: &[Daemon<'_>]| ends.iter().map(|end| count_in_log(end, "Entering Down state")).sum::<usize>();
     let hosts = &contestant.hosts;
-    let spent = || hosts.iter().map(Host::processor_time).sum::<Duration>();
+    let spent = || hosts.iter().map(Host::cpu_time).sum::<Duration>();
     let packets =
         || hosts.iter().map(|host| Ok(host.packets()?.iter().sum::<u64>() as f64)).sum::<io::Result<f64>>();
     let (lost_before, spent_before, packets_before) = (lost(&ends), spent(), packets()?);
@@ -80,8 +84,7 @@ fn outcome(contestant: &Contestant, time: Duration) -> io::Result<Outcome> {
     Ok(Outcome { lost, packets, cost: spent.as_secs_f64() * 1e6 / packets, late })
 }
 
-//=> count_in_log
-fn said(daemon: &Daemon<'_>, text: &str) -> usize {
+fn count_in_log(daemon: &Daemon<'_>, text: &str) -> usize {
     daemon.log().matches(text).count()
 }
 
@@ -108,8 +111,7 @@ fn configuration(end: u8) -> String {
 struct Busy(Vec<Child>);
 
 impl Busy {
-    //=> start
-    fn begin() -> io::Result<Self> {
+    fn start() -> io::Result<Self> {
         let one = |_| Command::new("sh").args(["-c", "while :; do :; done"]).spawn();
         (0..LOOPS).map(one).collect::<io::Result<_>>().map(Self)
     }

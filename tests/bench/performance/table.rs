@@ -6,30 +6,27 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::guest::row;
 
 /// Set when a row could not be measured. The run continues, because the other rows are still useful.
-//=> IS_INCOMPLETE
-static IS_SHORT: AtomicBool = AtomicBool::new(false);
+static IS_INCOMPLETE: AtomicBool = AtomicBool::new(false);
 
 /// Prints the column headings.
-//=> print_header
-pub(crate) fn head() -> io::Result<()> {
+pub(crate) fn print_header() -> io::Result<()> {
     line("", ["vrrpd", "keepalived", "ratio", "at most", "bare loop"].map(str::to_owned))
 }
 
 /// Prints the values of vrrpd and keepalived, their ratio and its target. NaN marks a failed measurement.
 pub(crate) fn compare(name: &str, both: [f64; 2], bound: Option<f64>) -> io::Result<()> {
-    above_floor(name, both, bound, None)
+    compare_with_baseline(name, both, bound, None)
 }
 
 /// Like [`compare`], with an extra column for the cost of a loop that makes only the essential system calls.
-//=> compare_with_baseline
-pub(crate) fn above_floor(
+pub(crate) fn compare_with_baseline(
     name: &str,
     [ours, theirs]: [f64; 2],
     bound: Option<f64>,
     baseline: Option<f64>,
 ) -> io::Result<()> {
     if ours.is_nan() || theirs.is_nan() || baseline.is_some_and(f64::is_nan) {
-        IS_SHORT.store(true, Ordering::Relaxed);
+        IS_INCOMPLETE.store(true, Ordering::Relaxed);
         return row(&format!("{name:<48}{ours:>11.2}{theirs:>11.2}  too few samples"));
     }
     let ratio = (theirs > 0.0).then(|| ours / theirs);
@@ -38,9 +35,12 @@ pub(crate) fn above_floor(
 }
 
 /// Returns an error if any row had too few samples.
-//=> finish
-pub(crate) fn end() -> io::Result<()> {
-    if IS_SHORT.load(Ordering::Relaxed) { Err(io::Error::other("a row had too few samples")) } else { Ok(()) }
+pub(crate) fn finish() -> io::Result<()> {
+    if IS_INCOMPLETE.load(Ordering::Relaxed) {
+        Err(io::Error::other("a row had too few samples"))
+    } else {
+        Ok(())
+    }
 }
 
 fn line(name: &str, [ours, theirs, ratio, bound, baseline]: [String; 5]) -> io::Result<()> {

@@ -23,7 +23,7 @@ pub(super) struct NoDump {
 pub(super) fn dump_of(program: &Path, file: &Path, with_bfd: bool) -> Result<String, NoDump> {
     let directory = tempfile::tempdir().unwrap();
     let mut child = start(program, file, directory.path());
-    let log = converse(child.stderr.take().unwrap(), directory.path(), with_bfd);
+    let log = dump_and_stop(child.stderr.take().unwrap(), directory.path(), with_bfd);
     child.wait().unwrap();
     let texts = ["keepalived.data", "keepalived_bfd.data"]
         .map(|name| fs::read_to_string(directory.path().join(name)));
@@ -34,15 +34,14 @@ pub(super) fn dump_of(program: &Path, file: &Path, with_bfd: bool) -> Result<Str
 /// Follows the log, sends SIGUSR1 after startup and SIGTERM once the dump has begun, and returns the log.
 ///
 /// Pending signals are delivered in numerical order, so the dump is complete before the daemon stops.
-//=> dump_and_stop
-fn converse(stderr: ChildStderr, directory: &Path, with_bfd: bool) -> String {
+fn dump_and_stop(stderr: ChildStderr, directory: &Path, with_bfd: bool) -> String {
     let printed = if with_bfd { "Printing BFD data" } else { "Printing VRRP data" };
     let mut steps =
         [("Startup complete", Signal::SIGUSR1), (printed, Signal::SIGTERM)].into_iter().peekable();
     let mut log = String::new();
     for line in BufReader::new(stderr).lines().map_while(Result::ok) {
         if let Some((_, signal)) = steps.next_if(|(awaited, _)| line.contains(awaited)) {
-            tell(directory, signal);
+            send_signal(directory, signal);
         }
         log.push_str(&line);
         log.push('\n');
@@ -59,8 +58,7 @@ fn start(program: &Path, file: &Path, directory: &Path) -> Child {
     command.env("TMPDIR", directory).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap()
 }
 
-//=> send_signal
-fn tell(directory: &Path, signal: Signal) {
+fn send_signal(directory: &Path, signal: Signal) {
     let text = fs::read_to_string(directory.join("pid")).unwrap();
     kill(Pid::from_raw(text.trim().parse().unwrap()), signal).unwrap();
 }

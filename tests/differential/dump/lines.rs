@@ -107,8 +107,8 @@ fn blocks(text: &str) -> Vec<Block> {
                 format!("{section}: {}", object.trim())
             }
             None => {
-                if let Some(block) = blocks.last_mut().filter(|_| counts(line)) {
-                    block.lines.push(lasting(line));
+                if let Some(block) = blocks.last_mut().filter(|_| is_compared(line)) {
+                    block.lines.push(normalize(line));
                 }
                 continue;
             }
@@ -121,8 +121,7 @@ fn blocks(text: &str) -> Vec<Block> {
     blocks
 }
 
-//=> is_compared
-fn counts(line: &str) -> bool {
+fn is_compared(line: &str) -> bool {
     let mut none = VOLATILE.iter().chain(NOT_COMPARED.iter().map(|(start, _)| start));
     !none.any(|start| line.starts_with(start))
 }
@@ -131,8 +130,7 @@ fn counts(line: &str) -> bool {
 /// interface.
 ///
 /// Also normalizes the empty `Flags:` that keepalived writes when it has only unnamed flags.
-//=> normalize
-fn lasting(line: &str) -> String {
+fn normalize(line: &str) -> String {
     let line = line.strip_suffix(" set").unwrap_or(line);
     let line = line.split_once(", ifindex ").map_or(line, |(line, _)| line);
     if line == "   Flags:" { "   Flags: none".to_owned() } else { line.to_owned() }

@@ -122,7 +122,7 @@ fn virtual_fields(server: &VirtualServer, model: &Model) -> Fields {
         ("lvs_sched", one(server.scheduler.as_deref().unwrap_or("wlc"))),
         ("One packet scheduling", enabled(server.one_packet)),
         ("persistence timeout", server.persistence.and_then(|time| one(time.as_secs()))),
-        ("protocol", server.protocol.and_then(|protocol| one(protocol_word(protocol)))),
+        ("protocol", server.protocol.and_then(|protocol| one(protocol_name(protocol)))),
         ("omega is ON", flag(server.omega)),
         ("alpha is ON", flag(own.alpha == Some(true))),
         ("Inhibit on failure is ON", flag(own.inhibit == Some(true))),
@@ -170,12 +170,11 @@ fn retries(own: &Defaults, above: &Defaults) -> Fields {
 fn sorry_server(server: &VirtualServer) -> Expected {
     let sorry = server.sorry_server.as_ref()?;
     let protocol =
-        server.protocol.map_or("none".to_owned(), |protocol| protocol_word(protocol).to_lowercase());
+        server.protocol.map_or("none".to_owned(), |protocol| protocol_name(protocol).to_lowercase());
     one(format!("[{}]:{protocol}:{}", sorry.address, sorry.port))
 }
 
-//=> protocol_name
-fn protocol_word(protocol: Protocol) -> &'static str {
+fn protocol_name(protocol: Protocol) -> &'static str {
     match protocol {
         Protocol::Tcp => "TCP",
         Protocol::Udp => "UDP",
@@ -192,14 +191,13 @@ fn forwarding(method: Option<Forwarding>) -> String {
     match tunnel {
         Tunnel::Ipip => "TUN".to_owned(),
         Tunnel::Gue { port, checksum } => {
-            format!("TUN, type = GUE, port = {port}{}", checksum_word(checksum))
+            format!("TUN, type = GUE, port = {port}{}", checksum_suffix(checksum))
         }
-        Tunnel::Gre { checksum } => format!("TUN, type = GRE{}", checksum_word(checksum)),
+        Tunnel::Gre { checksum } => format!("TUN, type = GRE{}", checksum_suffix(checksum)),
     }
 }
 
-//=> checksum_suffix
-fn checksum_word(checksum: Checksum) -> &'static str {
+fn checksum_suffix(checksum: Checksum) -> &'static str {
     match checksum {
         Checksum::None => "",
         Checksum::Full => ", checksum",

@@ -15,12 +15,12 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use daemon::NoDump;
 use text::Dump;
 use vrrpd::config::{Level, Request, read};
 
 use crate::corpus::File;
 use crate::lab::{DIRECTORY, ID, Lab, enter_network};
-use daemon::NoDump;
 
 /// Number of daemons that run concurrently. They spend most of their time in shutdown, which takes a second.
 const DAEMONS: usize = 12;
@@ -107,8 +107,7 @@ pub(crate) fn compare_all(lab: &Lab, files: &[File]) -> (usize, Vec<String>) {
 }
 
 /// Strips the dump of the BFD process, which starts with a second `Global definitions` heading.
-//=> vrrp_dump
-fn of_vrrp(dumps: &str) -> &str {
+fn vrrp_dump(dumps: &str) -> &str {
     const BEGINNING: &str = "------< Global definitions >------";
     dumps.match_indices(BEGINNING).nth(1).map_or(dumps, |(at, _)| &dumps[..at])
 }
@@ -143,7 +142,7 @@ fn compare_file(lab: &Lab, file: &File) -> (usize, Vec<String>) {
         Ok(text) => text,
         Err(NoDump { log }) => return (0, vec![format!("{}: vrrpd does not run:\n{log}", file.id)]),
     };
-    let (lines, mut differences) = lines::compare(of_vrrp(&theirs), of_vrrp(&ours));
+    let (lines, mut differences) = lines::compare(vrrp_dump(&theirs), vrrp_dump(&ours));
     differences.extend(bfd_differences);
     (fields + lines, unexplained(&file.id, &differences))
 }

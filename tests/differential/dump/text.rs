@@ -37,8 +37,10 @@ impl Dump {
             match (depth, dump.objects.last_mut()) {
                 (0, _) => dump.objects.push(Object::section(content)),
                 (1, _) => dump.objects.push(Object::opened(content)),
-                (2..=4, Some(object)) => object.fields.extend(Some(Field::of(content)).filter(Field::lasts)),
-                (_, Some(object)) => object.item(lasting(content)),
+                (2..=4, Some(object)) => {
+                    object.fields.extend(Some(Field::of(content)).filter(Field::is_stable))
+                }
+                (_, Some(object)) => object.item(without_state(content)),
                 (_, None) => {}
             }
         }
@@ -82,16 +84,14 @@ impl Field {
     }
 
     /// Returns false for a source address that was chosen at run time instead of configured.
-    //=> is_stable
-    fn lasts(&self) -> bool {
+    fn is_stable(&self) -> bool {
         let configured = || self.values.iter().any(|value| value.ends_with("(from configuration)"));
         self.key != "Using src_ip" || configured()
     }
 }
 
 /// Strips the suffixes that show whether an item is currently in the kernel.
-//=> without_state
-fn lasting(item: &str) -> &str {
+fn without_state(item: &str) -> &str {
     let suffixes = [" set", " iptable_set", " nftable_set"];
     suffixes.iter().fold(item, |item, suffix| item.strip_suffix(suffix).unwrap_or(item))
 }

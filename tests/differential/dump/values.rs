@@ -22,12 +22,11 @@ pub(super) fn enabled(holds: bool) -> Expected {
 /// Formats a script with its arguments and account: `'/bin/x' 'y', uid:gid 0:0`.
 pub(super) fn command(command: &Command, model: &Model) -> String {
     let account = command.account.as_ref().or(model.global.script_user.as_ref());
-    format!("{}, uid:gid {}", words(command), account.map_or("0:0".to_owned(), ids))
+    format!("{}, uid:gid {}", quoted_arguments(command), account.map_or("0:0".to_owned(), ids))
 }
 
 /// Quotes each argument, after resolving the program in `PATH`.
-//=> quoted_arguments
-fn words(command: &Command) -> String {
+fn quoted_arguments(command: &Command) -> String {
     let mut argv = command.argv.clone();
     let found = std::env::var("PATH").ok().and_then(|path| {
         path.split(':')

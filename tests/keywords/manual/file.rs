@@ -6,7 +6,7 @@ use clap_mangen::roff::{Roff, bold, roman};
 use vrrpd::config::{Listed, Status};
 
 use super::{section, verbatim};
-use crate::{KEEPALIVED, OURS_ALONE};
+use crate::{KEEPALIVED, OWN_KEYWORDS};
 
 /// The line grammars in `keywords.tsv`, each with the heading of its section in the manual.
 const LINES: &[(&str, &str)] = &[
@@ -32,8 +32,7 @@ const OUR_DEFAULTS: &[(&str, &str)] = &[
 ];
 
 /// A row of `keywords.tsv`.
-//=> KeywordRow
-struct Known<'a> {
+struct KeywordRow<'a> {
     block: &'a str,
     name: &'a str,
     syntax: &'a str,
@@ -41,11 +40,11 @@ struct Known<'a> {
     meaning: &'a str,
 }
 
-fn known() -> Vec<Known<'static>> {
+fn known() -> Vec<KeywordRow<'static>> {
     let rows = KEEPALIVED.lines().filter(|line| !line.starts_with('#')).skip(1);
     let cells = rows.map(|row| row.split('\t').collect::<Vec<_>>());
     cells
-        .map(|cells| Known {
+        .map(|cells| KeywordRow {
             block: cells[0],
             name: cells[1],
             syntax: cells[3],
@@ -74,7 +73,7 @@ pub(super) fn page(rows: &[Listed]) -> String {
         roff.control("SS", [if block == "/" { "Root level" } else { block }]);
         for row in rows.iter().filter(|row| row.block == block) {
             let usage = format!(" {}", row.usage);
-            let own = OURS_ALONE.iter().find(|(block, name, _)| (row.block, row.name) == (*block, *name));
+            let own = OWN_KEYWORDS.iter().find(|(block, name, _)| (row.block, row.name) == (*block, *name));
             let own = own.map(|(_, _, meaning)| format!("{meaning} "));
             let description =
                 find.get(&(row.block, row.name)).map(|known| sentence(known)).or(own).unwrap_or_default();
@@ -110,7 +109,7 @@ fn keyword(roff: &mut Roff, name: &str, usage: &str, meaning: &str) {
     roff.text([roman(meaning.trim_end())]);
 }
 
-fn sentence(row: &Known<'_>) -> String {
+fn sentence(row: &KeywordRow<'_>) -> String {
     let mut letters = row.meaning.chars();
     let meaning = match letters.next() {
         None | Some('-') => String::new(),

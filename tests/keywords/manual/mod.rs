@@ -7,12 +7,12 @@ mod file;
 use clap_mangen::roff::{Roff, bold, roman};
 use vrrpd::config::keywords;
 
-use crate::fresh;
+use crate::assert_up_to_date;
 
 #[test]
 fn the_manual_is_fresh() {
-    fresh("docs/man/vrrpd.8", &daemon::page());
-    fresh("docs/man/vrrpd.conf.5", &file::page(&keywords()));
+    assert_up_to_date("docs/man/vrrpd.8", &daemon::page());
+    assert_up_to_date("docs/man/vrrpd.conf.5", &file::page(&keywords()));
 }
 
 /// Writes a section heading and its paragraphs.

@@ -7,8 +7,7 @@ use std::fmt;
 pub(super) enum Then {
     Nothing,
     /// An advert with this priority arrives from 10.0.0.2.
-    //=> Advert
-    Hear(u8),
+    Advert(u8),
     /// `ip` runs with these arguments.
     Ip(&'static str),
     Reload(String),
@@ -132,14 +131,14 @@ const BESIDE: &[&str] = &[
 
 /// Instance lines, each with an event.
 const EVENTS: &[(&str, Then)] = &[
-    ("priority 100", Then::Hear(50)),
-    ("priority 100\ngarp_master_delay 0", Then::Hear(100)),
-    ("priority 100\ngarp_master_delay 0", Then::Hear(150)),
-    ("priority 100", Then::Hear(0)),
-    ("priority 100\nlower_prio_no_advert", Then::Hear(50)),
-    ("priority 100\ngarp_master_delay 0\nhigher_prio_send_advert", Then::Hear(150)),
-    ("priority 100\ngarp_lower_prio_delay 1\ngarp_lower_prio_repeat 2", Then::Hear(50)),
-    ("priority 100\nstrict_mode", Then::Hear(50)),
+    ("priority 100", Then::Advert(50)),
+    ("priority 100\ngarp_master_delay 0", Then::Advert(100)),
+    ("priority 100\ngarp_master_delay 0", Then::Advert(150)),
+    ("priority 100", Then::Advert(0)),
+    ("priority 100\nlower_prio_no_advert", Then::Advert(50)),
+    ("priority 100\ngarp_master_delay 0\nhigher_prio_send_advert", Then::Advert(150)),
+    ("priority 100\ngarp_lower_prio_delay 1\ngarp_lower_prio_repeat 2", Then::Advert(50)),
+    ("priority 100\nstrict_mode", Then::Advert(50)),
     ("track_interface {\neth1\n}", Then::Ip("link set eth1 down")),
     ("priority 100\ntrack_interface {\neth1 weight -20\n}", Then::Ip("link set eth1 down")),
     ("virtual_ipaddress {\n10.0.0.100/24 no_track\n}", Then::Ip("address del 10.0.0.100/24 dev eth0")),

@@ -18,7 +18,7 @@ use serde_json::Value;
 use crate::dumps::JSON;
 use crate::forged::Forged;
 use crate::lab::Lab;
-use crate::node::{Node, Place, Program};
+use crate::node::{Host, Node, Program};
 use crate::protocol::Protocol;
 use crate::tap::Tap;
 use crate::wire::Wire;
@@ -96,13 +96,13 @@ fn observe(program: Program, case: &Case) -> BTreeSet<String> {
     let _silent = lab.bell.wait(LIMIT, || traffic::adverts(&tap) >= 2);
     match case.then {
         Then::Nothing => {}
-        Then::Hear(priority) => {
+        Then::Advert(priority) => {
             let other = Forged::new(Protocol::V2, "10.0.0.2".parse().unwrap(), priority);
             Wire::new(&lab.bridge, "br0").send(&other.frame());
         }
         Then::Ip(arguments) => place.ip(arguments),
         Then::Reload(ref configuration) => {
-            node.rewrite(configuration);
+            node.write_configuration(configuration);
             node.signal(Signal::SIGHUP);
         }
     }
@@ -126,7 +126,7 @@ fn dumped(node: &Node) -> Vec<Value> {
 
 /// Returns the links, addresses, routes, rules and sysctl settings, without values that change from run to
 /// run.
-fn state(place: &Place) -> BTreeSet<String> {
+fn state(place: &Host) -> BTreeSet<String> {
     let mut all = place.settings();
     for command in [
         "ip -o -d link",

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::forged::VRRP;
-use crate::tap::{Seen, Tap};
+use crate::tap::{Frame, Tap};
 
 const AH: u8 = 51;
 const ICMPV6: u8 = 58;
@@ -13,23 +13,23 @@ const BURST: Duration = Duration::from_millis(60);
 
 /// Returns the number of adverts captured so far.
 pub(super) fn adverts(tap: &Tap) -> usize {
-    tap.seen(is_advert).len()
+    tap.filter(is_advert).len()
 }
 
 /// Returns the time between the first and the last captured advert.
 pub(super) fn span(tap: &Tap) -> Duration {
-    let adverts = tap.seen(is_advert);
+    let adverts = tap.filter(is_advert);
     adverts.first().zip(adverts.last()).map_or(Duration::ZERO, |(first, last)| last.at - first.at)
 }
 
 pub(super) fn lines(tap: &Tap) -> Vec<String> {
-    let adverts = tap.seen(is_advert);
+    let adverts = tap.filter(is_advert);
     let began = adverts.first().map_or(Duration::ZERO, |advert| advert.at);
     let mut lines: Vec<String> =
-        adverts.iter().map(|advert| format!("advert: {}", hex(&lasting(&advert.bytes)))).collect();
+        adverts.iter().map(|advert| format!("advert: {}", hex(&without_counters(&advert.bytes)))).collect();
     lines.extend(pace(&adverts));
     let mut bursts: Vec<Burst> = Vec::new();
-    for Seen { at, bytes } in tap.seen(is_announcement) {
+    for Frame { at, bytes } in tap.filter(is_announcement) {
         if bursts.last().is_none_or(|burst| at - burst.last > BURST) {
             let after = (at.saturating_sub(began).as_secs_f64() * 2.0).round() / 2.0;
             bursts.push(Burst { after, last: at, frames: Vec::new() });
@@ -41,9 +41,10 @@ pub(super) fn lines(tap: &Tap) -> Vec<String> {
 }
 
 /// Describes the median interval between adverts equal to the first. Returns `None` if there are too few.
-fn pace(adverts: &[Seen]) -> Option<String> {
-    let first = lasting(&adverts.first()?.bytes);
-    let alike: Vec<&Seen> = adverts.iter().filter(|advert| lasting(&advert.bytes) == first).collect();
+fn pace(adverts: &[Frame]) -> Option<String> {
+    let first = without_counters(&adverts.first()?.bytes);
+    let alike: Vec<&Frame> =
+        adverts.iter().filter(|advert| without_counters(&advert.bytes) == first).collect();
     let mut gaps: Vec<Duration> = alike.windows(2).map(|pair| pair[1].at - pair[0].at).collect();
     gaps.sort_unstable();
     let gap = gaps.get(gaps.len() / 2).filter(|_| gaps.len() > 2)?;
@@ -73,8 +74,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 /// Returns `frame` with its counters, and the checksums that depend on them, set to zero.
-//=> without_counters
-fn lasting(frame: &[u8]) -> Vec<u8> {
+fn without_counters(frame: &[u8]) -> Vec<u8> {
     let mut frame = frame.to_vec();
     if frame[12..14] == [8, 0] {
         frame[18..20].fill(0);
@@ -102,14 +102,14 @@ fn is_ours(frame: &[u8]) -> bool {
     frame.get(11).is_some_and(|last| *last != 0xfe)
 }
 
-fn is_advert(seen: &Seen) -> bool {
+fn is_advert(seen: &Frame) -> bool {
     is_ours(&seen.bytes) && matches!(protocol(&seen.bytes), Some(VRRP | AH))
 }
 
 /// Whether a frame is a gratuitous ARP or a neighbour advertisement to all nodes. Excludes the node's own
 /// EUI-64 link-local address, which keepalived leaves associated with the virtual MAC address after it leaves
 /// MASTER.
-fn is_announcement(Seen { bytes, .. }: &Seen) -> bool {
+fn is_announcement(Frame { bytes, .. }: &Frame) -> bool {
     let arp = bytes.len() >= 42 && bytes[12..14] == [8, 6] && bytes[28..32] == bytes[38..42];
     let na = bytes.len() >= 78 && protocol(bytes) == Some(ICMPV6) && bytes[54] == 136 && bytes[0] == 0x33;
     let na = na && bytes[73..75] != [0xff, 0xfe];

@@ -3,8 +3,8 @@
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
-use super::{MEET, frame, is_up, meet};
-use crate::cli::ask;
+use super::{UP_TIMEOUT, frame, is_up, wait_until_up};
+use crate::cli::run_command;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::wire::Wire;
@@ -21,7 +21,8 @@ fn configuration(lines: &str) -> String {
 
 /// The BFD problems in `vrrpd why --json`; empty while the daemon cannot answer.
 fn problems(node: &Node, name: &str) -> Vec<Value> {
-    let answer: Value = serde_json::from_str(&ask(node, &["why", name, "--json"]).1).unwrap_or_default();
+    let answer: Value =
+        serde_json::from_str(&run_command(node, &["why", name, "--json"]).1).unwrap_or_default();
     answer["bfd_problems"].as_array().cloned().unwrap_or_default()
 }
 
@@ -31,21 +32,21 @@ fn a_low_ttl_is_explained_until_the_suggested_max_hops_is_configured() {
     let ours = lab.place(1).start(Program::Subject, &configuration(""));
     let neighbor = "bfd_instance uplink {\nneighbor_ip 10.0.0.1\nmin_rx 300\nmin_tx 300\nttl 64\n}\n";
     let theirs = lab.place(2).start(Program::Peer, neighbor);
-    lab.wait(MEET, "why shows the problem", || !problems(&ours, "web").is_empty());
+    lab.wait(UP_TIMEOUT, "why shows the problem", || !problems(&ours, "web").is_empty());
     let problem = &problems(&ours, "web")[0];
     assert_eq!((&problem["session"], &problem["reason"]), (&"uplink".into(), &"ttl".into()));
     let advice = "set `max_hops` to at least 191";
-    let (_, text) = ask(&ours, &["why", "web"]);
+    let (_, text) = run_command(&ours, &["why", "web"]);
     assert!(text.contains("BFD session uplink") && text.contains(advice), "{text}");
-    let (status, text) = ask(&ours, &["why", "other"]);
+    let (status, text) = run_command(&ours, &["why", "other"]);
     assert!(status == Some(0) && !text.contains("BFD"), "{text}");
     ours.assert_logged(advice, 1);
 
-    ours.rewrite(&configuration("max_hops 191"));
+    ours.write_configuration(&configuration("max_hops 191"));
     ours.signal(Signal::SIGHUP);
-    meet(&lab, &[&ours, &theirs], &["uplink"]);
-    lab.wait(MEET, "why no longer shows the problem", || {
-        let (status, text) = ask(&ours, &["why", "web"]);
+    wait_until_up(&lab, &[&ours, &theirs], &["uplink"]);
+    lab.wait(UP_TIMEOUT, "why no longer shows the problem", || {
+        let (status, text) = run_command(&ours, &["why", "web"]);
         status == Some(0) && !text.contains(advice)
     });
 }
@@ -54,10 +55,10 @@ fn a_low_ttl_is_explained_until_the_suggested_max_hops_is_configured() {
 fn a_padded_packet_with_an_unassigned_diagnostic_brings_a_session_up() {
     let lab = Lab::new(2);
     let ours = lab.place(1).start(Program::Subject, &configuration(""));
-    lab.wait(MEET, "the daemon starts", || ours.said("Startup complete") == 1);
+    lab.wait(UP_TIMEOUT, "the daemon starts", || ours.count_log("Startup complete") == 1);
     ours.signal(Signal::SIGUSR1);
     let mut discriminator = None;
-    lab.wait(MEET, "the dump shows our discriminator", || {
+    lab.wait(UP_TIMEOUT, "the dump shows our discriminator", || {
         let dump = std::fs::read_to_string(ours.directory().join("keepalived_bfd.data")).unwrap_or_default();
         let field = dump.lines().find_map(|line| line.split_once("local discriminator = 0x"));
         discriminator = field.and_then(|(_, hex)| u32::from_str_radix(hex, 16).ok());
@@ -68,5 +69,5 @@ fn a_padded_packet_with_an_unassigned_diagnostic_brings_a_session_up() {
     let mut packet = text.map(u32::to_be_bytes).concat();
     packet.resize(1400, 0);
     Wire::new(&lab.bridge, "br0").send(&frame(2, 255, &packet));
-    lab.wait(MEET, "the session comes up", || is_up(&ours, "uplink"));
+    lab.wait(UP_TIMEOUT, "the session comes up", || is_up(&ours, "uplink"));
 }

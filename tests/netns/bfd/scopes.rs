@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 
-use super::{MEET, is_up, meet, speaker};
+use super::{UP_TIMEOUT, bfd_process, is_up, wait_until_up};
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 
@@ -27,7 +27,7 @@ fn start(lab: &Lab, node: usize, sessions: &[String]) -> Node {
 
 fn await_startup(lab: &Lab, node: Node) -> Node {
     lab.wait(START_LIMIT, "the daemon and its standby BFD process start", || {
-        node.said("Startup complete") > 0 && node.said("Starting BFD child process") >= 2
+        node.count_log("Startup complete") > 0 && node.count_log("Starting BFD child process") >= 2
     });
     node
 }
@@ -62,11 +62,11 @@ fn the_same_link_local_neighbor_is_watched_on_each_named_interface() {
     let passive = "source_ip fe80::2\npassive";
     let theirs =
         start(&lab, 2, &[session("a", "fe80::10%eth0", passive), session("b", "fe80::11%eth1", passive)]);
-    meet(&lab, &[&ours, &theirs], &["a", "b"]);
+    wait_until_up(&lab, &[&ours, &theirs], &["a", "b"]);
 
     lab.place(2).unplug_second();
-    lab.wait(MEET, "the session on eth1 goes down", || !is_up(&ours, "b"));
-    assert_eq!(ours.said("(a) Entering Down"), 0);
+    lab.wait(UP_TIMEOUT, "the session on eth1 goes down", || !is_up(&ours, "b"));
+    assert_eq!(ours.count_log("(a) Entering Down"), 0);
 }
 
 #[test]
@@ -74,8 +74,8 @@ fn source_ip_selects_the_interface_of_a_link_local_neighbor() {
     let lab = link_local_lab();
     let ours = start(&lab, 1, &[session("a", "fe80::2", "source_ip fe80::11")]);
     let theirs = start(&lab, 2, &[session("a", "fe80::11%eth1", "source_ip fe80::2\npassive")]);
-    meet(&lab, &[&ours, &theirs], &["a"]);
-    assert_eq!(ours.said("ambiguous"), 0);
+    wait_until_up(&lab, &[&ours, &theirs], &["a"]);
+    assert_eq!(ours.count_log("ambiguous"), 0);
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn an_ambiguous_link_local_session_is_logged_and_uses_the_interface_that_its_nei
     add_address(&lab, 1, "fe80::11/64", "eth0");
     let ours = start(&lab, 1, &[session("a", "fe80::2", "source_ip fe80::11")]);
     let theirs = start(&lab, 2, &[session("a", "fe80::11%eth1", "source_ip fe80::2")]);
-    meet(&lab, &[&ours, &theirs], &["a"]);
+    wait_until_up(&lab, &[&ours, &theirs], &["a"]);
     ours.assert_logged("write `neighbor_ip fe80::2%INTERFACE`", 1);
 }
 
@@ -94,14 +94,16 @@ fn a_session_waits_for_its_interface_and_follows_it_when_it_is_recreated() {
     lab.place(1).ip("link delete eth0");
     let ours = start(&lab, 1, &[session("a", "10.0.0.2%eth0", "")]);
     let theirs = start(&lab, 2, &[session("a", "10.0.0.1", "")]);
-    lab.wait(MEET, "the missing interface is logged", || ours.said("(a) interface eth0 does not exist") == 1);
+    lab.wait(UP_TIMEOUT, "the missing interface is logged", || {
+        ours.count_log("(a) interface eth0 does not exist") == 1
+    });
     lab.reconnect(1);
-    meet(&lab, &[&ours, &theirs], &["a"]);
+    wait_until_up(&lab, &[&ours, &theirs], &["a"]);
 
     lab.place(1).ip("link delete eth0");
-    lab.wait(MEET, "the session goes down", || !is_up(&ours, "a"));
+    lab.wait(UP_TIMEOUT, "the session goes down", || !is_up(&ours, "a"));
     lab.reconnect(1);
-    meet(&lab, &[&ours, &theirs], &["a"]);
+    wait_until_up(&lab, &[&ours, &theirs], &["a"]);
 }
 
 /// Runs the named test of this module again under user-mode Linux, because the host's kernel may lack VRF.
@@ -153,26 +155,26 @@ fn sessions_in_a_vrf_run_beside_others_and_survive_a_crash_and_a_reload() {
         let our_sessions = slow(sessions(1, 2, "blue", ""));
         let ours = start(&lab, 1, &our_sessions);
         let theirs = start(&lab, 2, &slow(sessions(2, 1, "eth1", "passive")));
-        meet(&lab, &[&ours, &theirs], &names);
+        wait_until_up(&lab, &[&ours, &theirs], &names);
 
         // A session is logged as up just before it is stored. Its faster timers are logged after that.
-        lab.wait(MEET, "the sessions are stored", || {
-            ours.said("Detection time is 75000000 us") == names.len()
+        lab.wait(UP_TIMEOUT, "the sessions are stored", || {
+            ours.count_log("Detection time is 75000000 us") == names.len()
         });
-        let crashed = speaker(&ours).unwrap();
+        let crashed = bfd_process(&ours).unwrap();
         kill(crashed, Signal::SIGKILL).unwrap();
         lab.wait(START_LIMIT, "the standby process takes over", || {
-            speaker(&ours).is_some_and(|pid| pid != crashed)
+            bfd_process(&ours).is_some_and(|pid| pid != crashed)
         });
-        ours.rewrite(&our_sessions.concat().replace("multiplier 250", "multiplier 200"));
+        ours.write_configuration(&our_sessions.concat().replace("multiplier 250", "multiplier 200"));
         ours.signal(Signal::SIGHUP);
         lab.wait(START_LIMIT, "node 1 still sends in every session", || {
-            theirs.said("Detection time is 60000000 us") == names.len()
+            theirs.count_log("Detection time is 60000000 us") == names.len()
         });
-        assert_eq!(ours.said("Entering Down") + theirs.said("Entering Down"), 0);
+        assert_eq!(ours.count_log("Entering Down") + theirs.count_log("Entering Down"), 0);
         theirs.signal(Signal::SIGTERM);
         lab.wait(START_LIMIT, "node 1 still receives in every session", || {
-            ours.said("Remote diagnostic - Administratively Down") == names.len()
+            ours.count_log("Remote diagnostic - Administratively Down") == names.len()
         });
     });
 }
@@ -210,7 +212,7 @@ fn overlapping_addresses_mean_the_default_vrf_or_need_the_name_of_a_vrf() {
                 session("named", "10.1.0.1", ""),
             ],
         );
-        meet(&lab, &[&ours, &theirs], &["subnet", "onlink", "named"]);
+        wait_until_up(&lab, &[&ours, &theirs], &["subnet", "onlink", "named"]);
         ours.assert_logged("(unclear) the session with 10.1.0.2 is ambiguous", 1);
         assert!(!is_up(&ours, "unclear"));
     });
@@ -231,7 +233,7 @@ fn ip_vrf_exec_selects_the_vrf() {
             session("local", "fe80::2", ""),
         ];
         let ours =
-            lab.place(1).start_by(&["ip", "vrf", "exec", "blue"], Program::Subject, &sessions.concat());
+            lab.place(1).start_wrapped(&["ip", "vrf", "exec", "blue"], Program::Subject, &sessions.concat());
         let ours = await_startup(&lab, ours);
         let theirs = start(
             &lab,
@@ -242,7 +244,7 @@ fn ip_vrf_exec_selects_the_vrf() {
                 session("local", "fe80::ff:fe00:101%eth1", "source_ip fe80::2"),
             ],
         );
-        meet(&lab, &[&ours, &theirs], &["plain", "named", "local"]);
-        assert_eq!(ours.said("ambiguous"), 0);
+        wait_until_up(&lab, &[&ours, &theirs], &["plain", "named", "local"]);
+        assert_eq!(ours.count_log("ambiguous"), 0);
     });
 }

@@ -54,8 +54,7 @@ const COLUMNS: &[(&str, Protocol)] =
 const NOT_APPLICABLE: &[(&str, Protocol)] = &[("4.6", Protocol::V3), ("4.6", Protocol::V3Ipv6)];
 
 /// A known violation of a rule, and how it shows.
-//=> Violation
-struct Miss {
+struct Violation {
     number: &'static str,
     protocols: &'static [Protocol],
     /// Part of the expected panic message. Any other message counts as a new failure.
@@ -66,8 +65,7 @@ struct Miss {
 const ALL: &[Protocol] = &[Protocol::V2, Protocol::V3, Protocol::V3Ipv6];
 
 /// Violations by keepalived 2.4.3 that vrrpd shares for compatibility.
-//=> SHARED_VIOLATIONS
-const BOTH_MISS: &[Miss] = &[Miss {
+const SHARED_VIOLATIONS: &[Violation] = &[Violation {
     number: "2.2",
     protocols: ALL,
     fails_with: operation::FORWARDS,
@@ -75,15 +73,14 @@ const BOTH_MISS: &[Miss] = &[Miss {
 }];
 
 /// Violations by keepalived 2.4.3 only.
-//=> KEEPALIVED_VIOLATIONS
-const KEEPALIVED_MISSES: &[Miss] = &[
-    Miss {
+const KEEPALIVED_VIOLATIONS: &[Violation] = &[
+    Violation {
         number: "2.5",
         protocols: &[Protocol::V2, Protocol::V3],
-        fails_with: operation::TELLS,
+        fails_with: operation::PUBLISHES_PARENT_MAC,
         why: "the parent asks for others in the name of the virtual address, with its own MAC address",
     },
-    Miss {
+    Violation {
         number: "4.7",
         protocols: &[Protocol::V3, Protocol::V3Ipv6],
         fails_with: "too early",
@@ -114,7 +111,7 @@ fn the_published_list_is_kept() {
                 loop {
                     let next = waiting.lock().unwrap().next();
                     let Some(((number, _, test), protocol)) = next else { break };
-                    let verdict = judge(*test, protocol);
+                    let verdict = run_test(*test, protocol);
                     verdicts.lock().unwrap().insert((*number, column_of(protocol)), verdict);
                 }
             });
@@ -124,22 +121,21 @@ fn the_published_list_is_kept() {
     assert!(!verdicts.is_empty(), "there is no such title");
     // Load distorts the timing, so each unexpected result is repeated alone.
     for ((number, column), verdict) in &mut verdicts {
-        if complaint(number, column, verdict).is_some() {
-            *verdict = judge(test_of(number), protocol_of(column));
+        if unexpected_result(number, column, verdict).is_some() {
+            *verdict = run_test(test_of(number), protocol_of(column));
         }
     }
     // Bypass libtest's output capture, so that the table is also printed on success.
     std::io::stdout().write_all(table(&verdicts).as_bytes()).unwrap();
     let complaints =
-        verdicts.iter().filter_map(|((number, column), verdict)| complaint(number, column, verdict));
+        verdicts.iter().filter_map(|((number, column), verdict)| unexpected_result(number, column, verdict));
     let complaints: Vec<String> = complaints.collect();
     assert!(complaints.is_empty(), "\n{}", complaints.join("\n"));
 }
 
 /// Describes how a result differs from the tables of known violations, or returns `None` if it matches.
-//=> unexpected_result
-fn complaint(number: &str, column: &str, verdict: &Verdict) -> Option<String> {
-    match (known_misses().find(|miss| miss.is_of(number, column)), verdict) {
+fn unexpected_result(number: &str, column: &str, verdict: &Verdict) -> Option<String> {
+    match (known_violations().find(|miss| miss.is_of(number, column)), verdict) {
         (None, Ok(())) => None,
         (None, Err(words)) => Some(format!("{number}, {column}: {words}")),
         (Some(miss), Ok(())) => Some(format!("{number}, {column} is kept now, although {}", miss.why)),
@@ -148,20 +144,18 @@ fn complaint(number: &str, column: &str, verdict: &Verdict) -> Option<String> {
     }
 }
 
-//=> run_test
-fn judge(test: Test, protocol: Protocol) -> Verdict {
-    catch_unwind(AssertUnwindSafe(|| test(protocol))).map_err(words)
+fn run_test(test: Test, protocol: Protocol) -> Verdict {
+    catch_unwind(AssertUnwindSafe(|| test(protocol))).map_err(panic_message)
 }
 
-impl Miss {
+impl Violation {
     fn is_of(&self, number: &str, column: &str) -> bool {
         self.number == number && self.protocols.iter().any(|protocol| column_of(*protocol) == column)
     }
 }
 
 /// Returns the message of a caught panic.
-//=> panic_message
-pub(crate) fn words(panic: Box<dyn Any + Send>) -> String {
+pub(crate) fn panic_message(panic: Box<dyn Any + Send>) -> String {
     let text = panic.downcast_ref::<String>().cloned();
     text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned())).unwrap_or_default()
 }
@@ -178,14 +172,13 @@ fn test_of(number: &str) -> Test {
     TITLES.iter().find(|title| title.0 == number).expect("a title").2
 }
 
-//=> known_violations
-fn known_misses() -> impl Iterator<Item = &'static Miss> {
-    let keepalived = KEEPALIVED_MISSES.iter().filter(|_| Program::keepalived_is_judged());
-    BOTH_MISS.iter().chain(keepalived)
+fn known_violations() -> impl Iterator<Item = &'static Violation> {
+    let keepalived = KEEPALIVED_VIOLATIONS.iter().filter(|_| Program::is_keepalived_under_test());
+    SHARED_VIOLATIONS.iter().chain(keepalived)
 }
 
 fn table(verdicts: &BTreeMap<(&str, &str), Verdict>) -> String {
-    let subject = if Program::keepalived_is_judged() { "keepalived" } else { "vrrpd" };
+    let subject = if Program::is_keepalived_under_test() { "keepalived" } else { "vrrpd" };
     let mut text = format!("\n{subject:<30}");
     for (column, _) in COLUMNS {
         let _infallible = write!(text, "{column:>9}");
@@ -202,7 +195,7 @@ fn table(verdicts: &BTreeMap<(&str, &str), Verdict>) -> String {
         }
     }
     text.push('\n');
-    for miss in known_misses() {
+    for miss in known_violations() {
         let _infallible = writeln!(text, "{}: {}", miss.number, miss.why);
     }
     text

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use crate::bench::{BETTER, Bench, START, SUBJECT};
+use crate::bench::{Bench, HIGHEST, START, SUBJECT};
 use crate::forged::octets;
 use crate::namespace::write_sysctl;
 use crate::node::{Node, Program};
@@ -15,8 +15,7 @@ use crate::tap::Tap;
 pub(super) const FORWARDS: &str = "a backup forwards what is sent to the virtual MAC address";
 
 /// Failure message of a master that publishes the VIP with the MAC address of the parent interface.
-//=> PUBLISHES_PARENT_MAC
-pub(super) const TELLS: &str = "the virtual address goes with the virtual MAC address alone";
+pub(super) const PUBLISHES_PARENT_MAC: &str = "the virtual address goes with the virtual MAC address alone";
 
 /// An advert interval that keeps the routers' timers far enough apart for a busy machine.
 const SLOWLY: &[&str] = &["advert_int 1"];
@@ -24,10 +23,10 @@ const SLOWLY: &[&str] = &["advert_int 1"];
 /// Waits until only `serving` holds the VIP, and asserts that only one router advertises.
 fn settle(bench: &Bench, serving: &Node, others: &[&Node]) {
     let vip = bench.protocol.vip();
-    let alone = || serving.has(vip) && others.iter().all(|node| !node.has(vip));
+    let alone = || serving.has_address(vip) && others.iter().all(|node| !node.has_address(vip));
     bench.lab.wait(START, "one router alone holds the VIP", alone);
     let since = bench.adverts().last().expect("the node advertised").at;
-    bench.lab.holds(Duration::from_secs(4), "the same router alone holds the VIP", alone);
+    bench.lab.assert_holds(Duration::from_secs(4), "the same router alone holds the VIP", alone);
     let source = if bench.is_ipv6() { 22..38 } else { 26..30 };
     let adverts = bench.adverts_after(since + SLACK);
     let sources: BTreeSet<&[u8]> = adverts.iter().map(|advert| &advert.bytes[source.clone()]).collect();
@@ -62,10 +61,10 @@ pub(super) fn initialize(protocol: Protocol) {
     let bench = Bench::new(protocol);
     let owner = bench.start(255, &[]);
     bench.lab.wait(START, "an owner advertises", || !bench.adverts().is_empty());
-    assert!(owner.said("Entering BACKUP STATE") == 0, "an owner waited");
-    let announced = || !bench.told_after(Duration::ZERO).is_empty() && owner.has(protocol.vip());
+    assert!(owner.count_log("Entering BACKUP STATE") == 0, "an owner waited");
+    let announced = || !bench.vip_macs_after(Duration::ZERO).is_empty() && owner.has_address(protocol.vip());
     bench.lab.wait(START, "an owner holds the VIP", announced);
-    assert!(bench.told_after(Duration::ZERO).iter().all(|mac| *mac == bench.virtual_mac()));
+    assert!(bench.vip_macs_after(Duration::ZERO).iter().all(|mac| *mac == bench.virtual_mac()));
 
     let bench = Bench::new(protocol);
     let began = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
@@ -81,7 +80,7 @@ fn between_two_links(protocol: Protocol) -> (Bench, Tap) {
     bench.lab = bench.lab.with_second_link();
     let place = bench.lab.place(SUBJECT);
     place.ip("address add 2001:db8:1::2/64 dev eth1 nodad");
-    let [_, behind] = bench.strangers();
+    let [_, behind] = bench.other_hosts();
     place.ip(&format!("neighbour replace {behind} lladdr 02:00:00:00:00:50 dev eth1"));
     place.namespace().inside(|| {
         write_sysctl("net/ipv4/ip_forward", "1");
@@ -93,28 +92,28 @@ fn between_two_links(protocol: Protocol) -> (Bench, Tap) {
 
 /// Returns the number of packets that were forwarded to the second link.
 fn forwarded(bench: &Bench, behind: &Tap) -> usize {
-    let [_, destination] = bench.strangers().map(octets);
+    let [_, destination] = bench.other_hosts().map(octets);
     let addressed = if bench.is_ipv6() { 38..54 } else { 30..34 };
-    behind.seen(|frame| frame.bytes.get(addressed.clone()) == Some(&destination[..])).len()
+    behind.filter(|frame| frame.bytes.get(addressed.clone()) == Some(&destination[..])).len()
 }
 
 pub(super) fn packets_in_backup(protocol: Protocol) {
     let (bench, behind) = between_two_links(protocol);
     // The long interval keeps the router in BACKUP while address resolution times out.
-    let high = bench.advert(BETTER).every(10);
+    let high = bench.advert(HIGHEST).every(10);
     let _node = bench.start_backup_of(&high, LOW, &["advert_int 10"]);
-    assert_eq!(bench.lab.whose_is(protocol.bare_vip()), None, "a backup answers for the virtual address");
+    assert_eq!(bench.lab.resolve_mac(protocol.bare_vip()), None, "a backup answers for the virtual address");
     bench.send_through();
-    bench.lead(&high, 2);
+    bench.advertise(&high, 2);
     assert_eq!(forwarded(&bench, &behind), 0, "{FORWARDS}");
 }
 
 pub(super) fn packets_in_master(protocol: Protocol) {
     let (bench, behind) = between_two_links(protocol);
     let _node = bench.start_master(LOW, &[]);
-    assert!(bench.lab.whose_is(protocol.bare_vip()).is_some(), "a master does not answer");
-    let reported = || bench.told_after(Duration::ZERO) == BTreeSet::from([bench.virtual_mac()]);
-    bench.lab.holds(SLACK, TELLS, reported);
+    assert!(bench.lab.resolve_mac(protocol.bare_vip()).is_some(), "a master does not answer");
+    let reported = || bench.vip_macs_after(Duration::ZERO) == BTreeSet::from([bench.virtual_mac()]);
+    bench.lab.assert_holds(SLACK, PUBLISHES_PARENT_MAC, reported);
     let through = || {
         bench.send_through();
         forwarded(&bench, &behind) > 0
@@ -125,27 +124,31 @@ pub(super) fn packets_in_master(protocol: Protocol) {
 pub(super) fn master_down(protocol: Protocol) {
     let bench = Bench::new(protocol);
     let node = bench.start_backup(LOW, &[]);
-    let first = bench.assert_claims(bench.last_sent(), protocol.master_down(LOW), "the first advert");
-    let announced = || !bench.told_after(first).is_empty();
+    let first = bench.assert_advertises(bench.last_sent(), protocol.master_down(LOW), "the first advert");
+    let announced = || !bench.vip_macs_after(first).is_empty();
     bench.lab.wait(START, "the address is announced after the first advert", announced);
-    assert!(bench.told_after(Duration::ZERO).iter().all(|mac| *mac == bench.virtual_mac()));
-    bench.lab.wait(START, "the node holds the VIP", || node.has(protocol.vip()));
+    assert!(bench.vip_macs_after(Duration::ZERO).iter().all(|mac| *mac == bench.virtual_mac()));
+    bench.lab.wait(START, "the node holds the VIP", || node.has_address(protocol.vip()));
 }
 
 pub(super) fn adverts_in_backup(protocol: Protocol) {
     let bench = Bench::new(protocol);
     let node = bench.start_backup(LOW, &[]);
     bench.send(&bench.advert(0));
-    bench.assert_claims(bench.last_sent(), protocol.skew(LOW), "the first advert after a release");
-    bench.lab.wait(START, "the node holds the VIP", || node.has(protocol.vip()));
+    bench.assert_advertises(bench.last_sent(), protocol.skew(LOW), "the first advert after a release");
+    bench.lab.wait(START, "the node holds the VIP", || node.has_address(protocol.vip()));
 
-    bench.send(&bench.advert(BETTER));
-    bench.lab.wait(START, "the node yields", || !node.has(protocol.vip()));
-    bench.lead(&bench.advert(LOW), 6);
+    bench.send(&bench.advert(HIGHEST));
+    bench.lab.wait(START, "the node yields", || !node.has_address(protocol.vip()));
+    bench.advertise(&bench.advert(LOW), 6);
     let last_respected = bench.last_sent();
     bench.lab.bell.wait(protocol.interval(), || false);
     bench.send(&bench.advert(LOW - 1));
-    bench.assert_claims(last_respected, protocol.master_down(LOW), "the first advert beside a worse router");
+    bench.assert_advertises(
+        last_respected,
+        protocol.master_down(LOW),
+        "the first advert beside a worse router",
+    );
 }
 
 pub(super) fn shutdown_in_master(protocol: Protocol) {
@@ -154,7 +157,7 @@ pub(super) fn shutdown_in_master(protocol: Protocol) {
     node.stop(START);
     let priority = if bench.is_ipv6() { 56 } else { 36 };
     assert_eq!(bench.adverts().last().expect("the node advertised").bytes[priority], 0, "the last advert");
-    assert!(!node.has(protocol.vip()), "the node kept the address");
+    assert!(!node.has_address(protocol.vip()), "the node kept the address");
 
     // A backup stops without sending an advert.
     let bench = Bench::new(protocol);
@@ -178,16 +181,16 @@ pub(super) fn adverts_in_master(protocol: Protocol) {
         ("the same priority and a lower address", lower_address),
     ] {
         bench.send(&advert);
-        bench.assert_claims(bench.last_sent(), Duration::ZERO, &format!("the answer to {what}"));
-        assert!(node.has(vip), "{what} ended a master");
+        bench.assert_advertises(bench.last_sent(), Duration::ZERO, &format!("the answer to {what}"));
+        assert!(node.has_address(vip), "{what} ended a master");
     }
     let higher_address = advert(LOW);
     for (what, high) in
-        [("the same priority and a higher address", higher_address), ("a higher priority", advert(BETTER))]
+        [("the same priority and a higher address", higher_address), ("a higher priority", advert(HIGHEST))]
     {
         bench.send(&high);
-        bench.lab.wait(START, &format!("{what} ends a master"), || !node.has(vip));
+        bench.lab.wait(START, &format!("{what} ends a master"), || !node.has_address(vip));
         bench.send(&advert(0));
-        bench.lab.wait(START, "the node holds the VIP again", || node.has(vip));
+        bench.lab.wait(START, "the node holds the VIP again", || node.has_address(vip));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::bench::{BETTER, Bench, START};
+use crate::bench::{Bench, HIGHEST, START};
 use crate::pair::{SLACK, assert_due};
 use crate::protocol::{LOW, Protocol};
 
@@ -30,13 +30,13 @@ pub(super) fn skew_time(protocol: Protocol) {
         bench.send(&bench.advert(0).every(2));
         let unit = if protocol.version() == 2 { 1000 } else { 2000 };
         let skew = Duration::from_millis(unit * (256 - u64::from(priority)) / 256);
-        bench.assert_claims(bench.last_sent(), skew, "the first advert after a release");
+        bench.assert_advertises(bench.last_sent(), skew, "the first advert after a release");
     }
 }
 
 pub(super) fn master_down_interval(protocol: Protocol) {
     let bench = Bench::new(protocol);
-    let mut master = bench.advert(BETTER);
+    let mut master = bench.advert(HIGHEST);
     let mut due = protocol.master_down(LOW);
     if protocol.version() == 3 {
         // A VRRPv3 backup uses the master's interval, not its own.
@@ -44,16 +44,16 @@ pub(super) fn master_down_interval(protocol: Protocol) {
         due = Duration::from_millis(3000 + 1000 * (256 - u64::from(LOW)) / 256);
     }
     let _node = bench.start_backup_of(&master, LOW, &[]);
-    bench.assert_claims(bench.last_sent(), due, "the first advert after the last of the master");
+    bench.assert_advertises(bench.last_sent(), due, "the first advert after the last of the master");
 }
 
 pub(super) fn preempt_mode(protocol: Protocol) {
     let low = LOW - 1;
     let bench = Bench::new(protocol);
     let node = bench.start(LOW, &["nopreempt"]);
-    bench.lab.wait(START, "the node is BACKUP", || node.said("Entering BACKUP STATE") > 0);
+    bench.lab.wait(START, "the node is BACKUP", || node.count_log("Entering BACKUP STATE") > 0);
     let enough = 6;
-    bench.lead(&bench.advert(low), enough);
+    bench.advertise(&bench.advert(low), enough);
     node.kill();
 
     let bench = Bench::new(protocol);
@@ -63,6 +63,10 @@ pub(super) fn preempt_mode(protocol: Protocol) {
         bench.send(&bench.advert(low));
         bench.lab.bell.wait(protocol.interval(), || !bench.adverts().is_empty());
     }
-    bench.assert_claims(last_respected, protocol.master_down(LOW), "the first advert beside a worse router");
-    bench.lab.wait(START, "the node holds the VIP", || node.has(protocol.vip()));
+    bench.assert_advertises(
+        last_respected,
+        protocol.master_down(LOW),
+        "the first advert beside a worse router",
+    );
+    bench.lab.wait(START, "the node holds the VIP", || node.has_address(protocol.vip()));
 }

@@ -2,7 +2,7 @@
 //!
 //! An invalid advert must have no effect. Each test also shows that the valid form of the advert has one.
 
-use crate::bench::{BETTER, Bench, START};
+use crate::bench::{Bench, HIGHEST, START};
 use crate::forged::{Forged, octets};
 use crate::protocol::{LOW, Protocol};
 
@@ -16,7 +16,7 @@ fn refused(protocol: Protocol, faults: &[fn(&mut Forged)]) {
     let last_good = bench.last_sent();
     let pace = protocol.interval() * 3 / 2;
     let mut spoiled = faults.iter().cycle().map(|spoil| {
-        let mut advert = bench.advert(BETTER);
+        let mut advert = bench.advert(HIGHEST);
         spoil(&mut advert);
         advert
     });
@@ -30,14 +30,14 @@ fn refused(protocol: Protocol, faults: &[fn(&mut Forged)]) {
         panic!("under spoiled adverts: {what}");
     };
     send_until("it does not claim", &|| !bench.adverts_after(last_good).is_empty());
-    bench.assert_claims(last_good, protocol.master_down(LOW), "the first advert beside spoiled ones");
+    bench.assert_advertises(last_good, protocol.master_down(LOW), "the first advert beside spoiled ones");
     let enough = bench.adverts().len() + 2 + faults.len();
     send_until("it does not go on", &|| bench.adverts().len() >= enough);
     node.assert_logged("Entering MASTER STATE", 1);
-    let serves = || node.has(protocol.vip());
+    let serves = || node.has_address(protocol.vip());
     assert!(serves(), "an invalid advert preempted the master");
 
-    bench.send(&bench.advert(BETTER));
+    bench.send(&bench.advert(HIGHEST));
     bench.lab.wait(START, "a valid advert preempts the master", || !serves());
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use super::Beside;
+use super::Auxiliary;
 use super::cloud_mock::CloudMock;
 use crate::lab::Lab;
 use crate::namespace::{Namespace, write_sysctl};
@@ -46,9 +46,9 @@ fn recipe(heading: &str, index: usize, node: usize) -> String {
 /// Starts node 1, and node 2 when node 1 holds `vip`.
 fn start_pair(lab: &Lab, vip: &str, start: impl Fn(usize) -> Node) -> [Node; 2] {
     let first = start(1);
-    lab.wait(LIMIT, "node 1 holds the VIP", || first.has(vip));
+    lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(vip));
     let second = start(2);
-    lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
+    lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
     [first, second]
 }
 
@@ -67,17 +67,17 @@ fn a_floating_ip_stays_during_an_api_outage_and_follows_a_failover() {
     // Without `on_fail retry`, the first failed start would cost the VIP.
     cloud.set_outage(true);
     lab.wait(LIMIT, "node 1 retries the assignment", || {
-        assert!(first.has(VIP) && !second.has(VIP), "the outage moved the VIP");
+        assert!(first.has_address(VIP) && !second.has_address(VIP), "the outage moved the VIP");
         cloud.failed_assignments() >= 2
     });
 
     first.kill();
     let failed_before = cloud.failed_assignments();
-    lab.wait(LIMIT, "node 2 takes over during the outage", || second.has(VIP));
+    lab.wait(LIMIT, "node 2 takes over during the outage", || second.has_address(VIP));
     lab.wait(LIMIT, "node 2 tries to assign the floating IP", || cloud.failed_assignments() > failed_before);
     cloud.set_outage(false);
     lab.wait(LIMIT, "the floating IP is assigned to node 2", || cloud.is_assigned_to(2));
-    assert_eq!(second.place().times_removed(VIP), 0);
+    assert_eq!(second.place().count_removals(VIP), 0);
 }
 
 /// The upstream router, which installs the routes of both nodes in its kernel.
@@ -89,12 +89,12 @@ protocol bgp node1 from node { neighbor 10.0.0.1 as 65001; }
 protocol bgp node2 from node { neighbor 10.0.0.2 as 65001; }
 ";
 
-fn start_bird(lab: &Lab, namespace: &Namespace, directory: &Path, configuration: &str) -> Beside {
+fn start_bird(lab: &Lab, namespace: &Namespace, directory: &Path, configuration: &str) -> Auxiliary {
     let file = directory.join(namespace.name());
     fs::write(&file, configuration).unwrap();
     let mut command = Command::new("bird");
     command.arg("-d").arg("-c").arg(&file).arg("-s").arg(file.with_extension("ctl"));
-    Beside::start(lab, namespace, &mut command)
+    Auxiliary::start(lab, namespace, &mut command)
 }
 
 #[test]
@@ -111,21 +111,21 @@ fn a_bgp_neighbor_routes_the_vip_to_the_master() {
     let wait_for_route_to = |node: usize| {
         let route = format!("192.0.2.100 via 10.0.0.{node} ");
         lab.wait(LIMIT, &route, || {
-            let routes = lab.bridge.ask("route show protocol bird");
+            let routes = lab.bridge.ip_output("route show protocol bird");
             routes.starts_with(&route) && routes.lines().count() == 1
         });
     };
     wait_for_route_to(1);
     assert!(first.stop(LIMIT).success());
     wait_for_route_to(2);
-    first.start_again();
+    first.restart();
     wait_for_route_to(1);
     first.place().unplug();
     wait_for_route_to(2);
 }
 
 /// Sets up forwarding, the rules and conntrackd on a firewall, with their files in `directory`.
-fn start_firewall(lab: &Lab, node: usize, directory: &Path) -> Beside {
+fn start_firewall(lab: &Lab, node: usize, directory: &Path) -> Auxiliary {
     let place = lab.place(node);
     place.ip(&format!("address add 10.2.0.{node}/24 dev eth2"));
     place.ip("link set eth2 up");
@@ -139,7 +139,7 @@ fn start_firewall(lab: &Lab, node: usize, directory: &Path) -> Beside {
         assert!(Command::new("nft").arg("-f").arg(&rules).status().unwrap().success());
     });
     let conntrackd =
-        Beside::start(lab, place.namespace(), Command::new("conntrackd").arg("-C").arg(configuration));
+        Auxiliary::start(lab, place.namespace(), Command::new("conntrackd").arg("-C").arg(configuration));
     lab.wait(LIMIT, "conntrackd listens", || directory.join("conntrackd.ctl").exists());
     conntrackd
 }
@@ -192,7 +192,7 @@ fn a_tcp_connection_survives_the_failover_of_a_strict_firewall() {
     first.kill();
     first.place().unplug();
     first.place().unplug_second();
-    lab.wait(LIMIT, "node 2 holds a VIP", || second.has(VIP) || second.has("10.1.0.100/24"));
+    lab.wait(LIMIT, "node 2 holds a VIP", || second.has_address(VIP) || second.has_address("10.1.0.100/24"));
     assert!(is_listed("conntrack -L"), "the connection is committed before the VIPs arrive");
     exchange(&client, &server);
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::cli::ask;
+use crate::cli::run_command;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::script::executable;
@@ -54,7 +54,7 @@ impl Pair {
             pair.nodes.push(pair.lab.place(node + 1).start(Program::Subject, &configuration));
             pair.lab.wait(TIMEOUT, "node 0 is active", || pair.is_active(0));
         }
-        pair.lab.wait(TIMEOUT, "node 1 is BACKUP", || pair.nodes[1].said("Entering BACKUP STATE") > 0);
+        pair.lab.wait(TIMEOUT, "node 1 is BACKUP", || pair.nodes[1].count_log("Entering BACKUP STATE") > 0);
         pair
     }
 
@@ -63,13 +63,13 @@ impl Pair {
     }
 
     fn is_active(&self, node: usize) -> bool {
-        self.nodes[node].has(self.vip) && self.file(node, "running").exists()
+        self.nodes[node].has_address(self.vip) && self.file(node, "running").exists()
     }
 
     /// Runs a command on `node`, checks its exit status and output, and waits for the VIP on `active`.
     #[track_caller]
     fn expect(&self, node: usize, command: &[&str], status: i32, text: &str, active: usize) {
-        let (actual, output) = ask(&self.nodes[node], command);
+        let (actual, output) = run_command(&self.nodes[node], command);
         assert!(actual == Some(status) && output.contains(text), "{command:?}: {actual:?}: {output}");
         assert!(self.file(active, "running").exists(), "{command:?} returned too early: {output}");
         self.lab.wait(TIMEOUT, "the VIP has moved", || self.is_active(active) && !self.is_active(1 - active));
@@ -108,5 +108,5 @@ fn maintenance_is_undone_when_a_service_after_the_vip_fails_on_the_peer() {
     let pair = Pair::new(IPV4_VIP, "", ["address", "db"]);
     fs::write(pair.file(1, "fail-start"), "").unwrap();
     pair.expect(0, &["maintenance", "on", "--all"], 1, "10.0.0.2 took over, but released the VIP", 0);
-    assert!(!ask(&pair.nodes[0], &["status"]).1.contains("maintenance"));
+    assert!(!run_command(&pair.nodes[0], &["status"]).1.contains("maintenance"));
 }

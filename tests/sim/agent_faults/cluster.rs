@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use vrrpd::config::model::Model;
 use vrrpd::units::Instant;
-use vrrpd_proto::engine::{Steer, Task as Command};
+use vrrpd_proto::engine::{OperatorAction as Command, OperatorCommand};
 use vrrpd_proto::takeover::services::Task;
-use vrrpd_proto::vrrp::Duty;
-use vrrpd_simulate::lan::{Habit, Lan, Life, Random, wire};
+use vrrpd_proto::vrrp::AdminState;
+use vrrpd_simulate::lan::{AgentBehavior, HostState, Lan, Random, wire};
 
 use super::events::{Change, Event, Target};
 use super::referee::{Referee, Rule};
@@ -51,8 +51,8 @@ pub(super) struct Layout {
     service_count: usize,
     /// How many services start before the VIP.
     before_vip: usize,
-    /// The normal behaviour of the agents, in which they differ from [`Habit::Works`].
-    habits: Vec<(&'static str, Task, Habit)>,
+    /// The normal behaviour of the agents, in which they differ from [`AgentBehavior::Works`].
+    habits: Vec<(&'static str, Task, AgentBehavior)>,
     /// The service with `on_fail retry`.
     retried: Option<&'static str>,
     network_seed: u64,
@@ -66,9 +66,9 @@ impl Layout {
             for task in [Task::Start, Task::Stop] {
                 let duration = ms(1) + random.up_to(AGENT_TIMEOUT - secs(2));
                 match random.below(8) {
-                    0 => habits.push((*service, task, Habit::Slow(duration))),
-                    1 => habits.push((*service, task, Habit::Delegates(duration))),
-                    2 if task == Task::Stop => habits.push((*service, task, Habit::FailsIfStopped)),
+                    0 => habits.push((*service, task, AgentBehavior::Slow(duration))),
+                    1 => habits.push((*service, task, AgentBehavior::Delegates(duration))),
+                    2 if task == Task::Stop => habits.push((*service, task, AgentBehavior::FailsIfStopped)),
                     _ => {}
                 }
             }
@@ -103,7 +103,7 @@ impl Layout {
     }
 
     pub(super) fn has_strict_stop(&self) -> bool {
-        self.habits.iter().any(|(.., habit)| *habit == Habit::FailsIfStopped)
+        self.habits.iter().any(|(.., habit)| *habit == AgentBehavior::FailsIfStopped)
     }
 
     pub(super) fn vips(&self) -> Vec<IpAddr> {
@@ -204,27 +204,28 @@ impl<'a> Cluster<'a> {
     /// Ignores an event that is impossible in the node's state.
     pub(super) fn apply(&mut self, Event { target, change }: Event) {
         let node = match target {
-            Target::Master => self.lan.witness.last_master(),
+            Target::Master => self.lan.observer.last_master(),
             Target::Node(node) => node,
         };
         if !self.is_possible(node, change) {
             return;
         }
         let now = self.lan.now();
-        self.lan.witness.record_change(now, node, change);
+        self.lan.observer.record_change(now, node, change);
         let lan = &mut self.lan;
         match change {
             Change::Agent(service, task, habit) => lan.set_agent(node, service, task, habit).unwrap(),
             Change::RepairAgents => self.repair_agents(node),
             Change::FenceAgents(habit) => lan.fence_agents = habit,
             Change::ServiceExits(service) => lan.end_service(node, service).unwrap(),
-            Change::RemoveVip => lan.take_address(node, address(51)).unwrap(),
+            Change::RemoveVip => lan.remove_address(node, address(51)).unwrap(),
             Change::TrackScript { passes } => lan.set_check(node, "check", passes).unwrap(),
             Change::TrackFile { passes } => lan.set_file(node, TRACKED_FILE, i32::from(!passes)).unwrap(),
             Change::Command(task) => {
-                let number = lan.witness.record_command(node, task);
+                let number = lan.observer.record_command(node, task);
                 let names = vec![self.layout.takeover().to_owned()];
-                lan.steer(node, Steer { number, names, task, remark: Arc::default() }).unwrap();
+                lan.send_command(node, OperatorCommand { number, names, task, remark: Arc::default() })
+                    .unwrap();
             }
             Change::Reload(revision) => {
                 lan.reload(node, revised(self.models[node].clone(), revision)).unwrap()
@@ -234,7 +235,7 @@ impl<'a> Cluster<'a> {
                 lan.kill_worker(node).unwrap();
                 lan.run_for(delay);
                 // Unless the node has been fenced meanwhile.
-                if lan.hosts()[node].life() == Life::WorkerDead {
+                if lan.hosts()[node].state() == HostState::WorkerDead {
                     lan.respawn_worker(node).unwrap();
                 }
             }
@@ -254,7 +255,7 @@ impl<'a> Cluster<'a> {
 
     fn is_possible(&self, node: usize, change: Change) -> bool {
         let host = &self.lan.hosts()[node];
-        let is_up = host.life() == Life::Running && !host.is_stopping();
+        let is_up = host.state() == HostState::Running && !host.is_stopping();
         match change {
             Change::Agent(..)
             | Change::RepairAgents
@@ -265,17 +266,20 @@ impl<'a> Cluster<'a> {
             | Change::PowerLoss => true,
             Change::ServiceExits(service) => host.is_running(service),
             Change::Command(_) | Change::Reload(_) | Change::KillSupervisor | Change::Shutdown => is_up,
-            Change::KillWorker(_) => host.life() == Life::Running && !host.is_unsupervised(),
+            Change::KillWorker(_) => host.state() == HostState::Running && !host.is_unsupervised(),
             // The supervisor defers an upgrade until commands have been answered.
-            Change::Upgrade => is_up && !self.lan.witness.has_open_command(node),
+            Change::Upgrade => is_up && !self.lan.observer.has_open_command(node),
             Change::KillStoreProcess => is_up && self.lan.now() >= self.next_store_crash,
-            Change::Start => matches!(host.life(), Life::Off | Life::Stopped),
+            Change::Start => matches!(host.state(), HostState::Off | HostState::Stopped),
         }
     }
 
     fn repair_agents(&mut self, node: usize) {
-        let all =
-            self.layout.services().iter().flat_map(|name| TASKS.map(|task| (*name, task, Habit::Works)));
+        let all = self
+            .layout
+            .services()
+            .iter()
+            .flat_map(|name| TASKS.map(|task| (*name, task, AgentBehavior::Works)));
         for (service, task, habit) in all.chain(self.layout.habits.iter().copied()) {
             self.lan.set_agent(node, service, task, habit).unwrap();
         }
@@ -285,7 +289,7 @@ impl<'a> Cluster<'a> {
     pub(super) fn recover(&mut self, limit: Duration, stable_for: Duration) {
         let repairs = [
             Change::RepairAgents,
-            Change::FenceAgents(Habit::Works),
+            Change::FenceAgents(AgentBehavior::Works),
             Change::TrackScript { passes: true },
             Change::TrackFile { passes: true },
         ];
@@ -300,15 +304,15 @@ impl<'a> Cluster<'a> {
             (0..self.layout.nodes()).for_each(|node| self.return_to_service(node));
             self.run_for(secs(1));
             let now = self.lan.now();
-            let active = self.lan.witness.sole_active_node(self.lan.hosts());
+            let active = self.lan.observer.sole_active_node(self.lan.hosts());
             stable = stable.filter(|(node, _)| Some(*node) == active).or(active.map(|node| (node, now)));
             match stable {
                 Some((_, since)) if now.since(since) >= stable_for => {
-                    return self.lan.witness.finish(self.lan.shots);
+                    return self.lan.observer.finish(self.lan.fence_count);
                 }
                 None if now > deadline => {
                     let detail = format!("no node runs everything alone {limit:?} after the last fault");
-                    self.lan.witness.fail(Rule::Recovers, detail);
+                    self.lan.observer.fail(Rule::Recovers, detail);
                 }
                 Some(_) | None => {}
             }
@@ -322,7 +326,7 @@ impl<'a> Cluster<'a> {
         let host = &self.lan.hosts()[node];
         if host.model().takeovers != self.models[node].takeovers {
             self.apply(Event { target, change: Change::Reload(Revision::Original) });
-        } else if host.duties().iter().any(|(_, ordered)| ordered.duty == Duty::Maintenance) {
+        } else if host.duties().iter().any(|(_, ordered)| ordered.duty == AdminState::Maintenance) {
             self.apply(Event { target, change: Change::Command(Command::LeaveMaintenance) });
         }
     }

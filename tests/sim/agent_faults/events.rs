@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use vrrpd_proto::engine::Task as Command;
+use vrrpd_proto::engine::OperatorAction as Command;
 use vrrpd_proto::takeover::services::Task;
-use vrrpd_simulate::lan::{Habit, Random};
+use vrrpd_simulate::lan::{AgentBehavior, Random};
 
 use super::Schedule;
 use super::cluster::{AGENT_TIMEOUT, Layout, Revision, TASKS};
@@ -30,9 +30,9 @@ pub(super) enum Target {
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Change {
-    Agent(&'static str, Task, Habit),
+    Agent(&'static str, Task, AgentBehavior),
     RepairAgents,
-    FenceAgents(Habit),
+    FenceAgents(AgentBehavior),
     ServiceExits(&'static str),
     RemoveVip,
     TrackScript {
@@ -62,15 +62,22 @@ impl Change {
         let within_timeout = ms(1) + random.up_to(AGENT_TIMEOUT - secs(2));
         let passes = random.chance(500);
         match kind {
-            0 => Self::Agent(service, task, Habit::Slow(within_timeout)),
+            0 => Self::Agent(service, task, AgentBehavior::Slow(within_timeout)),
             1 => Self::Agent(
                 service,
                 pick(random, &[Task::Start, Task::Stop]),
-                Habit::Delegates(within_timeout),
+                AgentBehavior::Delegates(within_timeout),
             ),
-            2 => Self::Agent(service, task, Habit::Fails),
-            3 => Self::Agent(service, task, pick(random, &[Habit::Hangs, Habit::Slow(AGENT_TIMEOUT * 2)])),
-            4 => Self::FenceAgents(pick(random, &[Habit::Works, Habit::Works, Habit::Fails, Habit::Hangs])),
+            2 => Self::Agent(service, task, AgentBehavior::Fails),
+            3 => Self::Agent(
+                service,
+                task,
+                pick(random, &[AgentBehavior::Hangs, AgentBehavior::Slow(AGENT_TIMEOUT * 2)]),
+            ),
+            4 => Self::FenceAgents(pick(
+                random,
+                &[AgentBehavior::Works, AgentBehavior::Works, AgentBehavior::Fails, AgentBehavior::Hangs],
+            )),
             5 => Self::ServiceExits(service),
             6 => Self::TrackScript { passes },
             7 => Self::TrackFile { passes },

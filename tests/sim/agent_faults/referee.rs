@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use vrrpd::units::Instant;
 use vrrpd_control::{Outcome, outcome_of};
-use vrrpd_proto::engine::{Action, Ending, Steered, Task as Command};
-use vrrpd_proto::takeover::services::{Order, Task};
-use vrrpd_proto::vrrp::{self, NoticeKind, State, Trouble};
-use vrrpd_simulate::lan::{Cause, Habit, Host, Life, Step, Witness};
+use vrrpd_proto::engine::{Action, OperatorAction as Command, OperatorReply, TargetOutcome};
+use vrrpd_proto::takeover::services::{ServiceCommand, Task};
+use vrrpd_proto::vrrp::{self, NoticeKind, State, TakeoverAlert};
+use vrrpd_simulate::lan::{AgentBehavior, Cause, Host, HostState, Observer, Step};
 
 use super::cluster::{AGENT_TIMEOUT, Layout};
 use super::events::Change;
@@ -185,17 +185,17 @@ impl Referee {
         }
         for action in step.actions {
             let line = match action {
-                Action::Service(Order::Call(_, _, Task::Monitor)) => continue,
-                Action::Service(Order::Call(_, service, task)) => {
+                Action::Service(ServiceCommand::Call(_, _, Task::Monitor)) => continue,
+                Action::Service(ServiceCommand::Call(_, service, task)) => {
                     format!("calls {task:?} of {}", service.name)
                 }
-                Action::Service(Order::End(_, how)) => format!("terminates an agent: {how:?}"),
+                Action::Service(ServiceCommand::Signal(_, how)) => format!("terminates an agent: {how:?}"),
                 _ => continue,
             };
             self.note(step.at, step.host, || line);
         }
         let describe = |host: &Host| {
-            let state = state(host).map_or_else(|| format!("{:?}", host.life()), |state| state.to_string());
+            let state = state(host).map_or_else(|| format!("{:?}", host.state()), |state| state.to_string());
             let vip = if self.has_vips(host) { " VIP" } else { "" };
             format!("{state}{vip} [{}]", host.services().collect::<Vec<_>>().join(" "))
         };
@@ -212,7 +212,7 @@ impl Referee {
         }
         for action in step.actions {
             if let Action::Vrrp(_, vrrp::Action::Notify(notice)) = action
-                && let NoticeKind::Trouble { what: Trouble::Unclean, is_over, .. } = notice.kind
+                && let NoticeKind::Trouble { what: TakeoverAlert::Unclean, is_over, .. } = notice.kind
             {
                 self.alerts[step.host] = !is_over;
             }
@@ -230,7 +230,7 @@ impl Referee {
             fault.has_failed &= is_active(host, service) && (is_shared || !is_monitored);
             let is_replaced = step.host == node && matches!(step.cause, Cause::Start | Cause::Resume);
             // A worker that exits earlier can only log the failure.
-            if self.alerts[node] || !fault.has_failed || is_replaced || host.life() != Life::Running {
+            if self.alerts[node] || !fault.has_failed || is_replaced || host.state() != HostState::Running {
                 fault.alert_due = None;
             }
             if fault.alert_due.take_if(|due| *due < step.at).is_some() && is_shared {
@@ -278,18 +278,18 @@ impl Referee {
         }
     }
 
-    fn check_answer(&mut self, step: &Step<'_>, command: &OpenCommand, answer: &Steered) {
+    fn check_answer(&mut self, step: &Step<'_>, command: &OpenCommand, answer: &OperatorReply) {
         let OpenCommand { node, task, .. } = *command;
         let outcome = outcome_of(answer);
         self.note(step.at, node, || format!("answers {task:?}: {outcome:?}"));
-        let (Outcome::Done(text), Steered::Ended(endings)) = (outcome, answer) else { return };
+        let (Outcome::Done(text), OperatorReply::Ended(endings)) = (outcome, answer) else { return };
         // `maintenance --force` means to leave even if no node takes over.
         if matches!(task, Command::EnterMaintenance { force: true, .. }) {
             return;
         }
         let is_forced = matches!(task, Command::ForceSwitchOver { .. });
         let is_moved = endings.iter().any(|(_, ending)| moves_vip(ending));
-        let is_here = endings.iter().any(|(_, ending)| *ending == Ending::Serves);
+        let is_here = endings.iter().any(|(_, ending)| *ending == TargetOutcome::IsMaster);
         if is_moved && !is_forced && !self.has_fence && step.hosts[node].services().next().is_some() {
             self.fail(
                 Rule::SuccessMeansStopped,
@@ -302,9 +302,9 @@ impl Referee {
     }
 }
 
-impl Witness for Referee {
-    fn saw(&mut self, step: &Step<'_>) {
-        if matches!(step.cause, Cause::Gathering) {
+impl Observer for Referee {
+    fn observe(&mut self, step: &Step<'_>) {
+        if matches!(step.cause, Cause::Setup) {
             return;
         }
         if state(&step.hosts[step.host]) == Some(State::Master) {
@@ -324,20 +324,24 @@ impl Witness for Referee {
 }
 
 /// Whether a successful command with this ending has moved the VIP to another node.
-fn moves_vip(ending: &Ending) -> bool {
-    matches!(ending, Ending::HandedOver(..) | Ending::Unconfirmed { .. } | Ending::LeftRunning { .. })
+fn moves_vip(ending: &TargetOutcome) -> bool {
+    matches!(
+        ending,
+        TargetOutcome::HandedOver(..) | TargetOutcome::Unconfirmed { .. } | TargetOutcome::LeftRunning { .. }
+    )
 }
 
 /// The agent calls of a step, by service.
 fn calls<'a>(step: &Step<'a>) -> impl Iterator<Item = (&'a str, Task)> {
     step.actions.iter().filter_map(|action| match action {
-        Action::Service(Order::Call(_, service, task)) => Some((service.name.as_str(), *task)),
+        Action::Service(ServiceCommand::Call(_, service, task)) => Some((service.name.as_str(), *task)),
         _ => None,
     })
 }
 
-fn is_faulty(habit: Habit) -> bool {
-    matches!(habit, Habit::Fails | Habit::Hangs) || matches!(habit, Habit::Slow(time) if time > AGENT_TIMEOUT)
+fn is_faulty(habit: AgentBehavior) -> bool {
+    matches!(habit, AgentBehavior::Fails | AgentBehavior::Hangs)
+        || matches!(habit, AgentBehavior::Slow(time) if time > AGENT_TIMEOUT)
 }
 
 fn is_active(host: &Host, service: &str) -> bool {

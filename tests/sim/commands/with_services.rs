@@ -6,42 +6,41 @@ use std::time::Duration;
 
 use vrrpd::config::model::{Model, OnFail};
 use vrrpd_control::{Outcome, outcome_of};
-use vrrpd_proto::engine::{Steer, Task};
+use vrrpd_proto::engine::{OperatorAction, OperatorCommand};
 use vrrpd_proto::takeover::services::Task::{Start, Stop};
-use vrrpd_simulate::lan::{Habit, Lan, Step, Witness, wire};
+use vrrpd_simulate::lan::{AgentBehavior, Lan, Observer, Step, wire};
 
 use crate::harness::conf::{ms, secs};
 use crate::harness::models::{SERVICES, address, fenced, instance, model, preempting};
 
-const SWITCHOVER: Task = Task::SwitchOver { release: false };
-const MAINTENANCE: Task = Task::EnterMaintenance { release: false, force: false };
-const UNFORCED: [Task; 4] = [
+const SWITCHOVER: OperatorAction = OperatorAction::SwitchOver { release: false };
+const MAINTENANCE: OperatorAction = OperatorAction::EnterMaintenance { release: false, force: false };
+const UNFORCED: [OperatorAction; 4] = [
     SWITCHOVER,
     MAINTENANCE,
-    Task::SwitchOver { release: true },
-    Task::EnterMaintenance { release: true, force: false },
+    OperatorAction::SwitchOver { release: true },
+    OperatorAction::EnterMaintenance { release: true, force: false },
 ];
 const NOPREEMPT: &str = " state BACKUP\n nopreempt\n";
 
 /// Records whether a service has ever run on two nodes, and how often a node has released a VIP.
 #[derive(Default)]
-//=> OverlapRecorder
-struct Observer {
+struct OverlapRecorder {
     ran_twice: bool,
     releases: usize,
 }
 
-impl Witness for Observer {
-    fn saw(&mut self, step: &Step<'_>) {
+impl Observer for OverlapRecorder {
+    fn observe(&mut self, step: &Step<'_>) {
         let nodes_with =
             |name| step.hosts.iter().filter(|host| host.services().any(|one| one == name)).count();
         self.ran_twice |= nodes_with("fs") > 1 || nodes_with("app") > 1;
-        self.releases += step.released.len();
+        self.releases += step.removed.len();
     }
 }
 
 struct Cluster {
-    lan: Lan<Observer>,
+    lan: Lan<OverlapRecorder>,
 }
 
 /// The exit status of a command, its output, and how long it took.
@@ -87,7 +86,7 @@ impl Cluster {
             .take(nodes)
             .enumerate()
             .map(|(node, priority)| layout(node, priority));
-        let mut lan = Lan::new(wire(models).unwrap(), 1, Observer::default()).unwrap();
+        let mut lan = Lan::new(wire(models).unwrap(), 1, OverlapRecorder::default()).unwrap();
         for node in 0..nodes {
             lan.start(node).unwrap();
             lan.run_for(secs(10));
@@ -103,8 +102,13 @@ impl Cluster {
         self.lan.hosts()[holder.host].services().eq(["app", "fs"]).then_some(holder.host)
     }
 
-    fn send(&mut self, node: usize, task: Task) {
-        self.lan.steer(node, Steer { number: 1, names: Vec::new(), task, remark: Arc::default() }).unwrap();
+    fn send(&mut self, node: usize, task: OperatorAction) {
+        self.lan
+            .send_command(
+                node,
+                OperatorCommand { number: 1, names: Vec::new(), task, remark: Arc::default() },
+            )
+            .unwrap();
     }
 
     fn reply(&mut self, node: usize) -> Reply {
@@ -114,7 +118,7 @@ impl Cluster {
                 let took = self.lan.now().since(began);
                 return match outcome_of(&answer) {
                     Outcome::Done(text) => Reply { succeeded: true, text, took },
-                    Outcome::NotDone(text) => Reply { succeeded: false, text, took },
+                    Outcome::Failed(text) => Reply { succeeded: false, text, took },
                     refused @ Outcome::Refused { .. } => panic!("{refused:?}"),
                 };
             }
@@ -123,7 +127,7 @@ impl Cluster {
         panic!("the command did not return");
     }
 
-    fn run(&mut self, node: usize, task: Task) -> Reply {
+    fn run(&mut self, node: usize, task: OperatorAction) -> Reply {
         self.send(node, task);
         self.reply(node)
     }
@@ -134,10 +138,10 @@ impl Cluster {
         assert!(!reply.succeeded && reply.text.contains(words), "{case}: {reply:?}");
         assert_eq!(self.active(), Some(0), "{case}: {reply:?}");
         assert!(self.lan.hosts()[0].duties().is_empty(), "{case}");
-        let releases = self.lan.witness.releases;
+        let releases = self.lan.observer.releases;
         self.lan.run_for(secs(100));
-        assert_eq!((self.active(), self.lan.witness.releases), (Some(0), releases), "{case}");
-        assert!(!self.lan.witness.ran_twice, "{case}");
+        assert_eq!((self.active(), self.lan.observer.releases), (Some(0), releases), "{case}");
+        assert!(!self.lan.observer.ran_twice, "{case}");
     }
 }
 
@@ -146,7 +150,7 @@ fn a_healthy_move_returns_when_the_last_service_has_started_on_the_peer() {
     for (case, layout) in LAYOUTS {
         for task in UNFORCED {
             let mut cluster = Cluster::new(2, layout);
-            cluster.lan.set_agent(1, "app", Start, Habit::Dawdles).unwrap();
+            cluster.lan.set_agent(1, "app", Start, AgentBehavior::Sluggish).unwrap();
             let reply = cluster.run(0, task);
             assert!(reply.succeeded && reply.text.contains("serves VI"), "{case}: {reply:?}");
             assert!((secs(3)..ms(3_500)).contains(&reply.took), "{case}: {reply:?}");
@@ -159,7 +163,7 @@ fn a_healthy_move_returns_when_the_last_service_has_started_on_the_peer() {
 fn a_failed_stop_keeps_the_node_master_and_restarts_the_other_services() {
     for (case, layout) in LAYOUTS {
         for (service, habit, cause) in
-            [("fs", Habit::Fails, "exited with status 1"), ("app", Habit::Hangs, "timed out")]
+            [("fs", AgentBehavior::Fails, "exited with status 1"), ("app", AgentBehavior::Hangs, "timed out")]
         {
             for task in UNFORCED {
                 let mut cluster = Cluster::new(2, layout);
@@ -170,7 +174,7 @@ fn a_failed_stop_keeps_the_node_master_and_restarts_the_other_services() {
                     &format!("service {service} failed to stop (stop {cause}"),
                     case,
                 );
-                cluster.lan.set_agent(0, service, Stop, Habit::Works).unwrap();
+                cluster.lan.set_agent(0, service, Stop, AgentBehavior::Works).unwrap();
                 assert!(cluster.run(0, task).succeeded, "{case}: after the repair");
             }
         }
@@ -179,10 +183,10 @@ fn a_failed_stop_keeps_the_node_master_and_restarts_the_other_services() {
 
 #[test]
 fn force_moves_the_vip_after_a_failed_stop_and_names_the_service() {
-    let maintenance = |release| Task::EnterMaintenance { release, force: true };
-    for task in [Task::ForceSwitchOver { release: false }, maintenance(false), maintenance(true)] {
+    let maintenance = |release| OperatorAction::EnterMaintenance { release, force: true };
+    for task in [OperatorAction::ForceSwitchOver { release: false }, maintenance(false), maintenance(true)] {
         let mut cluster = Cluster::new(2, plain);
-        cluster.lan.set_agent(0, "app", Stop, Habit::Fails).unwrap();
+        cluster.lan.set_agent(0, "app", Stop, AgentBehavior::Fails).unwrap();
         let reply = cluster.run(0, task);
         assert!(reply.succeeded && reply.text.contains("service app failed to stop"), "{reply:?}");
         assert_eq!(cluster.active(), Some(1), "{task:?}");
@@ -192,18 +196,21 @@ fn force_moves_the_vip_after_a_failed_stop_and_names_the_service() {
 #[test]
 fn a_failed_stop_does_not_block_a_node_that_can_be_fenced() {
     let mut cluster = Cluster::new(2, fenced);
-    cluster.lan.set_agent(0, "fs", Stop, Habit::Fails).unwrap();
+    cluster.lan.set_agent(0, "fs", Stop, AgentBehavior::Fails).unwrap();
     cluster.send(0, SWITCHOVER);
     cluster.lan.run_for(secs(20));
-    assert_eq!((cluster.active(), cluster.lan.shots, cluster.lan.witness.ran_twice), (Some(1), 1, false));
+    assert_eq!(
+        (cluster.active(), cluster.lan.fence_count, cluster.lan.observer.ran_twice),
+        (Some(1), 1, false)
+    );
 }
 
 #[test]
 fn a_failed_stop_blocks_a_node_whose_fence_agent_is_known_to_fail() {
     let mut cluster = Cluster::new(2, fenced);
-    cluster.lan.fence_agents = Habit::Fails;
+    cluster.lan.fence_agents = AgentBehavior::Fails;
     cluster.lan.run_for(secs(130));
-    cluster.lan.set_agent(0, "fs", Stop, Habit::Fails).unwrap();
+    cluster.lan.set_agent(0, "fs", Stop, AgentBehavior::Fails).unwrap();
     let reply = cluster.run(0, SWITCHOVER);
     cluster.assert_undone(&reply, "service fs failed to stop", "broken fence");
 }
@@ -212,25 +219,27 @@ fn a_failed_stop_blocks_a_node_whose_fence_agent_is_known_to_fail() {
 fn a_master_whose_stop_fails_does_not_give_way_or_try_again() {
     let mut cluster = Cluster::new(2, |node, priority| preempting(with_lease(node, priority)));
     assert!(cluster.run(0, SWITCHOVER).text.contains("switchover --back VI"));
-    cluster.lan.set_agent(1, "fs", Stop, Habit::Fails).unwrap();
-    cluster.lan.witness.releases = 0;
-    assert!(!cluster.run(0, Task::Return).succeeded);
+    cluster.lan.set_agent(1, "fs", Stop, AgentBehavior::Fails).unwrap();
+    cluster.lan.observer.releases = 0;
+    assert!(!cluster.run(0, OperatorAction::Return).succeeded);
     cluster.lan.run_for(secs(1_000));
-    assert_eq!((cluster.active(), cluster.lan.witness.releases), (Some(1), 1));
-    assert!(!cluster.lan.witness.ran_twice);
+    assert_eq!((cluster.active(), cluster.lan.observer.releases), (Some(1), 1));
+    assert!(!cluster.lan.observer.ran_twice);
 }
 
 #[test]
 fn the_vip_is_taken_back_when_a_service_fails_to_start_on_the_peer() {
     for (case, layout) in LAYOUTS {
-        for (service, habit) in [("fs", Habit::Fails), ("app", Habit::Fails), ("app", Habit::Hangs)] {
+        for (service, habit) in
+            [("fs", AgentBehavior::Fails), ("app", AgentBehavior::Fails), ("app", AgentBehavior::Hangs)]
+        {
             for (task, drops_announcements) in
                 [(SWITCHOVER, false), (MAINTENANCE, false), (MAINTENANCE, true)]
             {
                 let mut cluster = Cluster::new(2, layout);
                 cluster.lan.network.drops_announcements = drops_announcements;
                 cluster.lan.set_agent(1, service, Start, habit).unwrap();
-                cluster.lan.set_agent(1, service, Stop, Habit::Dawdles).unwrap();
+                cluster.lan.set_agent(1, service, Stop, AgentBehavior::Sluggish).unwrap();
                 let reply = cluster.run(0, task);
                 cluster.assert_undone(&reply, "took over, but released the VIP", case);
             }
@@ -243,7 +252,7 @@ fn the_vip_is_taken_back_when_the_peer_dies_while_starting_or_is_absent() {
     for (case, layout) in LAYOUTS {
         for (delay, words) in [(ms(0), "no other node took over"), (secs(2), "stopped advertising")] {
             let mut cluster = Cluster::new(2, layout);
-            cluster.lan.set_agent(1, "app", Start, Habit::Dawdles).unwrap();
+            cluster.lan.set_agent(1, "app", Start, AgentBehavior::Sluggish).unwrap();
             cluster.send(0, MAINTENANCE);
             cluster.lan.run_for(delay);
             cluster.lan.crash(1).unwrap();
@@ -256,12 +265,12 @@ fn the_vip_is_taken_back_when_the_peer_dies_while_starting_or_is_absent() {
 #[test]
 fn a_repaired_peer_takes_over_alone_while_it_still_has_the_lowest_priority() {
     let mut cluster = Cluster::new(2, plain);
-    cluster.lan.set_agent(1, "fs", Start, Habit::Fails).unwrap();
+    cluster.lan.set_agent(1, "fs", Start, AgentBehavior::Fails).unwrap();
     let reply = cluster.run(0, SWITCHOVER);
     cluster.assert_undone(&reply, "released the VIP", "before the repair");
-    cluster.lan.set_agent(1, "fs", Start, Habit::Works).unwrap();
+    cluster.lan.set_agent(1, "fs", Start, AgentBehavior::Works).unwrap();
     let reply = cluster.run(0, SWITCHOVER);
-    assert!(reply.succeeded && !cluster.lan.witness.ran_twice, "{reply:?}");
+    assert!(reply.succeeded && !cluster.lan.observer.ran_twice, "{reply:?}");
     assert_eq!(cluster.active(), Some(1));
 }
 
@@ -269,13 +278,13 @@ fn a_repaired_peer_takes_over_alone_while_it_still_has_the_lowest_priority() {
 fn a_third_node_completes_the_move_when_the_second_fails() {
     for (case, layout) in LAYOUTS {
         let mut cluster = Cluster::new(3, layout);
-        cluster.lan.set_agent(1, "app", Start, Habit::Fails).unwrap();
+        cluster.lan.set_agent(1, "app", Start, AgentBehavior::Fails).unwrap();
         let reply = cluster.run(0, MAINTENANCE);
         assert_eq!((reply.succeeded, cluster.active()), (true, Some(2)), "{case}: {reply:?}");
 
         let mut cluster = Cluster::new(3, layout);
         for node in [1, 2] {
-            cluster.lan.set_agent(node, "app", Start, Habit::Fails).unwrap();
+            cluster.lan.set_agent(node, "app", Start, AgentBehavior::Fails).unwrap();
         }
         let reply = cluster.run(0, MAINTENANCE);
         cluster.assert_undone(&reply, "took over, but released the VIP", case);
@@ -298,11 +307,11 @@ fn without_a_confirmation_the_command_waits_out_the_timeouts_and_reports_that() 
 #[test]
 fn a_peer_that_advertises_but_can_neither_start_nor_stop_is_not_reported_as_success() {
     let mut cluster = Cluster::new(2, plain);
-    cluster.lan.set_agent(1, "fs", Start, Habit::Fails).unwrap();
-    cluster.lan.set_agent(1, "fs", Stop, Habit::Fails).unwrap();
+    cluster.lan.set_agent(1, "fs", Start, AgentBehavior::Fails).unwrap();
+    cluster.lan.set_agent(1, "fs", Stop, AgentBehavior::Fails).unwrap();
     let reply = cluster.run(0, MAINTENANCE);
     assert!(!reply.succeeded && reply.text.contains("has not announced the VIP"), "{reply:?}");
-    cluster.lan.set_agent(1, "fs", Stop, Habit::Works).unwrap();
+    cluster.lan.set_agent(1, "fs", Stop, AgentBehavior::Works).unwrap();
     cluster.lan.run_for(secs(70));
     assert_eq!(cluster.active(), Some(0), "the maintenance was undone");
 }
@@ -317,7 +326,7 @@ fn a_peer_that_keeps_retrying_a_start_is_not_reported_as_success() {
     let mut cluster = Cluster::new(2, retrying);
     let reply = cluster.run(0, SWITCHOVER);
     assert!(reply.succeeded && reply.took < secs(3), "{reply:?}");
-    cluster.lan.set_agent(0, "fs", Start, Habit::Fails).unwrap();
+    cluster.lan.set_agent(0, "fs", Start, AgentBehavior::Fails).unwrap();
     let reply = cluster.run(1, SWITCHOVER);
     assert!(!reply.succeeded && reply.text.contains("on_fail retry"), "{reply:?}");
 }
@@ -326,8 +335,8 @@ fn a_peer_that_keeps_retrying_a_start_is_not_reported_as_success() {
 fn forced_maintenance_stays_in_effect_and_reports_that_the_peer_failed() {
     for release in [false, true] {
         let mut cluster = Cluster::new(2, plain);
-        cluster.lan.set_agent(1, "fs", Start, Habit::Fails).unwrap();
-        let reply = cluster.run(0, Task::EnterMaintenance { release, force: true });
+        cluster.lan.set_agent(1, "fs", Start, AgentBehavior::Fails).unwrap();
+        let reply = cluster.run(0, OperatorAction::EnterMaintenance { release, force: true });
         assert!(reply.text.contains("no node is known to hold the VIP"), "{reply:?}");
         cluster.lan.run_for(secs(30));
         assert_eq!(cluster.lan.hosts()[0].services().count(), 0);
@@ -337,7 +346,7 @@ fn forced_maintenance_stays_in_effect_and_reports_that_the_peer_failed() {
 #[test]
 fn a_move_waits_for_a_start_that_is_still_running() {
     let mut cluster = Cluster::new(2, plain);
-    cluster.lan.set_agent(1, "fs", Start, Habit::Dawdles).unwrap();
+    cluster.lan.set_agent(1, "fs", Start, AgentBehavior::Sluggish).unwrap();
     cluster.send(0, SWITCHOVER);
     cluster.lan.run_for(ms(1_500));
     assert!(cluster.lan.hosts()[1].services().eq(["fs"]));
@@ -350,12 +359,12 @@ fn a_move_waits_for_a_start_that_is_still_running() {
 
 #[test]
 fn switchover_back_succeeds_only_when_the_services_run_here() {
-    for habit in [Habit::Dawdles, Habit::Fails] {
+    for habit in [AgentBehavior::Sluggish, AgentBehavior::Fails] {
         let mut cluster = Cluster::new(2, |node, priority| preempting(with_lease(node, priority)));
         assert!(cluster.run(0, SWITCHOVER).succeeded);
         cluster.lan.set_agent(0, "app", Start, habit).unwrap();
-        let reply = cluster.run(0, Task::Return);
-        if habit == Habit::Fails {
+        let reply = cluster.run(0, OperatorAction::Return);
+        if habit == AgentBehavior::Fails {
             assert!(!reply.succeeded && reply.text.contains("service app failed to start"), "{reply:?}");
         } else {
             assert!(reply.succeeded, "{reply:?}");
@@ -375,9 +384,9 @@ fn maintenance_off_ends_the_wait_for_the_peer() {
     cluster.lan.network.drops_announcements = true;
     cluster.send(0, MAINTENANCE);
     cluster.lan.run_for(secs(5));
-    cluster.send(0, Task::LeaveMaintenance);
+    cluster.send(0, OperatorAction::LeaveMaintenance);
     let outcomes: Vec<_> = cluster.lan.answers(0).iter().map(|(_, answer)| outcome_of(answer)).collect();
-    assert!(matches!(outcomes[..], [Outcome::NotDone(_), Outcome::Done(_)]), "{outcomes:?}");
+    assert!(matches!(outcomes[..], [Outcome::Failed(_), Outcome::Done(_)]), "{outcomes:?}");
     cluster.lan.run_for(secs(60));
     assert!(cluster.lan.hosts()[0].duties().is_empty());
 }
@@ -386,15 +395,19 @@ fn maintenance_off_ends_the_wait_for_the_peer() {
 fn the_recommended_command_brings_the_vip_back() {
     for lines in ["", NOPREEMPT] {
         let models = [200, 100].map(|priority| model(&instance("VI", 51, "eth0", priority, lines)));
-        let mut cluster = Cluster { lan: Lan::new(wire(models).unwrap(), 1, Observer::default()).unwrap() };
+        let mut cluster =
+            Cluster { lan: Lan::new(wire(models).unwrap(), 1, OverlapRecorder::default()).unwrap() };
         (0..2).for_each(|node| cluster.lan.start(node).unwrap());
         cluster.lan.run_for(secs(10));
         // The second round starts on the lower-priority node, which cannot preempt either.
         for (node, peer) in [(0, 1), (1, 0)] {
             let recommends_back = cluster.run(node, SWITCHOVER).text.contains("--back");
             assert_eq!(recommends_back, lines.is_empty() && node == 0);
-            let reply =
-                if recommends_back { cluster.run(node, Task::Return) } else { cluster.run(peer, SWITCHOVER) };
+            let reply = if recommends_back {
+                cluster.run(node, OperatorAction::Return)
+            } else {
+                cluster.run(peer, SWITCHOVER)
+            };
             assert!(reply.succeeded, "{reply:?}");
             cluster.lan.run_for(secs(5));
             assert_eq!(cluster.lan.holders(address(51))[0].host, node);

@@ -141,8 +141,7 @@ impl Conf {
     }
 
     /// Returns how long a master may be stalled before it must assume that a peer has taken over.
-    //=> stall_limit
-    pub(crate) fn patience(&self) -> Duration {
+    pub(crate) fn stall_limit(&self) -> Duration {
         let interval = self.interval.duration();
         // At short intervals an immediate advert may still arrive in time.
         let more = if interval <= Duration::from_millis(100) { 2 } else { 0 };

@@ -13,29 +13,24 @@ use crate::harness::conf::Conf;
 
 /// The fields of a received advert that the referee needs.
 #[derive(Clone, Copy, Debug)]
-//=> ReceivedAdvert
-pub(crate) struct Said {
+pub(crate) struct ReceivedAdvert {
     pub(crate) source: IpAddr,
     /// Priority on the wire.
     pub(crate) priority: u8,
     pub(crate) interval: AdvertInterval,
     /// The packet is invalid and must have no effect.
-    //=> is_invalid
-    pub(crate) wrong: bool,
+    pub(crate) is_invalid: bool,
     /// How long the packet was queued while the daemon was paused.
     pub(crate) waited: Duration,
 }
 
 #[derive(Clone, Copy, Debug)]
-//=> DownTimer
-pub(crate) struct Turn {
+pub(crate) struct DownTimer {
     since: Instant,
     wait: Wait,
     interval: AdvertInterval,
-    //=> preempt_delay_ends
-    patience_ends: Option<Instant>,
-    //=> has_received
-    heard: bool,
+    preempt_delay_ends: Option<Instant>,
+    has_received: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -46,22 +41,20 @@ pub(crate) enum Wait {
     OwnInterval,
 }
 
-impl Turn {
+impl DownTimer {
     /// Starts the timer on entering BACKUP. `interval` is the new master's advert interval, or else the
     /// node's own.
     pub(crate) fn from(since: Instant, wait: Wait, interval: AdvertInterval) -> Self {
-        Self { since, wait, interval, patience_ends: None, heard: false }
+        Self { since, wait, interval, preempt_delay_ends: None, has_received: false }
     }
 
     /// Starts the timer after a preemption, with the new master's interval.
-    //=> after_preemption
-    pub(crate) fn behind(now: Instant, advert: Said) -> Self {
-        Self { heard: true, ..Self::from(now, Wait::Down, advert.interval) }
+    pub(crate) fn after_preemption(now: Instant, advert: ReceivedAdvert) -> Self {
+        Self { has_received: true, ..Self::from(now, Wait::Down, advert.interval) }
     }
 
     /// Updates the timer for a valid advert.
-    //=> receive
-    pub(crate) fn hear(&mut self, now: Instant, advert: Said, conf: &Conf, own: u8) {
+    pub(crate) fn receive(&mut self, now: Instant, advert: ReceivedAdvert, conf: &Conf, own: u8) {
         // An old queued advert counts from now, because later ones may have been dropped from the full
         // socket.
         let came = if advert.waited < advert.interval.duration() { now - advert.waited } else { now };
@@ -71,28 +64,27 @@ impl Turn {
         }
         let is_accepted = advert.priority >= own || conf.preemption == Preemption::Never;
         if is_accepted {
-            self.patience_ends = None;
+            self.preempt_delay_ends = None;
         } else {
             let Preemption::Delayed(delay) = conf.preemption else { return };
-            let ends = *self.patience_ends.get_or_insert(now + delay);
+            let ends = *self.preempt_delay_ends.get_or_insert(now + delay);
             if now >= ends {
                 return;
             }
         }
         (self.since, self.wait, self.interval) = (came, Wait::Down, advert.interval);
-        self.heard = true;
+        self.has_received = true;
     }
 
     /// Shifts the timer by the time for which the machine and its clock were suspended.
-    //=> postpone
-    pub(crate) fn put_off(&mut self, time: Duration) {
+    pub(crate) fn postpone(&mut self, time: Duration) {
         self.since = self.since + time;
-        self.patience_ends = self.patience_ends.map(|ends| ends + time);
+        self.preempt_delay_ends = self.preempt_delay_ends.map(|ends| ends + time);
     }
 
     /// Applies a reload. The configured interval takes effect unless one was learnt from a VRRPv3 master.
     pub(crate) fn reload(&mut self, conf: &Conf) {
-        if !self.heard || conf.interval.version() == Version::V2 {
+        if !self.has_received || conf.interval.version() == Version::V2 {
             self.interval = conf.interval;
         }
     }

@@ -4,20 +4,23 @@ use std::sync::Arc;
 
 use vrrpd::config::model::Model;
 use vrrpd::units::IfName;
-use vrrpd_proto::engine::{Remark, Steer, Task};
-use vrrpd_simulate::lan::{Lan, Life, Random, Witness};
+use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand};
+use vrrpd_simulate::lan::{HostState, Lan, Observer, Random};
 
 use super::conf::ms;
 use super::models::address;
 
 /// Injects one random fault, repair or command. `model` builds the configuration of a node with a given
 /// priority, for reloads.
-//=> inject_fault
-pub(crate) fn strike<W: Witness>(lan: &mut Lan<W>, random: &mut Random, model: &dyn Fn(usize, u8) -> Model) {
+pub(crate) fn inject_fault<W: Observer>(
+    lan: &mut Lan<W>,
+    random: &mut Random,
+    model: &dyn Fn(usize, u8) -> Model,
+) {
     let host = random.below(3);
     let other = (host + 1 + random.below(2)) % 3;
-    let life = lan.hosts()[host].life();
-    let runs = life == Life::Running;
+    let life = lan.hosts()[host].state();
+    let runs = life == HostState::Running;
     let eth0 = IfName::new("eth0").unwrap();
     match random.below(21) {
         0 => lan.network.cut(0, host, other),
@@ -29,43 +32,47 @@ pub(crate) fn strike<W: Witness>(lan: &mut Lan<W>, random: &mut Random, model: &
         3 => lan.network.heal(),
         4 => lan.store.cut.push(host),
         5 => lan.store.cut.clear(),
-        6 => lan.store.is_away = !lan.store.is_away,
+        6 => lan.store.is_down = !lan.store.is_down,
         7 => lan.elect_leader(ms([300, 1_700, 5_000][random.below(3)])),
-        8 => lan.store.trouble = [0, 100, 500][random.below(3)],
+        8 => lan.store.loss = [0, 100, 500][random.below(3)],
         9 if runs => lan.kill_worker(host).unwrap(),
-        10 if life == Life::WorkerDead => lan.respawn_worker(host).unwrap(),
-        11 if matches!(life, Life::WorkerDead | Life::Off | Life::Stopped) => lan.start(host).unwrap(),
+        10 if life == HostState::WorkerDead => lan.respawn_worker(host).unwrap(),
+        11 if matches!(life, HostState::WorkerDead | HostState::Off | HostState::Stopped) => {
+            lan.start(host).unwrap()
+        }
         12 if runs => lan.pause(host).unwrap(),
-        13 if matches!(life, Life::Paused | Life::Suspended) => lan.wake(host).unwrap(),
+        13 if matches!(life, HostState::Paused | HostState::Suspended) => lan.wake(host).unwrap(),
         14 if runs => lan.crash(host).unwrap(),
         15 if runs => lan.stop(host).unwrap(),
         16 if runs => {
-            let task = Task::SwitchOver { release: random.below(2) == 0 };
-            lan.steer(host, Steer { number: 1, names: Vec::new(), task, remark: Arc::<Remark>::default() })
-                .unwrap();
+            let task = OperatorAction::SwitchOver { release: random.below(2) == 0 };
+            lan.send_command(
+                host,
+                OperatorCommand { number: 1, names: Vec::new(), task, remark: Arc::<CommandInfo>::default() },
+            )
+            .unwrap();
         }
         17 if runs => lan.reload(host, model(host, [200, 150, 100][random.below(3)])).unwrap(),
         18 if runs => lan.suspend(host).unwrap(),
         19 => lan.set_link(host, &eth0, random.below(2) == 0).unwrap(),
-        20 => lan.take_address(host, address(51)).unwrap(),
+        20 => lan.remove_address(host, address(51)).unwrap(),
         _ => {}
     }
 }
 
 /// Repairs all faults of the network, etcd and the hosts.
-//=> repair_all
-pub(crate) fn mend<W: Witness>(lan: &mut Lan<W>) {
+pub(crate) fn repair_all<W: Observer>(lan: &mut Lan<W>) {
     lan.network.heal();
     lan.store.cut.clear();
-    lan.store.is_away = false;
-    lan.store.trouble = 0;
+    lan.store.is_down = false;
+    lan.store.loss = 0;
     for host in 0..3 {
         lan.set_link(host, &IfName::new("eth0").unwrap(), true).unwrap();
-        match lan.hosts()[host].life() {
-            Life::Paused | Life::Suspended => lan.wake(host).unwrap(),
-            Life::WorkerDead => lan.respawn_worker(host).unwrap(),
-            Life::Off | Life::Stopped => lan.start(host).unwrap(),
-            Life::Running => {}
+        match lan.hosts()[host].state() {
+            HostState::Paused | HostState::Suspended => lan.wake(host).unwrap(),
+            HostState::WorkerDead => lan.respawn_worker(host).unwrap(),
+            HostState::Off | HostState::Stopped => lan.start(host).unwrap(),
+            HostState::Running => {}
         }
     }
 }

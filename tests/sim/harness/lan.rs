@@ -9,12 +9,12 @@ use vrrpd::config::model::Prefix;
 use vrrpd::units::{IfName, Instant, MacAddr, Priority};
 use vrrpd_proto::engine::{Action, Engine};
 use vrrpd_proto::vrrp::{self, NoticeKind, State};
-use vrrpd_simulate::lan::{self, Host, Interface, Life, Machine, Network, Packet, Witness};
+use vrrpd_simulate::lan::{self, Host, HostState, Interface, Machine, Network, Observer, Packet};
 
 use crate::harness::conf::{Conf, own_address};
-use crate::harness::down_timer::Said;
+use crate::harness::down_timer::ReceivedAdvert;
 use crate::harness::referee::{Cause, Record, Step};
-use crate::harness::trace::{Did, Trace};
+use crate::harness::trace::{ActionKind, Trace};
 
 /// The segment that all nodes are on.
 const SEGMENT: usize = 0;
@@ -41,13 +41,11 @@ pub(crate) struct Node {
     /// Whether the node's track script succeeds.
     script_good: bool,
     /// The node's next election deadline, as of its last event.
-    //=> election_deadline
-    turn: Option<Instant>,
+    election_deadline: Option<Instant>,
 }
 
 /// The observer: it records what the nodes did, and has the referee check each event.
-//=> Monitor
-pub(crate) struct Book {
+pub(crate) struct Monitor {
     pub(crate) nodes: Vec<Node>,
     /// Whether [`Self::sent`] and [`Self::announced`] are recorded.
     pub(crate) records: bool,
@@ -61,30 +59,28 @@ pub(crate) struct Book {
     /// Maximum allowed delay of a timer.
     pub(crate) lateness: Duration,
     /// The packet being injected is invalid and must have no effect.
-    //=> is_injecting_invalid
-    wrong: bool,
+    is_injecting_invalid: bool,
     trace: Trace,
-    did: Vec<Did>,
+    did: Vec<ActionKind>,
     /// Since when two masters that can reach each other have both stayed MASTER.
-    //=> split_brain_since
-    quarrel: Cell<Option<Instant>>,
+    split_brain_since: Cell<Option<Instant>>,
 }
 
 /// The simulated LAN. It dereferences to its [`Monitor`].
 pub(crate) struct Lan {
-    sim: lan::Lan<Book>,
+    sim: lan::Lan<Monitor>,
 }
 
 impl Deref for Lan {
-    type Target = Book;
-    fn deref(&self) -> &Book {
-        &self.sim.witness
+    type Target = Monitor;
+    fn deref(&self) -> &Monitor {
+        &self.sim.observer
     }
 }
 
 impl DerefMut for Lan {
-    fn deref_mut(&mut self) -> &mut Book {
-        &mut self.sim.witness
+    fn deref_mut(&mut self) -> &mut Monitor {
+        &mut self.sim.observer
     }
 }
 
@@ -99,8 +95,8 @@ impl Lan {
             Machine { model: conf.model(node, confs.len()), interfaces }
         };
         let machines = confs.iter().enumerate().map(machine).collect();
-        let node = |conf| Node { conf, record: Record::new(), script_good: true, turn: None };
-        let book = Book {
+        let node = |conf| Node { conf, record: Record::new(), script_good: true, election_deadline: None };
+        let book = Monitor {
             nodes: confs.into_iter().map(node).collect(),
             records: true,
             sent: Vec::new(),
@@ -109,10 +105,10 @@ impl Lan {
             events: 0,
             seed,
             lateness: Duration::ZERO,
-            wrong: false,
+            is_injecting_invalid: false,
             trace: Trace::default(),
             did: Vec::new(),
-            quarrel: Cell::new(None),
+            split_brain_since: Cell::new(None),
         };
         Self { sim: lan::Lan::new(machines, seed, book).unwrap() }
     }
@@ -148,18 +144,18 @@ impl Lan {
 
     /// Powers a node on and starts its daemon.
     pub(crate) fn start(&mut self, node: usize) {
-        self.say(node, "starts");
+        self.trace_note(node, "starts");
         let now = self.now();
         let Node { conf, record, .. } = &mut self.nodes[node];
         record.quiet_until = now + conf.startup_delay;
-        record.told = None;
+        record.notified = None;
         self.sim.start(node).unwrap();
         self.connectivity_changed();
     }
 
     /// Cuts a node's power, and returns the current time.
     pub(crate) fn crash(&mut self, node: usize) -> Instant {
-        self.say(node, "crashes");
+        self.trace_note(node, "crashes");
         self.nodes[node].record = Record::new();
         self.sim.crash(node).unwrap();
         self.connectivity_changed();
@@ -168,7 +164,7 @@ impl Lan {
 
     /// Kills the VRRP process. Its addresses stay in the kernel.
     pub(crate) fn kill_worker(&mut self, node: usize) {
-        self.say(node, "its worker dies");
+        self.trace_note(node, "its worker dies");
         self.nodes[node].record.state = None;
         self.sim.kill_worker(node).unwrap();
         self.connectivity_changed();
@@ -176,7 +172,7 @@ impl Lan {
 
     /// Starts a replacement for a killed VRRP process.
     pub(crate) fn respawn_worker(&mut self, node: usize) {
-        self.say(node, "has a new worker");
+        self.trace_note(node, "has a new worker");
         self.nodes[node].record.quiet_until = self.now();
         self.sim.respawn_worker(node).unwrap();
         self.connectivity_changed();
@@ -184,14 +180,14 @@ impl Lan {
 
     /// Pauses the daemon, as SIGSTOP does.
     pub(crate) fn pause(&mut self, node: usize) {
-        self.say(node, "is paused");
+        self.trace_note(node, "is paused");
         self.sim.pause(node).unwrap();
         self.connectivity_changed();
     }
 
     /// Resumes a paused daemon, as SIGCONT does.
     pub(crate) fn wake(&mut self, node: usize) {
-        self.say(node, "goes on");
+        self.trace_note(node, "goes on");
         self.nodes[node].record.woke = true;
         self.sim.wake(node).unwrap();
         self.connectivity_changed();
@@ -199,17 +195,17 @@ impl Lan {
 
     /// Suspends the machine.
     pub(crate) fn suspend(&mut self, node: usize) {
-        self.say(node, "is suspended");
+        self.trace_note(node, "is suspended");
         self.sim.suspend(node).unwrap();
         self.connectivity_changed();
     }
 
     /// Resumes a machine that has been suspended for `time`.
     pub(crate) fn resume(&mut self, node: usize, time: Duration) {
-        self.say(node, "wakes up");
+        self.trace_note(node, "wakes up");
         let record = &mut self.nodes[node].record;
-        if let Some(turn) = &mut record.turn {
-            turn.put_off(time);
+        if let Some(turn) = &mut record.down_timer {
+            turn.postpone(time);
         }
         record.woke = true;
         self.sim.wake(node).unwrap();
@@ -230,7 +226,7 @@ impl Lan {
     }
 
     pub(crate) fn set_link(&mut self, node: usize, up: bool) {
-        self.say(node, if up { "link comes up" } else { "link goes down" });
+        self.trace_note(node, if up { "link comes up" } else { "link goes down" });
         self.sim.set_link(node, &eth0(), up).unwrap();
         self.connectivity_changed();
     }
@@ -239,8 +235,7 @@ impl Lan {
         self.set_link(node, !is_up(self.host(node)));
     }
 
-    //=> restore_link
-    pub(crate) fn mend_link(&mut self, node: usize) {
+    pub(crate) fn restore_link(&mut self, node: usize) {
         if !is_up(self.host(node)) {
             self.set_link(node, true);
         }
@@ -264,9 +259,8 @@ impl Lan {
     }
 
     /// Removes a VIP, as another program would.
-    //=> remove_address
-    pub(crate) fn take_away(&mut self, node: usize, address: IpAddr) {
-        self.sim.take_address(node, address).unwrap();
+    pub(crate) fn remove_address(&mut self, node: usize, address: IpAddr) {
+        self.sim.remove_address(node, address).unwrap();
     }
 
     /// Delivers a packet to one node immediately, bypassing the network.
@@ -277,11 +271,10 @@ impl Lan {
     }
 
     /// Like [`Self::inject`], for an invalid packet that must have no effect.
-    //=> inject_invalid
-    pub(crate) fn inject_wrong(&mut self, to: usize, packet: Packet) {
-        self.wrong = true;
+    pub(crate) fn inject_invalid(&mut self, to: usize, packet: Packet) {
+        self.is_injecting_invalid = true;
         self.inject(to, packet);
-        self.wrong = false;
+        self.is_injecting_invalid = false;
     }
 
     pub(crate) fn cut(&mut self, from: usize, to: usize) {
@@ -299,8 +292,8 @@ impl Lan {
 
     /// Restarts the split brain timer. Must be called after a change to the network.
     pub(crate) fn connectivity_changed(&mut self) {
-        self.quarrel.set(None);
-        self.look_for_quarrel(self.now(), self.sim.hosts(), &self.sim.network);
+        self.split_brain_since.set(None);
+        self.update_split_brain(self.now(), self.sim.hosts(), &self.sim.network);
     }
 
     pub(crate) fn run_for(&mut self, time: Duration) {
@@ -330,7 +323,7 @@ impl Lan {
 
     /// Panics with the seed, the states and the trace.
     pub(crate) fn fail(&self, why: &str) -> ! {
-        self.end(self.now(), self.sim.hosts(), why)
+        self.abort(self.now(), self.sim.hosts(), why)
     }
 
     pub(crate) fn expect(&self, holds: bool, what: &str) {
@@ -339,14 +332,13 @@ impl Lan {
         }
     }
 
-    //=> trace_note
-    fn say(&mut self, node: usize, what: &'static str) {
+    fn trace_note(&mut self, node: usize, what: &'static str) {
         let now = self.now();
-        self.trace.say(now, node, what);
+        self.trace.note(now, node, what);
     }
 }
 
-impl Book {
+impl Monitor {
     pub(crate) fn claims_since(&self, since: Instant) -> Vec<Claim> {
         self.claims.iter().filter(|claim| claim.at >= since).copied().collect()
     }
@@ -357,8 +349,7 @@ impl Book {
         those.map(|sent| (sent.at.since(since), sent.priority)).collect()
     }
 
-    //=> abort
-    fn end(&self, now: Instant, hosts: &[Host], why: &str) -> ! {
+    fn abort(&self, now: Instant, hosts: &[Host], why: &str) -> ! {
         let states: Vec<_> = hosts.iter().map(state).collect();
         panic!("seed {}, at {now}: {why}\n{states:?}\n{}", self.seed, self.trace)
     }
@@ -366,7 +357,7 @@ impl Book {
     fn record(&mut self, seen: &lan::Step<'_>) {
         let (at, node) = (seen.at, seen.host);
         let priorities = self.did.iter().filter_map(|did| match did {
-            Did::Send(priority) => Some(*priority),
+            ActionKind::Send(priority) => Some(*priority),
             _ => None,
         });
         self.sent.extend(priorities.map(|priority| Sent { at, node, priority }));
@@ -379,8 +370,7 @@ impl Book {
         }
     }
 
-    //=> check
-    fn judge(&mut self, seen: &lan::Step<'_>, cause: Cause) {
+    fn check(&mut self, seen: &lan::Step<'_>, cause: Cause) {
         let (node, host) = (seen.host, &seen.hosts[seen.host]);
         let Node { record, conf, .. } = &mut self.nodes[node];
         let step = Step {
@@ -389,20 +379,19 @@ impl Book {
             node,
             conf,
             after: state(host),
-            own: priority(host).map_or(0, Priority::get),
-            did: &self.did,
+            priority: priority(host).map_or(0, Priority::get),
+            actions: &self.did,
             host,
-            deadline: turn(host),
+            deadline: election_deadline(host),
             lateness: self.lateness,
         };
-        if let Err(why) = record.judge(&step) {
-            self.end(seen.at, seen.hosts, &format!("node {node}: {why}"));
+        if let Err(why) = record.check_and_update(&step) {
+            self.abort(seen.at, seen.hosts, &format!("node {node}: {why}"));
         }
     }
 
     /// Starts or clears the split brain timer, which runs while two masters can reach each other.
-    //=> update_split_brain
-    fn look_for_quarrel(&self, now: Instant, hosts: &[Host], network: &Network) {
+    fn update_split_brain(&self, now: Instant, hosts: &[Host], network: &Network) {
         let masters = masters(hosts);
         let hear_each_other =
             |a: usize, b: usize| network.reaches(SEGMENT, a, b) && network.reaches(SEGMENT, b, a);
@@ -410,17 +399,16 @@ impl Book {
             .iter()
             .enumerate()
             .any(|(place, &a)| masters[place + 1..].iter().any(|&b| hear_each_other(a, b)));
-        self.quarrel.set(quarrel.then(|| self.quarrel.get().unwrap_or(now)));
+        self.split_brain_since.set(quarrel.then(|| self.split_brain_since.get().unwrap_or(now)));
     }
 
-    //=> check_split_brain
-    fn check_quarrel(&self, seen: &lan::Step<'_>) {
-        let Some(since) = self.quarrel.get().filter(|_| seen.network.loss == 0) else { return };
+    fn check_split_brain(&self, seen: &lan::Step<'_>) {
+        let Some(since) = self.split_brain_since.get().filter(|_| seen.network.loss == 0) else { return };
         let longest = self.nodes.iter().map(|node| node.conf.interval.duration()).max().unwrap_or_default();
         // One interval for the next advert, and one more if a stalled master listens first.
         let limit = longest * 2 + seen.network.delay + seen.network.jitter + self.lateness;
         if seen.at.since(since) > limit {
-            self.end(seen.at, seen.hosts, "a split brain persists although the masters reach each other");
+            self.abort(seen.at, seen.hosts, "a split brain persists although the masters reach each other");
         }
     }
 
@@ -430,11 +418,11 @@ impl Book {
             lan::Cause::Start => Cause::Start,
             lan::Cause::Resume => Cause::Resume,
             lan::Cause::Due => Cause::Due,
-            lan::Cause::Packet { packet, waited, .. } => Cause::Heard(Said {
+            lan::Cause::Packet { packet, waited, .. } => Cause::Received(ReceivedAdvert {
                 source: packet.source,
                 priority: packet.advert.priority.byte(),
                 interval: packet.advert.interval,
-                wrong: self.wrong,
+                is_invalid: self.is_injecting_invalid,
                 waited,
             }),
             lan::Cause::Link(link) if link.up => Cause::LinkUp,
@@ -446,24 +434,24 @@ impl Book {
             lan::Cause::Check { passed: false, .. } => Cause::ScriptFailed,
             lan::Cause::Reload => Cause::Reload,
             lan::Cause::Stop => Cause::Stop,
-            lan::Cause::Gathering
+            lan::Cause::Setup
             | lan::Cause::Session { .. }
             | lan::Cause::File
             | lan::Cause::Service
             | lan::Cause::Announcement
             | lan::Cause::Store
-            | lan::Cause::Ordered
+            | lan::Cause::Command
             | lan::Cause::LinkGone
             | lan::Cause::RoutingGone => {
-                self.end(seen.at, seen.hosts, "an event for a feature that no node uses")
+                self.abort(seen.at, seen.hosts, "an event for a feature that no node uses")
             }
         }
     }
 }
 
-impl Witness for Book {
-    fn saw(&mut self, seen: &lan::Step<'_>) {
-        if matches!(seen.cause, lan::Cause::Gathering) {
+impl Observer for Monitor {
+    fn observe(&mut self, seen: &lan::Step<'_>) {
+        if matches!(seen.cause, lan::Cause::Setup) {
             assert!(seen.actions.is_empty(), "acted before the start");
             return;
         }
@@ -471,32 +459,32 @@ impl Witness for Book {
         let (node, host) = (seen.host, &seen.hosts[seen.host]);
         let cause = self.cause(seen);
         self.did.clear();
-        self.did.extend(without_copies(seen.actions).map(Did::of));
+        self.did.extend(without_copies(seen.actions).map(ActionKind::from_action));
         let (before, after) = (self.nodes[node].record.state, state(host));
-        self.trace.told(seen.at, node, cause, after, &self.did, host.deadline());
+        self.trace.record_event(seen.at, node, cause, after, &self.did, host.deadline());
         if self.records {
             self.record(seen);
         }
-        if host.life() == Life::Stopped {
+        if host.state() == HostState::Stopped {
             if !(seen.actions.is_empty() && host.deadline().is_none()) {
-                self.end(seen.at, seen.hosts, "a stopped engine acted");
+                self.abort(seen.at, seen.hosts, "a stopped engine acted");
             }
         } else if !(cause == Cause::Due
             && self.did.is_empty()
             && !seen.actions.is_empty()
-            && self.nodes[node].turn.is_none_or(|turn| turn > seen.at))
+            && self.nodes[node].election_deadline.is_none_or(|turn| turn > seen.at))
         {
             // Skipped only if the engine woke just to report the end of a conflict.
-            self.judge(seen, cause);
+            self.check(seen, cause);
         }
-        self.nodes[node].turn = turn(host);
+        self.nodes[node].election_deadline = election_deadline(host);
         if before != after {
             if after == Some(State::Master) && cause != Cause::Resume {
                 self.claims.push(Claim { at: seen.at, node });
             }
-            self.look_for_quarrel(seen.at, seen.hosts, seen.network);
+            self.update_split_brain(seen.at, seen.hosts, seen.network);
         }
-        self.check_quarrel(seen);
+        self.check_split_brain(seen);
     }
 }
 
@@ -516,7 +504,7 @@ fn is_up(host: &Host) -> bool {
 
 fn masters(hosts: &[Host]) -> Vec<usize> {
     let serves =
-        |host: &Host| host.life() == Life::Running && is_up(host) && state(host) == Some(State::Master);
+        |host: &Host| host.state() == HostState::Running && is_up(host) && state(host) == Some(State::Master);
     (0..hosts.len()).filter(|node| serves(&hosts[*node])).collect()
 }
 
@@ -526,8 +514,7 @@ fn eth0() -> IfName {
 
 /// Returns the host's next deadline, ignoring the timer for the end of a conflict, which does not affect the
 /// election.
-//=> election_deadline
-fn turn(host: &Host) -> Option<Instant> {
+fn election_deadline(host: &Host) -> Option<Instant> {
     let (due, engine) = (host.deadline()?, host.engine()?);
     let first = engine.deadline()?;
     let ends = engine.instances().filter_map(vrrp::Instance::conflicts_end_at).min();
@@ -544,7 +531,7 @@ fn without_copies(actions: &[Action]) -> impl Iterator<Item = &Action> {
     actions.iter().filter(move |action| {
         // State saved for a successor and conflict alerts are invisible to peers.
         match action {
-            Action::Vrrp(_, vrrp::Action::Remember(..) | vrrp::Action::Reject(_)) => return false,
+            Action::Vrrp(_, vrrp::Action::SaveReplayState(..) | vrrp::Action::Reject(_)) => return false,
             Action::Vrrp(_, vrrp::Action::Notify(notice))
                 if matches!(notice.kind, NoticeKind::Conflict { .. }) =>
             {

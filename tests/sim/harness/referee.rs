@@ -8,8 +8,8 @@ use vrrpd_proto::vrrp::{NoticeKind, State};
 use vrrpd_simulate::lan::Host;
 
 use crate::harness::conf::{Conf, own_address};
-use crate::harness::down_timer::{Said, Turn, Wait};
-use crate::harness::trace::Did;
+use crate::harness::down_timer::{DownTimer, ReceivedAdvert, Wait};
+use crate::harness::trace::ActionKind;
 
 /// The kind of event that a node handled.
 #[derive(Clone, Copy, Debug)]
@@ -18,8 +18,7 @@ pub(crate) enum Cause {
     /// A new worker replaces a dead one.
     Resume,
     Due,
-    //=> Received
-    Heard(Said),
+    Received(ReceivedAdvert),
     LinkUp,
     LinkDown,
     Address,
@@ -45,16 +44,14 @@ pub(crate) struct Record {
     /// State after the last event.
     pub(crate) state: Option<State>,
     /// The last state that was notified.
-    //=> notified
-    pub(crate) told: Option<State>,
+    pub(crate) notified: Option<State>,
     pub(crate) last_sent: Instant,
     /// In MASTER: when the next advert is due.
     next_advert: Instant,
     /// A stalled master must only listen until this time.
     pub(crate) listening_until: Option<Instant>,
     /// In BACKUP: when the node may become MASTER.
-    //=> down_timer
-    pub(crate) turn: Option<Turn>,
+    pub(crate) down_timer: Option<DownTimer>,
     pub(crate) quiet_until: Instant,
     /// The daemon has just resumed from a pause, so its timers may be arbitrarily late.
     pub(crate) woke: bool,
@@ -75,10 +72,8 @@ pub(crate) struct Step<'a> {
     pub(crate) node: usize,
     pub(crate) conf: &'a Conf,
     pub(crate) after: Option<State>,
-    //=> priority
-    pub(crate) own: u8,
-    //=> actions
-    pub(crate) did: &'a [Did],
+    pub(crate) priority: u8,
+    pub(crate) actions: &'a [ActionKind],
     /// The host in its state after the event.
     pub(crate) host: &'a Host,
     pub(crate) deadline: Option<Instant>,
@@ -89,13 +84,11 @@ pub(crate) struct Step<'a> {
 /// Minimum time between two responses to other routers' adverts.
 const ANSWER_GAP: Duration = Duration::from_millis(10);
 /// For this long after a response, the next response may omit the announcement.
-//=> ANNOUNCE_BACKOFF
-const INSISTING: Duration = Duration::from_secs(20);
+const ANNOUNCE_BACKOFF: Duration = Duration::from_secs(20);
 
-//=> CheckResult
-type Ruling = Result<(), String>;
+type CheckResult = Result<(), String>;
 
-fn rule(holds: bool, what: &str) -> Ruling {
+fn rule(holds: bool, what: &str) -> CheckResult {
     if holds { Ok(()) } else { Err(what.to_owned()) }
 }
 
@@ -103,11 +96,11 @@ impl Record {
     pub(crate) fn new() -> Self {
         Self {
             state: None,
-            told: None,
+            notified: None,
             last_sent: Instant::ZERO,
             next_advert: Instant::ZERO,
             listening_until: None,
-            turn: None,
+            down_timer: None,
             quiet_until: Instant::ZERO,
             woke: false,
             deadline: None,
@@ -119,10 +112,9 @@ impl Record {
     }
 
     /// Checks one step against the rules and updates the record.
-    //=> check_and_update
-    pub(crate) fn judge(&mut self, step: &Step<'_>) -> Ruling {
-        if let Cause::Heard(Said { wrong: true, .. }) = step.cause {
-            rule(step.did.is_empty(), "a rejected packet had a consequence")?;
+    pub(crate) fn check_and_update(&mut self, step: &Step<'_>) -> CheckResult {
+        if let Cause::Received(ReceivedAdvert { is_invalid: true, .. }) = step.cause {
+            rule(step.actions.is_empty(), "a rejected packet had a consequence")?;
             rule(self.state == step.after, "a rejected packet changed the state")?;
             return rule(self.deadline == step.deadline, "a rejected packet moved a deadline");
         }
@@ -145,11 +137,11 @@ impl Record {
             self.changed = step.now;
         }
         self.interval = step.conf.interval.duration();
-        self.stall_limit = step.conf.patience();
+        self.stall_limit = step.conf.stall_limit();
         Ok(())
     }
 
-    fn check_addresses(&self, step: &Step<'_>) -> Ruling {
+    fn check_addresses(&self, step: &Step<'_>) -> CheckResult {
         let (held, routing) = (step.host.addresses().count(), step.host.routing().len());
         if step.after == Some(State::Master) {
             let wanted = step.conf.virtual_addresses();
@@ -163,26 +155,26 @@ impl Record {
         }
     }
 
-    fn check_notices(&mut self, step: &Step<'_>) -> Ruling {
-        for did in step.did {
+    fn check_notices(&mut self, step: &Step<'_>) -> CheckResult {
+        for did in step.actions {
             match *did {
-                Did::Notify(NoticeKind::Entered(state)) => {
-                    rule(self.told != Some(state), "a state was notified twice")?;
-                    self.told = Some(state);
+                ActionKind::Notify(NoticeKind::Entered(state)) => {
+                    rule(self.notified != Some(state), "a state was notified twice")?;
+                    self.notified = Some(state);
                 }
-                Did::Notify(NoticeKind::Stopped) => {
+                ActionKind::Notify(NoticeKind::Stopped) => {
                     rule(step.cause == Cause::Stop, "a stop was notified without cause")?;
                 }
-                Did::Notify(NoticeKind::Deleted) => {
+                ActionKind::Notify(NoticeKind::Deleted) => {
                     rule(step.after.is_none(), "a removal was notified without cause")?;
                 }
                 _ => {}
             }
         }
-        let waits_as_owner = step.own == 255 && step.now <= self.quiet_until;
+        let waits_as_owner = step.priority == 255 && step.now <= self.quiet_until;
         match step.after {
             Some(state @ (State::Backup | State::Master | State::Fault)) if !waits_as_owner => {
-                let told = self.told == Some(state) || (step.own == 255 && state == State::Backup);
+                let told = self.notified == Some(state) || (step.priority == 255 && state == State::Backup);
                 rule(told, "the state was not notified")
             }
             _ => Ok(()),
@@ -191,29 +183,34 @@ impl Record {
 
     /// Checks a node that stays MASTER: it advertises on time, responds when it must, and is silent after a
     /// stall.
-    fn check_mastership(&mut self, step: &Step<'_>) -> Ruling {
+    fn check_mastership(&mut self, step: &Step<'_>) -> CheckResult {
         let was_stalled = self.was_stalled(step);
-        let orders = vrrp_orders(step);
+        let orders = vrrp_actions(step);
         match step.cause {
             Cause::Due if was_stalled && self.listening_until.is_some_and(|until| step.now >= until) => {
                 self.listening_until = None;
                 rule(
                     is_like(
                         &orders,
-                        &[Did::Send(step.own), Did::Add(0), Did::AddRouting(0), Did::Announce(0)],
+                        &[
+                            ActionKind::Send(step.priority),
+                            ActionKind::Add(0),
+                            ActionKind::AddRouting(0),
+                            ActionKind::Announce(0),
+                        ],
                     ),
                     "after listening everything is sent again, nothing else",
                 )
             }
             Cause::Due if was_stalled => rule(orders.is_empty(), "advertised although it was stalled"),
             Cause::Due => self.check_pace(step, &orders),
-            Cause::Heard(received) if was_stalled => {
+            Cause::Received(received) if was_stalled => {
                 let yields = received.priority > 0
                     && (step.conf.preemption == Preemption::Never || wins(received, step));
                 rule(!yields, "was stalled, received a winning advert, and stayed")?;
                 rule(orders.is_empty(), "advertised although it was stalled")
             }
-            Cause::Heard(received) => {
+            Cause::Received(received) => {
                 rule(
                     received.priority == 0 || !wins(received, step),
                     "stayed MASTER against a higher priority",
@@ -221,14 +218,14 @@ impl Record {
                 self.check_answer(step, received, &orders)
             }
             Cause::Reload if was_stalled => rule(
-                !orders.iter().any(|did| matches!(did, Did::Send(_))),
+                !orders.iter().any(|did| matches!(did, ActionKind::Send(_))),
                 "advertised although it was stalled",
             ),
             Cause::Reload => {
-                let sent = orders.iter().filter(|did| matches!(did, Did::Send(_))).count();
+                let sent = orders.iter().filter(|did| matches!(did, ActionKind::Send(_))).count();
                 // Every reload adds the routes again, in case some are missing.
-                let kept = matches!(orders[..], [] | [Did::AddRouting(_)]) || sent == 1;
-                rule(kept && !orders.contains(&Did::Send(0)), "a changed master advertises once")
+                let kept = matches!(orders[..], [] | [ActionKind::AddRouting(_)]) || sent == 1;
+                rule(kept && !orders.contains(&ActionKind::Send(0)), "a changed master advertises once")
             }
             Cause::Start | Cause::Resume | Cause::Stop => Err("cannot go on as MASTER".to_owned()),
             Cause::LinkUp
@@ -245,7 +242,12 @@ impl Record {
 
     /// Checks the response to a lower-priority or priority 0 advert. Adverts that arrive just after a
     /// response share the next one.
-    fn check_answer(&mut self, step: &Step<'_>, received: Said, orders: &[Did]) -> Ruling {
+    fn check_answer(
+        &mut self,
+        step: &Step<'_>,
+        received: ReceivedAdvert,
+        orders: &[ActionKind],
+    ) -> CheckResult {
         // After a priority 0 advert, backups take over within the skew time unless they receive a response.
         let gap = match received.priority {
             0 => ANSWER_GAP.min(step.conf.interval.duration() / 256),
@@ -256,28 +258,31 @@ impl Record {
                 self.answered = self.answered + gap;
                 self.next_advert = self.next_advert.min(self.answered);
             }
-            let silent = orders.is_empty() || is_like(orders, &[Did::Announce(0)]);
+            let silent = orders.is_empty() || is_like(orders, &[ActionKind::Announce(0)]);
             return rule(silent, "responded to every advert of a flood");
         }
-        let insists = step.now < self.answered + INSISTING;
+        let insists = step.now < self.answered + ANNOUNCE_BACKOFF;
         self.answered = step.now;
         if received.priority == 0 {
-            return rule(orders == [Did::Send(step.own)], "a release is answered by one advert");
+            return rule(orders == [ActionKind::Send(step.priority)], "a release is answered by one advert");
         }
-        let (advert, notice) = (Did::Send(step.own), Did::Notify(NoticeKind::HeardLowerPriority));
-        let is_answer = is_like(orders, &[advert, Did::Announce(0), notice]);
+        let (advert, notice) =
+            (ActionKind::Send(step.priority), ActionKind::Notify(NoticeKind::HeardLowerPriority));
+        let is_answer = is_like(orders, &[advert, ActionKind::Announce(0), notice]);
         rule(
             is_answer || (insists && orders == [advert, notice]),
             "a losing advert is answered by advert and announcement",
         )
     }
 
-    fn check_pace(&self, step: &Step<'_>, orders: &[Did]) -> Ruling {
-        let only_runs = !step.did.is_empty() && orders.is_empty();
+    fn check_pace(&self, step: &Step<'_>, orders: &[ActionKind]) -> CheckResult {
+        let only_runs = !step.actions.is_empty() && orders.is_empty();
         rule(only_runs || !orders.is_empty(), "woke for nothing")?;
-        let expected = |did: &Did| *did == Did::Send(step.own) || matches!(did, Did::Announce(_));
+        let expected = |did: &ActionKind| {
+            *did == ActionKind::Send(step.priority) || matches!(did, ActionKind::Announce(_))
+        };
         rule(orders.iter().all(expected), "a timer of a master did something else")?;
-        if orders.contains(&Did::Send(step.own)) {
+        if orders.contains(&ActionKind::Send(step.priority)) {
             rule(step.now >= self.next_advert, "advertised too early")?;
             rule(step.now <= self.next_advert + step.lateness || self.woke, "advertised too late")?;
         }
@@ -286,12 +291,12 @@ impl Record {
 
     /// Checks leaving MASTER (RFC 9568 §6.4.3): priority 0 unless preempted or disconnected, then removal of
     /// the VIPs.
-    fn check_release(&mut self, step: &Step<'_>) -> Ruling {
+    fn check_release(&mut self, step: &Step<'_>) -> CheckResult {
         let was_stalled = self.was_stalled(step);
         self.listening_until = None;
-        let orders = vrrp_orders(step);
+        let orders = vrrp_actions(step);
         let release = match step.cause {
-            Cause::Heard(received) => {
+            Cause::Received(received) => {
                 let any = was_stalled && step.conf.preemption == Preemption::Never;
                 rule(received.priority > 0 && (any || wins(received, step)), "yielded to a lower priority")?;
                 false
@@ -313,9 +318,10 @@ impl Record {
             Some(_) => NoticeKind::Stopped,
             None => NoticeKind::Deleted,
         };
-        let mut wanted = vec![Did::RemoveRouting(0), Did::Remove(0), Did::Notify(notice)];
+        let mut wanted =
+            vec![ActionKind::RemoveRouting(0), ActionKind::Remove(0), ActionKind::Notify(notice)];
         if release {
-            wanted.insert(0, Did::Send(0));
+            wanted.insert(0, ActionKind::Send(0));
         }
         rule(
             is_like(&orders, &wanted),
@@ -325,27 +331,27 @@ impl Record {
 
     /// Checks entering MASTER (RFC 9568 §6.4.2): advert, addresses, announcement and notification, not before
     /// the timer expires.
-    fn check_claim(&mut self, step: &Step<'_>) -> Ruling {
-        let orders = vrrp_orders(step);
+    fn check_claim(&mut self, step: &Step<'_>) -> CheckResult {
+        let orders = vrrp_actions(step);
         let mut wanted = vec![
-            Did::Send(step.own),
-            Did::Add(0),
-            Did::AddRouting(0),
-            Did::Announce(0),
-            Did::Notify(NoticeKind::Entered(State::Master)),
+            ActionKind::Send(step.priority),
+            ActionKind::Add(0),
+            ActionKind::AddRouting(0),
+            ActionKind::Announce(0),
+            ActionKind::Notify(NoticeKind::Entered(State::Master)),
         ];
         match step.cause {
-            Cause::Due if self.state == Some(State::Backup) => self.check_turn(step)?,
+            Cause::Due if self.state == Some(State::Backup) => self.check_down_timer(step)?,
             Cause::Due | Cause::ScriptPassed | Cause::ScriptFailed => {
-                rule(step.own == 255, "claimed out of turn")?
+                rule(step.priority == 255, "claimed out of turn")?
             }
             Cause::Start => {
-                rule(step.own == 255, "claimed out of turn")?;
-                wanted.splice(0..0, [Did::RemoveRouting(0), Did::Remove(0)]);
+                rule(step.priority == 255, "claimed out of turn")?;
+                wanted.splice(0..0, [ActionKind::RemoveRouting(0), ActionKind::Remove(0)]);
             }
             Cause::Resume => {
                 wanted.pop();
-                let stall_limit = step.conf.patience();
+                let stall_limit = step.conf.stall_limit();
                 if step.now.since(self.last_sent) > stall_limit {
                     self.listening_until = Some(step.now + step.conf.interval.duration());
                     wanted.clear();
@@ -359,10 +365,9 @@ impl Record {
         )
     }
 
-    //=> check_down_timer
-    fn check_turn(&self, step: &Step<'_>) -> Ruling {
-        let Some(turn) = self.turn else { return Err("claimed without a turn".to_owned()) };
-        let at = turn.at(step.conf, step.own);
+    fn check_down_timer(&self, step: &Step<'_>) -> CheckResult {
+        let Some(turn) = self.down_timer else { return Err("claimed without a turn".to_owned()) };
+        let at = turn.at(step.conf, step.priority);
         if step.now < at {
             return Err(format!("claimed before its turn at {at}"));
         }
@@ -373,22 +378,33 @@ impl Record {
         Ok(())
     }
 
-    fn check_silence(&self, step: &Step<'_>) -> Ruling {
+    fn check_silence(&self, step: &Step<'_>) -> CheckResult {
         let back_on_the_link = step.conf.unicast && self.state == Some(State::Fault);
-        for did in step.did {
+        for did in step.actions {
             let allowed = match did {
-                Did::Send(_) | Did::Block(_) | Did::Add(_) | Did::AddRouting(_) => false,
-                Did::Notify(NoticeKind::HeardLowerPriority) => false,
-                Did::Announce(rounds) => back_on_the_link && *rounds == 1,
-                Did::Remove(_) | Did::RemoveRouting(_) | Did::Unblock(_) => {
+                ActionKind::Send(_)
+                | ActionKind::Block(_)
+                | ActionKind::Add(_)
+                | ActionKind::AddRouting(_) => false,
+                ActionKind::Notify(NoticeKind::HeardLowerPriority) => false,
+                ActionKind::Announce(rounds) => back_on_the_link && *rounds == 1,
+                ActionKind::Remove(_) | ActionKind::RemoveRouting(_) | ActionKind::Unblock(_) => {
                     matches!(step.cause, Cause::Start | Cause::Resume | Cause::Reload)
                 }
-                Did::Listen | Did::Unlisten | Did::SizeBuffer(_) | Did::NameRemover => true,
-                Did::Remember | Did::Reject | Did::Run | Did::Kill | Did::Service | Did::Notify(_) => true,
+                ActionKind::Listen
+                | ActionKind::Unlisten
+                | ActionKind::SizeBuffer(_)
+                | ActionKind::NameRemover => true,
+                ActionKind::Remember
+                | ActionKind::Reject
+                | ActionKind::Run
+                | ActionKind::Kill
+                | ActionKind::Service
+                | ActionKind::Notify(_) => true,
             };
             rule(allowed, "acted like a MASTER without being one")?;
         }
-        let has_reason = step.cause != Cause::Due || !step.did.is_empty();
+        let has_reason = step.cause != Cause::Due || !step.actions.is_empty();
         rule(has_reason, "woke for nothing")
     }
 
@@ -398,7 +414,7 @@ impl Record {
         // deadline.
         let looks = step.deadline == Some(step.now + self.interval);
         let notices =
-            matches!(step.cause, Cause::Due | Cause::Heard(_) | Cause::Reload | Cause::Slept) || looks;
+            matches!(step.cause, Cause::Due | Cause::Received(_) | Cause::Reload | Cause::Slept) || looks;
         if notices && self.listening_until.is_none() && step.now.since(self.last_sent) > self.stall_limit {
             self.listening_until = Some(step.now + self.interval);
         }
@@ -406,7 +422,7 @@ impl Record {
     }
 
     fn follow(&mut self, step: &Step<'_>, before: State, after: State) {
-        if step.did.contains(&Did::Send(step.own)) {
+        if step.actions.contains(&ActionKind::Send(step.priority)) {
             self.last_sent = step.now;
             // A timer keeps the advert schedule. Any other advert starts a new interval.
             let interval = step.conf.interval.duration();
@@ -414,35 +430,37 @@ impl Record {
             let keeps_pace = step.cause == Cause::Due && before == State::Master && planned > step.now;
             self.next_advert = if keeps_pace { planned } else { step.now + interval };
         }
-        if step.did.iter().any(|did| matches!(did, Did::Add(_))) {
+        if step.actions.iter().any(|did| matches!(did, ActionKind::Add(_))) {
             // Rate limiting restarts when the node becomes MASTER, or resumes after listening.
             self.answered = Instant::ZERO;
         }
         if after != State::Backup {
-            self.turn = None;
+            self.down_timer = None;
             return;
         }
         let own = step.conf.interval;
-        match (before, step.cause, &mut self.turn) {
-            (State::Backup, Cause::Heard(received), Some(turn)) if step.now >= self.quiet_until => {
-                turn.hear(step.now, received, step.conf, step.own);
+        match (before, step.cause, &mut self.down_timer) {
+            (State::Backup, Cause::Received(received), Some(turn)) if step.now >= self.quiet_until => {
+                turn.receive(step.now, received, step.conf, step.priority);
             }
             (State::Backup, Cause::Reload, Some(turn)) => turn.reload(step.conf),
             (State::Backup, _, Some(_)) => {}
-            (State::Master, Cause::Heard(received), _) => {
-                self.turn = Some(Turn::behind(step.now, received));
+            (State::Master, Cause::Received(received), _) => {
+                self.down_timer = Some(DownTimer::after_preemption(step.now, received));
             }
             (State::Master, Cause::AddressGone, _) => {
-                self.turn = Some(Turn::from(step.now, Wait::Skew, own));
+                self.down_timer = Some(DownTimer::from(step.now, Wait::Skew, own));
             }
-            (State::Init, Cause::Start, _) if step.own == 255 => {
-                self.turn = Some(Turn::from(self.quiet_until, Wait::OwnInterval, own));
+            (State::Init, Cause::Start, _) if step.priority == 255 => {
+                self.down_timer = Some(DownTimer::from(self.quiet_until, Wait::OwnInterval, own));
             }
-            (_, _, _) => self.turn = Some(Turn::from(step.now.max(self.quiet_until), Wait::Down, own)),
+            (_, _, _) => {
+                self.down_timer = Some(DownTimer::from(step.now.max(self.quiet_until), Wait::Down, own))
+            }
         }
     }
 
-    fn check_deadline(&self, step: &Step<'_>, after: State) -> Ruling {
+    fn check_deadline(&self, step: &Step<'_>, after: State) -> CheckResult {
         if step.cause == Cause::Due {
             rule(
                 step.deadline.is_none_or(|at| at > step.now),
@@ -460,7 +478,7 @@ impl Record {
                 rule(step.deadline.is_none(), "a deadline with nothing to wait for")
             }
             State::Backup => {
-                let turn = self.turn.map(|turn| turn.at(step.conf, step.own));
+                let turn = self.down_timer.map(|turn| turn.at(step.conf, step.priority));
                 if turn == step.deadline {
                     return Ok(());
                 }
@@ -475,28 +493,35 @@ impl Record {
 }
 
 /// Returns the step's actions without those for sockets and scripts.
-//=> vrrp_actions
-fn vrrp_orders(step: &Step<'_>) -> Vec<Did> {
-    let is_relevant =
-        |did: &&Did| !matches!(did, Did::Listen | Did::Unlisten | Did::Run | Did::Kill | Did::NameRemover);
-    step.did.iter().filter(is_relevant).copied().collect()
+fn vrrp_actions(step: &Step<'_>) -> Vec<ActionKind> {
+    let is_relevant = |did: &&ActionKind| {
+        !matches!(
+            did,
+            ActionKind::Listen
+                | ActionKind::Unlisten
+                | ActionKind::Run
+                | ActionKind::Kill
+                | ActionKind::NameRemover
+        )
+    };
+    step.actions.iter().filter(is_relevant).copied().collect()
 }
 
 /// Whether the actions match in kind and order, ignoring the numbers of addresses and rounds.
-fn is_like(did: &[Did], wanted: &[Did]) -> bool {
-    let bare = |did: &Did| match did {
-        Did::Add(_) => Did::Add(0),
-        Did::Remove(_) => Did::Remove(0),
-        Did::AddRouting(_) => Did::AddRouting(0),
-        Did::RemoveRouting(_) => Did::RemoveRouting(0),
-        Did::Announce(_) => Did::Announce(0),
+fn is_like(did: &[ActionKind], wanted: &[ActionKind]) -> bool {
+    let bare = |did: &ActionKind| match did {
+        ActionKind::Add(_) => ActionKind::Add(0),
+        ActionKind::Remove(_) => ActionKind::Remove(0),
+        ActionKind::AddRouting(_) => ActionKind::AddRouting(0),
+        ActionKind::RemoveRouting(_) => ActionKind::RemoveRouting(0),
+        ActionKind::Announce(_) => ActionKind::Announce(0),
         other => *other,
     };
     did.iter().map(bare).eq(wanted.iter().copied())
 }
 
 /// Whether the advert's sender wins the election against this node (RFC 9568 §6.4.3).
-fn wins(received: Said, step: &Step<'_>) -> bool {
+fn wins(received: ReceivedAdvert, step: &Step<'_>) -> bool {
     let higher = received.source > own_address(step.conf.family, step.node);
-    received.priority > step.own || (received.priority == step.own && higher)
+    received.priority > step.priority || (received.priority == step.priority && higher)
 }

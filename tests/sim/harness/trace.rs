@@ -11,8 +11,7 @@ use vrrpd_proto::vrrp::{self, NoticeKind, State};
 use crate::harness::referee::Cause;
 
 /// Number of steps that the trace keeps.
-//=> MAX_STEPS
-const KEPT: usize = 60;
+const MAX_STEPS: usize = 60;
 
 #[derive(Default)]
 pub(crate) struct Trace {
@@ -22,21 +21,17 @@ pub(crate) struct Trace {
 struct Step {
     at: Instant,
     node: usize,
-    what: What,
+    what: Entry,
 }
 
-//=> Entry
-enum What {
-    //=> Note
-    Said(&'static str),
-    //=> Event
-    Told { cause: Cause, state: Option<State>, did: Vec<Did>, deadline: Option<Instant> },
+enum Entry {
+    Note(&'static str),
+    Event { cause: Cause, state: Option<State>, did: Vec<ActionKind>, deadline: Option<Instant> },
 }
 
 /// A compact summary of one engine action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> ActionKind
-pub(crate) enum Did {
+pub(crate) enum ActionKind {
     Listen,
     Unlisten,
     Send(u8),
@@ -57,20 +52,21 @@ pub(crate) enum Did {
     Service,
 }
 
-impl Did {
-    //=> from_action
-    pub(crate) fn of(action: &Action) -> Self {
+impl ActionKind {
+    pub(crate) fn from_action(action: &Action) -> Self {
         match action {
-            Action::Listen(_) | Action::MakeInterface(_) => Self::Listen,
+            Action::Listen(_) | Action::CreateInterface(_) => Self::Listen,
             Action::Unlisten(_) | Action::RemoveInterface(_) => Self::Unlisten,
             Action::ReceiveBuffer(_, bytes) => Self::SizeBuffer(*bytes),
-            Action::NameRemover(_) => Self::NameRemover,
-            Action::KeepStatics(places) => Self::AddRouting(places.routing.len()),
-            Action::DropStatics(places) => Self::RemoveRouting(places.routing.len()),
+            Action::ReportRemover(_) => Self::NameRemover,
+            Action::AddStatics(places) => Self::AddRouting(places.routing.len()),
+            Action::RemoveStatics(places) => Self::RemoveRouting(places.routing.len()),
             Action::Script(_, _, ScriptAction::Run { .. }) => Self::Run,
             Action::Script(_, _, ScriptAction::Kill(_)) => Self::Kill,
             Action::AnnounceReady(_) | Action::RefreshClaimFilter => Self::Service,
-            Action::Service(_) | Action::Fence(_) | Action::AskStore(_) | Action::Expire(..) => Self::Service,
+            Action::Service(_) | Action::Fence(_) | Action::QueryEtcd(_) | Action::Expire(..) => {
+                Self::Service
+            }
             Action::Vrrp(_, order) => match order {
                 vrrp::Action::Send(sent) => Self::Send(sent.advert.priority.byte()),
                 vrrp::Action::BlockPackets(list) => Self::Block(list.len()),
@@ -81,7 +77,7 @@ impl Did {
                 vrrp::Action::RemoveRouting(list) => Self::RemoveRouting(list.len()),
                 vrrp::Action::Announce { repeat, .. } => Self::Announce(*repeat),
                 vrrp::Action::Notify(notice) => Self::Notify(notice.kind),
-                vrrp::Action::Remember(..) => Self::Remember,
+                vrrp::Action::SaveReplayState(..) => Self::Remember,
                 vrrp::Action::Reject(_) => Self::Reject,
             },
         }
@@ -89,35 +85,33 @@ impl Did {
 }
 
 impl Trace {
-    //=> note
-    pub(crate) fn say(&mut self, at: Instant, node: usize, said: &'static str) {
-        self.push(Step { at, node, what: What::Said(said) });
+    pub(crate) fn note(&mut self, at: Instant, node: usize, said: &'static str) {
+        self.push(Step { at, node, what: Entry::Note(said) });
     }
 
-    //=> record_event
-    pub(crate) fn told(
+    pub(crate) fn record_event(
         &mut self,
         at: Instant,
         node: usize,
         cause: Cause,
         state: Option<State>,
-        actions: &[Did],
+        actions: &[ActionKind],
         deadline: Option<Instant>,
     ) {
         // Reuse the vector of the dropped step, so that a long run does not allocate here.
-        let mut did = match (self.steps.len() >= KEPT).then(|| self.steps.pop_front()).flatten() {
-            Some(Step { what: What::Told { mut did, .. }, .. }) => {
+        let mut did = match (self.steps.len() >= MAX_STEPS).then(|| self.steps.pop_front()).flatten() {
+            Some(Step { what: Entry::Event { mut did, .. }, .. }) => {
                 did.clear();
                 did
             }
             _ => Vec::new(),
         };
         did.extend(actions);
-        self.push(Step { at, node, what: What::Told { cause, state, did, deadline } });
+        self.push(Step { at, node, what: Entry::Event { cause, state, did, deadline } });
     }
 
     fn push(&mut self, step: Step) {
-        if self.steps.len() >= KEPT {
+        if self.steps.len() >= MAX_STEPS {
             self.steps.pop_front();
         }
         self.steps.push_back(step);
@@ -129,8 +123,8 @@ impl fmt::Display for Trace {
         for Step { at, node, what } in &self.steps {
             write!(f, "{at}  node {node}  ")?;
             match what {
-                What::Said(said) => writeln!(f, "--- {said}")?,
-                What::Told { cause, state, did, deadline } => {
+                Entry::Note(said) => writeln!(f, "--- {said}")?,
+                Entry::Event { cause, state, did, deadline } => {
                     let state = state.map_or("none".to_owned(), |state| state.to_string());
                     write!(f, "{state:6} after {cause:?}: {did:?}")?;
                     match deadline {

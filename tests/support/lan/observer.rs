@@ -28,37 +28,30 @@ const IPV4_ADDRESSES: u32 = 0x10;
 
 /// An event and its time since the Unix epoch.
 #[derive(Clone, Copy, Debug)]
-//=> Observation
-pub struct Seen {
+pub struct Observation {
     pub at: Duration,
-    //=> event
-    pub what: What,
+    pub event: NetworkEvent,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> NetworkEvent
-pub enum What {
+pub enum NetworkEvent {
     Advert {
         from: Ipv4Addr,
         vrid: u8,
         priority: u8,
     },
     /// A gratuitous ARP for this address.
-    //=> GratuitousArp
-    Announced(Ipv4Addr),
+    GratuitousArp(Ipv4Addr),
     /// An ARP reply for `address` from the host with the number `host`.
-    //=> ArpReply
-    Answer {
+    ArpReply {
         host: u8,
         address: Ipv4Addr,
     },
-    //=> AddressAdded
-    AddressCame(Ipv4Addr),
-    //=> AddressRemoved
-    AddressWent(Ipv4Addr),
+    AddressAdded(Ipv4Addr),
+    AddressRemoved(Ipv4Addr),
 }
 
-impl What {
+impl NetworkEvent {
     pub fn is_advert_of(&self, host: &Host) -> bool {
         matches!(self, Self::Advert { from, .. } if *from == host.address())
     }
@@ -66,8 +59,7 @@ impl What {
 
 /// Observes `eth0` of one host on a background thread.
 pub struct Observer {
-    //=> events
-    seen: Receiver<Seen>,
+    events: Receiver<Observation>,
     /// Packet socket for sending frames on the same interface.
     wire: OwnedFd,
 }
@@ -77,24 +69,28 @@ impl Observer {
         let (frames, wire, addresses) = host.inside(|| {
             let mut addresses = Socket::new(NETLINK_ROUTE)?;
             addresses.bind(&SocketAddr::new(0, IPV4_ADDRESSES))?;
-            Ok((listening("eth0")?, packet_socket("eth0")?, addresses))
+            Ok((capture_socket("eth0")?, packet_socket("eth0")?, addresses))
         })?;
         let (sender, seen) = channel();
         thread::spawn(move || watch(&frames, &addresses, &sender));
-        Ok(Self { seen, wire })
+        Ok(Self { events: seen, wire })
     }
 
     /// Waits for the first event that `wanted` accepts and discards the earlier ones.
-    pub fn wait(&self, limit: Duration, wanted: impl Fn(&What) -> bool) -> io::Result<Seen> {
+    pub fn wait(&self, limit: Duration, wanted: impl Fn(&NetworkEvent) -> bool) -> io::Result<Observation> {
         self.collect(limit, wanted)?.pop().ok_or_else(|| io::Error::other("no event was observed"))
     }
 
     /// Returns all events up to and including the first one that `last` accepts.
-    pub fn collect(&self, limit: Duration, last: impl Fn(&What) -> bool) -> io::Result<Vec<Seen>> {
+    pub fn collect(
+        &self,
+        limit: Duration,
+        last: impl Fn(&NetworkEvent) -> bool,
+    ) -> io::Result<Vec<Observation>> {
         let (deadline, mut all) = (Instant::now() + limit, Vec::new());
         while let Some(seen) = self.next(deadline) {
             all.push(seen);
-            if last(&seen.what) {
+            if last(&seen.event) {
                 return Ok(all);
             }
         }
@@ -102,8 +98,8 @@ impl Observer {
     }
 
     /// Returns the next event. After `deadline`, only events that are already queued are returned.
-    pub fn next(&self, deadline: Instant) -> Option<Seen> {
-        self.seen.recv_timeout(deadline.saturating_duration_since(Instant::now())).ok()
+    pub fn next(&self, deadline: Instant) -> Option<Observation> {
+        self.events.recv_timeout(deadline.saturating_duration_since(Instant::now())).ok()
     }
 
     /// Sends a complete Ethernet frame.
@@ -121,15 +117,14 @@ pub struct Tap(OwnedFd);
 
 impl Tap {
     pub fn on(host: &Host, link: &str) -> io::Result<Self> {
-        host.inside(|| listening(link)).map(Self)
+        host.inside(|| capture_socket(link)).map(Self)
     }
 
     /// Returns the events captured since the previous call.
-    //=> drain
-    pub fn seen(&self) -> Vec<Seen> {
+    pub fn drain(&self) -> Vec<Observation> {
         let (mut bytes, mut seen) = ([0; 1514], Vec::new());
         while let Ok((at, length)) = receive(&self.0, &mut bytes) {
-            seen.extend(judge_frame(&bytes[..length]).map(|what| Seen { at, what }));
+            seen.extend(decode_frame(&bytes[..length]).map(|what| Observation { at, event: what }));
         }
         seen
     }
@@ -141,15 +136,14 @@ impl Tap {
     }
 }
 
-//=> capture_socket
-fn listening(link: &str) -> io::Result<OwnedFd> {
+fn capture_socket(link: &str) -> io::Result<OwnedFd> {
     let frames = packet_socket(link)?;
     setsockopt(&frames, ReceiveTimestampns, &true)?;
     let _needs_root = setsockopt(&frames, RcvBufForce, &RECEIVE_BUFFER);
     Ok(frames)
 }
 
-fn watch(frames: &OwnedFd, addresses: &Socket, sender: &Sender<Seen>) {
+fn watch(frames: &OwnedFd, addresses: &Socket, sender: &Sender<Observation>) {
     let mut bytes = vec![0; 65536];
     loop {
         let mut waiting =
@@ -158,11 +152,11 @@ fn watch(frames: &OwnedFd, addresses: &Socket, sender: &Sender<Seen>) {
         let [frame, address] = waiting.map(|socket| socket.any() == Some(true));
         let mut seen = Vec::new();
         if address && let Ok((message, _)) = addresses.recv_from_full() {
-            seen.extend(judge_message(&message).map(|what| Seen { at: now(), what }));
+            seen.extend(decode_address_message(&message).map(|what| Observation { at: now(), event: what }));
         }
         if frame {
             while let Ok((at, length)) = receive(frames, &mut bytes) {
-                seen.extend(judge_frame(&bytes[..length]).map(|what| Seen { at, what }));
+                seen.extend(decode_frame(&bytes[..length]).map(|what| Observation { at, event: what }));
             }
         }
         if seen.into_iter().any(|seen| sender.send(seen).is_err()) {
@@ -183,37 +177,36 @@ fn receive(socket: &OwnedFd, bytes: &mut [u8]) -> io::Result<(Duration, usize)> 
 }
 
 /// Decodes VRRP adverts, gratuitous ARPs and ARP replies. Other frames are ignored.
-//=> decode_frame
-fn judge_frame(frame: &[u8]) -> Option<What> {
+fn decode_frame(frame: &[u8]) -> Option<NetworkEvent> {
     let address =
         |at: usize| frame.get(at..at + 4).map(|four| Ipv4Addr::new(four[0], four[1], four[2], four[3]));
     match (frame.get(12..14)?, frame.get(23)?) {
-        ([0x08, 0x00], 112) => {
-            Some(What::Advert { from: address(26)?, vrid: *frame.get(35)?, priority: *frame.get(36)? })
-        }
-        ([0x08, 0x06], _) if address(28) == address(38) => Some(What::Announced(address(28)?)),
+        ([0x08, 0x00], 112) => Some(NetworkEvent::Advert {
+            from: address(26)?,
+            vrid: *frame.get(35)?,
+            priority: *frame.get(36)?,
+        }),
+        ([0x08, 0x06], _) if address(28) == address(38) => Some(NetworkEvent::GratuitousArp(address(28)?)),
         ([0x08, 0x06], _) if frame.get(20..22)? == [0, 2] => {
-            Some(What::Answer { host: *frame.get(27)?, address: address(28)? })
+            Some(NetworkEvent::ArpReply { host: *frame.get(27)?, address: address(28)? })
         }
         _ => None,
     }
 }
 
-//=> decode_address_message
-fn judge_message(bytes: &[u8]) -> Option<What> {
+fn decode_address_message(bytes: &[u8]) -> Option<NetworkEvent> {
     match NetlinkMessage::<RouteNetlinkMessage>::deserialize(bytes).ok()?.payload {
         NetlinkPayload::InnerMessage(RouteNetlinkMessage::NewAddress(message)) => {
-            Some(What::AddressCame(local(&message)?))
+            Some(NetworkEvent::AddressAdded(local_address(&message)?))
         }
         NetlinkPayload::InnerMessage(RouteNetlinkMessage::DelAddress(message)) => {
-            Some(What::AddressWent(local(&message)?))
+            Some(NetworkEvent::AddressRemoved(local_address(&message)?))
         }
         _ => None,
     }
 }
 
-//=> local_address
-fn local(message: &AddressMessage) -> Option<Ipv4Addr> {
+fn local_address(message: &AddressMessage) -> Option<Ipv4Addr> {
     message.attributes.iter().find_map(|attribute| match attribute {
         AddressAttribute::Local(IpAddr::V4(address)) => Some(*address),
         _ => None,

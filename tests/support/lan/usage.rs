@@ -11,9 +11,8 @@ use super::host::Host;
 
 impl Host {
     /// Returns the CPU time used by all processes on this host.
-    //=> cpu_time
-    pub fn processor_time(&self) -> Duration {
-        self.processes().into_iter().map(processor_time).sum()
+    pub fn cpu_time(&self) -> Duration {
+        self.processes().into_iter().map(cpu_time).sum()
     }
 
     /// Counts the voluntary context switches of all threads on this host.
@@ -45,15 +44,13 @@ impl Host {
 }
 
 /// Returns the CPU time used by all threads of a process.
-//=> cpu_time
-pub fn processor_time(process: Pid) -> Duration {
+pub fn cpu_time(process: Pid) -> Duration {
     let tasks = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
     tasks.filter_map(|task| thread_cpu_time(&task.path())).sum()
 }
 
 /// Returns the CPU time used by the calling thread.
-//=> own_cpu_time
-pub fn own_time() -> io::Result<Duration> {
+pub fn own_cpu_time() -> io::Result<Duration> {
     thread_cpu_time(Path::new("/proc/thread-self"))
         .ok_or_else(|| io::Error::other("this kernel has no schedstat"))
 }

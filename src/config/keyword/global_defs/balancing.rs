@@ -7,15 +7,14 @@ use vrrpd_model::units::IfName;
 
 use super::value::names;
 use crate::draft::GlobalDraft;
-use crate::keyword::line::{Line, Rejected, Set, address, expected, number};
+use crate::keyword::line::{Line, LineResult, Rejected, address, expected, number};
 use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 
 /// Maximum IPVS connection timeout in seconds (31 days).
-//=> MAX_TIMEOUT_SECS
-const LONGEST: i64 = 2_678_400;
+const MAX_TIMEOUT_SECS: i64 = 2_678_400;
 
-pub(super) fn lvs_timeouts(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn lvs_timeouts(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     let timeouts = &mut draft.model.balancing.timeouts;
     for pair in line.arguments().chunks(2) {
         let [key, value] = pair else {
@@ -27,14 +26,14 @@ pub(super) fn lvs_timeouts(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> 
             "udp" => &mut timeouts.udp,
             _ => return Err(line.unknown_option(key)),
         };
-        let seconds = number::<u32>(value, 0, LONGEST)?;
+        let seconds = number::<u32>(value, 0, MAX_TIMEOUT_SECS)?;
         // The kernel treats 0 as "unchanged".
         *timeout = (seconds > 0).then(|| Duration::from_secs(seconds.into()));
     }
     Ok(())
 }
 
-pub(super) fn lvs_flush_on_stop(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn lvs_flush_on_stop(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.model.balancing.at_stop = match line.arguments().first() {
         None => TableAtStop::Flushed,
         Some(word) if &**word == "VS" => TableAtStop::ServicesRemoved,
@@ -44,7 +43,7 @@ pub(super) fn lvs_flush_on_stop(draft: &mut GlobalDraft, line: &mut Line<'_, '_>
 }
 
 /// Parses `INTERFACE [inst NAME] [id N] ...`, or the old form `INTERFACE NAME [N]`.
-pub(super) fn lvs_sync_daemon(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn lvs_sync_daemon(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     let [interface, options @ ..] = line.arguments() else { return Err(line.missing("an interface")) };
     let Some(name) = IfName::new(interface) else {
         return Err(expected(interface, "an interface name of 1 to 15 characters"));
@@ -67,7 +66,7 @@ pub(super) fn lvs_sync_daemon(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) 
     Ok(())
 }
 
-fn option(daemon: &mut SyncDaemon, pair: &[Word], line: &mut Line<'_, '_>) -> Set {
+fn option(daemon: &mut SyncDaemon, pair: &[Word], line: &mut Line<'_, '_>) -> LineResult {
     let [name, value] = pair else {
         let Some(name) = pair.first() else { return Ok(()) };
         let (keyword, what) = (format!("lvs_sync_daemon {}", &**name), "a value");
@@ -98,7 +97,7 @@ fn option(daemon: &mut SyncDaemon, pair: &[Word], line: &mut Line<'_, '_>) -> Se
 }
 
 /// Parses `nftables_ipvs [<table>]`.
-pub(super) fn marks_table(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn marks_table(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     names(line, 254)?;
     let name = line.arguments().first().map_or(FirewallMarks::TABLE, |word| word);
     draft.model.balancing.marks.table = Some(name.to_owned());

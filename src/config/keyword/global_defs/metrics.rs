@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 use vrrpd_model::config::{MetricNames, Metrics};
 
 use crate::draft::GlobalDraft;
-use crate::keyword::line::{Line, Set, expected};
+use crate::keyword::line::{Line, LineResult, expected};
 
 /// Parses `metrics <address>:<port> ...`.
-pub(super) fn metrics(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn metrics(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     line.first()?;
     let addresses = &mut draft.model.metrics.addresses;
     for word in line.arguments() {
@@ -27,7 +27,7 @@ pub(super) fn metrics(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
 }
 
 /// Parses `metrics_names vrrpd|mehdy|gen2brain ...`.
-pub(super) fn metrics_names(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn metrics_names(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     line.first()?;
     let mut names = Vec::new();
     for word in line.arguments() {

@@ -29,8 +29,7 @@ use crate::problem_kind::ProblemKind;
 type Row = Keyword<GlobalDraft>;
 
 /// keepalived's limit for delays in seconds: the most that fits in 32 bits of microseconds.
-//=> MAX_DELAY_SECS
-const LONG: i64 = 4294;
+const MAX_DELAY_SECS: i64 = 4294;
 
 /// The keywords of the `global_defs` block.
 pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
@@ -57,7 +56,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::words("checker_process_name", "<name>", scheduling::name::<Checkers>),
         Row::words("lvs_process_name", "<name>", scheduling::name::<Checkers>),
         Row::words("bfd_process_name", "<name>", scheduling::name::<Bfd>),
-        Row::words("dynamic_interfaces", "[allow_if_changes]", dynamic_interfaces).bare_is_fine(),
+        Row::words("dynamic_interfaces", "[allow_if_changes]", dynamic_interfaces).bare_is_allowed(),
         Row::words("default_interface", "<interface>", interface_name).bare_is_error(),
         // Instances: defaults that an instance may override.
         Row::words("vrrp_version", "2|3", |g, l| {
@@ -71,7 +70,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             Ok(())
         }),
         Row::words("vrrp_garp_master_delay", "<seconds>", |g, l| {
-            g.garp.delay = l.number(0, LONG)?;
+            g.garp.delay = l.number(0, MAX_DELAY_SECS)?;
             Ok(())
         }),
         Row::words("vrrp_garp_master_repeat", "<number>", |g, l| {
@@ -88,7 +87,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             Ok(())
         }),
         Row::words("vrrp_garp_lower_prio_delay", "<seconds>", |g, l| {
-            g.garp.lower_prio_delay = Some(l.number(0, LONG)?);
+            g.garp.lower_prio_delay = Some(l.number(0, MAX_DELAY_SECS)?);
             Ok(())
         }),
         Row::words("vrrp_garp_lower_prio_repeat", "<number>", |g, l| {
@@ -156,7 +155,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::words("bfd_cpu_affinity", "<cpu> ...", scheduling::affinity::<Bfd>).bare_is_error(),
         Row::words("bfd_rlimit_rttime", "<microseconds>", scheduling::rlimit_rttime::<Bfd>),
         Row::words("bfd_rlimit_rtime", "<microseconds>", scheduling::rlimit_rttime::<Bfd>),
-        Row::words("max_auto_priority", "[<-1..99>]", max_auto_priority).bare_is_fine(),
+        Row::words("max_auto_priority", "[<-1..99>]", max_auto_priority).bare_is_allowed(),
         Row::words("min_auto_priority_delay", "<microseconds>", |g, l| {
             let delay = Duration::from_micros(l.number::<u64>(1, 10_000_000)?);
             g.model.process.min_auto_priority_delay = Some(delay);
@@ -184,7 +183,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.notify.fifo.path = fifo(l)?;
             Ok(())
         })
-        .first()
+        .non_repeatable()
         .bare_is_error(),
         Row::script("notify_fifo_script", |g, script| {
             remember(g, "notify_fifo_script", script.clone());
@@ -195,7 +194,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.notify.vrrp_fifo.path = fifo(l)?;
             Ok(())
         })
-        .first()
+        .non_repeatable()
         .bare_is_error(),
         Row::script("vrrp_notify_fifo_script", |g, script| {
             remember(g, "vrrp_notify_fifo_script", script.clone());
@@ -206,7 +205,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.notify.lvs_fifo.path = fifo(l)?;
             Ok(())
         })
-        .first()
+        .non_repeatable()
         .bare_is_error(),
         Row::script("lvs_notify_fifo_script", |g, script| {
             remember(g, "lvs_notify_fifo_script", script.clone());
@@ -222,9 +221,9 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.model.mail.helo_name = l.arguments().first().map(|word| word.to_string());
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         Row::words("smtp_connect_timeout", "<seconds>", |g, l| {
-            g.model.mail.timeout = Duration::from_secs(l.number_from_one(LONG)?.into());
+            g.model.mail.timeout = Duration::from_secs(l.number_from_one(MAX_DELAY_SECS)?.into());
             Ok(())
         }),
         Row::entries("notification_email", "{ <address> ... }", |g, l| {
@@ -249,13 +248,13 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::boolean("checker_log_all_failures", |g, yes| g.model.balancing.log_all_failures = yes),
         Row::words("lvs_timeouts", "[tcp <s>] [tcpfin <s>] [udp <s>]", lvs_timeouts).bare_is_error(),
         Row::flag("lvs_flush", |g| g.model.balancing.flush_at_start = true),
-        Row::words("lvs_flush_on_stop", "[VS]", lvs_flush_on_stop).bare_is_fine(),
-        Row::words("lvs_flush_onstop", "[VS]", lvs_flush_on_stop).bare_is_fine(),
+        Row::words("lvs_flush_on_stop", "[VS]", lvs_flush_on_stop).bare_is_allowed(),
+        Row::words("lvs_flush_onstop", "[VS]", lvs_flush_on_stop).bare_is_allowed(),
         Row::words("lvs_sync_daemon", "<interface> [inst <name>] ...", lvs_sync_daemon)
-            .first()
+            .non_repeatable()
             .bare_is_error(),
         Row::boolean("rs_init_notifies", |g, yes| g.model.balancing.notify_at_start = yes),
-        Row::words("nftables_ipvs", "[<table>]", marks_table).first().bare_is_fine(),
+        Row::words("nftables_ipvs", "[<table>]", marks_table).non_repeatable().bare_is_allowed(),
         Row::words("nftables_ipvs_priority", "<number>", |g, l| {
             g.model.balancing.marks.priority = l.number(-2_147_483_648, 2_147_483_647)?;
             Ok(())
@@ -281,9 +280,9 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.model.balancing.netlink.notices.force = yes;
         }),
         // Firewall, for `no_accept` and `use_vmac`.
-        Row::words("vrrp_iptables", "[<in> [<out>]]", firewall::iptables).first().bare_is_fine(),
-        Row::words("vrrp_ipsets", "[<set> ...]", firewall::ipsets).bare_is_fine(),
-        Row::words("nftables", "[<table>]", firewall::table).first().bare_is_fine(),
+        Row::words("vrrp_iptables", "[<in> [<out>]]", firewall::iptables).non_repeatable().bare_is_allowed(),
+        Row::words("vrrp_ipsets", "[<set> ...]", firewall::ipsets).bare_is_allowed(),
+        Row::words("nftables", "[<table>]", firewall::table).non_repeatable().bare_is_allowed(),
         Row::words("nftables_priority", "<number>", |g, l| {
             g.model.firewall.priority = l.number(-2_147_483_648, 2_147_483_647)?;
             Ok(())
@@ -295,12 +294,12 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.vmac_prefix = Some(l.first()?.to_string());
             Ok(())
         })
-        .first(),
+        .non_repeatable(),
         Row::words("vmac_addr_prefix", "<name>", |g, l| {
             g.vmac_addr_prefix = Some(l.first()?.to_string());
             Ok(())
         })
-        .first(),
+        .non_repeatable(),
         Row::flag("disable_local_igmp", |g| g.model.place.disable_local_igmp = true),
         // Buffers.
         Row::words("vrrp_netlink_cmd_rcv_bufs", "<bytes>", |g, l| {
@@ -334,7 +333,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.model.snmp.socket = Some(l.first()?.to_string());
             Ok(())
         })
-        .first()
+        .non_repeatable()
         .bare_is_error(),
         Row::flag("enable_traps", |g| g.model.snmp.traps = true),
         Row::flag("enable_snmp_vrrp", |g| g.model.snmp.vrrp = true),
@@ -393,14 +392,14 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::words("metrics", "<address>:<port> ...", metrics).bare_is_error(),
         Row::words("metrics_names", "vrrpd|mehdy|gen2brain ...", metrics_names).bare_is_error(),
         // The configuration itself.
-        Row::words("include_check", "[[+|-]<flag> ...]", include_check).bare_is_fine(),
+        Row::words("include_check", "[[+|-]<flag> ...]", include_check).bare_is_allowed(),
         Row::words("reload_check_config", "[<log file>]", |g, l| {
-            g.every_fault_ends = true;
+            g.all_problems_fatal = true;
             let report = l.arguments().first().map_or("/dev/null", |word| &**word);
             g.model.reload.report = Some(report.into());
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         Row::words("reload_time_file", "<path>", |g, l| {
             path(g, l)?;
             g.model.reload.time_file = Some(l.first()?.to_string().into());
@@ -413,13 +412,13 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.model.reload.marker = Some(path.into());
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         Row::words("config_save_dir", "<directory>", |g, l| {
             g.model.reload.copies = Some(l.first()?.to_string().into());
             Ok(())
         }),
         // keepalived's processes read a temporary copy of the configuration. vrrpd's do not.
-        Row::words("tmp_config_directory", "<directory>", anything).first().bare_is_error(),
+        Row::words("tmp_config_directory", "<directory>", anything).non_repeatable().bare_is_error(),
         Row::words("iproute_usr_dir", "<directory>", |g, l| {
             path(g, l)?;
             l.context.defined.iproute.usr = l.context.defined.directory.join(&**l.first()?);

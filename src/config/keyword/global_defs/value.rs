@@ -6,7 +6,7 @@ use vrrpd_model::config::{Account, DynamicInterfaces, MailServer};
 use vrrpd_model::units::IfName;
 
 use crate::draft::{FifoPath, GarpDefaults, GlobalDraft, Located, ReceivePolicy};
-use crate::keyword::line::{Line, Rejected, Set, expected, number, plain_address};
+use crate::keyword::line::{Line, LineResult, Rejected, expected, number, plain_address};
 use crate::keyword::vmac;
 use crate::problem_kind::ProblemKind;
 use crate::source::Strictness;
@@ -16,18 +16,21 @@ pub(super) const U32: i64 = 4_294_967_295;
 
 pub(super) fn nothing(_: &mut GlobalDraft) {}
 
-pub(super) fn anything(_: &mut GlobalDraft, _: &mut Line<'_, '_>) -> Set {
+pub(super) fn anything(_: &mut GlobalDraft, _: &mut Line<'_, '_>) -> LineResult {
     Ok(())
 }
 
-pub(super) fn whole<const LOW: i64, const HIGH: i64>(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn whole<const LOW: i64, const HIGH: i64>(
+    _: &mut GlobalDraft,
+    line: &mut Line<'_, '_>,
+) -> LineResult {
     match line.arguments().first() {
         Some(word) => number::<i64>(word, LOW, HIGH).map(drop),
         None => Ok(()),
     }
 }
 
-pub(super) fn path(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn path(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     line.at_most(1)?;
     let word = line.first()?;
     if word.is_empty() { Err(expected(word, "a path")) } else { Ok(()) }
@@ -48,7 +51,7 @@ pub(super) fn minimise(garp: &mut GarpDefaults) {
 }
 
 /// Parses the path of a dump file.
-pub(super) fn dump_file(path: &mut Option<String>, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn dump_file(path: &mut Option<String>, line: &mut Line<'_, '_>) -> LineResult {
     line.at_most(1)?;
     let word = line.first()?;
     if word.is_empty() {
@@ -59,28 +62,27 @@ pub(super) fn dump_file(path: &mut Option<String>, line: &mut Line<'_, '_>) -> S
 }
 
 /// Maximum length in bytes of a process name in the kernel.
-//=> MAX_PROCESS_NAME_LEN
-const PROCESS_NAME: usize = 15;
+const MAX_PROCESS_NAME_LEN: usize = 15;
 
 pub(super) fn process_name(line: &mut Line<'_, '_>) -> Result<String, Rejected> {
     let word = line.first()?;
     let mut name = word.to_string();
-    if name.len() > PROCESS_NAME {
+    if name.len() > MAX_PROCESS_NAME_LEN {
         line.adjusted(word.position, "takes at most 15 characters; the name is cut");
-        let end = (0..=PROCESS_NAME).rev().find(|end| name.is_char_boundary(*end));
+        let end = (0..=MAX_PROCESS_NAME_LEN).rev().find(|end| name.is_char_boundary(*end));
         name.truncate(end.unwrap_or(0));
     }
     Ok(name)
 }
 
-pub(super) fn interface_name(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn interface_name(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let name = IfName::new(word).ok_or_else(|| expected(word, "an interface name of 1 to 15 characters"))?;
     line.context.defined.default_interface = Some(name);
     Ok(())
 }
 
-pub(super) fn dynamic_interfaces(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn dynamic_interfaces(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.model.dynamic_interfaces = DynamicInterfaces::Allowed;
     match line.arguments().first() {
         None => Ok(()),
@@ -92,7 +94,7 @@ pub(super) fn dynamic_interfaces(draft: &mut GlobalDraft, line: &mut Line<'_, '_
     }
 }
 
-pub(super) fn mcast_group4(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn mcast_group4(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     match plain_address(word)? {
         IpAddr::V4(group) if group.is_multicast() => draft.group4 = group,
@@ -101,7 +103,7 @@ pub(super) fn mcast_group4(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> 
     Ok(())
 }
 
-pub(super) fn mcast_group6(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn mcast_group6(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let IpAddr::V6(group) = plain_address(word)? else {
         return Err(expected(word, "an IPv6 multicast address"));
@@ -117,7 +119,7 @@ pub(super) fn mcast_group6(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> 
     Ok(())
 }
 
-pub(super) fn delay_after_boot(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn delay_after_boot(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     let until = line.seconds(6, 1_000, U32)?;
     if let Some(uptime) = line.context.host.uptime() {
         let delay = until.saturating_sub(uptime);
@@ -141,14 +143,14 @@ pub(super) fn cpus(line: &mut Line<'_, '_>) -> Result<Vec<u32>, Rejected> {
 }
 
 /// Parses `vrrp_rlimit_rttime`. The soft limit is half of it, so 1 is raised to 2.
-pub(super) fn rlimit_rttime(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn rlimit_rttime(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.model.process.rlimit_rttime = None;
     draft.model.process.rlimit_rttime = Some(line.number::<u32>(1, U32)?.max(2));
     Ok(())
 }
 
 /// Parses `max_auto_priority`. Without an argument it is 99, and -1 or 0 disables it.
-pub(super) fn max_auto_priority(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn max_auto_priority(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     const HIGHEST: i64 = 99;
     let max = match line.arguments().first() {
         Some(word) => number::<i64>(word, -1, HIGHEST)?,
@@ -158,7 +160,7 @@ pub(super) fn max_auto_priority(draft: &mut GlobalDraft, line: &mut Line<'_, '_>
     Ok(())
 }
 
-pub(super) fn script_user(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn script_user(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     let position = line.first()?.position;
     let overruled = match line.account("scripts without a user of their own are") {
         Ok(account) => {
@@ -178,19 +180,19 @@ pub(super) fn script_user(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> S
     Ok(())
 }
 
-pub(super) fn extra_interval(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn extra_interval(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.garp.extra = vmac::extra(line, 1)?;
     Ok(())
 }
 
-pub(super) fn old_extra_interval(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn old_extra_interval(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     let what = "write `vrrp_garp_extra_if`";
     line.report(line.position(), ProblemKind::Deprecated { keyword: "vrrp_vmac_garp_intvl", what });
     extra_interval(draft, line)
 }
 
 /// Parses `HOST [PORT]`. Like keepalived, it resolves a host name while reading the configuration.
-pub(super) fn smtp_server(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn smtp_server(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     let host = line.first()?;
     let port = match line.arguments().get(1) {
         Some(port) => number(port, 1, 65_535)?,
@@ -219,7 +221,7 @@ fn may_be_host(word: &str) -> bool {
 }
 
 /// Parses `notification_email_from`. Further arguments are reported and ignored.
-pub(super) fn email_from(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn email_from(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.model.mail.from = Some(line.first()?.to_string());
     line.at_most(1)
 }
@@ -244,14 +246,14 @@ pub(super) fn fifo(line: &mut Line<'_, '_>) -> Result<Option<Located<FifoPath>>,
     Ok(Some(Located::new((path.to_string(), account), path.position)))
 }
 
-pub(super) fn names(line: &Line<'_, '_>, longest: usize) -> Set {
+pub(super) fn names(line: &Line<'_, '_>, longest: usize) -> LineResult {
     match line.arguments().iter().find(|word| word.is_empty() || word.len() > longest) {
         Some(word) => Err(expected(word, format!("a name of 1 to {longest} characters"))),
         None => Ok(()),
     }
 }
 
-pub(super) fn rx_bufs_policy(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn rx_bufs_policy(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     let words = line.arguments();
     for (index, word) in words.iter().enumerate() {
         let policy = match &**word {
@@ -268,7 +270,7 @@ pub(super) fn rx_bufs_policy(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -
     }
 }
 
-pub(super) fn include_check(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn include_check(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     let words = line.arguments();
     let checked = Strictness::default().checked(words.iter().map(|word| &**word)).map(drop);
     checked.map_err(|wrong| match words.iter().find(|word| &***word == wrong) {
@@ -277,7 +279,7 @@ pub(super) fn include_check(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set
     })
 }
 
-pub(super) fn umask(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn umask(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.model.process.umask = Some(mask(line)?);
     Ok(())
 }

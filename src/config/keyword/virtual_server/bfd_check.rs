@@ -5,7 +5,7 @@ use vrrpd_model::text::nearest;
 
 use crate::context::Context;
 use crate::draft::Seen;
-use crate::keyword::line::{Line, Rejected, Set};
+use crate::keyword::line::{Line, LineResult, Rejected};
 use crate::keyword::table::{Keyword, Table};
 use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
@@ -16,7 +16,7 @@ type Row = Keyword<BfdDraft>;
 pub(super) static BFD_CHECK: Table<BfdDraft> = Table::new(
     "virtual_server/real_server/BFD_CHECK",
     &[
-        Row::words("name", "<bfd_instance>", name).bare_is_error().first(),
+        Row::words("name", "<bfd_instance>", name).bare_is_error().non_repeatable(),
         Row::boolean("alpha", |d, yes| d.alpha = Some(yes)),
     ],
 );
@@ -45,7 +45,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
 }
 
 /// Parses `name`. The session must already be defined and must be available to health checks.
-fn name(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> Set {
+fn name(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     draft.given = true;
     line.at_most(1)?;

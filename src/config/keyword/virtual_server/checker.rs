@@ -7,7 +7,7 @@ use vrrpd_model::units::{Family, IfName};
 
 use super::shared::{Rows, U32, delay, period, timeout};
 use crate::context::Context;
-use crate::keyword::line::{Line, Rejected, Set, expected, plain_address};
+use crate::keyword::line::{Line, LineResult, Rejected, expected, plain_address};
 use crate::keyword::table::Keyword;
 use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
@@ -114,22 +114,25 @@ impl<D: Connected + 'static> Rows<D> {
     ];
 }
 
-fn connect_ip<D: Connected>(draft: &mut D, line: &mut Line<'_, '_>) -> Set {
-    let address = fitting(draft.connection().source, "bindto", line)?;
+fn connect_ip<D: Connected>(draft: &mut D, line: &mut Line<'_, '_>) -> LineResult {
+    let address = same_family_address(draft.connection().source, "bindto", line)?;
     draft.connection().address = Some(address);
     Ok(())
 }
 
-fn bindto<D: Connected>(draft: &mut D, line: &mut Line<'_, '_>) -> Set {
+fn bindto<D: Connected>(draft: &mut D, line: &mut Line<'_, '_>) -> LineResult {
     let target = draft.connection().address.or(draft.server());
-    let source = fitting(target, "connect_ip", line)?;
+    let source = same_family_address(target, "connect_ip", line)?;
     draft.connection().source = Some(source);
     Ok(())
 }
 
 /// Parses an address that must have the same family as `other`.
-//=> same_family_address
-fn fitting(other: Option<IpAddr>, keyword: &str, line: &Line<'_, '_>) -> Result<IpAddr, Rejected> {
+fn same_family_address(
+    other: Option<IpAddr>,
+    keyword: &str,
+    line: &Line<'_, '_>,
+) -> Result<IpAddr, Rejected> {
     let word = line.first()?;
     let address = plain_address(word)?;
     if other.is_some_and(|other| Family::of(other) != Family::of(address)) {

@@ -6,7 +6,7 @@ use super::checker::{Draft, Parts, reachable};
 use super::shared::Rows;
 use crate::context::Context;
 use crate::draft::Seen;
-use crate::keyword::line::{Line, Set, expected};
+use crate::keyword::line::{Line, LineResult, expected};
 use crate::keyword::table::{Keyword, Table};
 use crate::tree::Statement;
 
@@ -29,7 +29,7 @@ pub(super) static DNS_CHECK: Table<Draft<DnsCheck>> = Table::new(
     "virtual_server/real_server/DNS_CHECK",
     &[
         Row::words("type", "A|NS|CNAME|SOA|MX|TXT|AAAA|RRSIG|DNSKEY", kind),
-        Row::words("name", "<name>", name).first(),
+        Row::words("name", "<name>", name).non_repeatable(),
     ],
 )
 .sharing(&[&Rows::<Draft<DnsCheck>>::CONNECTION, &Rows::<Draft<DnsCheck>>::SCHEDULE]);
@@ -48,7 +48,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
     }
 }
 
-fn kind(draft: &mut Draft<DnsCheck>, line: &mut Line<'_, '_>) -> Set {
+fn kind(draft: &mut Draft<DnsCheck>, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let found = TYPES.into_iter().find(|(name, _)| word.eq_ignore_ascii_case(name));
     let bad = || expected(word, TYPES.map(|(name, _)| name).join(", "));
@@ -56,7 +56,7 @@ fn kind(draft: &mut Draft<DnsCheck>, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn name(draft: &mut Draft<DnsCheck>, line: &mut Line<'_, '_>) -> Set {
+fn name(draft: &mut Draft<DnsCheck>, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     // A trailing dot does not change the name.
     let labels = word.strip_suffix('.').unwrap_or(word);

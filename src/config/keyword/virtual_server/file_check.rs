@@ -5,7 +5,7 @@ use vrrpd_model::text::nearest;
 
 use crate::context::Context;
 use crate::draft::Seen;
-use crate::keyword::line::{Line, Rejected, Set, number};
+use crate::keyword::line::{Line, LineResult, Rejected, number};
 use crate::keyword::table::{Keyword, Table};
 use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
@@ -46,7 +46,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
 }
 
 /// Parses `track_file`. The file must already be defined.
-fn track_file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> Set {
+fn track_file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     draft.given = true;
     if !line.context.defined.files.contains_key(&**word) {
@@ -59,7 +59,7 @@ fn track_file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn weight(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> Set {
+fn weight(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.weight = Some(number(line.first()?, -i64::from(i32::MAX), i64::from(i32::MAX))?);
     draft.reverse = match line.arguments().get(1) {
         None => false,

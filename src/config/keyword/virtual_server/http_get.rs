@@ -3,11 +3,11 @@
 use vrrpd_model::config::virtual_server::{Checker, Connection, HttpGet, HttpProtocol, RealServer, Schedule};
 
 use super::checker::{Draft, Parts, reachable};
-use super::shared::{Rows, U32, last};
+use super::shared::{Rows, U32, set_string};
 use super::url::{HTTP_URL, SSL_URL, UrlDraft};
 use crate::context::Context;
 use crate::draft::Seen;
-use crate::keyword::line::{Line, Set, expected};
+use crate::keyword::line::{Line, LineResult, expected};
 use crate::keyword::table::{Keyword, Table};
 use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
@@ -16,7 +16,7 @@ type HttpDraft = Draft<HttpGet>;
 type Row = Keyword<HttpDraft>;
 
 const COMMON: [Row; 5] = [
-    Row::words("virtualhost", "<name>", |d, l| last(&mut d.check.virtualhost, l)).bare_is_error(),
+    Row::words("virtualhost", "<name>", |d, l| set_string(&mut d.check.virtualhost, l)).bare_is_error(),
     Row::words("http_protocol", "1.0|1.0c|1.1", protocol).bare_is_error(),
     Row::boolean("enable_sni", |d, yes| d.check.sni = yes),
     Row::boolean("fast_recovery", |d, yes| d.check.fast_recovery = yes),
@@ -41,7 +41,7 @@ pub(super) static SSL_GET: Table<HttpDraft> = Table::new(
     &[
         Row::opens("url", "{ ... }", &SSL_URL, |d, s, c| url(&SSL_URL, d, s, c)),
         Row::boolean("tls_compliant", |d, yes| d.check.tls_compliant = yes),
-        Row::words("sni_name", "<name>", |d, l| last(&mut d.check.sni_name, l)).bare_is_error(),
+        Row::words("sni_name", "<name>", |d, l| set_string(&mut d.check.sni_name, l)).bare_is_error(),
     ],
 )
 .sharing(&[&COMMON, &Rows::<HttpDraft>::CONNECTION, &Rows::<HttpDraft>::SCHEDULE]);
@@ -96,7 +96,7 @@ fn url(
     }
 }
 
-fn protocol(draft: &mut HttpDraft, line: &mut Line<'_, '_>) -> Set {
+fn protocol(draft: &mut HttpDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     draft.check.protocol = match &**word {
         "1.0" => HttpProtocol::V1_0,

@@ -9,7 +9,7 @@ use super::checker::Scheduled;
 use super::shared::Rows;
 use crate::context::Context;
 use crate::draft::Seen;
-use crate::keyword::line::{Line, Set, expected};
+use crate::keyword::line::{Line, LineResult, expected};
 use crate::keyword::script::{Lexed, command};
 use crate::keyword::table::{Keyword, Table};
 use crate::problem_kind::ProblemKind;
@@ -76,7 +76,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
 }
 
 /// Parses `misc_path`. The command is one word, so unquoted arguments are dropped.
-fn path(draft: &mut MiscDraft, line: &mut Line<'_, '_>) -> Set {
+fn path(draft: &mut MiscDraft, line: &mut Line<'_, '_>) -> LineResult {
     let rest = line.rest();
     let Lexed::Words(made) = command(rest) else {
         return Err(expected(rest, "a command with its quotes closed"));
@@ -87,7 +87,7 @@ fn path(draft: &mut MiscDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn user(draft: &mut MiscDraft, line: &mut Line<'_, '_>) -> Set {
+fn user(draft: &mut MiscDraft, line: &mut Line<'_, '_>) -> LineResult {
     line.first()?;
     match line.account("the check is") {
         Ok(account) => draft.account = Some(account),

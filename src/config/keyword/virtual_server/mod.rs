@@ -48,11 +48,10 @@ pub(super) fn listed() -> Vec<Listed> {
 }
 
 /// Returns `virtual_server` or its `real_server` block if the keyword is valid there.
-//=> block_of_keyword
-pub(super) fn home(word: &str) -> Option<&'static str> {
+pub(super) fn block_of_keyword(word: &str) -> Option<&'static str> {
     let tables = [
-        (VIRTUAL_SERVER.knows(word), "virtual_server"),
-        (real_server::REAL_SERVER.knows(word), "virtual_server/real_server"),
+        (VIRTUAL_SERVER.contains(word), "virtual_server"),
+        (real_server::REAL_SERVER.contains(word), "virtual_server/real_server"),
     ];
     tables.into_iter().find(|(knows, _)| *knows).map(|(_, block)| block)
 }

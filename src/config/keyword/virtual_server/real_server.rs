@@ -64,7 +64,7 @@ pub(super) static REAL_SERVER: Table<RealServer> = Table::new(
 )
 .sharing(&[&Rows::<RealServer>::DEFAULTS])
 // Bodies with commands are not cached, because each command is reported at its own position.
-.alike(|statements| commands(statements).0.is_empty());
+.reuse_test(|statements| commands(statements).0.is_empty());
 
 impl HasDefaults for RealServer {
     fn defaults(&mut self) -> &mut Defaults {
@@ -94,7 +94,7 @@ pub(super) fn open(draft: &mut ServerDraft, statement: &Statement, context: &mut
 fn read(address: IpAddr, statement: &Statement, context: &mut Context<'_>) -> RealServer {
     // For a link-local address, the validity of the body depends on the address, so bypass the cache.
     let is_local = matches!(address, IpAddr::V6(address) if address.is_unicast_link_local());
-    let alike = statement.block.as_ref().and_then(|block| block.alike);
+    let alike = statement.block.as_ref().and_then(|block| block.shared_body);
     let text = alike.map(|alike| alike.text).filter(|_| !is_local);
     let known = text.and_then(|text| context.defined.real_servers.get(&text));
     if let Some(known) = known.filter(|known| Family::of(known.address) == Family::of(address)) {

@@ -11,7 +11,7 @@ use super::real_server::{self, REAL_SERVER};
 use super::shared::{HasDefaults, Rows, U32, port};
 use crate::context::Context;
 use crate::draft::{Draft, Located, Seen, ServerDraft};
-use crate::keyword::line::{Line, Rejected, Set, expected, number, plain_address};
+use crate::keyword::line::{Line, LineResult, Rejected, expected, number, plain_address};
 use crate::keyword::table::{Keyword, Table};
 use crate::problem_kind::ProblemKind;
 use crate::text::Word;
@@ -36,20 +36,20 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
         // Scheduling.
         Row::words("lb_algo", "<scheduler>", scheduler),
         Row::words("lvs_sched", "<scheduler>", scheduler),
-        Row::words("hashed", "", |d, l| hash_option(d, l, "sh", usize::MAX)).bare_is_fine(),
+        Row::words("hashed", "", |d, l| hash_option(d, l, "sh", usize::MAX)).bare_is_allowed(),
         Row::words("ops", "", |d, l| {
             d.server.one_packet = true;
             d.remember(l.keyword, l.position());
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         Row::flag("flag-1", |d| d.server.scheduler_flags[0] = true),
         Row::flag("flag-2", |d| d.server.scheduler_flags[1] = true),
         Row::flag("flag-3", |d| d.server.scheduler_flags[2] = true),
-        Row::words("sh-port", "", |d, l| hash_option(d, l, "sh", 1)).bare_is_fine(),
-        Row::words("sh-fallback", "", |d, l| hash_option(d, l, "sh", 0)).bare_is_fine(),
-        Row::words("mh-port", "", |d, l| hash_option(d, l, "mh", 1)).bare_is_fine(),
-        Row::words("mh-fallback", "", |d, l| hash_option(d, l, "mh", 0)).bare_is_fine(),
+        Row::words("sh-port", "", |d, l| hash_option(d, l, "sh", 1)).bare_is_allowed(),
+        Row::words("sh-fallback", "", |d, l| hash_option(d, l, "sh", 0)).bare_is_allowed(),
+        Row::words("mh-port", "", |d, l| hash_option(d, l, "mh", 1)).bare_is_allowed(),
+        Row::words("mh-fallback", "", |d, l| hash_option(d, l, "mh", 0)).bare_is_allowed(),
         Row::words("lb_kind", USAGE, method),
         Row::words("lvs_method", USAGE, method),
         // Persistence.
@@ -59,7 +59,7 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
             d.server.persistence = Some(Duration::from_secs(seconds));
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         Row::words("persistence_granularity", "<mask>|<prefix length>", granularity),
         // Checks.
         Row::flag("alpha", |d| d.server.defaults.alpha = Some(true)),
@@ -70,7 +70,7 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
             d.remember(l.keyword, l.position());
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         Row::words("weight", "<1-2147483647>", |d, l| {
             d.server.weight = l.number(1, i64::from(i32::MAX))?;
             Ok(())
@@ -96,7 +96,7 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
             sorry(d, l)?.inhibit = true;
             Ok(())
         })
-        .bare_is_fine(),
+        .bare_is_allowed(),
         Row::words("sorry_server_lvs_method", USAGE, |d, l| {
             sorry(d, l)?;
             if l.arguments().is_empty() {
@@ -108,8 +108,9 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
             sorry(d, l)?.forwarding = Some(method);
             Ok(())
         })
-        .bare_is_fine(),
-        Row::opens("real_server", "<address> [<port>] { ... }", &REAL_SERVER, real_server::open).bare_ends(),
+        .bare_is_allowed(),
+        Row::opens("real_server", "<address> [<port>] { ... }", &REAL_SERVER, real_server::open)
+            .bare_is_fatal(),
     ],
 )
 .sharing(&[&Rows::<ServerDraft>::DEFAULTS]);
@@ -171,7 +172,7 @@ fn service(line: &Line<'_, '_>) -> Result<Service, Rejected> {
     }
 }
 
-fn ip_family(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
+fn ip_family(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let family = match &**word {
         "inet" => Family::V4,
@@ -184,7 +185,7 @@ fn ip_family(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn protocol(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
+fn protocol(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let known = [("TCP", Protocol::Tcp), ("UDP", Protocol::Udp), ("SCTP", Protocol::Sctp)];
     let found = known.into_iter().find(|(name, _)| word.eq_ignore_ascii_case(name));
@@ -194,7 +195,7 @@ fn protocol(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn scheduler(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
+fn scheduler(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     if !SCHEDULERS.contains(&&**word) {
         return Err(expected(word, SCHEDULERS.join(", ")));
@@ -203,14 +204,14 @@ fn scheduler(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn method(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
+fn method(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.server.forwarding = Some(forwarding(line)?);
     Ok(())
 }
 
 /// Sets a flag of the `sh` or `mh` scheduler, which must already be selected. A flag of the other of the two
 /// is silently ignored.
-fn hash_option(draft: &mut ServerDraft, line: &mut Line<'_, '_>, own: &str, flag: usize) -> Set {
+fn hash_option(draft: &mut ServerDraft, line: &mut Line<'_, '_>, own: &str, flag: usize) -> LineResult {
     let named = draft.server.scheduler.as_deref();
     if !matches!(named, Some("sh" | "mh")) {
         line.adjusted(line.position(), format!("needs `lb_algo {own}` before it and is left out"));
@@ -220,7 +221,7 @@ fn hash_option(draft: &mut ServerDraft, line: &mut Line<'_, '_>, own: &str, flag
     Ok(())
 }
 
-fn engine(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
+fn engine(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     if word.len() > MAX_ENGINE_LEN {
         let what = format!("takes at most {MAX_ENGINE_LEN} characters; the name is cut");
@@ -231,7 +232,7 @@ fn engine(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn granularity(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
+fn granularity(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let guess = if word.contains('.') { Family::V4 } else { Family::V6 };
     let family = draft.server.family.unwrap_or(guess);
@@ -266,7 +267,7 @@ fn part(text: &str) -> Option<u32> {
     u32::from_str_radix(digits, radix).ok().filter(|_| plain)
 }
 
-fn sorry_server(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
+fn sorry_server(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let (address, port) = (plain_address(word)?, port(line.arguments().get(1))?);
     let forwarding = draft.server.forwarding;

@@ -5,15 +5,14 @@ use std::time::Duration;
 
 use vrrpd_model::config::virtual_server::Defaults;
 
-use crate::keyword::line::{Line, Rejected, Set, number};
+use crate::keyword::line::{Line, LineResult, Rejected, number};
 use crate::keyword::table::Keyword;
 use crate::text::Word;
 
 /// `u32::MAX` as an `i64`, for range checks.
 pub(super) const U32: i64 = 4_294_967_295;
 /// Maximum delay in microseconds, about 30,000 years.
-//=> MAX_MICROS
-const LONGEST: i64 = 999_999_999_999_000_000;
+const MAX_MICROS: i64 = 999_999_999_999_000_000;
 
 /// Keywords that blocks with a draft of type `D` share.
 pub(super) struct Rows<D>(PhantomData<D>);
@@ -47,11 +46,11 @@ impl<D: HasDefaults + 'static> Rows<D> {
             Ok(())
         }),
         Keyword::boolean("smtp_alert", |d: &mut D, yes| d.defaults().smtp_alert = Some(yes)),
-        Keyword::words("virtualhost", "<name>", |d: &mut D, l| last(&mut d.defaults().virtualhost, l))
+        Keyword::words("virtualhost", "<name>", |d: &mut D, l| set_string(&mut d.defaults().virtualhost, l))
             .bare_is_error(),
         Keyword::words("snmp_name", "<name>", |d: &mut D, l| {
             l.at_most(1)?;
-            last(&mut d.defaults().snmp_name, l)
+            set_string(&mut d.defaults().snmp_name, l)
         })
         .bare_is_error(),
     ];
@@ -59,12 +58,12 @@ impl<D: HasDefaults + 'static> Rows<D> {
 
 /// Parses a delay in seconds that may be 0.
 pub(super) fn delay(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
-    line.seconds(6, 0, LONGEST)
+    line.seconds(6, 0, MAX_MICROS)
 }
 
 /// Parses an interval in seconds that must not be 0.
 pub(super) fn period(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
-    line.seconds(6, 1, LONGEST)
+    line.seconds(6, 1, MAX_MICROS)
 }
 
 /// Parses `connect_timeout`.
@@ -82,8 +81,7 @@ pub(super) fn port(word: Option<&Word>) -> Result<u16, Rejected> {
 }
 
 /// Parses a string value. Repeating the keyword is reported, and the last value applies.
-//=> set_string
-pub(super) fn last(name: &mut Option<String>, line: &mut Line<'_, '_>) -> Set {
+pub(super) fn set_string(name: &mut Option<String>, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     if name.replace(word.to_string()).is_some() {
         line.adjusted(line.position(), "is given again; the last one counts");

@@ -3,7 +3,7 @@
 use vrrpd_model::config::virtual_server::{Checker, Connection, RealServer, Schedule, SmtpCheck};
 
 use super::checker::{Draft, Parts, reachable};
-use super::shared::{Rows, last};
+use super::shared::{Rows, set_string};
 use crate::context::Context;
 use crate::draft::Seen;
 use crate::keyword::table::{Keyword, Table};
@@ -16,7 +16,7 @@ type Row = Keyword<Draft<SmtpCheck>>;
 pub(super) static SMTP_CHECK: Table<Draft<SmtpCheck>> = Table::new(
     "virtual_server/real_server/SMTP_CHECK",
     &[
-        Row::words("helo_name", "<name>", |d, l| last(&mut d.check.helo_name, l)).bare_is_error(),
+        Row::words("helo_name", "<name>", |d, l| set_string(&mut d.check.helo_name, l)).bare_is_error(),
         Row::opens("host", "{ ... }", &HOST, host),
     ],
 )

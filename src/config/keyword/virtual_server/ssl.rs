@@ -2,7 +2,7 @@
 
 use vrrpd_model::config::TlsClient;
 
-use super::shared::last;
+use super::shared::set_string;
 use crate::context::Context;
 use crate::draft::{Draft, Seen};
 use crate::keyword::table::{Keyword, Table};
@@ -15,10 +15,10 @@ type Row = Keyword<SslDraft>;
 pub(in crate::keyword) static SSL: Table<SslDraft> = Table::new(
     "SSL",
     &[
-        Row::words("password", "<password>", |d, l| last(&mut d.0.password, l)).bare_is_error(),
-        Row::words("ca", "<file>", |d, l| last(&mut d.0.ca, l)).bare_is_error(),
-        Row::words("certificate", "<file>", |d, l| last(&mut d.0.certificate, l)).bare_is_error(),
-        Row::words("key", "<file>", |d, l| last(&mut d.0.key, l)).bare_is_error(),
+        Row::words("password", "<password>", |d, l| set_string(&mut d.0.password, l)).bare_is_error(),
+        Row::words("ca", "<file>", |d, l| set_string(&mut d.0.ca, l)).bare_is_error(),
+        Row::words("certificate", "<file>", |d, l| set_string(&mut d.0.certificate, l)).bare_is_error(),
+        Row::words("key", "<file>", |d, l| set_string(&mut d.0.key, l)).bare_is_error(),
     ],
 );
 

@@ -6,7 +6,7 @@ use super::checker::{Draft, Parts, reachable};
 use super::shared::Rows;
 use crate::context::Context;
 use crate::draft::Seen;
-use crate::keyword::line::{Line, Set, expected};
+use crate::keyword::line::{Line, LineResult, expected};
 use crate::keyword::table::{Keyword, Table};
 use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
@@ -18,7 +18,7 @@ pub(super) static UDP_CHECK: Table<Draft<UdpCheck>> = Table::new(
     "virtual_server/real_server/UDP_CHECK",
     &[
         Row::words("payload", "<hexadecimal digits>", payload).bare_is_error(),
-        Row::words("require_reply", "[<hexadecimal digits, x for any>]", require_reply).bare_is_fine(),
+        Row::words("require_reply", "[<hexadecimal digits, x for any>]", require_reply).bare_is_allowed(),
         Row::words("min_reply_length", "<0-65535>", |d, l| {
             d.check.min_reply = l.number(0, 65_535)?;
             Ok(())
@@ -51,13 +51,13 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
     }
 }
 
-fn payload(draft: &mut Draft<UdpCheck>, line: &mut Line<'_, '_>) -> Set {
+fn payload(draft: &mut Draft<UdpCheck>, line: &mut Line<'_, '_>) -> LineResult {
     let bytes = bytes(line, false).ok_or_else(|| expected(line.rest(), "hexadecimal digits"))?;
     draft.check.payload = bytes.into_iter().map(|(byte, _)| byte).collect();
     Ok(())
 }
 
-fn require_reply(draft: &mut Draft<UdpCheck>, line: &mut Line<'_, '_>) -> Set {
+fn require_reply(draft: &mut Draft<UdpCheck>, line: &mut Line<'_, '_>) -> LineResult {
     draft.check.reply = Some(Vec::new());
     if !line.arguments().is_empty() {
         let want = "hexadecimal digits, or x for any";

@@ -2,8 +2,8 @@
 
 use vrrpd_model::config::virtual_server::Url;
 
-use super::shared::last;
-use crate::keyword::line::{Line, Rejected, Set, expected, number};
+use super::shared::set_string;
+use crate::keyword::line::{Line, LineResult, Rejected, expected, number};
 use crate::keyword::script::{Lexed, words};
 use crate::keyword::table::{Keyword, Table};
 use crate::problem_kind::ProblemKind;
@@ -29,17 +29,17 @@ impl UrlDraft {
 }
 
 const COMMON: [Row; 10] = [
-    Row::words("path", "<path>", |d, l| last(&mut d.path, l)),
-    Row::words("digest", "<32 hexadecimal digits>", digest).first(),
-    Row::words("status_code", "<code>[-<code>] ...", status_code).bare_is_fine(),
-    Row::words("virtualhost", "<name>", |d, l| last(&mut d.url.virtualhost, l)).bare_is_error(),
+    Row::words("path", "<path>", |d, l| set_string(&mut d.path, l)),
+    Row::words("digest", "<32 hexadecimal digits>", digest).non_repeatable(),
+    Row::words("status_code", "<code>[-<code>] ...", status_code).bare_is_allowed(),
+    Row::words("virtualhost", "<name>", |d, l| set_string(&mut d.url.virtualhost, l)).bare_is_error(),
     Row::words("regex", "<pattern>", regex).bare_is_error(),
     Row::flag("regex_no_match", |d| d.url.regex_no_match = true),
     Row::words("regex_options", "<option> ...", |d, l| {
         d.url.regex_options.extend(l.arguments().iter().map(|word| word.to_string()));
         Ok(())
     })
-    .bare_is_fine(),
+    .bare_is_allowed(),
     // keepalived only logs invalid values of the following keywords.
     Row::words("regex_min_offset", "<number>", |d, l| {
         if let Some([offset]) = numbers(l) {
@@ -47,17 +47,17 @@ const COMMON: [Row; 10] = [
         }
         Ok(())
     })
-    .bare_is_fine(),
+    .bare_is_allowed(),
     Row::words("regex_max_offset", "<number>", |d, l| {
         d.url.regex_max_offset = numbers(l).map(|[offset]| offset).or(d.url.regex_max_offset);
         Ok(())
     })
-    .bare_is_fine(),
+    .bare_is_allowed(),
     Row::words("regex_stack", "<start> <most>", |d, l| {
         d.url.regex_stack = numbers(l).map(|[start, most]| (start, most)).or(d.url.regex_stack);
         Ok(())
     })
-    .bare_is_fine(),
+    .bare_is_allowed(),
 ];
 
 /// The keywords of the `url` block in `HTTP_GET`.
@@ -71,7 +71,7 @@ pub(super) static SSL_URL: Table<UrlDraft> = Table::new(
 )
 .sharing(&[&COMMON]);
 
-fn digest(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> Set {
+fn digest(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     if word.len() != DIGEST || !word.bytes().all(|digit| digit.is_ascii_hexdigit()) {
         return Err(expected(word, "an MD5 digest of 32 hexadecimal digits"));
@@ -80,7 +80,7 @@ fn digest(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-fn status_code(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> Set {
+fn status_code(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> LineResult {
     for word in line.arguments() {
         draft.url.status_codes.push(codes(word)?);
     }
@@ -97,7 +97,7 @@ fn codes(word: &Word) -> Result<(u16, u16), Rejected> {
 }
 
 /// Parses `regex`: one word, in single or double quotes. The checker process compiles the pattern.
-fn regex(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> Set {
+fn regex(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> LineResult {
     let rest = line.rest();
     let cut_off = rest.chars().rev().take_while(|last| *last == '\\').count() % 2 == 1;
     let Lexed::Words(words) = words(rest) else {

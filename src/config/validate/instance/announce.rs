@@ -29,8 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> lower_priority_settings_default_to_the_global_values
-    fn losing_adverts_take_the_global_values_and_not_the_instances() {
+    fn lower_priority_settings_default_to_the_global_values() {
         let draft = GarpDraft { repeat: Some(2), delay: Some(1), ..GarpDraft::default() };
         let global = GarpDefaults { repeat: 7, delay: 9, ..GarpDefaults::default() };
         let made = schedule(draft, &global, false);

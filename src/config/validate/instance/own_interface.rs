@@ -9,7 +9,7 @@ use vrrpd_model::units::{Family, IfName, MacAddr, Vrid};
 
 use super::basics::Basics;
 use crate::context::Context;
-use crate::draft::{GlobalDraft, InstanceDraft, OwnWords};
+use crate::draft::{GlobalDraft, InstanceDraft, OwnInterfaceOptions};
 
 /// The VMAC and ipvlan interfaces of one instance, and the settings that follow from them.
 #[derive(Default)]
@@ -32,7 +32,7 @@ pub(super) fn resolve(
     let family = basics.family;
     if let Some(position) = draft.vmac_mac.filter(|_| basics.strict) {
         context.adjusted(position, "use_vmac", "takes no Ethernet address in strict mode");
-        draft.own_words().mac = None;
+        draft.own_options().mac = None;
     }
     if let Some(position) = draft.vmac.filter(|_| draft.unicast.is_some()) {
         if draft.interface.is_none() {
@@ -93,7 +93,7 @@ fn instance_interface(
 ) -> Option<OwnInterface> {
     draft.vmac?;
     let parent = draft.interface.as_ref()?.value.clone();
-    let OwnWords { name, mac, group, mode, address } = options(draft);
+    let OwnInterfaceOptions { name, mac, group, mode, address } = options(draft);
     let keeps_ipv6 =
         has_ipv6_vip(draft, |address| address.dev.is_none() || address.dev.as_ref() == Some(&parent));
     let is_vmac = draft.ipvlan.is_none();
@@ -116,7 +116,7 @@ fn instance_interface(
 }
 
 /// Returns the options of `use_vmac` or `use_ipvlan`.
-fn options(draft: &InstanceDraft) -> OwnWords {
+fn options(draft: &InstanceDraft) -> OwnInterfaceOptions {
     draft.own.as_deref().cloned().unwrap_or_default()
 }
 

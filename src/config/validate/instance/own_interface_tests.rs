@@ -92,8 +92,7 @@ fn a_name_is_given_once_in_a_file() {
 }
 
 #[test]
-//=> adverts_use_the_vmac_by_default
-fn adverts_leave_by_the_vmac_unless_told_otherwise() {
+fn adverts_use_the_vmac_by_default() {
     let peers = "unicast_peer {\n192.0.2.9\n}";
     let cases = [
         ("use_vmac", "vrrp.51"),
@@ -109,8 +108,7 @@ fn adverts_leave_by_the_vmac_unless_told_otherwise() {
 }
 
 #[test]
-//=> the_ipvlan_address_is_the_source_of_adverts
-fn an_ipvlan_s_address_is_the_source_of_its_adverts() {
+fn the_ipvlan_address_is_the_source_of_adverts() {
     let model = model("use_ipvlan ip0 192.0.2.5/24 vepa");
     let instance = &model.instances[0];
     assert_eq!(instance.source, "192.0.2.5".parse().ok());
@@ -119,8 +117,7 @@ fn an_ipvlan_s_address_is_the_source_of_its_adverts() {
 }
 
 #[test]
-//=> a_vmac_is_part_of_the_key_of_a_multicast_instance
-fn a_vmac_is_part_of_what_makes_a_multicast_instance_the_same() {
+fn a_vmac_is_part_of_the_key_of_a_multicast_instance() {
     let key = |lines| model(lines).instances[0].key();
     assert_ne!(key(""), key("use_vmac"));
     assert_eq!(key("use_vmac"), key("use_vmac lan"));
@@ -128,8 +125,7 @@ fn a_vmac_is_part_of_what_makes_a_multicast_instance_the_same() {
 }
 
 #[test]
-//=> garp_extra_if_of_the_instance_overrides_the_global_one
-fn extra_announcements_come_from_the_instance_before_the_whole_file() {
+fn garp_extra_if_of_the_instance_overrides_the_global_one() {
     let extra = |text: &str| {
         let (reading, _) = reading(&[("k.conf", text)]);
         let extra = reading.model.unwrap().instances[0].announce.extra;
@@ -143,8 +139,7 @@ fn extra_announcements_come_from_the_instance_before_the_whole_file() {
 }
 
 #[test]
-//=> a_vmac_inherits_the_link_delays_of_its_parent
-fn a_vmac_has_the_delays_of_the_interface_that_it_lies_over_unless_it_has_its_own() {
+fn a_vmac_inherits_the_link_delays_of_its_parent() {
     let delays = |own: &str| {
         let delays = format!("interface_up_down_delays {{\neth0 1 2\n{own}}}\n");
         let (reading, _) = reading(&[("k.conf", &(delays + &VALID.replace("@@", "use_vmac lan")))]);
@@ -158,8 +153,7 @@ fn a_vmac_has_the_delays_of_the_interface_that_it_lies_over_unless_it_has_its_ow
 }
 
 #[test]
-//=> promote_secondaries_is_not_set_on_the_parent_of_a_vmac
-fn promote_secondaries_is_the_vmac_s_and_leaves_the_interface_below_alone() {
+fn promote_secondaries_is_not_set_on_the_parent_of_a_vmac() {
     assert!(model("promote_secondaries").instances[0].promote_secondaries);
     assert!(!model("use_vmac\npromote_secondaries").instances[0].promote_secondaries);
 }

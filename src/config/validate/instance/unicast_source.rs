@@ -17,7 +17,7 @@ pub(super) fn check(draft: &InstanceDraft, family: Family, transport: &Transport
     let Transport::Unicast(unicast) = transport else { return };
     let known = context.host.own_addresses();
     match draft.source.as_ref().map(|source| (source.value, source.position)) {
-        Some((source, position)) if known.is_some_and(|known| !known.has(source)) => {
+        Some((source, position)) if known.is_some_and(|known| !known.contains(source)) => {
             let what = format!("{source} is no address of this host: answers to it go to another one");
             warn(position, what, context);
         }

@@ -79,7 +79,7 @@ impl InstanceValidator<'_, '_> {
             packets::receive_buffer(&self.draft, basics, &authentication, self.global, self.context);
         let accept = self.accept();
         let Self { mut draft, global, basics: Basics { strict, .. }, .. } = self;
-        let unvalidated = draft.as_said(vrid, advert_interval);
+        let unvalidated = draft.take_instance(vrid, advert_interval);
         Some(VrrpInstance {
             name: draft.name.value,
             family: basics.family,

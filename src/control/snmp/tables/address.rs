@@ -3,17 +3,17 @@
 use vrrpd_model::config::{Model, VirtualAddress};
 use vrrpd_model::units::{Family, IfName};
 
-use super::columns::{counted, holds, prefix, scope, vrrp};
-use crate::snmp::objects::{Fact, Table};
+use super::columns::{installed, numbered, prefix, scope, vrrp};
+use crate::snmp::objects::{Table, Variable};
 use crate::snmp::value::Value;
 
 pub(super) fn table(model: &Model) -> Table {
     let mut table = vrrp(6);
-    for (position, address) in counted(&model.statics.addresses) {
+    for (position, address) in numbered(&model.statics.addresses) {
         write(&mut table, [0, position], address, address.dev.as_ref(), false);
     }
-    for (index, instance) in counted(&model.instances) {
-        for (position, address) in counted(instance.all_addresses()) {
+    for (index, instance) in numbered(&model.instances) {
+        for (position, address) in numbered(instance.all_addresses()) {
             let is_advertised =
                 usize::try_from(position).is_ok_and(|position| position <= instance.addresses.len());
             write(&mut table, [index, position], address, instance.device_of(address), is_advertised);
@@ -33,10 +33,10 @@ fn write(
         address.broadcast.map_or_else(|| Value::Octets(vec![0; 4]), |one| Value::address(one.into()));
     let device = device.map_or("", |name| name.as_str());
     let row = prefix(table.row(&index), [2, 3, 5], address.prefix)
-        .may_be(4, (address.prefix.family() == Family::V4).then_some(broadcast))
-        .word(6, scope(address.scope))
-        .asked(7, Fact::Link(device.to_owned()))
+        .optional(4, (address.prefix.family() == Family::V4).then_some(broadcast))
+        .integer(6, scope(address.scope))
+        .dynamic(7, Variable::Link(device.to_owned()))
         .text(8, device)
-        .may_be(9, address.label.as_deref().map(Value::from));
-    holds(row, 10, index[0]).truth(11, is_advertised).may_be(12, address.peer.map(Value::address));
+        .optional(9, address.label.as_deref().map(Value::from));
+    installed(row, 10, index[0]).truth(11, is_advertised).optional(12, address.peer.map(Value::address));
 }

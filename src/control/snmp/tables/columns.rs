@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use vrrpd_model::config::{Command, Model, NotifyScripts, Prefix, SyncGroup, VrrpInstance};
 
 use crate::snmp::mibs::KEEPALIVED;
-use crate::snmp::objects::{Fact, Table, Writing};
+use crate::snmp::objects::{RowBuilder, Table, Variable};
 use crate::snmp::value::Value;
 
 /// Maps the name of each sync group member to its group.
@@ -29,15 +29,13 @@ pub(super) fn number(position: usize) -> u32 {
 }
 
 /// Returns the instance's configured interface, and the interface on which it sends adverts.
-//=> interface_names
-pub(super) fn is_of_interface(instance: &VrrpInstance) -> (&str, &str) {
+pub(super) fn interface_names(instance: &VrrpInstance) -> (&str, &str) {
     let link = instance.interface.as_ref().map_or("", |name| name.as_str());
     (link, instance.advert_interface().map_or(link, |name| name.as_str()))
 }
 
 /// Like `enumerate`, but starts at 1, as SNMP row indexes do.
-//=> numbered
-pub(super) fn counted<T>(all: impl IntoIterator<Item = T>) -> impl Iterator<Item = (u32, T)> {
+pub(super) fn numbered<T>(all: impl IntoIterator<Item = T>) -> impl Iterator<Item = (u32, T)> {
     all.into_iter().enumerate().map(|(position, one)| (number(position + 1), one))
 }
 
@@ -47,13 +45,11 @@ pub(super) fn command(command: &Command) -> Value {
     words.join(" ").as_str().into()
 }
 
-//=> script_value
-pub(super) fn hook(hook: Option<&Command>) -> Option<Value> {
+pub(super) fn script_value(hook: Option<&Command>) -> Option<Value> {
     hook.map(command)
 }
 
-//=> has_notify_scripts
-pub(super) fn has_hooks(notify: &NotifyScripts) -> bool {
+pub(super) fn has_notify_scripts(notify: &NotifyScripts) -> bool {
     let NotifyScripts { master, backup, fault, stop, deleted, every, master_rx_lower_pri, .. } = notify;
     [master, backup, fault, stop, deleted, every, master_rx_lower_pri].into_iter().any(Option::is_some)
 }
@@ -64,11 +60,11 @@ pub(super) fn family(address: IpAddr) -> i32 {
 }
 
 /// Adds the address type, address and prefix length in these three columns.
-pub(super) fn prefix(row: Writing<'_>, columns: [u8; 3], prefix: Prefix) -> Writing<'_> {
+pub(super) fn prefix(row: RowBuilder<'_>, columns: [u8; 3], prefix: Prefix) -> RowBuilder<'_> {
     let address = prefix.address();
-    row.word(columns[0], family(address))
-        .is(columns[1], Value::address(address))
-        .number(columns[2], prefix.length())
+    row.integer(columns[0], family(address))
+        .value(columns[1], Value::address(address))
+        .gauge(columns[2], prefix.length())
 }
 
 /// Converts a kernel address scope to `InetScopeType`.
@@ -83,10 +79,9 @@ pub(super) fn scope(kernel: u8) -> i32 {
 
 /// Adds a column that shows whether an address, route or rule is installed. `instance` is a row index, or 0
 /// for static entries, which always are.
-//=> installed
-pub(super) fn holds(row: Writing<'_>, column: u8, instance: u32) -> Writing<'_> {
+pub(super) fn installed(row: RowBuilder<'_>, column: u8, instance: u32) -> RowBuilder<'_> {
     match instance.checked_sub(1) {
-        Some(position) => row.asked(column, Fact::Holds(position)),
+        Some(position) => row.dynamic(column, Variable::Installed(position)),
         None => row.truth(column, true),
     }
 }

@@ -2,7 +2,7 @@
 
 use vrrpd_model::config::{DynamicInterfaces, Model, TableAtStop};
 
-use super::columns::{counted, family};
+use super::columns::{family, numbered};
 use crate::snmp::mibs::KEEPALIVED;
 use crate::snmp::objects::Table;
 use crate::snmp::value::Value;
@@ -19,12 +19,12 @@ pub(super) fn tables(model: &Model, node: &str) -> Vec<Table> {
     let mut sender = at(&[1, 3]);
     sender
         .row(&[0])
-        .may_be(1, host.map(|host| Value::Integer(family(host))))
-        .may_be(2, host.map(Value::address))
-        .number(3, mail.timeout.as_secs())
-        .may_be(4, mail.from.as_deref().map(Value::from));
+        .optional(1, host.map(|host| Value::Integer(family(host))))
+        .optional(2, host.map(Value::address))
+        .gauge(3, mail.timeout.as_secs())
+        .optional(4, mail.from.as_deref().map(Value::from));
     let mut recipients = at(&[1, 3, 5, 1]);
-    for (index, recipient) in counted(&mail.recipients) {
+    for (index, recipient) in numbered(&mail.recipients) {
         recipients.row(&[index]).text(2, recipient);
     }
     let alert = |position: usize| match global.snmp.mail_alerts[position] {
@@ -35,11 +35,11 @@ pub(super) fn tables(model: &Model, node: &str) -> Vec<Table> {
     let mut relay = at(&[1, 3]);
     relay
         .row(&[0])
-        .may_be(6, server.map(|server| Value::gauge(server.port)))
+        .optional(6, server.map(|server| Value::gauge(server.port)))
         .truth(7, mail.faults)
-        .word(8, alert(0))
-        .word(9, alert(1))
-        .word(10, alert(2));
+        .integer(8, alert(0))
+        .integer(9, alert(1))
+        .integer(10, alert(2));
 
     let balancing = &global.balancing;
     let at_stop = match balancing.at_stop {
@@ -55,13 +55,13 @@ pub(super) fn tables(model: &Model, node: &str) -> Vec<Table> {
     settings
         .row(&[0])
         .truth(4, global.snmp.traps)
-        .word(5, if polls { 2 } else { 1 })
+        .integer(5, if polls { 2 } else { 1 })
         .truth(6, balancing.flush_at_start)
         .truth(7, true)
         .text(8, global.place.net_namespace.as_deref().unwrap_or_default())
         .truth(9, global.message_bus.enabled)
         .truth(10, global.dynamic_interfaces != DynamicInterfaces::Off)
-        .word(11, at_stop)
+        .integer(11, at_stop)
         .truth(12, as_v2);
     vec![daemon, sender, recipients, relay, settings]
 }

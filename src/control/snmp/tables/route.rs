@@ -4,29 +4,28 @@
 use vrrpd_model::config::{Encap, Model, Realms, Route, RouteMetric, RouteTable};
 use vrrpd_model::units::IfName;
 
-use super::columns::{counted, family, holds, prefix, scope, vrrp};
-use crate::snmp::objects::{Fact, Table, Writing};
+use super::columns::{family, installed, numbered, prefix, scope, vrrp};
+use crate::snmp::objects::{RowBuilder, Table, Variable};
 use crate::snmp::value::Value;
 
 pub(super) fn tables(model: &Model) -> [Table; 2] {
     let (mut routes, mut hops) = (vrrp(7), vrrp(11));
     let mut write = |index: [u32; 2], route: &Route| {
-        one(&mut routes, index, route);
-        several(&mut hops, index, route);
+        add_route(&mut routes, index, route);
+        add_next_hops(&mut hops, index, route);
     };
-    for (position, route) in counted(&model.statics.routes) {
+    for (position, route) in numbered(&model.statics.routes) {
         write([0, position], route);
     }
-    for (index, instance) in counted(&model.instances) {
-        for (position, route) in counted(&instance.routes) {
+    for (index, instance) in numbered(&model.instances) {
+        for (position, route) in numbered(&instance.routes) {
             write([index, position], route);
         }
     }
     [routes, hops]
 }
 
-//=> add_route
-fn one(table: &mut Table, index: [u32; 2], route: &Route) {
+fn add_route(table: &mut Table, index: [u32; 2], route: &Route) {
     // The MIB's `RouteType` uses 2 for ECMP, and swaps the kernel's types 3 and 6.
     let kind = match route.kind.0 {
         _ if !route.next_hops.is_empty() => 2,
@@ -35,25 +34,25 @@ fn one(table: &mut Table, index: [u32; 2], route: &Route) {
         other => other.into(),
     };
     let row = prefix(table.row(&index), [2, 3, 4], route.destination)
-        .may_be(5, route.gateway.map(Value::address))
-        .may_be(7, route.source.map(Value::address))
-        .number(8, route.metric.unwrap_or_default())
-        .word(9, scope(route.scope.unwrap_or_default()))
-        .word(10, kind);
+        .optional(5, route.gateway.map(Value::address))
+        .optional(7, route.source.map(Value::address))
+        .gauge(8, route.metric.unwrap_or_default())
+        .integer(9, scope(route.scope.unwrap_or_default()))
+        .integer(10, kind);
     let row = device(row, [11, 12], route.dev.as_ref());
     let row = match route.table {
-        RouteTable::Number(number) => row.number(13, number),
+        RouteTable::Number(number) => row.gauge(13, number),
         RouteTable::Vrf(_) => row,
     };
-    let row = holds(row, 14, index[0])
-        .may_be(15, route.from.map(|from| Value::address(from.address())))
-        .may_be(16, route.from.map(|from| Value::gauge(from.length())))
-        .may_be(17, (route.tos != 0).then(|| Value::gauge(route.tos)))
+    let row = installed(row, 14, index[0])
+        .optional(15, route.from.map(|from| Value::address(from.address())))
+        .optional(16, route.from.map(|from| Value::gauge(from.length())))
+        .optional(17, (route.tos != 0).then(|| Value::gauge(route.tos)))
         // The MIB numbers routing protocols one higher than the kernel.
-        .word(18, i32::from(route.protocol) + 1);
+        .integer(18, i32::from(route.protocol) + 1);
     let row = metrics(row, route)
-        .may_be(42, route.congestion_control.as_ref().map(|control| control.name.as_str().into()))
-        .may_be(43, route.preference.map(|kernel| Value::Integer(preference(kernel))));
+        .optional(42, route.congestion_control.as_ref().map(|control| control.name.as_str().into()))
+        .optional(43, route.preference.map(|kernel| Value::Integer(preference(kernel))));
     encapsulation(realms(row, [44, 45], route.realms), 46, route.encap.as_ref());
 }
 
@@ -66,39 +65,41 @@ fn preference(kernel: u8) -> i32 {
     }
 }
 
-//=> add_next_hops
-fn several(table: &mut Table, index: [u32; 2], route: &Route) {
-    for (position, hop) in counted(&route.next_hops) {
+fn add_next_hops(table: &mut Table, index: [u32; 2], route: &Route) {
+    for (position, hop) in numbered(&route.next_hops) {
         let row = table
             .row(&[index[0], index[1], position])
-            .may_be(2, hop.gateway.map(|gateway| Value::Integer(family(gateway))))
-            .may_be(3, hop.gateway.map(Value::address));
+            .optional(2, hop.gateway.map(|gateway| Value::Integer(family(gateway))))
+            .optional(3, hop.gateway.map(Value::address));
         let row =
-            device(row, [4, 5], hop.dev.as_ref()).number(6, u32::from(hop.weight) + 1).truth(7, hop.onlink);
+            device(row, [4, 5], hop.dev.as_ref()).gauge(6, u32::from(hop.weight) + 1).truth(7, hop.onlink);
         encapsulation(realms(row, [8, 9], hop.realms), 10, hop.encap.as_ref());
     }
 }
 
-fn device<'t>(row: Writing<'t>, [number, name]: [u8; 2], device: Option<&IfName>) -> Writing<'t> {
+fn device<'t>(row: RowBuilder<'t>, [number, name]: [u8; 2], device: Option<&IfName>) -> RowBuilder<'t> {
     match device {
-        Some(device) => row.asked(number, Fact::Link(device.to_string())).text(name, device.as_str()),
+        Some(device) => row.dynamic(number, Variable::Link(device.to_string())).text(name, device.as_str()),
         None => row,
     }
 }
 
-fn realms<'t>(row: Writing<'t>, [to, from]: [u8; 2], realms: Option<Realms>) -> Writing<'t> {
+fn realms<'t>(row: RowBuilder<'t>, [to, from]: [u8; 2], realms: Option<Realms>) -> RowBuilder<'t> {
     let given = |realm: u16| (realm != 0).then(|| Value::gauge(realm));
-    row.may_be(to, realms.and_then(|realms| given(realms.to)))
-        .may_be(from, realms.and_then(|realms| given(realms.from)))
+    row.optional(to, realms.and_then(|realms| given(realms.to)))
+        .optional(from, realms.and_then(|realms| given(realms.from)))
 }
 
-fn metrics<'t>(row: Writing<'t>, route: &Route) -> Writing<'t> {
+fn metrics<'t>(row: RowBuilder<'t>, route: &Route) -> RowBuilder<'t> {
     let value = |metric| route.metrics.get(&metric).map(|metric| metric.value);
     let is_set = |metric, bit| value(metric).is_some_and(|value| value & bit != 0);
     let mut row = row
         .truth(19, is_set(RouteMetric::Features, RouteMetric::ECN))
         .truth(20, is_set(RouteMetric::QuickAck, 1))
-        .may_be(21, route.expires.map(|seconds| Value::Integer(i32::try_from(seconds).unwrap_or(i32::MAX))));
+        .optional(
+            21,
+            route.expires.map(|seconds| Value::Integer(i32::try_from(seconds).unwrap_or(i32::MAX))),
+        );
     // Each entry: column, metric, divisor from the kernel's unit to the MIB's, and the column of the lock
     // flag.
     for (column, metric, divisor, lock) in [
@@ -116,31 +117,33 @@ fn metrics<'t>(row: Writing<'t>, route: &Route) -> Writing<'t> {
         (41, RouteMetric::InitRwnd, 1, None),
     ] {
         if let Some(metric) = route.metrics.get(&metric) {
-            row = row.number(column, metric.value / divisor);
+            row = row.gauge(column, metric.value / divisor);
             if let Some(lock) = lock {
                 row = row.truth(lock, metric.locked);
             }
         }
     }
-    row.may_be(55, is_set(RouteMetric::FastOpenNoCookie, 1).then_some(Value::truth(true)))
+    row.optional(55, is_set(RouteMetric::FastOpenNoCookie, 1).then_some(Value::truth(true)))
 }
 
 /// Adds the nine encapsulation columns, which both tables have, starting at column `first`.
-fn encapsulation<'t>(row: Writing<'t>, first: u8, encap: Option<&Encap>) -> Writing<'t> {
+fn encapsulation<'t>(row: RowBuilder<'t>, first: u8, encap: Option<&Encap>) -> RowBuilder<'t> {
     let tunnel = match encap {
         None => return row,
         Some(Encap::Mpls(labels)) => {
             let labels: Vec<String> = labels.iter().map(ToString::to_string).collect();
-            return row.word(first, 1).text(first + 1, &labels.join("/"));
+            return row.integer(first, 1).text(first + 1, &labels.join("/"));
         }
-        Some(Encap::Ila(locator)) => return row.word(first, 3).is(first + 8, Value::Counter64(*locator)),
+        Some(Encap::Ila(locator)) => {
+            return row.integer(first, 3).value(first + 8, Value::Counter64(*locator));
+        }
         Some(Encap::Ip(tunnel) | Encap::Ip6(tunnel)) => tunnel,
     };
-    row.word(first, if matches!(encap, Some(Encap::Ip(_))) { 2 } else { 4 })
-        .may_be(first + 2, tunnel.id.map(Value::Counter64))
-        .may_be(first + 3, tunnel.destination.map(Value::address))
-        .may_be(first + 4, tunnel.source.map(Value::address))
-        .may_be(first + 5, tunnel.tos.map(Value::gauge))
-        .may_be(first + 6, tunnel.ttl.map(Value::gauge))
-        .may_be(first + 7, tunnel.flags.map(Value::gauge))
+    row.integer(first, if matches!(encap, Some(Encap::Ip(_))) { 2 } else { 4 })
+        .optional(first + 2, tunnel.id.map(Value::Counter64))
+        .optional(first + 3, tunnel.destination.map(Value::address))
+        .optional(first + 4, tunnel.source.map(Value::address))
+        .optional(first + 5, tunnel.tos.map(Value::gauge))
+        .optional(first + 6, tunnel.ttl.map(Value::gauge))
+        .optional(first + 7, tunnel.flags.map(Value::gauge))
 }

@@ -6,13 +6,12 @@ use vrrpd_model::config::{
     VrrpInstance, VrrpScript,
 };
 
-use super::columns::{command, counted, groups, vrrp};
-use crate::snmp::objects::{Fact, Table};
+use super::columns::{command, groups, numbered, vrrp};
+use crate::snmp::objects::{Table, Variable};
 use crate::snmp::value::Value;
 
 /// The objects that an instance tracks itself, excluding those inherited from its sync group.
-//=> OwnTrackers
-pub(super) struct Own<'m> {
+pub(super) struct OwnTrackers<'m> {
     pub(super) interfaces: Vec<&'m TrackInterface>,
     scripts: Vec<&'m TrackScript>,
     files: Vec<&'m Tracked>,
@@ -21,22 +20,21 @@ pub(super) struct Own<'m> {
 
 /// Returns the entries of `all` that are not in `groups`. An instance's lists include what its sync group
 /// tracks.
-//=> not_inherited
-fn beside<'m, T, N: PartialEq>(all: &'m [T], groups: &[T], name: impl Fn(&T) -> &N) -> Vec<&'m T> {
+fn not_inherited<'m, T, N: PartialEq>(all: &'m [T], groups: &[T], name: impl Fn(&T) -> &N) -> Vec<&'m T> {
     all.iter().filter(|one| !groups.iter().any(|other| name(one) == name(other))).collect()
 }
 
-impl<'m> Own<'m> {
+impl<'m> OwnTrackers<'m> {
     pub(super) fn of(instance: &'m VrrpInstance, group: Option<&SyncGroup>) -> Self {
         let interfaces = group.map_or(&[][..], |group| &group.track_interfaces);
         let scripts = group.map_or(&[][..], |group| &group.track_scripts);
         let files = group.map_or(&[][..], |group| &group.track_files);
         let processes = group.map_or(&[][..], |group| &group.track_processes);
         Self {
-            interfaces: beside(&instance.track_interfaces, interfaces, |one| &one.name),
-            scripts: beside(&instance.track_scripts, scripts, |one| &one.name),
-            files: beside(&instance.track_files, files, |one| &one.name),
-            processes: beside(&instance.track_processes, processes, |one| &one.name),
+            interfaces: not_inherited(&instance.track_interfaces, interfaces, |one| &one.name),
+            scripts: not_inherited(&instance.track_scripts, scripts, |one| &one.name),
+            files: not_inherited(&instance.track_files, files, |one| &one.name),
+            processes: not_inherited(&instance.track_processes, processes, |one| &one.name),
         }
     }
 }
@@ -58,16 +56,20 @@ fn other(one: &Tracked) -> Line<'_> {
 
 /// Adds one row for each object that the instance or group `owner` tracks. `first` is the column of the name.
 fn write<'m>(table: &mut Table, owner: u32, first: u8, lines: impl Iterator<Item = Line<'m>>) {
-    for (index, (name, weight, reverse)) in counted(lines) {
-        table.row(&[owner, index]).text(first, name).word(first + 1, weight.into()).truth(first + 2, reverse);
+    for (index, (name, weight, reverse)) in numbered(lines) {
+        table
+            .row(&[owner, index])
+            .text(first, name)
+            .integer(first + 1, weight.into())
+            .truth(first + 2, reverse);
     }
 }
 
 pub(super) fn tables(model: &Model) -> Vec<Table> {
     let [mut interfaces, mut scripts, mut files, mut processes] = [4, 5, 12, 20].map(vrrp);
     let groups = groups(model);
-    for (index, instance) in counted(&model.instances) {
-        let own = Own::of(instance, groups.get(instance.name.as_str()).copied());
+    for (index, instance) in numbered(&model.instances) {
+        let own = OwnTrackers::of(instance, groups.get(instance.name.as_str()).copied());
         write(&mut interfaces, index, 1, own.interfaces.into_iter().map(interface));
         write(&mut scripts, index, 2, own.scripts.into_iter().map(script));
         write(&mut files, index, 2, own.files.into_iter().map(other));
@@ -75,7 +77,7 @@ pub(super) fn tables(model: &Model) -> Vec<Table> {
     }
     let mut tables = vec![interfaces, scripts, files, processes];
     let [mut interfaces, mut scripts, mut files, mut processes] = [14, 15, 16, 22].map(vrrp);
-    for (index, group) in counted(&model.sync_groups) {
+    for (index, group) in numbered(&model.sync_groups) {
         write(&mut interfaces, index, 1, group.track_interfaces.iter().map(interface));
         write(&mut scripts, index, 2, group.track_scripts.iter().map(script));
         write(&mut files, index, 2, group.track_files.iter().map(other));
@@ -89,7 +91,7 @@ pub(super) fn tables(model: &Model) -> Vec<Table> {
 
 fn all_scripts(scripts: &[VrrpScript]) -> Table {
     let mut table = vrrp(9);
-    for (index, script) in counted(scripts) {
+    for (index, script) in numbered(scripts) {
         let (command_line, program) = match &script.test {
             Test::Run(run) => (command(run), run.argv.first().map_or("", String::as_str)),
             Test::Readable(path) => (format!("'<{path}'").as_str().into(), path.as_str()),
@@ -97,29 +99,29 @@ fn all_scripts(scripts: &[VrrpScript]) -> Table {
         table
             .row(&[index])
             .text(2, &script.name)
-            .is(3, command_line)
-            .word(4, i32::try_from(script.interval.as_secs()).unwrap_or(i32::MAX))
-            .word(5, script.weight.get().into())
-            .asked(6, Fact::Script(index - 1))
-            .number(7, script.rise.get())
-            .number(8, script.fall.get())
+            .value(3, command_line)
+            .integer(4, i32::try_from(script.interval.as_secs()).unwrap_or(i32::MAX))
+            .integer(5, script.weight.get().into())
+            .dynamic(6, Variable::Script(index - 1))
+            .gauge(7, script.rise.get())
+            .gauge(8, script.fall.get())
             .truth(9, script.reverse)
             .text(10, program)
-            .number(11, script.interval.as_micros())
-            .number(12, script.timeout.unwrap_or_default().as_micros());
+            .gauge(11, script.interval.as_micros())
+            .gauge(12, script.timeout.unwrap_or_default().as_micros());
     }
     table
 }
 
 fn all_files(files: &[TrackFile]) -> Table {
     let mut table = vrrp(13);
-    for (index, file) in counted(files) {
+    for (index, file) in numbered(files) {
         table
             .row(&[index])
             .text(2, &file.name)
             .text(3, &file.path)
-            .asked(4, Fact::File(index - 1))
-            .word(5, file.weight.get().into())
+            .dynamic(4, Variable::File(index - 1))
+            .integer(5, file.weight.get().into())
             .truth(6, file.reverse);
     }
     table
@@ -127,7 +129,7 @@ fn all_files(files: &[TrackFile]) -> Table {
 
 fn all_processes(processes: &[TrackProcess]) -> Table {
     let mut table = vrrp(21);
-    for (index, process) in counted(processes) {
+    for (index, process) in numbered(processes) {
         let matched = match process.parameter_match {
             None => 0,
             Some(ParameterMatch::Exact) => 1,
@@ -139,17 +141,17 @@ fn all_processes(processes: &[TrackProcess]) -> Table {
             .row(&[index])
             .text(2, &process.name)
             .text(3, &process.process)
-            .is(4, process.parameters.join(" ").as_str().into())
-            .word(5, matched)
-            .word(6, process.weight.get().into())
+            .value(4, process.parameters.join(" ").as_str().into())
+            .integer(5, matched)
+            .integer(6, process.weight.get().into())
             .truth(7, process.reverse)
-            .is(8, Value::Gauge(process.quorum))
-            .word(9, maximum)
-            .number(10, process.fork_delay.as_micros())
-            .number(11, process.terminate_delay.as_micros())
+            .value(8, Value::Gauge(process.quorum))
+            .integer(9, maximum)
+            .gauge(10, process.fork_delay.as_micros())
+            .gauge(11, process.terminate_delay.as_micros())
             .truth(12, process.full_command)
-            .asked(13, Fact::Processes(index - 1))
-            .asked(14, Fact::Quorum(index - 1));
+            .dynamic(13, Variable::Processes(index - 1))
+            .dynamic(14, Variable::Quorum(index - 1));
     }
     table
 }

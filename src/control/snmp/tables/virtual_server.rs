@@ -11,10 +11,10 @@ use vrrpd_model::config::virtual_server::{
 };
 use vrrpd_model::units::Family;
 
-use super::columns::{counted, family, hook};
+use super::columns::{family, numbered, script_value};
 use crate::snmp::mibs::KEEPALIVED;
-use crate::snmp::objects::{Fact, Table, Writing};
-use crate::snmp::server_values::{Form, OfServer};
+use crate::snmp::objects::{RowBuilder, Table, Variable};
+use crate::snmp::server_values::{Form, ServerVariable};
 use crate::snmp::value::Value;
 
 /// The first column of each group of counters in `realServerTable`, in the order that [`statistics`] expects.
@@ -26,38 +26,42 @@ fn check(rest: &[u32]) -> Table {
 
 pub(super) fn tables(model: &Model) -> Vec<Table> {
     let (mut servers, mut reals) = (check(&[3, 1]), check(&[4, 1]));
-    for (index, server) in counted(&model.virtual_servers) {
-        let row = what(servers.row(&[index]), server, &model.virtual_server_groups);
+    for (index, server) in numbered(&model.virtual_servers) {
+        let row = service_columns(servers.row(&[index]), server, &model.virtual_server_groups);
         let row = state(settings(row, server), index - 1);
-        let count = |which, form| Fact::Server(index - 1, None, OfServer::Count(which, form));
+        let count = |which, form| Variable::Server(index - 1, None, ServerVariable::Count(which, form));
         statistics(row, count, &[27, 28, 30, 32, 38, 41, 74]);
         // The sorry server comes first.
         let sorry = u32::from(server.sorry_server.is_some());
         if let Some(sorry) = &server.sorry_server {
-            let row = reals.row(&[index, 1]).word(2, 2).word(3, family(sorry.address));
+            let row = reals.row(&[index, 1]).integer(2, 2).integer(3, family(sorry.address));
             let method = sorry.forwarding.or(server.forwarding);
-            let fact = |what| Fact::Server(index - 1, None, what);
+            let fact = |what| Variable::Server(index - 1, None, what);
             let row = row
-                .is(4, Value::address(sorry.address))
-                .number(5, sorry.port)
-                .asked(15, fact(OfServer::SorryConnections(0)))
-                .asked(16, fact(OfServer::SorryConnections(1)))
-                .asked(17, fact(OfServer::SorryConnections(2)))
-                .may_be(40, method.map(|method| Value::Integer(kind(method))));
-            statistics(row, |which, form| fact(OfServer::SorryCount(which, form)), &REAL_SERVER_STATISTICS);
+                .value(4, Value::address(sorry.address))
+                .gauge(5, sorry.port)
+                .dynamic(15, fact(ServerVariable::SorryConnections(0)))
+                .dynamic(16, fact(ServerVariable::SorryConnections(1)))
+                .dynamic(17, fact(ServerVariable::SorryConnections(2)))
+                .optional(40, method.map(|method| Value::Integer(kind(method))));
+            statistics(
+                row,
+                |which, form| fact(ServerVariable::SorryCount(which, form)),
+                &REAL_SERVER_STATISTICS,
+            );
         }
-        for (position, real) in counted(&server.real_servers) {
-            let row = one_real(reals.row(&[index, position + sorry]), server, real);
-            let fact = |what| Fact::Server(index - 1, Some(position - 1), what);
+        for (position, real) in numbered(&server.real_servers) {
+            let row = real_server_columns(reals.row(&[index, position + sorry]), server, real);
+            let fact = |what| Variable::Server(index - 1, Some(position - 1), what);
             let row = row
-                .asked(6, fact(OfServer::RealIsUp))
-                .asked(7, fact(OfServer::Weight))
-                .asked(13, fact(OfServer::Failed))
-                .asked(15, fact(OfServer::Connections(0)))
-                .asked(16, fact(OfServer::Connections(1)))
-                .asked(17, fact(OfServer::Connections(2)))
-                .asked(63, fact(OfServer::NotRun));
-            statistics(row, |which, form| fact(OfServer::Count(which, form)), &REAL_SERVER_STATISTICS);
+                .dynamic(6, fact(ServerVariable::RealIsUp))
+                .dynamic(7, fact(ServerVariable::Weight))
+                .dynamic(13, fact(ServerVariable::Failed))
+                .dynamic(15, fact(ServerVariable::Connections(0)))
+                .dynamic(16, fact(ServerVariable::Connections(1)))
+                .dynamic(17, fact(ServerVariable::Connections(2)))
+                .dynamic(63, fact(ServerVariable::NotRun));
+            statistics(row, |which, form| fact(ServerVariable::Count(which, form)), &REAL_SERVER_STATISTICS);
         }
     }
     let mut tables = groups(&model.virtual_server_groups).to_vec();
@@ -67,33 +71,40 @@ pub(super) fn tables(model: &Model) -> Vec<Table> {
 
 fn groups(groups: &[VirtualServerGroup]) -> [Table; 2] {
     let (mut names, mut members) = (check(&[1, 1]), check(&[2, 1]));
-    for (index, group) in counted(groups) {
+    for (index, group) in numbered(groups) {
         names.row(&[index]).text(2, &group.name);
-        for (position, entry) in counted(&group.entries) {
+        for (position, entry) in numbered(&group.entries) {
             let row = members.row(&[index, position]);
             match entry {
-                GroupEntry::Fwmark { mark, .. } => row.word(2, 1).is(3, Value::Gauge(*mark)),
-                GroupEntry::Range { first, last, port } if first == last => {
-                    row.word(2, 2).word(4, family(*first)).is(5, Value::address(*first)).number(8, *port)
-                }
+                GroupEntry::Fwmark { mark, .. } => row.integer(2, 1).value(3, Value::Gauge(*mark)),
+                GroupEntry::Range { first, last, port } if first == last => row
+                    .integer(2, 2)
+                    .integer(4, family(*first))
+                    .value(5, Value::address(*first))
+                    .gauge(8, *port),
                 GroupEntry::Range { first, last, port } => row
-                    .word(2, 3)
-                    .word(4, family(*first))
-                    .is(6, Value::address(*first))
-                    .is(7, Value::address(*last))
-                    .number(8, *port),
+                    .integer(2, 3)
+                    .integer(4, family(*first))
+                    .value(6, Value::address(*first))
+                    .value(7, Value::address(*last))
+                    .gauge(8, *port),
             };
         }
     }
     [names, members]
 }
 
-//=> service_columns
-fn what<'t>(row: Writing<'t>, server: &VirtualServer, groups: &[VirtualServerGroup]) -> Writing<'t> {
+fn service_columns<'t>(
+    row: RowBuilder<'t>,
+    server: &VirtualServer,
+    groups: &[VirtualServerGroup],
+) -> RowBuilder<'t> {
     let row = match &server.service {
-        Service::Address { address, port } => row.word(2, 2).is(6, Value::address(*address)).number(7, *port),
-        Service::Fwmark(mark) => row.word(2, 1).is(4, Value::Gauge(*mark)),
-        Service::Group(name) => row.word(2, 3).text(3, name),
+        Service::Address { address, port } => {
+            row.integer(2, 2).value(6, Value::address(*address)).gauge(7, *port)
+        }
+        Service::Fwmark(mark) => row.integer(2, 1).value(4, Value::Gauge(*mark)),
+        Service::Group(name) => row.integer(2, 3).text(3, name),
     };
     let protocol = match server.protocol {
         Some(Protocol::Tcp) => Some(1),
@@ -101,7 +112,7 @@ fn what<'t>(row: Writing<'t>, server: &VirtualServer, groups: &[VirtualServerGro
         Some(Protocol::Sctp) => Some(3),
         None => None,
     };
-    row.word(5, if is_v6(server, groups) { 2 } else { 1 }).may_be(8, protocol.map(Value::Integer))
+    row.integer(5, if is_v6(server, groups) { 2 } else { 1 }).optional(8, protocol.map(Value::Integer))
 }
 
 fn is_v6(server: &VirtualServer, groups: &[VirtualServerGroup]) -> bool {
@@ -117,7 +128,7 @@ fn is_v6(server: &VirtualServer, groups: &[VirtualServerGroup]) -> bool {
     family == Some(Family::V6)
 }
 
-fn settings<'t>(row: Writing<'t>, server: &VirtualServer) -> Writing<'t> {
+fn settings<'t>(row: RowBuilder<'t>, server: &VirtualServer) -> RowBuilder<'t> {
     const SCHEDULERS: [&str; 14] =
         ["rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh", "sed", "nq", "fo", "ovf", "mh", "twos"];
     let scheduler = server.scheduler.as_deref().unwrap_or("wlc");
@@ -128,68 +139,69 @@ fn settings<'t>(row: Writing<'t>, server: &VirtualServer) -> Writing<'t> {
     let warmup = own.warmup.unwrap_or_default();
     let [first, second, third] = server.scheduler_flags;
     let row = row
-        .word(9, number)
-        .may_be(10, server.forwarding.map(|method| Value::Integer(kind(method))))
-        .may_be(12, own.virtualhost.as_deref().map(Value::from))
+        .integer(9, number)
+        .optional(10, server.forwarding.map(|method| Value::Integer(kind(method))))
+        .optional(12, own.virtualhost.as_deref().map(Value::from))
         .truth(13, server.persistence.is_some())
-        .may_be(14, server.persistence.map(|time| Value::gauge(time.as_secs())))
-        .may_be(15, server.granularity.map(|mask| Value::Octets(mask.to_be_bytes().to_vec())))
-        .number(16, delay.as_secs())
+        .optional(14, server.persistence.map(|time| Value::gauge(time.as_secs())))
+        .optional(15, server.granularity.map(|mask| Value::Octets(mask.to_be_bytes().to_vec())))
+        .gauge(16, delay.as_secs())
         .truth(17, server.ha_suspend)
         .truth(18, own.alpha == Some(true))
         .truth(19, server.omega)
-        .number(20, server.real_servers.len())
-        .number(22, server.quorum)
-        .may_be(24, hook(server.quorum_up.as_ref()))
-        .may_be(25, hook(server.quorum_down.as_ref()))
-        .number(26, server.hysteresis)
+        .gauge(20, server.real_servers.len())
+        .gauge(22, server.quorum)
+        .optional(24, script_value(server.quorum_up.as_ref()))
+        .optional(25, script_value(server.quorum_down.as_ref()))
+        .gauge(26, server.hysteresis)
         .truth(37, server.one_packet);
     let row = row.truth(52, false).truth(53, first).truth(54, second).truth(55, third).truth(62, first);
     let row = row
         .truth(63, second)
-        .word(56, if own.inhibit == Some(true) { 2 } else { 1 })
-        .number(57, own.retry.unwrap_or_default())
-        .number(58, pause.as_secs())
-        .number(59, warmup.as_secs())
-        .word(60, i32::try_from(server.weight).unwrap_or(i32::MAX))
+        .integer(56, if own.inhibit == Some(true) { 2 } else { 1 })
+        .gauge(57, own.retry.unwrap_or_default())
+        .gauge(58, pause.as_secs())
+        .gauge(59, warmup.as_secs())
+        .integer(60, i32::try_from(server.weight).unwrap_or(i32::MAX))
         .truth(61, own.smtp_alert == Some(true))
-        .number(64, delay.as_micros())
-        .number(65, pause.as_micros())
-        .number(66, warmup.as_micros())
-        .number(67, own.connect_timeout.unwrap_or(CONNECT_TIMEOUT).as_micros())
-        .may_be(71, own.snmp_name.as_deref().map(Value::from));
+        .gauge(64, delay.as_micros())
+        .gauge(65, pause.as_micros())
+        .gauge(66, warmup.as_micros())
+        .gauge(67, own.connect_timeout.unwrap_or(CONNECT_TIMEOUT).as_micros())
+        .optional(71, own.snmp_name.as_deref().map(Value::from));
     tunnel(row, [68, 69, 70], server.forwarding)
 }
 
-fn state(row: Writing<'_>, position: u32) -> Writing<'_> {
-    let fact = |what| Fact::Server(position, None, what);
-    row.asked(11, fact(OfServer::IsAlive)).asked(21, fact(OfServer::Up)).asked(23, fact(OfServer::HasQuorum))
+fn state(row: RowBuilder<'_>, position: u32) -> RowBuilder<'_> {
+    let fact = |what| Variable::Server(position, None, what);
+    row.dynamic(11, fact(ServerVariable::IsAlive))
+        .dynamic(21, fact(ServerVariable::Up))
+        .dynamic(23, fact(ServerVariable::HasQuorum))
 }
 
 /// Adds the traffic columns. `first` has the first column of: connections, packets, bytes, rates, 64-bit
 /// counts, 32-bit halves of rates, and 64-bit rates.
-fn statistics(row: Writing<'_>, fact: impl Fn(u8, Form) -> Fact, first: &[u8; 7]) {
+fn statistics(row: RowBuilder<'_>, fact: impl Fn(u8, Form) -> Variable, first: &[u8; 7]) {
     let [connections, packets, bytes, rates, long, halves, long_rates] = *first;
     let mut row = row
-        .asked(connections, fact(0, Form::Gauge))
-        .asked(packets, fact(1, Form::Counter))
-        .asked(packets + 1, fact(2, Form::Counter))
-        .asked(bytes, fact(3, Form::Long))
-        .asked(bytes + 1, fact(4, Form::Long));
+        .dynamic(connections, fact(0, Form::Gauge))
+        .dynamic(packets, fact(1, Form::Counter))
+        .dynamic(packets + 1, fact(2, Form::Counter))
+        .dynamic(bytes, fact(3, Form::Long))
+        .dynamic(bytes + 1, fact(4, Form::Long));
     for which in 0..3 {
-        row = row.asked(long + which, fact(which, Form::Long));
+        row = row.dynamic(long + which, fact(which, Form::Long));
     }
     for which in 0..5 {
         row = row
-            .asked(rates + which, fact(5 + which, Form::Gauge))
-            .asked(halves + 2 * which, fact(5 + which, Form::Low))
-            .asked(halves + 2 * which + 1, fact(5 + which, Form::High))
-            .asked(long_rates + which, fact(5 + which, Form::Long));
+            .dynamic(rates + which, fact(5 + which, Form::Gauge))
+            .dynamic(halves + 2 * which, fact(5 + which, Form::Low))
+            .dynamic(halves + 2 * which + 1, fact(5 + which, Form::High))
+            .dynamic(long_rates + which, fact(5 + which, Form::Long));
     }
 }
 
-//=> real_server_columns
-fn one_real<'t>(row: Writing<'t>, server: &VirtualServer, real: &RealServer) -> Writing<'t> {
+fn real_server_columns<'t>(row: RowBuilder<'t>, server: &VirtualServer, real: &RealServer) -> RowBuilder<'t> {
     let (own, inherited) = (&real.defaults, &server.defaults);
     let method = real.forwarding.or(server.forwarding);
     let delay = own.delay_loop.or(inherited.delay_loop).unwrap_or(DELAY_LOOP);
@@ -199,29 +211,29 @@ fn one_real<'t>(row: Writing<'t>, server: &VirtualServer, real: &RealServer) -> 
     let limit = |limit: u32| (limit != 0).then_some(Value::Gauge(limit));
     let is_set = |of: Option<bool>, inherited: Option<bool>| of.or(inherited) == Some(true);
     let row = row
-        .word(2, 1)
-        .word(3, family(real.address))
-        .is(4, Value::address(real.address))
-        .number(5, port(server, real))
-        .may_be(8, limit(real.upper_threshold))
-        .may_be(9, limit(real.lower_threshold))
-        .word(10, if is_set(own.inhibit, inherited.inhibit) { 2 } else { 1 })
-        .may_be(11, hook(real.notify_up.as_ref()))
-        .may_be(12, hook(real.notify_down.as_ref()))
-        .may_be(40, method.map(|method| Value::Integer(kind(method))))
-        .may_be(41, own.virtualhost.as_deref().map(Value::from))
+        .integer(2, 1)
+        .integer(3, family(real.address))
+        .value(4, Value::address(real.address))
+        .gauge(5, port(server, real))
+        .optional(8, limit(real.upper_threshold))
+        .optional(9, limit(real.lower_threshold))
+        .integer(10, if is_set(own.inhibit, inherited.inhibit) { 2 } else { 1 })
+        .optional(11, script_value(real.notify_up.as_ref()))
+        .optional(12, script_value(real.notify_down.as_ref()))
+        .optional(40, method.map(|method| Value::Integer(kind(method))))
+        .optional(41, own.virtualhost.as_deref().map(Value::from))
         .truth(42, is_set(own.alpha, inherited.alpha))
-        .number(43, own.retry.or(inherited.retry).unwrap_or_default())
-        .number(44, pause.as_secs())
-        .number(45, warmup.as_secs())
-        .number(46, delay.as_secs());
+        .gauge(43, own.retry.or(inherited.retry).unwrap_or_default())
+        .gauge(44, pause.as_secs())
+        .gauge(45, warmup.as_secs())
+        .gauge(46, delay.as_secs());
     let row = row
         .truth(47, is_set(own.smtp_alert, inherited.smtp_alert))
-        .number(48, pause.as_micros())
-        .number(49, warmup.as_micros())
-        .number(50, delay.as_micros())
-        .number(51, timeout.as_micros())
-        .may_be(55, own.snmp_name.as_deref().map(Value::from));
+        .gauge(48, pause.as_micros())
+        .gauge(49, warmup.as_micros())
+        .gauge(50, delay.as_micros())
+        .gauge(51, timeout.as_micros())
+        .optional(55, own.snmp_name.as_deref().map(Value::from));
     tunnel(row, [52, 53, 54], method)
 }
 
@@ -241,7 +253,7 @@ fn kind(method: Forwarding) -> i32 {
     }
 }
 
-fn tunnel<'t>(row: Writing<'t>, columns: [u8; 3], method: Option<Forwarding>) -> Writing<'t> {
+fn tunnel<'t>(row: RowBuilder<'t>, columns: [u8; 3], method: Option<Forwarding>) -> RowBuilder<'t> {
     let Some(Forwarding::Tunnel(tunnel)) = method else { return row };
     let (code, port, checksum) = match tunnel {
         Tunnel::Ipip => (1, None, None),
@@ -253,9 +265,9 @@ fn tunnel<'t>(row: Writing<'t>, columns: [u8; 3], method: Option<Forwarding>) ->
         Checksum::Full => 2,
         Checksum::Remote => 3,
     });
-    row.word(columns[0], code)
-        .may_be(columns[1], port.map(Value::gauge))
-        .may_be(columns[2], checksum.map(Value::Integer))
+    row.integer(columns[0], code)
+        .optional(columns[1], port.map(Value::gauge))
+        .optional(columns[2], checksum.map(Value::Integer))
 }
 
 fn synchronisation(model: &Model) -> Table {
@@ -265,13 +277,13 @@ fn synchronisation(model: &Model) -> Table {
     let Some(daemon) = daemon else { return table };
     let group: Option<IpAddr> = daemon.group;
     row.text(2, daemon.interface.as_str())
-        .may_be(3, daemon.instance.as_deref().map(Value::from))
-        .may_be(4, daemon.id.map(|id| Value::Integer(id.into())))
-        .may_be(5, daemon.max_length.map(|length| Value::Integer(length.into())))
-        .may_be(6, daemon.port.map(|port| Value::Integer(port.into())))
-        .may_be(7, daemon.ttl.map(|ttl| Value::Integer(ttl.into())))
-        .may_be(8, group.map(|group| Value::Integer(family(group))))
-        .may_be(9, group.map(Value::address));
+        .optional(3, daemon.instance.as_deref().map(Value::from))
+        .optional(4, daemon.id.map(|id| Value::Integer(id.into())))
+        .optional(5, daemon.max_length.map(|length| Value::Integer(length.into())))
+        .optional(6, daemon.port.map(|port| Value::Integer(port.into())))
+        .optional(7, daemon.ttl.map(|ttl| Value::Integer(ttl.into())))
+        .optional(8, group.map(|group| Value::Integer(family(group))))
+        .optional(9, group.map(Value::address));
     table
 }
 
@@ -283,8 +295,8 @@ fn timeouts(model: &Model) -> Table {
     let mut table = check(&[7]);
     table
         .row(&[0])
-        .may_be(1, seconds(timeouts.tcp))
-        .may_be(2, seconds(timeouts.tcp_fin))
-        .may_be(3, seconds(timeouts.udp));
+        .optional(1, seconds(timeouts.tcp))
+        .optional(2, seconds(timeouts.tcp_fin))
+        .optional(3, seconds(timeouts.udp));
     table
 }

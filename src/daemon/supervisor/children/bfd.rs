@@ -18,9 +18,9 @@ use vrrpd_host::resources::blocking;
 use vrrpd_model::config::Model;
 use vrrpd_sys::log::LogSettings;
 
-use crate::daemon::ipc::bfd::{Config, ENCLOSED, Order, Problems, WAITS};
+use crate::daemon::ipc::bfd::{Config, DESCRIPTOR_COUNT, Problems, STANDBY_HEARTBEAT, ToBfd};
 use crate::daemon::process::child::{Child, has_hung_up, heartbeat_file};
-use crate::daemon::process::exec::{self, LeftOpen};
+use crate::daemon::process::exec::{self, InheritableFds};
 use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::respawn::Restart;
 use crate::daemon::process::role::Role;
@@ -37,15 +37,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 struct Kind {
     log: LogSettings,
     /// The three descriptors of the session store, then the sockets to the VRRP process and the checker process.
-    descriptors: [OwnedFd; ENCLOSED],
+    descriptors: [OwnedFd; DESCRIPTOR_COUNT],
 }
 
 impl WorkerKind for Kind {
-    type ToWorker = Order;
+    type ToWorker = ToBfd;
     type FromWorker = Problems;
     const NAME: &'static str = "the BFD process";
 
-    fn spawn(&mut self) -> io::Result<Child<Order, Problems>> {
+    fn spawn(&mut self) -> io::Result<Child<ToBfd, Problems>> {
         let heartbeat = heartbeat_file()?;
         let (role, stdout) = (Role::Bfd(self.log.clone()), Stdio::from(heartbeat.share()?));
         let descriptors = self.descriptors.each_ref().map(AsFd::as_fd);
@@ -83,7 +83,7 @@ impl BfdProcess {
             Some(InheritedBfd { session_store, process }) => (session_store, process),
             None => {
                 let (inlet, outlet) = UnixStream::pair()?;
-                ([exec::memory(&[])?.into(), inlet.into(), outlet.into()], None)
+                ([exec::memory_file(&[])?.into(), inlet.into(), outlet.into()], None)
             }
         };
         let (to_vrrp, vrrp) = UnixDatagram::pair()?;
@@ -98,7 +98,7 @@ impl BfdProcess {
     pub(super) fn configure(&mut self, model: &Model) {
         self.config = Config::of(model).filter(|_| !self.is_disabled);
         // Sent even if the sessions are unchanged: an instance that has begun to track one needs its state.
-        self.process.send(&self.run_message().unwrap_or(Order::Stop));
+        self.process.send(&self.run_message().unwrap_or(ToBfd::Stop));
         // A standby reads no messages, so it is replaced by one that starts with the new configuration.
         self.process.discard_standby();
         if !self.process.is_restart_pending() {
@@ -117,8 +117,8 @@ impl BfdProcess {
         }
     }
 
-    fn run_message(&self) -> Option<Order> {
-        self.config.clone().map(|config| Order::Run(config.into()))
+    fn run_message(&self) -> Option<ToBfd> {
+        self.config.clone().map(|config| ToBfd::Run(config.into()))
     }
 
     fn needs_standby(&self) -> bool {
@@ -140,7 +140,7 @@ impl BfdProcess {
     /// Handles one event, and returns the report if the event is one. Cancel-safe.
     async fn step(&mut self) -> Option<Problems> {
         self.replace_previous();
-        if self.needs_standby() && self.process.last_heartbeat() > Some(WAITS) {
+        if self.needs_standby() && self.process.last_heartbeat() > Some(STANDBY_HEARTBEAT) {
             self.process.start_standby(&self.run_message()?);
         }
         let must_poll = self.previous.is_some() || self.needs_standby();
@@ -181,15 +181,14 @@ impl BfdProcess {
     }
 
     /// Keeps the session store and the active process's socket open for the next binary. The process keeps running.
-    pub(super) fn hand_over(&self, descriptors: &mut LeftOpen) -> io::Result<OpenBfd> {
+    pub(super) fn hand_over(&self, descriptors: &mut InheritableFds) -> io::Result<OpenBfd> {
         let [memory, inlet, outlet, ..] = &self.process.kind().descriptors;
-        let session_store =
-            [descriptors.leave(memory)?, descriptors.leave(inlet)?, descriptors.leave(outlet)?];
+        let session_store = [descriptors.add(memory)?, descriptors.add(inlet)?, descriptors.add(outlet)?];
         Ok(OpenBfd { process: self.process.hand_over(descriptors)?, session_store })
     }
 
     pub(super) fn dump(&mut self, dump: Dump) {
-        self.process.send(&Order::Dump(dump));
+        self.process.send(&ToBfd::Dump(dump));
     }
 
     pub(super) async fn kill_standby(&mut self) {
@@ -206,7 +205,7 @@ impl BfdProcess {
     pub(super) async fn stop(&mut self) {
         self.config = None;
         self.process.kill_standby().await;
-        self.process.send(&Order::Stop);
+        self.process.send(&ToBfd::Stop);
         // Just after an upgrade, the process reads no messages until `step` has killed its predecessor.
         let exit = async {
             while self.process.is_running() {

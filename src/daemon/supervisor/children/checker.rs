@@ -8,20 +8,20 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use tracing::info;
-use vrrpd_control::{ServerDuty, ServerWish};
+use vrrpd_control::{RealServerAction, RealServerCommand};
 use vrrpd_model::config::{Balancing, Command, FirewallMarks, GlobalDefs, InstanceKey, Model};
-use vrrpd_proto::balancer::{Part, Place, ServerOrder, ServerTask, Turn};
-use vrrpd_proto::engine::{Balanced, Unserved};
+use vrrpd_proto::balancer::{OverrideKind, RealServerOverride, ServerTransition, StatusCursor, StatusPage};
+use vrrpd_proto::engine::{IpvsStatus, Unserved};
 use vrrpd_proto::vrrp::State;
 use vrrpd_sys::kernel;
 use vrrpd_sys::log::LogSettings;
 use vrrpd_sys::notify::Alert;
 
-use super::server_overrides::{NotTaken, ServerOrders};
-use super::undo_log::TraceFile;
-use crate::daemon::ipc::checker::{Order, Report, Start, Traces};
+use super::server_overrides::{OverrideError, ServerOverrides};
+use super::undo_log::UndoLogFile;
+use crate::daemon::ipc::checker::{FromChecker, Start, ToChecker, UndoLog};
 use crate::daemon::ipc::state_file::StateFile;
-use crate::daemon::ipc::vrrp::{WorkerConfig, listeners, take_pools};
+use crate::daemon::ipc::vrrp::{WorkerConfig, select_fifos, take_virtual_servers};
 use crate::daemon::process::child::{Child, heartbeat_file};
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::other_daemon::orphan_named_in;
@@ -50,11 +50,11 @@ struct Kind {
 }
 
 impl WorkerKind for Kind {
-    type ToWorker = Order;
-    type FromWorker = Report;
+    type ToWorker = ToChecker;
+    type FromWorker = FromChecker;
     const NAME: &'static str = "the healthcheck process";
 
-    fn spawn(&mut self) -> io::Result<Child<Order, Report>> {
+    fn spawn(&mut self) -> io::Result<Child<ToChecker, FromChecker>> {
         let heartbeat = heartbeat_file()?;
         let (role, stdout) = (Role::Checker(self.log.clone()), Stdio::from(heartbeat.share()?));
         Ok(Child::spawn("Healthcheck", &role, stdout, &[self.sessions.as_fd()])?.with_heartbeat(heartbeat))
@@ -83,36 +83,36 @@ pub(crate) struct CheckerProcess {
     /// Pid of a checker process whose supervisor was killed. The first new process waits for its exit.
     orphan: Option<i32>,
     /// Kernel settings outside the IPVS table that must be restored at shutdown.
-    undo: Traces,
-    undo_log: TraceFile,
+    undo: UndoLog,
+    undo_log: UndoLogFile,
     /// The VRRP instance that `lvs_sync_daemon` follows.
     sync_instance: Option<InstanceKey>,
     /// Whether `sync_instance` is MASTER.
     is_master: bool,
     /// Why the process cannot use IPVS.
     error: Option<String>,
-    overrides: ServerOrders,
+    overrides: ServerOverrides,
     /// `MISC_CHECK` commands that have taken effect by succeeding, for the next checker process.
     proven: HashSet<Command>,
     /// Ids of the `vrrpd server` commands that the process has not answered yet.
     pending_commands: Vec<u32>,
     /// Ids of the commands that were pending when the process exited.
     lost_commands: Vec<u32>,
-    /// The most recent [`Report::LastStatus`].
-    last_status: Option<Part>,
+    /// The most recent [`FromChecker::LastStatus`].
+    last_status: Option<StatusPage>,
 }
 
 /// What the supervisor must pass on for the checker process.
 pub(super) enum CheckerEvent {
     Mail(Alert),
     /// Which virtual servers are in the IPVS table. Instances must not attract traffic for the others.
-    Balanced(Balanced),
+    Balanced(IpvsStatus),
     /// The process has crashed, hung or failed to start. This matters only if the IPVS table has never been filled.
     Failed(Unserved),
     /// The status of virtual servers that the control process has requested.
-    Status(Part),
+    Status(StatusPage),
     /// State changes of real servers and quorums.
-    Changes(Vec<Turn>),
+    Changes(Vec<ServerTransition>),
     /// The reply to the `vrrpd server` commands with these ids.
     Reply(Vec<u32>, String),
 }
@@ -127,8 +127,8 @@ impl CheckerProcess {
         sessions: OwnedFd,
     ) -> Self {
         let paths = pid_files.paths().clone();
-        let (undo_log, undo) = TraceFile::open(RunFile::beside(&paths.worker, "balancing"));
-        let needs_undo = undo != Traces::default();
+        let (undo_log, undo) = UndoLogFile::open(RunFile::beside(&paths.worker, "balancing"));
+        let needs_undo = undo != UndoLog::default();
         let mut checker = Self {
             process: Supervised::new(Kind { log, sessions }, pid_files.take_checker()),
             config: None,
@@ -145,7 +145,7 @@ impl CheckerProcess {
             sync_instance: None,
             is_master: false,
             error: None,
-            overrides: ServerOrders::left_in(RunFile::beside(&paths.worker, "servers")),
+            overrides: ServerOverrides::load(RunFile::beside(&paths.worker, "servers")),
             proven: HashSet::new(),
             pending_commands: Vec::new(),
             lost_commands: Vec::new(),
@@ -157,7 +157,8 @@ impl CheckerProcess {
             let place = config.model.global.place.clone();
             let model = Model { global: GlobalDefs { place, ..GlobalDefs::default() }, ..Model::default() };
             let (pools, permissions, fifos) = Default::default();
-            checker.applied = Some(Packed::of(&WorkerConfig { model, pools, permissions, fifos }));
+            checker.applied =
+                Some(Packed::of(&WorkerConfig { model, virtual_servers: pools, permissions, fifos }));
         }
         checker
     }
@@ -170,9 +171,9 @@ impl CheckerProcess {
         self.sync_instance = instance.map(|instance| instance.key());
         let old_marks = std::mem::replace(&mut self.marks, marks.clone());
         self.marks.keep(&old_marks);
-        self.undo.synchronised |= sync_daemon.is_some();
-        self.undo.marks = old_marks.table.or(self.undo.marks.take());
-        self.is_idle = config.pools.is_empty() && sync_daemon.is_none();
+        self.undo.had_sync_daemon |= sync_daemon.is_some();
+        self.undo.marks_table = old_marks.table.or(self.undo.marks_table.take());
+        self.is_idle = config.virtual_servers.is_empty() && sync_daemon.is_none();
         if self.config.is_some() || is_needed(config) {
             self.config = Some(checker_part(config, &self.marks));
             self.write_undo_log();
@@ -187,17 +188,17 @@ impl CheckerProcess {
             return false;
         }
         let model = self.model();
-        self.overrides.forget_others(&model)
+        self.overrides.retain_configured(&model)
     }
 
     /// Writes the undo log with the current `nftables_ipvs` table, which will exist by the time the log is read.
     fn write_undo_log(&self) {
-        let marks = self.marks.table.clone().or(self.undo.marks.clone());
-        self.undo_log.write(&Traces { marks, ..self.undo.clone() });
+        let marks = self.marks.table.clone().or(self.undo.marks_table.clone());
+        self.undo_log.write(&UndoLog { marks_table: marks, ..self.undo.clone() });
     }
 
     fn clear_undo_log(&mut self) {
-        self.undo = Traces::default();
+        self.undo = UndoLog::default();
         self.undo_log.write(&self.undo);
     }
 
@@ -207,7 +208,7 @@ impl CheckerProcess {
     }
 
     fn send_overrides(&mut self) {
-        self.process.send(&Order::Obey(self.overrides.all().to_vec()));
+        self.process.send(&ToChecker::SetOverrides(self.overrides.all().to_vec()));
     }
 
     /// Saves and applies a `vrrpd server` command of the user `by`. Returns the reply if it is known at once; otherwise
@@ -215,21 +216,21 @@ impl CheckerProcess {
     pub(super) fn override_server(
         &mut self,
         id: u32,
-        command: &ServerWish,
+        command: &RealServerCommand,
         by: String,
-    ) -> Result<Option<String>, NotTaken> {
+    ) -> Result<Option<String>, OverrideError> {
         let (server, real) =
-            ServerOrders::meant(&self.model(), &command.virtual_server, &command.real_server)?;
+            ServerOverrides::resolve(&self.model(), &command.virtual_server, &command.real_server)?;
         let now = kernel::now();
         let task = match command.task {
-            ServerDuty::Drain => Some(ServerTask::Drain),
-            ServerDuty::Weight(weight) => Some(ServerTask::Weight(weight)),
-            ServerDuty::Ready => None,
+            RealServerAction::Drain => Some(OverrideKind::Drain),
+            RealServerAction::Weight(weight) => Some(OverrideKind::Weight(weight)),
+            RealServerAction::Ready => None,
         };
         let action = task.map_or_else(|| "ready".to_owned(), |task| task.to_string());
         let reason = command.reason.as_ref().map_or_else(String::new, |reason| format!(": {reason}"));
         info!("{real} of {server}: {action} asked for by {by}{reason}");
-        let entry = task.map(|task| ServerOrder {
+        let entry = task.map(|task| RealServerOverride {
             server: server.clone(),
             real: real.clone(),
             task,
@@ -243,7 +244,7 @@ impl CheckerProcess {
         if !self.process.is_running() || self.error.is_some() {
             return Ok(Some(DEFERRED.to_owned()));
         }
-        self.process.send(&Order::Tell(id, server, real));
+        self.process.send(&ToChecker::QueryRealServer(id, server, real));
         self.pending_commands.push(id);
         Ok(None)
     }
@@ -261,7 +262,7 @@ impl CheckerProcess {
         }
         // Without a configuration, the process only undoes what a killed daemon left, and exits by itself.
         if let Some(config) = &self.config {
-            self.process.send(&Order::Reload(config.clone()));
+            self.process.send(&ToChecker::Reload(config.clone()));
         }
         if dropped_overrides {
             // Sent after the reload, so that a drained server gets no new connections before it is removed.
@@ -272,9 +273,10 @@ impl CheckerProcess {
     /// Notifies the process if the instance that `lvs_sync_daemon` follows has entered or left MASTER.
     pub(super) fn update_sync_role(&mut self, states: &StateFile) {
         let Some(instance) = &self.sync_instance else { return };
-        let is_master = states.records().of(instance).is_some_and(|record| record.state == State::Master);
+        let is_master =
+            states.records().instance(instance).is_some_and(|record| record.state == State::Master);
         if std::mem::replace(&mut self.is_master, is_master) != is_master {
-            self.process.send(&Order::IsMaster(is_master));
+            self.process.send(&ToChecker::IsMaster(is_master));
         }
     }
 
@@ -292,20 +294,20 @@ impl CheckerProcess {
         let applied = self.applied.take();
         let is_first = !self.has_filled_table;
         self.quorum_pending |= is_first;
-        self.process.send(&Order::Run(Start {
+        self.process.send(&ToChecker::Run(Start {
             config,
             is_first,
             quorum_pending: self.quorum_pending,
             orphan: self.orphan.take(),
             is_master: self.is_master,
-            traces: self.undo.clone(),
-            orders: self.overrides.all().to_vec(),
+            undo_log: self.undo.clone(),
+            overrides: self.overrides.all().to_vec(),
             proven: self.proven.iter().cloned().collect(),
         }));
         match (&self.config, &applied) {
-            (None, _) => self.process.send(&Order::RemoveAll),
-            (Some(config), Some(applied)) if !config.is(applied) => {
-                self.process.send(&Order::Reload(config.clone()))
+            (None, _) => self.process.send(&ToChecker::RemoveAll),
+            (Some(config), Some(applied)) if !config.has_same_bytes(applied) => {
+                self.process.send(&ToChecker::Reload(config.clone()))
             }
             (Some(_), _) => {}
         }
@@ -333,43 +335,43 @@ impl CheckerProcess {
         }
     }
 
-    fn handle_report(&mut self, report: Report) -> Option<CheckerEvent> {
+    fn handle_report(&mut self, report: FromChecker) -> Option<CheckerEvent> {
         match report {
-            Report::Runs(unserved) => {
+            FromChecker::Applied(unserved) => {
                 self.has_filled_table = true;
                 self.applied = self.config.clone().or(self.applied.take());
                 self.error = None;
                 return Some(CheckerEvent::Balanced(unserved.into()));
             }
-            Report::Refused(unserved) => return Some(CheckerEvent::Balanced(unserved.into())),
-            Report::CannotBalance(reason) => {
+            FromChecker::Refused(unserved) => return Some(CheckerEvent::Balanced(unserved.into())),
+            FromChecker::CannotBalance(reason) => {
                 self.error = Some(reason.clone());
                 let unserved = Unserved { reason: reason.into(), addresses: None };
-                return Some(CheckerEvent::Balanced(Balanced::Except(unserved)));
+                return Some(CheckerEvent::Balanced(IpvsStatus::Except(unserved)));
             }
-            Report::Mail(alert) => return Some(CheckerEvent::Mail(alert)),
-            Report::Servers(status) => return Some(CheckerEvent::Status(status)),
-            Report::Turns(changes) => return Some(CheckerEvent::Changes(changes)),
-            Report::Told(id, reply) => {
+            FromChecker::Mail(alert) => return Some(CheckerEvent::Mail(alert)),
+            FromChecker::Servers(status) => return Some(CheckerEvent::Status(status)),
+            FromChecker::Transitions(changes) => return Some(CheckerEvent::Changes(changes)),
+            FromChecker::RealServer(id, reply) => {
                 self.pending_commands.retain(|pending| *pending != id);
                 return Some(CheckerEvent::Reply(vec![id], reply.unwrap_or_else(|| DEFERRED.to_owned())));
             }
-            Report::Timeouts(timeouts) => {
+            FromChecker::Timeouts(timeouts) => {
                 // Only the first report has the original values; a restarted process finds the configured ones.
                 self.undo.timeouts.get_or_insert(timeouts);
                 self.write_undo_log();
             }
-            Report::QuorumReported => self.quorum_pending = false,
-            Report::Proven(commands) => self.proven.extend(commands),
+            FromChecker::QuorumReported => self.quorum_pending = false,
+            FromChecker::Proven(commands) => self.proven.extend(commands),
             // When all processes get SIGTERM together, this may arrive before the supervisor handles its own signal.
-            Report::LastStatus(status) => self.last_status = Some(status),
+            FromChecker::LastStatus(status) => self.last_status = Some(status),
         }
         None
     }
 
     fn handle_exit(&mut self, Exit { status, lifetime }: Exit) {
         self.lost_commands.append(&mut self.pending_commands);
-        // `-I` keeps the table only at shutdown, not after `Order::RemoveAll`.
+        // `-I` keeps the table only at shutdown, not after `ToChecker::RemoveAll`.
         if status.success() && (!self.keeps_table || self.config.is_none()) {
             self.has_filled_table = false;
             self.applied = None;
@@ -390,21 +392,21 @@ impl CheckerProcess {
 
     /// Requests the status of the virtual servers from position `from` on, which arrives as [`CheckerEvent::Status`].
     /// Returns an empty status instead if no process can provide one.
-    pub(super) fn request_status(&mut self, from: Place) -> Option<Part> {
+    pub(super) fn request_status(&mut self, from: StatusCursor) -> Option<StatusPage> {
         let fault = match (self.process.is_running(), &self.error) {
             _ if self.is_idle => None,
             (true, None) => {
-                self.process.send(&Order::Look(from));
+                self.process.send(&ToChecker::QueryServers(from));
                 return None;
             }
             (true, Some(error)) => Some(error.clone()),
             (false, _) => self.config.is_some().then(|| NOT_RUNNING.to_owned()),
         };
-        Some(Part { asked: from, is_first: true, fault, ..Part::default() })
+        Some(StatusPage { requested: from, is_first: true, error: fault, ..StatusPage::default() })
     }
 
     pub(super) fn dump(&mut self, dump: Dump) {
-        self.process.send(&Order::Dump(dump));
+        self.process.send(&ToChecker::Dump(dump));
     }
 
     /// Asks the process to exit, and to empty the IPVS table unless `keep_table` is set.
@@ -412,21 +414,21 @@ impl CheckerProcess {
         if keep_table {
             self.config = None;
             self.applied = None;
-            self.process.send(&Order::Leave);
+            self.process.send(&ToChecker::Leave);
         } else {
             // If the process is dead, a new one has to empty the table.
             self.start();
-            self.process.send(&Order::Stop);
+            self.process.send(&ToChecker::Stop);
         }
     }
 
     /// Waits for the exit after [`Self::begin_stop`]. If the process fails, one more is started to clean up.
     ///
     /// Returns the status that the virtual servers had before their removal, if SNMP traps need it.
-    pub(super) async fn finish_stop(&mut self, mut send_mail: impl FnMut(Alert)) -> Option<Part> {
+    pub(super) async fn finish_stop(&mut self, mut send_mail: impl FnMut(Alert)) -> Option<StatusPage> {
         if !self.wait_for_stop(&mut send_mail).await {
             self.start();
-            self.process.send(&Order::Stop);
+            self.process.send(&ToChecker::Stop);
             self.wait_for_stop(&mut send_mail).await;
         }
         self.last_status.take()
@@ -438,14 +440,14 @@ impl CheckerProcess {
             return true;
         }
         let mut on_report = |report| match report {
-            Report::Mail(alert) => send_mail(alert),
-            Report::LastStatus(status) => self.last_status = Some(status),
+            FromChecker::Mail(alert) => send_mail(alert),
+            FromChecker::LastStatus(status) => self.last_status = Some(status),
             _ => {}
         };
         // The process sends heartbeats while it waits for notify scripts, and enforces `child_wait_time` itself.
         let is_clean = loop {
             let since = kernel::now();
-            systemd::extend(STOP_TIMEOUT);
+            systemd::extend_timeout(STOP_TIMEOUT);
             if let Some(status) = self.process.wait_for_exit(STOP_TIMEOUT, &mut on_report).await {
                 break status.success();
             }
@@ -491,7 +493,7 @@ impl CheckerProcess {
         let old_marks =
             FirewallMarks { given: marks.into_iter().collect(), ..old.global.balancing.marks.clone() };
         self.marks = old_marks.clone();
-        if handover.open.checkers.is_some() {
+        if handover.open.checker_pid_file.is_some() {
             // The pid file was handed over, so it must name a running process again.
             self.config = Some(checker_part(config, &self.marks));
         }
@@ -504,15 +506,18 @@ impl CheckerProcess {
             let global =
                 GlobalDefs { balancing: old.global.balancing.clone(), ..config.model.global.clone() };
             let mut model = Model { global, ..old.clone() };
-            let pools = take_pools(&mut model);
+            let pools = take_virtual_servers(&mut model);
             let (permissions, fifos) = (config.permissions.clone(), config.fifos.clone());
-            self.applied = Some(checker_part(&WorkerConfig { model, pools, permissions, fifos }, &old_marks));
+            self.applied = Some(checker_part(
+                &WorkerConfig { model, virtual_servers: pools, permissions, fifos },
+                &old_marks,
+            ));
         }
     }
 }
 
 /// Whether this configuration needs a checker process.
-fn is_needed(WorkerConfig { model, pools, .. }: &WorkerConfig) -> bool {
+fn is_needed(WorkerConfig { model, virtual_servers: pools, .. }: &WorkerConfig) -> bool {
     let follows_instance =
         model.global.balancing.sync_daemon.as_ref().is_some_and(|daemon| daemon.instance.is_some());
     model.global.process.runs_checker || !pools.is_empty() || follows_instance
@@ -531,9 +536,9 @@ fn checker_part(config: &WorkerConfig, marks: &FirewallMarks) -> Packed<WorkerCo
         track_files: track_files.clone(),
         ..Model::default()
     };
-    let fifos = listeners(global, &config.fifos, |fifo| !fifo.instances_only);
-    let (pools, permissions) = (config.pools.clone(), config.permissions.clone());
-    Packed::of(&WorkerConfig { model, pools, permissions, fifos })
+    let fifos = select_fifos(global, &config.fifos, |fifo| !fifo.instances_only);
+    let (pools, permissions) = (config.virtual_servers.clone(), config.permissions.clone());
+    Packed::of(&WorkerConfig { model, virtual_servers: pools, permissions, fifos })
 }
 
 #[cfg(test)]
@@ -543,8 +548,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> the_checker_process_does_not_write_to_the_vrrp_fifo
-    fn lines_about_real_servers_are_not_for_who_follows_instances() {
+    fn the_checker_process_does_not_write_to_the_vrrp_fifo() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("k.conf");
         let part = |servers: &str| {
@@ -555,8 +559,8 @@ mod tests {
             let mut model = read(&Request::offline(&file)).for_start().unwrap();
             let fifos = model.global.fifos.iter().map(|fifo| fifo.path.clone()).collect();
             let (marks, permissions) = Default::default();
-            let pools = take_pools(&mut model);
-            let config = WorkerConfig { model, pools, permissions, fifos };
+            let pools = take_virtual_servers(&mut model);
+            let config = WorkerConfig { model, virtual_servers: pools, permissions, fifos };
             is_needed(&config).then(|| checker_part(&config, &marks))
         };
         assert!(part("").is_none(), "no checker process is needed");

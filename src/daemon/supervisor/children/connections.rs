@@ -20,13 +20,11 @@ use super::agentx_socket;
 use crate::daemon::ipc::control::Peer;
 
 /// Minimum interval between two attempts to reach the same peer.
-//=> RETRY_INTERVAL
-const PAUSE: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for one attempt. It lets the resolver fall back to a second name server, which takes 5 s.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(12);
 /// Maximum number of pending attempts. A control process that works correctly has one per peer.
-//=> MAX_ATTEMPTS
-const MOST: usize = 4;
+const MAX_ATTEMPTS: usize = 4;
 
 /// The addresses of the peers, and the connection attempts in progress.
 #[derive(Default)]
@@ -34,8 +32,7 @@ pub(crate) struct Connections {
     /// The address of the AgentX master agent in the syntax of `snmp_socket`; `None` without SNMP.
     master_agent: Option<String>,
     message_bus: MessageBus,
-    //=> attempts
-    making: JoinSet<(Peer, io::Result<UnixStream>)>,
+    attempts: JoinSet<(Peer, io::Result<UnixStream>)>,
     /// The tasks that relay between D-Bus and a control process.
     relays: JoinSet<()>,
     next_agent_attempt: Option<Instant>,
@@ -45,8 +42,7 @@ pub(crate) struct Connections {
 impl Connections {
     /// Sets the addresses of the peers. Returns whether the master agent has changed, which requires a new
     /// control process.
-    //=> configure
-    pub(crate) fn follow(&mut self, master_agent: Option<String>, message_bus: &MessageBus) -> bool {
+    pub(crate) fn configure(&mut self, master_agent: Option<String>, message_bus: &MessageBus) -> bool {
         self.message_bus.clone_from(message_bus);
         let has_changed = self.master_agent != master_agent;
         self.master_agent = master_agent;
@@ -54,9 +50,8 @@ impl Connections {
     }
 
     /// Starts an attempt to connect to `peer`.
-    //=> connect
-    pub(crate) fn make(&mut self, peer: Peer) {
-        if self.making.len() >= MOST {
+    pub(crate) fn connect(&mut self, peer: Peer) {
+        if self.attempts.len() >= MAX_ATTEMPTS {
             return;
         }
         let next = match peer {
@@ -64,15 +59,15 @@ impl Connections {
             Peer::MessageBus => &mut self.next_bus_attempt,
         };
         let begin = next.map_or_else(Instant::now, |next| next.max(Instant::now()));
-        *next = Some(begin + PAUSE);
+        *next = Some(begin + RETRY_INTERVAL);
         let (agent, bus) = (self.master_agent.clone(), self.message_bus.clone());
-        self.making.spawn(async move {
+        self.attempts.spawn(async move {
             sleep_until(begin).await;
             let connecting = async {
                 match peer {
-                    Peer::MasterAgent => agentx_socket::connect(&agent.ok_or_else(unwanted)?).await,
+                    Peer::MasterAgent => agentx_socket::connect(&agent.ok_or_else(not_configured)?).await,
                     Peer::MessageBus if bus.enabled => join_bus(&bus.service_name).await,
-                    Peer::MessageBus => Err(unwanted()),
+                    Peer::MessageBus => Err(not_configured()),
                 }
             };
             (peer, timeout(CONNECT_TIMEOUT, connecting).await.unwrap_or_else(|elapsed| Err(elapsed.into())))
@@ -80,16 +75,14 @@ impl Connections {
     }
 
     /// Cancels the attempts in progress, because the process that requested them has exited.
-    //=> cancel
-    pub(crate) fn forget(&mut self) {
-        self.making = JoinSet::new();
+    pub(crate) fn cancel(&mut self) {
+        self.attempts = JoinSet::new();
     }
 
     /// Waits for the end of an attempt, and returns the socket to pass to the control process. Cancel-safe.
-    //=> next_connection
-    pub(crate) async fn made(&mut self) -> (Peer, io::Result<OwnedFd>) {
+    pub(crate) async fn next_connection(&mut self) -> (Peer, io::Result<OwnedFd>) {
         loop {
-            match self.making.join_next().await {
+            match self.attempts.join_next().await {
                 Some(Ok((peer, result))) => {
                     return (peer, result.and_then(|stream| self.for_process(peer, stream)));
                 }
@@ -119,8 +112,7 @@ impl Connections {
     }
 }
 
-//=> not_configured
-fn unwanted() -> io::Error {
+fn not_configured() -> io::Error {
     io::Error::other("it is not wanted")
 }
 

@@ -13,17 +13,17 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use vrrpd_control::{BfdProblem, BusOrder, Changed, Daemon, History};
+use vrrpd_control::{BfdProblem, BusCommand, DaemonStatus, History, InstanceTransition};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::Snmp;
-use vrrpd_proto::balancer::Place;
+use vrrpd_proto::balancer::StatusCursor;
 use vrrpd_sys::log::LogSettings;
 use vrrpd_sys::{kernel, os};
 
-use super::bus_commands::BusOrders;
+use super::bus_commands::BusCommands;
 use super::connections::Connections;
-use super::listeners::Doors;
-use crate::daemon::ipc::control::{News, Peer, Question, Start};
+use super::listeners::Listeners;
+use crate::daemon::ipc::control::{FromControl, Peer, Start, ToControl};
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::child::{Child, heartbeat_file};
 use crate::daemon::process::pid_files::ChildPidFile;
@@ -37,20 +37,20 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 /// What each control process receives at its start.
 struct Kind {
     log: LogSettings,
-    listeners: Doors,
+    listeners: Listeners,
     /// The other end of the latest process's standard output, through which sockets are passed to it.
     fd_channel: Option<UnixStream>,
 }
 
 impl WorkerKind for Kind {
-    type ToWorker = News;
-    type FromWorker = Question;
+    type ToWorker = ToControl;
+    type FromWorker = FromControl;
     const NAME: &'static str = "the control process";
 
-    fn spawn(&mut self) -> io::Result<Child<News, Question>> {
-        let listeners = self.listeners.hand_over();
+    fn spawn(&mut self) -> io::Result<Child<ToControl, FromControl>> {
+        let listeners = self.listeners.sockets();
         let (ours, theirs) = UnixStream::pair()?;
-        os::put_descriptors(&ours, &listeners)?;
+        os::send_descriptors(&ours, &listeners)?;
         self.fd_channel = Some(ours);
         let heartbeat = heartbeat_file()?;
         let (role, stdout) = (Role::Control(self.log.clone()), Stdio::from(OwnedFd::from(theirs)));
@@ -66,9 +66,9 @@ pub(crate) struct ControlProcess {
     /// The process must run even without clients, because it serves SNMP or D-Bus.
     is_permanent: bool,
     connections: Connections,
-    bus_commands: BusOrders,
+    bus_commands: BusCommands,
     history: History,
-    daemon: Daemon,
+    daemon: DaemonStatus,
     bfd_problems: Vec<BfdProblem>,
 }
 
@@ -79,16 +79,21 @@ pub(super) enum ControlEvent {
     /// A request for the status of the instances from this index on.
     Instances(usize),
     /// A request for the status of the virtual servers from this position on.
-    Servers(Place),
+    Servers(StatusCursor),
     /// Commands received over D-Bus.
-    BusCommands(BTreeSet<BusOrder>),
+    BusCommands(BTreeSet<BusCommand>),
 }
 
 impl ControlProcess {
     /// Prepares to listen at `path`; [`Self::configure`] opens the sockets. `sockets` and `changes` are the listening sockets
     /// and the history that an upgrade has handed over.
-    pub(crate) fn new(log: LogSettings, path: PathBuf, sockets: Vec<OwnedFd>, changes: &[Changed]) -> Self {
-        let kind = Kind { log, listeners: Doors::new(path, sockets), fd_channel: None };
+    pub(crate) fn new(
+        log: LogSettings,
+        path: PathBuf,
+        sockets: Vec<OwnedFd>,
+        changes: &[InstanceTransition],
+    ) -> Self {
+        let kind = Kind { log, listeners: Listeners::new(path, sockets), fd_channel: None };
         let mut history = History::default();
         history.add(changes);
         Self {
@@ -96,9 +101,9 @@ impl ControlProcess {
             embedded: None,
             is_permanent: false,
             connections: Connections::default(),
-            bus_commands: BusOrders::default(),
+            bus_commands: BusCommands::default(),
             history,
-            daemon: Daemon { configured: kernel::now(), ..Daemon::default() },
+            daemon: DaemonStatus { configured: kernel::now(), ..DaemonStatus::default() },
             bfd_problems: Vec::new(),
         }
     }
@@ -106,28 +111,28 @@ impl ControlProcess {
     /// Applies a configuration and opens or closes sockets accordingly. `node` is the node's name if it has no `router_id`.
     pub(crate) fn configure(&mut self, config: &WorkerConfig, node: &str) {
         let global = &config.model.global;
-        self.history.follow(&config.model.instances);
+        self.history.apply_reload(&config.model.instances);
         let listeners = self.listeners();
         let sockets_changed =
             if global.control { listeners.open(&global.metrics.addresses) } else { listeners.close() };
         self.is_permanent = global.always_answers();
-        if self.connections.follow(master_agent(&global.snmp), &global.message_bus) || sockets_changed {
+        if self.connections.configure(master_agent(&global.snmp), &global.message_bus) || sockets_changed {
             // A process receives its listening sockets only at its start.
             self.discard_process();
         }
         if self.process.is_running() || self.embedded.is_some() {
-            self.send(&News::Configuration(config.description(node)));
+            self.send(&ToControl::Configuration(config.description(node)));
         }
     }
 
-    fn listeners(&mut self) -> &mut Doors {
+    fn listeners(&mut self) -> &mut Listeners {
         &mut self.process.kind_mut().listeners
     }
 
     fn discard_process(&mut self) {
         self.process.reset();
         self.embedded = None;
-        self.connections.forget();
+        self.connections.cancel();
     }
 
     /// Starts the control process, or the embedded server if that fails. `node` is the node's name if it has no `router_id`.
@@ -139,7 +144,7 @@ impl ControlProcess {
             daemon: self.daemon,
             bfd_problems: self.bfd_problems.clone(),
         };
-        let Err(error) = self.process.start() else { return self.process.send(&News::Start(start)) };
+        let Err(error) = self.process.start() else { return self.process.send(&ToControl::Start(start)) };
         if let Some(local) = self.listeners().local() {
             let refusal = format!("vrrpd cannot start its control process: {}", shortage::describe(&error));
             self.embedded = EmbeddedServer::new(local, start, refusal).ok();
@@ -150,27 +155,27 @@ impl ControlProcess {
     fn pass_connection(&mut self, peer: Peer, connection: io::Result<OwnedFd>) {
         let pass = |socket: OwnedFd| {
             let channel = self.process.kind().fd_channel.as_ref().ok_or(io::ErrorKind::NotConnected)?;
-            os::put_descriptors(channel, &[socket.as_fd()])
+            os::send_descriptors(channel, &[socket.as_fd()])
         };
         let result = connection.and_then(pass).map_err(Into::into);
-        self.send(&News::Connection(peer, result));
+        self.send(&ToControl::Connection(peer, result));
     }
 
     /// Adds state changes of instances to the history and forwards them.
-    pub(super) fn record_changes(&mut self, changes: Vec<Changed>) {
+    pub(super) fn record_changes(&mut self, changes: Vec<InstanceTransition>) {
         self.history.add(&changes);
-        self.send(&News::Changes(changes));
+        self.send(&ToControl::Changes(changes));
     }
 
     /// Returns the recent state changes of all instances.
-    pub(super) fn changes(&self) -> impl Iterator<Item = Changed> {
+    pub(super) fn changes(&self) -> impl Iterator<Item = InstanceTransition> {
         self.history.changes()
     }
 
     /// Replaces the problems of BFD sessions that `vrrpd why` shows.
     pub(super) fn set_bfd_problems(&mut self, problems: Vec<BfdProblem>) {
         self.bfd_problems.clone_from(&problems);
-        self.send(&News::BfdProblems(problems));
+        self.send(&ToControl::BfdProblems(problems));
     }
 
     /// Records the end of a reload, and whether the new configuration was applied.
@@ -180,17 +185,17 @@ impl ControlProcess {
         if is_applied {
             self.daemon.configured = now;
         }
-        self.send(&News::Daemon(self.daemon));
+        self.send(&ToControl::Daemon(self.daemon));
     }
 
     /// Counts a restart of the VRRP process.
     pub(super) fn record_vrrp_restart(&mut self) {
         self.daemon.workers += 1;
-        self.send(&News::Daemon(self.daemon));
+        self.send(&ToControl::Daemon(self.daemon));
     }
 
     /// Sends a message to the control process or the embedded server, or discards it if neither is running.
-    pub(super) fn send(&mut self, message: &News) {
+    pub(super) fn send(&mut self, message: &ToControl) {
         self.process.send(message);
         if let Some(embedded) = &mut self.embedded {
             embedded.send(message);
@@ -201,10 +206,10 @@ impl ControlProcess {
     pub(super) async fn next(&mut self) -> ControlEvent {
         while let Some(embedded) = &mut self.embedded {
             match embedded.next().await {
-                Some(Question::Instances(first)) => return ControlEvent::Instances(first),
-                Some(Question::Servers(from)) => return ControlEvent::Servers(from),
+                Some(FromControl::Instances(first)) => return ControlEvent::Instances(first),
+                Some(FromControl::Servers(from)) => return ControlEvent::Servers(from),
                 // SNMP and D-Bus are served only by the unprivileged process.
-                Some(Question::Order(_) | Question::Connect(_)) => {}
+                Some(FromControl::Order(_) | FromControl::Connect(_)) => {}
                 None => self.embedded = None,
             }
         }
@@ -220,19 +225,19 @@ impl ControlProcess {
             }
             let event = tokio::select! {
                 event = self.process.next() => event,
-                (peer, connection) = self.connections.made(), if is_running => {
+                (peer, connection) = self.connections.next_connection(), if is_running => {
                     self.pass_connection(peer, connection);
                     continue;
                 }
                 commands = self.bus_commands.due(), if is_running => return ControlEvent::BusCommands(commands),
             };
             match event {
-                Event::Message(Question::Instances(first)) => return ControlEvent::Instances(first),
-                Event::Message(Question::Servers(from)) => return ControlEvent::Servers(from),
-                Event::Message(Question::Order(command)) => self.bus_commands.add(command),
-                Event::Message(Question::Connect(peer)) => self.connections.make(peer),
+                Event::Message(FromControl::Instances(first)) => return ControlEvent::Instances(first),
+                Event::Message(FromControl::Servers(from)) => return ControlEvent::Servers(from),
+                Event::Message(FromControl::Order(command)) => self.bus_commands.add(command),
+                Event::Message(FromControl::Connect(peer)) => self.connections.connect(peer),
                 Event::Exited(exit) => {
-                    self.connections.forget();
+                    self.connections.cancel();
                     if !exit.status.success() {
                         Supervised::<Kind>::log_unexpected_exit(exit.status);
                         self.process.schedule_restart(exit.lifetime);
@@ -249,25 +254,25 @@ impl ControlProcess {
         } else if self.listeners().are_closed() {
             pending().await
         } else {
-            self.listeners().knock().await
+            self.listeners().wait_for_client().await
         }
     }
 
     /// Kills the process for an upgrade. The sockets stay open, so clients wait for the next process.
     pub(super) async fn kill(&mut self) {
-        self.connections.forget();
+        self.connections.cancel();
         self.process.kill_and_wait(drop).await;
     }
 
     /// Returns the listening sockets, so that an upgrade can hand them over.
     pub(super) fn sockets(&mut self) -> Vec<BorrowedFd<'_>> {
-        self.listeners().hand_over()
+        self.listeners().sockets()
     }
 
     /// Lets the control process announce the shutdown on D-Bus and by SNMP, and exit.
     pub(crate) async fn stop(&mut self) {
         if self.is_permanent && self.process.is_running() {
-            self.process.send(&News::End);
+            self.process.send(&ToControl::End);
             let announced = async {
                 if self.process.wait_for_exit(SHUTDOWN_TIMEOUT, drop).await.is_some() {
                     self.connections.finish().await;

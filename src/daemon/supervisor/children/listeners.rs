@@ -11,28 +11,24 @@ use std::path::{Path, PathBuf};
 
 use socket2::{Domain, Protocol, Socket, Type};
 use tracing::warn;
-use vrrpd_sys::os::Doorbell;
+use vrrpd_sys::os::ListenerWatch;
 
 /// Listen backlog of the TCP sockets, in which clients wait for the control process to start.
-//=> BACKLOG
-const WAITING: i32 = 128;
+const BACKLOG: i32 = 128;
 
 /// The local Unix socket and the TCP sockets for metrics.
 #[derive(Default)]
-//=> Listeners
-pub(crate) struct Doors {
+pub(crate) struct Listeners {
     local: Option<UnixListener>,
     path: PathBuf,
     remote: Vec<(SocketAddr, OwnedFd)>,
     /// Detects a new client while no control process is accepting connections.
-    //=> watcher
-    bell: Option<Doorbell>,
+    watcher: Option<ListenerWatch>,
     /// The addresses whose failure to open has been logged, so that each is logged only once.
-    //=> failed
-    complained: Vec<String>,
+    failed: Vec<String>,
 }
 
-impl Doors {
+impl Listeners {
     /// Creates the set with the local socket at `path`. `sockets` are those that an upgrade has handed over, if any.
     pub(crate) fn new(path: PathBuf, sockets: Vec<OwnedFd>) -> Self {
         let mut listeners = Self { path, ..Self::default() };
@@ -52,7 +48,7 @@ impl Doors {
         let mut changed = self.local.take_if(|_| matches!(self.path.try_exists(), Ok(false))).is_some();
         if self.local.is_none() {
             let opened = listen(&self.path);
-            self.local = self.opened(&self.path.display().to_string(), opened);
+            self.local = self.log_failure(&self.path.display().to_string(), opened);
             changed |= self.local.is_some();
         }
         let before = self.remote.len();
@@ -60,29 +56,28 @@ impl Doors {
         changed |= self.remote.len() != before;
         for address in addresses {
             if self.remote.iter().all(|(open, _)| open != address)
-                && let Some(socket) = self.opened(&address.to_string(), listen_at(*address))
+                && let Some(socket) = self.log_failure(&address.to_string(), listen_at(*address))
             {
                 self.remote.push((*address, socket));
                 changed = true;
             }
         }
         if changed {
-            self.bell = None;
+            self.watcher = None;
         }
         changed
     }
 
-    //=> log_failure
-    fn opened<T>(&mut self, place: &str, opened: io::Result<T>) -> Option<T> {
+    fn log_failure<T>(&mut self, place: &str, opened: io::Result<T>) -> Option<T> {
         match opened {
             Ok(socket) => {
-                self.complained.retain(|known| known != place);
+                self.failed.retain(|known| known != place);
                 Some(socket)
             }
             Err(error) => {
-                if !self.complained.iter().any(|known| known == place) {
+                if !self.failed.iter().any(|known| known == place) {
                     warn!("cannot listen for status requests at {place}: {error}");
-                    self.complained.push(place.to_owned());
+                    self.failed.push(place.to_owned());
                 }
                 None
             }
@@ -93,7 +88,7 @@ impl Doors {
     pub(crate) fn close(&mut self) -> bool {
         let were_open = !self.are_closed();
         self.remote.clear();
-        self.bell = None;
+        self.watcher = None;
         if self.local.take().is_some() {
             // If the file cannot be removed, the next daemon replaces it.
             drop(fs::remove_file(&self.path));
@@ -112,20 +107,18 @@ impl Doors {
     }
 
     /// Stops watching for clients, and returns all sockets for the process that will accept them, the local one first.
-    //=> sockets
-    pub(crate) fn hand_over(&mut self) -> Vec<BorrowedFd<'_>> {
-        self.bell = None;
+    pub(crate) fn sockets(&mut self) -> Vec<BorrowedFd<'_>> {
+        self.watcher = None;
         self.local().into_iter().chain(self.remote.iter().map(|(_, socket)| socket.as_fd())).collect()
     }
 
     /// Waits until a client connects to any of the sockets, without accepting the connection. Cancel-safe.
-    //=> wait_for_client
-    pub(crate) async fn knock(&mut self) -> io::Result<()> {
-        let bell = match self.bell.take() {
+    pub(crate) async fn wait_for_client(&mut self) -> io::Result<()> {
+        let bell = match self.watcher.take() {
             Some(bell) => bell,
-            None => Doorbell::at(&self.hand_over())?,
+            None => ListenerWatch::new(&self.sockets())?,
         };
-        self.bell.insert(bell).rings().await
+        self.watcher.insert(bell).pending_connection().await
     }
 }
 
@@ -165,6 +158,6 @@ fn listen_at(address: SocketAddr) -> io::Result<OwnedFd> {
         }
         socket.bind(&address.into())?;
     }
-    socket.listen(WAITING)?;
+    socket.listen(BACKLOG)?;
     Ok(socket.into())
 }

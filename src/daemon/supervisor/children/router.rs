@@ -3,20 +3,20 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use vrrpd_control::{BusOrder, Outcome, Refused, ServerWish};
-use vrrpd_proto::engine::Balanced;
+use vrrpd_control::{BusCommand, Outcome, RealServerCommand, RefusalReason};
+use vrrpd_proto::engine::IpvsStatus;
 use vrrpd_sys::notify::Alert;
 
 use super::bfd::BfdProcess;
 use super::checker::{CheckerEvent, CheckerProcess};
 use super::control::{ControlEvent, ControlProcess};
-use super::server_overrides::NotTaken;
+use super::server_overrides::OverrideError;
 use super::vrrp::{AfterExit, VrrpProcess};
-use crate::daemon::ipc::control::News;
-use crate::daemon::ipc::vrrp::{Order, Report, WorkerConfig};
-use crate::daemon::process::exec::LeftOpen;
+use crate::daemon::ipc::control::ToControl;
+use crate::daemon::ipc::vrrp::{FromVrrp, ToVrrp, WorkerConfig};
+use crate::daemon::process::exec::InheritableFds;
 use crate::daemon::process::supervised::{Event, Exit};
-use crate::daemon::supervisor::upgrade::{Handover, Open};
+use crate::daemon::supervisor::upgrade::{Handover, OpenFiles};
 use crate::dump::Dump;
 
 /// The supervisor's long-running child processes.
@@ -26,13 +26,13 @@ pub(crate) struct Children {
     bfd: BfdProcess,
     control: ControlProcess,
     /// The availability of virtual servers as it was last sent to the VRRP process.
-    balanced: Balanced,
+    balanced: IpvsStatus,
 }
 
 /// An event of a child process that concerns the rest of the supervisor.
 pub(crate) enum ChildrenEvent {
     /// A message from the VRRP process that is not meant for another child.
-    Report(Report),
+    Report(FromVrrp),
     /// VRRP instances have changed their state.
     StatesChanged,
     VrrpExited(Exit),
@@ -41,7 +41,7 @@ pub(crate) enum ChildrenEvent {
     /// The control process must be started.
     ControlNeeded,
     /// Commands received over D-Bus.
-    BusCommands(BTreeSet<BusOrder>),
+    BusCommands(BTreeSet<BusCommand>),
     /// The reply to the `vrrpd server` commands with these ids.
     ServerReply(Vec<u32>, String),
     /// An email from the checker process.
@@ -62,7 +62,7 @@ impl Children {
             checker,
             bfd,
             control,
-            balanced: if is_table_filled { Balanced::All } else { Balanced::NotYet },
+            balanced: if is_table_filled { IpvsStatus::All } else { IpvsStatus::NotYet },
         }
     }
 
@@ -79,7 +79,7 @@ impl Children {
     }
 
     /// Returns the availability of virtual servers that a new VRRP process starts with.
-    pub(crate) fn balanced(&self) -> Balanced {
+    pub(crate) fn balanced(&self) -> IpvsStatus {
         self.balanced.clone()
     }
 
@@ -117,7 +117,7 @@ impl Children {
     /// Asks the checker and BFD processes, and optionally the VRRP process, to write a dump file.
     pub(crate) fn dump(&mut self, dump: Dump, include_vrrp: bool) {
         if include_vrrp {
-            self.vrrp.send(&Order::Dump(dump));
+            self.vrrp.send(&ToVrrp::Dump(dump));
         }
         self.checker.dump(dump);
         self.bfd.dump(dump);
@@ -125,14 +125,19 @@ impl Children {
 
     /// Executes a `vrrpd server` command of the user `by`. Returns the outcome if it is known at once; otherwise
     /// [`ChildrenEvent::ServerReply`] follows.
-    pub(crate) fn override_server(&mut self, id: u32, command: &ServerWish, by: String) -> Option<Outcome> {
+    pub(crate) fn override_server(
+        &mut self,
+        id: u32,
+        command: &RealServerCommand,
+        by: String,
+    ) -> Option<Outcome> {
         match self.checker.override_server(id, command, by) {
             Ok(reply) => reply.map(Outcome::Done),
-            Err(NotTaken::Unknown(message, did_you_mean)) => {
-                Some(Outcome::Refused { why: Refused::UnknownName, message, did_you_mean })
+            Err(OverrideError::Unknown(message, did_you_mean)) => {
+                Some(Outcome::Refused { why: RefusalReason::UnknownName, message, did_you_mean })
             }
-            Err(NotTaken::Unwritten(error)) => {
-                Some(Outcome::NotDone(format!("nothing was changed: it cannot be written down: {error}")))
+            Err(OverrideError::WriteFailed(error)) => {
+                Some(Outcome::Failed(format!("nothing was changed: it cannot be written down: {error}")))
             }
         }
     }
@@ -157,18 +162,18 @@ impl Children {
         }
     }
 
-    fn route_vrrp(&mut self, report: Report) -> Option<ChildrenEvent> {
+    fn route_vrrp(&mut self, report: FromVrrp) -> Option<ChildrenEvent> {
         match report {
-            Report::Changes(changes) => {
+            FromVrrp::Changes(changes) => {
                 self.update_sync_role();
                 self.control.record_changes(changes);
                 return Some(ChildrenEvent::StatesChanged);
             }
-            Report::Rejections(rejections) => self.control.send(&News::Rejections(rejections)),
-            Report::Instances(status) => self.control.send(&News::Instances(status)),
-            Report::Steered(_) => {
+            FromVrrp::Rejections(rejections) => self.control.send(&ToControl::Rejections(rejections)),
+            FromVrrp::Instances(status) => self.control.send(&ToControl::Instances(status)),
+            FromVrrp::CommandResults(_) => {
                 // The next status request must show the effect of the command.
-                self.control.send(&News::Invalidate);
+                self.control.send(&ToControl::Invalidate);
                 return Some(ChildrenEvent::Report(report));
             }
             _ => return Some(ChildrenEvent::Report(report)),
@@ -180,11 +185,11 @@ impl Children {
         match event {
             CheckerEvent::Mail(alert) => return Some(ChildrenEvent::Mail(alert)),
             CheckerEvent::Reply(ids, reply) => return Some(ChildrenEvent::ServerReply(ids, reply)),
-            CheckerEvent::Status(status) => self.control.send(&News::Servers(status)),
-            CheckerEvent::Changes(changes) => self.control.send(&News::Turns(changes)),
+            CheckerEvent::Status(status) => self.control.send(&ToControl::Servers(status)),
+            CheckerEvent::Changes(changes) => self.control.send(&ToControl::Turns(changes)),
             CheckerEvent::Balanced(balanced) => self.set_balanced(balanced),
-            CheckerEvent::Failed(reason) if self.balanced == Balanced::NotYet => {
-                self.set_balanced(Balanced::Except(reason))
+            CheckerEvent::Failed(reason) if self.balanced == IpvsStatus::NotYet => {
+                self.set_balanced(IpvsStatus::Except(reason))
             }
             // The kernel keeps balancing with the table that the process has filled.
             CheckerEvent::Failed(_) => {}
@@ -192,9 +197,9 @@ impl Children {
         None
     }
 
-    fn set_balanced(&mut self, balanced: Balanced) {
+    fn set_balanced(&mut self, balanced: IpvsStatus) {
         if balanced != self.balanced {
-            self.vrrp.send(&Order::Balanced(balanced.clone()));
+            self.vrrp.send(&ToVrrp::Balanced(balanced.clone()));
             self.balanced = balanced;
         }
     }
@@ -203,10 +208,10 @@ impl Children {
         match event {
             ControlEvent::StartNeeded => return Some(ChildrenEvent::ControlNeeded),
             ControlEvent::BusCommands(commands) => return Some(ChildrenEvent::BusCommands(commands)),
-            ControlEvent::Instances(first) => self.vrrp.send(&Order::Look(first)),
+            ControlEvent::Instances(first) => self.vrrp.send(&ToVrrp::QueryInstances(first)),
             ControlEvent::Servers(from) => {
                 if let Some(status) = self.checker.request_status(from) {
-                    self.control.send(&News::Servers(status));
+                    self.control.send(&ToControl::Servers(status));
                 }
             }
         }
@@ -240,9 +245,13 @@ impl Children {
     }
 
     /// Keeps the children's descriptors open for the next binary, and records their numbers in `open`.
-    pub(crate) fn hand_over(&mut self, open: &mut Open, descriptors: &mut LeftOpen) -> io::Result<()> {
-        open.checkers = self.checker.pid_file().map(|file| descriptors.leave(file)).transpose()?;
-        let listeners = self.control.sockets().into_iter().map(|socket| descriptors.leave(socket));
+    pub(crate) fn hand_over(
+        &mut self,
+        open: &mut OpenFiles,
+        descriptors: &mut InheritableFds,
+    ) -> io::Result<()> {
+        open.checker_pid_file = self.checker.pid_file().map(|file| descriptors.add(file)).transpose()?;
+        let listeners = self.control.sockets().into_iter().map(|socket| descriptors.add(socket));
         open.listeners = listeners.collect::<io::Result<_>>()?;
         open.bfd = Some(self.bfd.hand_over(descriptors)?);
         self.vrrp.hand_over(open, descriptors)
@@ -258,7 +267,7 @@ impl Children {
     pub(crate) async fn finish_stop(&mut self, send_mail: impl FnMut(Alert)) {
         self.bfd.stop().await;
         if let Some(last_status) = self.checker.finish_stop(send_mail).await {
-            self.control.send(&News::ServersRemoved(last_status));
+            self.control.send(&ToControl::ServersRemoved(last_status));
         }
     }
 }

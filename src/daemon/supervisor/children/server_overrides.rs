@@ -6,82 +6,80 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 use tracing::{info, warn};
-use vrrpd_control::is_called;
+use vrrpd_control::matches_server_name;
 use vrrpd_model::config::Model;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::balancer::{ServerOrder, titles};
+use vrrpd_proto::balancer::{RealServerOverride, titles};
 
 use crate::daemon::process::run_files::RunFile;
 
 /// The JSON format of the override file, which other versions also read.
 #[derive(Debug, Default, Serialize, Deserialize)]
-//=> OverrideFile
-struct Written {
-    orders: Vec<ServerOrder>,
+struct OverrideFile {
+    orders: Vec<RealServerOverride>,
 }
 
 /// The current overrides of real servers, and their file.
 #[derive(Debug, Default)]
-//=> ServerOverrides
-pub(crate) struct ServerOrders {
+pub(crate) struct ServerOverrides {
     file: Option<RunFile>,
-    orders: Vec<ServerOrder>,
+    orders: Vec<RealServerOverride>,
 }
 
 /// Why a `vrrpd server` command has not been accepted.
 #[derive(Debug, PartialEq, Eq)]
-//=> OverrideError
-pub(crate) enum NotTaken {
+pub(crate) enum OverrideError {
     /// No server has this name. Holds the error message and a similar name, if any.
     Unknown(String, Option<String>),
     /// The override file could not be written.
-    //=> WriteFailed
-    Unwritten(String),
+    WriteFailed(String),
 }
 
-impl ServerOrders {
+impl ServerOverrides {
     /// Loads the overrides that a previous daemon has left. A damaged file is ignored, because using a
     /// drained server is better than using none.
-    //=> load
-    pub(crate) fn left_in(file: Option<RunFile>) -> Self {
+    pub(crate) fn load(file: Option<RunFile>) -> Self {
         let Some(file) = file else { return Self::default() };
         let read = file.read().and_then(|text| match text {
-            Some(text) => serde_json::from_slice::<Written>(&text).map_err(io::Error::from),
-            None => Ok(Written::default()),
+            Some(text) => serde_json::from_slice::<OverrideFile>(&text).map_err(io::Error::from),
+            None => Ok(OverrideFile::default()),
         });
-        let Written { orders } = read.unwrap_or_else(|error| {
+        let OverrideFile { orders } = read.unwrap_or_else(|error| {
             warn!("real servers are as their file says; ignoring {file}: {error}");
-            Written::default()
+            OverrideFile::default()
         });
         Self { file: Some(file), orders }
     }
 
-    pub(crate) fn all(&self) -> &[ServerOrder] {
+    pub(crate) fn all(&self) -> &[RealServerOverride] {
         &self.orders
     }
 
     /// Resolves the names in a command to the canonical names of a virtual server and one of its real
     /// servers.
-    //=> resolve
-    pub(crate) fn meant(model: &Model, server: &str, real: &str) -> Result<(String, String), NotTaken> {
+    pub(crate) fn resolve(
+        model: &Model,
+        server: &str,
+        real: &str,
+    ) -> Result<(String, String), OverrideError> {
         let unknown = |what: &str, name: &str, names: &[String]| {
             let similar = vrrpd_model::text::nearest(name, names.iter().map(String::as_str));
-            NotTaken::Unknown(format!("no {what} \"{name}\""), similar.map(ToOwned::to_owned))
+            OverrideError::Unknown(format!("no {what} \"{name}\""), similar.map(ToOwned::to_owned))
         };
         let all: Vec<(String, Vec<String>)> = titles(model).collect();
-        let mut matching = all.iter().filter(|(title, _)| is_called(title, server));
+        let mut matching = all.iter().filter(|(title, _)| matches_server_name(title, server));
         let Some((title, _)) = matching.next() else {
             let names: Vec<String> = all.into_iter().map(|(title, _)| title).collect();
             return Err(unknown("virtual server", server, &names));
         };
         if let Some((other, _)) = matching.find(|(other, _)| other != title) {
             let message = format!("\"{server}\" may be {title} or {other}");
-            return Err(NotTaken::Unknown(message, None));
+            return Err(OverrideError::Unknown(message, None));
         }
         // The IPv4 and the IPv6 service of a fwmark have the same title.
         let same_title = all.iter().filter(|(other, _)| other == title);
         let reals: Vec<String> = same_title.flat_map(|(_, reals)| reals.clone()).collect();
-        match reals.iter().find(|name| is_called(name, real)) {
+        match reals.iter().find(|name| matches_server_name(name, real)) {
             Some(real) => Ok((title.clone(), real.clone())),
             None => Err(unknown(&format!("real server of {title} is called"), real, &reals)),
         }
@@ -93,20 +91,20 @@ impl ServerOrders {
         &mut self,
         now: Instant,
         (server, real): (&str, &str),
-        order: Option<ServerOrder>,
-    ) -> Result<(), NotTaken> {
-        let is_kept = |known: &&ServerOrder| {
+        order: Option<RealServerOverride>,
+    ) -> Result<(), OverrideError> {
+        let is_kept = |known: &&RealServerOverride| {
             (known.server != server || known.real != real) && known.until.is_none_or(|until| until > now)
         };
-        let orders: Vec<ServerOrder> = self.orders.iter().filter(is_kept).cloned().chain(order).collect();
-        self.write(&orders).map_err(|error| NotTaken::Unwritten(error.to_string()))?;
+        let orders: Vec<RealServerOverride> =
+            self.orders.iter().filter(is_kept).cloned().chain(order).collect();
+        self.write(&orders).map_err(|error| OverrideError::WriteFailed(error.to_string()))?;
         self.orders = orders;
         Ok(())
     }
 
     /// Drops the overrides of servers that are not in `model`, and returns whether there were any.
-    //=> retain_configured
-    pub(crate) fn forget_others(&mut self, model: &Model) -> bool {
+    pub(crate) fn retain_configured(&mut self, model: &Model) -> bool {
         if self.orders.is_empty() {
             return false;
         }
@@ -130,7 +128,7 @@ impl ServerOrders {
     }
 
     /// Writes the file, or removes it if there are no overrides. It is on a tmpfs, so no `fsync` is needed.
-    fn write(&self, orders: &[ServerOrder]) -> io::Result<()> {
+    fn write(&self, orders: &[RealServerOverride]) -> io::Result<()> {
         let Some(file) = &self.file else {
             return Err(io::Error::other("there is no memory that outlives the daemon"));
         };
@@ -138,7 +136,7 @@ impl ServerOrders {
             file.remove();
             return Ok(());
         }
-        let text = serde_json::to_vec(&Written { orders: orders.to_vec() })?;
+        let text = serde_json::to_vec(&OverrideFile { orders: orders.to_vec() })?;
         file.replace(&text).map(drop)
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use vrrpd_config::{Request, read};
-use vrrpd_proto::balancer::ServerTask;
+use vrrpd_proto::balancer::OverrideKind;
 
 use super::*;
 
@@ -25,11 +25,11 @@ fn server(address: &str, protocol: &str, reals: &[&str]) -> String {
 const NOW: Instant = Instant::from_nanos(1_000_000_000_000);
 const SERVER: &str = "10.0.0.100:80/tcp";
 
-fn drained(real: &str, until: Option<Instant>) -> ServerOrder {
-    ServerOrder {
+fn drained(real: &str, until: Option<Instant>) -> RealServerOverride {
+    RealServerOverride {
         server: SERVER.to_owned(),
         real: real.to_owned(),
-        task: ServerTask::Drain,
+        task: OverrideKind::Drain,
         by: "alice".to_owned(),
         reason: None,
         since: NOW,
@@ -42,15 +42,14 @@ fn file(directory: &Path) -> Option<RunFile> {
 }
 
 #[test]
-//=> overrides_outlive_the_daemon_and_a_damaged_file_is_ignored
-fn what_was_ordered_outlives_the_daemon_and_a_damaged_file_is_none() {
+fn overrides_outlive_the_daemon_and_a_damaged_file_is_ignored() {
     let directory = tempfile::tempdir_in("/dev/shm").unwrap();
-    let mut overrides = ServerOrders::left_in(file(directory.path()));
+    let mut overrides = ServerOverrides::load(file(directory.path()));
     let hour = Some(NOW + Duration::from_secs(3600));
     for (real, until) in [("10.0.0.5:80", None), ("10.0.0.6:80", hour)] {
         overrides.set(NOW, (SERVER, real), Some(drained(real, until))).unwrap();
     }
-    let mut next = ServerOrders::left_in(file(directory.path()));
+    let mut next = ServerOverrides::load(file(directory.path()));
     assert_eq!(next.all(), overrides.all());
     assert_eq!(next.all().len(), 2);
     // A write drops the overrides that have expired.
@@ -58,27 +57,26 @@ fn what_was_ordered_outlives_the_daemon_and_a_damaged_file_is_none() {
     next.set(later, (SERVER, "10.0.0.7:80"), None).unwrap();
     assert_eq!(next.all(), [drained("10.0.0.5:80", None)]);
     fs::write(directory.path().join("vrrp.pid.servers"), "{\"orders\":[{").unwrap();
-    assert_eq!(ServerOrders::left_in(file(directory.path())).all(), []);
+    assert_eq!(ServerOverrides::load(file(directory.path())).all(), []);
     next.set(later, (SERVER, "10.0.0.5:80"), None).unwrap();
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0, "the empty file is removed");
     drop(directory);
     let unwritten = next.set(NOW, (SERVER, "10.0.0.5:80"), Some(drained("10.0.0.5:80", None)));
-    assert!(matches!(unwritten, Err(NotTaken::Unwritten(_))));
+    assert!(matches!(unwritten, Err(OverrideError::WriteFailed(_))));
     assert_eq!(next.all(), [], "nothing was changed");
 }
 
 #[test]
-//=> removing_a_server_drops_its_override
-fn a_server_that_left_the_file_takes_its_order_along() {
+fn removing_a_server_drops_its_override() {
     let directory = tempfile::tempdir_in("/dev/shm").unwrap();
-    let mut overrides = ServerOrders::left_in(file(directory.path()));
+    let mut overrides = ServerOverrides::load(file(directory.path()));
     for real in ["10.0.0.5:80", "10.0.0.6:80"] {
         overrides.set(NOW, (SERVER, real), Some(drained(real, None))).unwrap();
     }
     let both = model(&server("10.0.0.100 80", "TCP", &["10.0.0.5", "10.0.0.6"]));
-    assert!(!overrides.forget_others(&both));
-    assert!(overrides.forget_others(&model(&server("10.0.0.100 80", "TCP", &["10.0.0.6"]))));
-    assert_eq!(ServerOrders::left_in(file(directory.path())).all(), [drained("10.0.0.6:80", None)]);
+    assert!(!overrides.retain_configured(&both));
+    assert!(overrides.retain_configured(&model(&server("10.0.0.100 80", "TCP", &["10.0.0.6"]))));
+    assert_eq!(ServerOverrides::load(file(directory.path())).all(), [drained("10.0.0.6:80", None)]);
 }
 
 #[test]
@@ -88,7 +86,7 @@ fn names_are_found_and_wrong_ones_get_a_hint() {
         + &server("10.0.0.100 80", "UDP", &reals)
         + &server("fwmark 3", "TCP", &reals);
     let model = model(&text);
-    let meant = |server, real| ServerOrders::meant(&model, server, real);
+    let meant = |server, real| ServerOverrides::resolve(&model, server, real);
     let found = Ok((SERVER.to_owned(), "10.0.0.5:80".to_owned()));
     assert_eq!(meant(SERVER, "10.0.0.5:80"), found);
     assert!(meant("fwmark:3", "10.0.0.6:80").is_ok());
@@ -108,7 +106,7 @@ fn names_are_found_and_wrong_ones_get_a_hint() {
             None,
         ),
     ] {
-        assert_eq!(meant(server, real), Err(NotTaken::Unknown(message.to_owned(), suggestion)));
+        assert_eq!(meant(server, real), Err(OverrideError::Unknown(message.to_owned(), suggestion)));
     }
 }
 
@@ -117,12 +115,12 @@ fn a_fwmark_used_by_both_families_accepts_the_real_servers_of_either() {
     let ipv4 = server("fwmark 5", "TCP\nip_family inet", &["10.0.0.5"]);
     let model = model(&(ipv4 + &server("fwmark 5", "TCP\nip_family inet6", &["fd00::5"])));
     let directory = tempfile::tempdir_in("/dev/shm").unwrap();
-    let mut overrides = ServerOrders::left_in(file(directory.path()));
+    let mut overrides = ServerOverrides::load(file(directory.path()));
     for real in ["10.0.0.5:80", "[fd00::5]:80"] {
-        let (server, found) = ServerOrders::meant(&model, "fwmark:5", real).unwrap();
+        let (server, found) = ServerOverrides::resolve(&model, "fwmark:5", real).unwrap();
         assert_eq!(found, real);
-        let order = ServerOrder { server: server.clone(), ..drained(real, None) };
+        let order = RealServerOverride { server: server.clone(), ..drained(real, None) };
         overrides.set(NOW, (&server, real), Some(order)).unwrap();
     }
-    assert!(!overrides.forget_others(&model));
+    assert!(!overrides.retain_configured(&model));
 }

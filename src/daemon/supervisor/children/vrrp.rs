@@ -15,14 +15,14 @@ use vrrpd_sys::log::LogSettings;
 
 use crate::cli::exit;
 use crate::daemon::ipc::state_file::StateFile;
-use crate::daemon::ipc::vrrp::{Order, Report};
+use crate::daemon::ipc::vrrp::{FromVrrp, ToVrrp};
 use crate::daemon::process::child::Child;
-use crate::daemon::process::exec::LeftOpen;
+use crate::daemon::process::exec::InheritableFds;
 use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::respawn::{Restart, RestartPolicy};
 use crate::daemon::process::role::Role;
 use crate::daemon::process::supervised::{Event, Exit, KILL_TIMEOUT, Supervised, WorkerKind};
-use crate::daemon::supervisor::upgrade::Open;
+use crate::daemon::supervisor::upgrade::OpenFiles;
 use crate::daemon::systemd;
 
 /// Time that the VRRP process gets at shutdown beyond the timeouts of its notify scripts.
@@ -41,13 +41,13 @@ struct Kind {
 }
 
 impl WorkerKind for Kind {
-    type ToWorker = Order;
-    type FromWorker = Report;
+    type ToWorker = ToVrrp;
+    type FromWorker = FromVrrp;
     const NAME: &'static str = "the worker";
     const RESTART: RestartPolicy = RestartPolicy::Limited;
 
-    fn spawn(&mut self) -> io::Result<Child<Order, Report>> {
-        self.states.reset_sign()?;
+    fn spawn(&mut self) -> io::Result<Child<ToVrrp, FromVrrp>> {
+        self.states.reset_heartbeat()?;
         let (role, stdout) = (Role::Vrrp(self.log.clone()), Stdio::from(self.states.share()?));
         let mut descriptors = vec![self.sessions.as_fd(), self.check_timer.as_fd()];
         descriptors.extend(self.rollback.as_ref().map(AsFd::as_fd));
@@ -155,7 +155,7 @@ impl VrrpProcess {
 
     /// Confirms an upgrade: the process no longer leaves the VIPs to the rollback process if the supervisor dies.
     pub(crate) fn confirm_upgrade(&mut self) {
-        self.process.send(&Order::Stay);
+        self.process.send(&ToVrrp::ConfirmUpgrade);
         self.process.kind_mut().rollback = None;
     }
 
@@ -178,7 +178,7 @@ impl VrrpProcess {
         &self.process.kind().states
     }
 
-    pub(crate) fn send(&mut self, message: &Order) {
+    pub(crate) fn send(&mut self, message: &ToVrrp) {
         self.process.send(message);
     }
 
@@ -188,24 +188,24 @@ impl VrrpProcess {
     }
 
     /// Waits for the next event. Cancel-safe.
-    pub(super) async fn next(&mut self) -> Event<Report> {
+    pub(super) async fn next(&mut self) -> Event<FromVrrp> {
         let event = self.process.next().await;
-        self.has_been_ready |= matches!(event, Event::Message(Report::Ready));
+        self.has_been_ready |= matches!(event, Event::Message(FromVrrp::Ready));
         event
     }
 
     /// Keeps the state file and the process's socket open for the next binary. The process keeps running.
-    pub(super) fn hand_over(&self, open: &mut Open, descriptors: &mut LeftOpen) -> io::Result<()> {
-        open.states = descriptors.leave(self.states().share()?)?;
+    pub(super) fn hand_over(&self, open: &mut OpenFiles, descriptors: &mut InheritableFds) -> io::Result<()> {
+        open.states = descriptors.add(self.states().share()?)?;
         open.worker = self.process.hand_over(descriptors)?;
         Ok(())
     }
 
     /// Asks the process to stop, and kills it if it takes much longer than `expected`. Returns whether it stopped cleanly.
-    pub(crate) async fn stop(&mut self, expected: Duration, mut on_report: impl FnMut(Report)) -> bool {
+    pub(crate) async fn stop(&mut self, expected: Duration, mut on_report: impl FnMut(FromVrrp)) -> bool {
         let limit = expected + STOP_GRACE;
-        systemd::extend(limit + KILL_TIMEOUT);
-        self.process.send(&Order::Stop);
+        systemd::extend_timeout(limit + KILL_TIMEOUT);
+        self.process.send(&ToVrrp::Stop);
         if let Some(status) = self.process.wait_for_exit(limit, &mut on_report).await {
             return check_exit(status);
         }
@@ -220,12 +220,12 @@ impl VrrpProcess {
     pub(crate) async fn stop_unless_hung(
         &mut self,
         expected: Duration,
-        mut on_report: impl FnMut(Report),
+        mut on_report: impl FnMut(FromVrrp),
     ) -> bool {
-        self.process.send(&Order::Stop);
+        self.process.send(&ToVrrp::Stop);
         while self.is_running() && !self.process.kill_if_hung() {
             let next_check = self.process.time_to_next_check();
-            systemd::extend(next_check + expected + STOP_GRACE);
+            systemd::extend_timeout(next_check + expected + STOP_GRACE);
             if let Some(status) = self.process.wait_for_exit(next_check, &mut on_report).await {
                 return check_exit(status);
             }

@@ -16,78 +16,66 @@ use tracing::warn;
 use vrrpd_control::Outcome;
 use vrrpd_host::resources::blocking;
 use vrrpd_model::config::InstanceKey;
-use vrrpd_proto::engine::{Ordered, Steer, Unmanaged};
-use vrrpd_proto::vrrp::Duty;
+use vrrpd_proto::engine::{AdminOverride, OperatorCommand, Unmanaged};
+use vrrpd_proto::vrrp::AdminState;
 
-use super::socket::OrderNumber;
+use super::socket::CommandId;
 use crate::cli::Options;
 
 /// Directory of the state file for a daemon whose VRRP pid file is under `/run`.
-//=> DIRECTORY
-const FOLDER: &str = "/var/lib/vrrpd";
+const DIRECTORY: &str = "/var/lib/vrrpd";
 const NAME: &str = "maintenance";
 /// Version of the file format.
-//=> FORMAT
-const FORM: u32 = 1;
+const FORMAT: u32 = 1;
 /// Upper bound of the bytes that one instance takes in the file.
-//=> BYTES_PER_INSTANCE
-const ROOM: usize = 1024;
+const BYTES_PER_INSTANCE: usize = 1024;
 
 /// The JSON format of the file, which other versions also read.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
-//=> AdminFile
-struct Written {
+struct AdminFile {
     form: u32,
     /// The boot id at the time of writing.
     boot: String,
-    instances: Vec<WrittenDuty>,
+    instances: Vec<InstanceEntry>,
     /// Ignored by versions without `vrrpd service`.
     #[serde(default)]
     unmanaged_services: Unmanaged,
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
-//=> InstanceEntry
-struct WrittenDuty {
+struct InstanceEntry {
     instance: InstanceKey,
     #[serde(flatten)]
-    ordered: Ordered,
+    ordered: AdminOverride,
 }
 
 /// What to do when a write of the administrative state has finished.
 #[derive(Debug)]
-//=> AfterWrite
-pub(crate) enum Then {
+pub(crate) enum AfterWrite {
     /// Start this command, since there is space to save its result.
-    Begin(Steer),
+    Begin(OperatorCommand),
     /// Send this reply, since the state that the command changed has been saved.
-    //=> Reply
-    Answer(OrderNumber, Outcome),
+    Reply(CommandId, Outcome),
     Nothing,
 }
 
 /// The administrative state in memory, and the writes of its file that are in progress.
-//=> AdminStore
-pub(crate) struct Duties {
+pub(crate) struct AdminStore {
     file: PathBuf,
-    //=> instances
-    kept: Vec<(InstanceKey, Ordered)>,
+    instances: Vec<(InstanceKey, AdminOverride)>,
     unmanaged: Unmanaged,
     /// Incremented with each change, so that an older state never overwrites a newer one.
     version: u64,
     /// The version that is on disk. The lock also serializes the writes.
-    //=> saved_version
-    written: Arc<Mutex<u64>>,
-    //=> writes
-    writing: JoinSet<(Then, io::Result<()>)>,
+    saved_version: Arc<Mutex<u64>>,
+    writes: JoinSet<(AfterWrite, io::Result<()>)>,
 }
 
-impl Duties {
+impl AdminStore {
     /// Loads the state of the daemon with this VRRP pid file.
-    //=> load
-    pub(crate) fn of(pid_file: &Path) -> Self {
-        let file = place(pid_file);
-        let (kept, unmanaged) = match read(&file, &boot()) {
+    pub(crate) fn load(pid_file: &Path) -> Self {
+        let file = state_path(pid_file);
+        let (kept, unmanaged) = match read(&file, &boot_id()) {
             Ok(stored) => stored,
             Err(error) => {
                 // A node that wrongly leaves maintenance is better than a VIP that no node holds.
@@ -99,22 +87,20 @@ impl Duties {
             }
         };
         let (written, writing) = (Arc::new(Mutex::new(0)), JoinSet::new());
-        Self { file, kept, unmanaged, version: 0, written, writing }
+        Self { file, instances: kept, unmanaged, version: 0, saved_version: written, writes: writing }
     }
 
     /// Returns the administrative states of the instances, for a new VRRP process.
-    //=> instances
-    pub(crate) fn kept(&self) -> Vec<(InstanceKey, Ordered)> {
-        self.kept.clone()
+    pub(crate) fn instances(&self) -> Vec<(InstanceKey, AdminOverride)> {
+        self.instances.clone()
     }
 
     /// Replaces the administrative states of the instances, and saves them if they have changed.
-    //=> set_instances
-    pub(crate) fn note(&mut self, kept: Vec<(InstanceKey, Ordered)>) {
-        if kept != self.kept {
-            self.kept = kept;
+    pub(crate) fn set_instances(&mut self, kept: Vec<(InstanceKey, AdminOverride)>) {
+        if kept != self.instances {
+            self.instances = kept;
             self.version += 1;
-            self.write(Then::Nothing);
+            self.write(AfterWrite::Nothing);
         }
     }
 
@@ -128,21 +114,20 @@ impl Duties {
         if unmanaged != self.unmanaged {
             self.unmanaged = unmanaged;
             self.version += 1;
-            self.write(Then::Nothing);
+            self.write(AfterWrite::Nothing);
         }
     }
 
     /// Releases the reply to a command once the current state has been saved.
-    //=> reply_after_write
-    pub(crate) fn answer(&mut self, number: OrderNumber, outcome: Outcome) {
-        self.write(Then::Answer(number, outcome));
+    pub(crate) fn reply_after_write(&mut self, number: CommandId, outcome: Outcome) {
+        self.write(AfterWrite::Reply(number, outcome));
     }
 
-    fn write(&mut self, then: Then) {
-        let (file, written, version) = (self.file.clone(), self.written.clone(), self.version);
-        let is_empty = self.kept.is_empty() && self.unmanaged.is_empty();
-        let text = if is_empty { Ok(Vec::new()) } else { text(&self.kept, &self.unmanaged) };
-        self.writing.spawn(blocking::spawn_or_run(move || {
+    fn write(&mut self, then: AfterWrite) {
+        let (file, written, version) = (self.file.clone(), self.saved_version.clone(), self.version);
+        let is_empty = self.instances.is_empty() && self.unmanaged.is_empty();
+        let text = if is_empty { Ok(Vec::new()) } else { serialize(&self.instances, &self.unmanaged) };
+        self.writes.spawn(blocking::spawn_or_run(move || {
             let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
             let done = if *written >= version { Ok(()) } else { text.and_then(|text| replace(&file, &text)) };
             if done.is_ok() {
@@ -154,32 +139,32 @@ impl Duties {
 
     /// Checks that the disk has space for the state that `command` will produce, and then releases the
     /// command.
-    //=> check_space
-    pub(crate) fn begin(&mut self, command: Steer) {
-        let (file, written) = (self.file.clone(), self.written.clone());
+    pub(crate) fn check_space(&mut self, command: OperatorCommand) {
+        let (file, written) = (self.file.clone(), self.saved_version.clone());
         // A command without names applies to all instances, whose number is not known here.
-        let size = ROOM * (self.kept.len() + self.unmanaged.len() + command.names.len().max(64));
-        self.writing.spawn(blocking::spawn_or_run(move || {
+        let size =
+            BYTES_PER_INSTANCE * (self.instances.len() + self.unmanaged.len() + command.names.len().max(64));
+        self.writes.spawn(blocking::spawn_or_run(move || {
             // A concurrent write would use the same temporary file.
             let _written = written.lock().unwrap_or_else(PoisonError::into_inner);
-            let result = prepare(&file, &vec![b' '; size]).and_then(|_| fs::remove_file(beside(&file)));
-            (Then::Begin(command), result)
+            let result = write_temporary(&file, &vec![b' '; size])
+                .and_then(|_| fs::remove_file(temporary_path(&file)));
+            (AfterWrite::Begin(command), result)
         }));
     }
 
     /// Waits until a write has succeeded or failed. Cancel-safe.
-    //=> next_write
-    pub(crate) async fn written(&mut self) -> (Then, io::Result<()>) {
-        match self.writing.join_next().await {
+    pub(crate) async fn next_write(&mut self) -> (AfterWrite, io::Result<()>) {
+        match self.writes.join_next().await {
             Some(Ok(done)) => done,
-            Some(Err(error)) => (Then::Nothing, Err(error.into())),
+            Some(Err(error)) => (AfterWrite::Nothing, Err(error.into())),
             None => std::future::pending().await,
         }
     }
 
     /// Whether a write is in progress.
     pub(crate) fn is_writing(&self) -> bool {
-        !self.writing.is_empty()
+        !self.writes.is_empty()
     }
 
     /// Returns the path of the file.
@@ -190,14 +175,13 @@ impl Duties {
 
 /// Returns the path of the state file, which must be on a disk: next to the VRRP pid file, or in `/var/lib`
 /// if that is under `/run`.
-//=> state_path
-fn place(pid_file: &Path) -> PathBuf {
+fn state_path(pid_file: &Path) -> PathBuf {
     if pid_file == Path::new(Options::VRRP_PID_FILE) {
-        return Path::new(FOLDER).join(NAME);
+        return Path::new(DIRECTORY).join(NAME);
     }
     if ["/run", "/var/run"].iter().any(|directory| pid_file.starts_with(directory)) {
         let flat = pid_file.display().to_string().trim_start_matches('/').replace('/', "-");
-        return Path::new(FOLDER).join(format!("{NAME}-{flat}"));
+        return Path::new(DIRECTORY).join(format!("{NAME}-{flat}"));
     }
     let mut directory = pid_file.to_owned().into_os_string();
     directory.push(".d");
@@ -205,40 +189,38 @@ fn place(pid_file: &Path) -> PathBuf {
 }
 
 /// Returns the kernel's boot id.
-//=> boot_id
-fn boot() -> String {
+fn boot_id() -> String {
     let id = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     id.trim().to_owned()
 }
 
-//=> serialize
-fn text(kept: &[(InstanceKey, Ordered)], unmanaged: &Unmanaged) -> io::Result<Vec<u8>> {
-    let duty = |(instance, ordered): &(InstanceKey, Ordered)| WrittenDuty {
+fn serialize(kept: &[(InstanceKey, AdminOverride)], unmanaged: &Unmanaged) -> io::Result<Vec<u8>> {
+    let duty = |(instance, ordered): &(InstanceKey, AdminOverride)| InstanceEntry {
         instance: instance.clone(),
         ordered: ordered.clone(),
     };
-    let written = Written {
-        form: FORM,
-        boot: boot(),
+    let written = AdminFile {
+        form: FORMAT,
+        boot: boot_id(),
         instances: kept.iter().map(duty).collect(),
         unmanaged_services: unmanaged.clone(),
     };
     Ok(serde_json::to_vec_pretty(&written)?)
 }
 
-fn read(file: &Path, boot: &str) -> io::Result<(Vec<(InstanceKey, Ordered)>, Unmanaged)> {
+fn read(file: &Path, boot: &str) -> io::Result<(Vec<(InstanceKey, AdminOverride)>, Unmanaged)> {
     let text = match fs::read(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Default::default()),
         text => text?,
     };
-    let written: Written = serde_json::from_slice(&text)?;
-    if written.form != FORM {
-        return Err(io::Error::other(format!("it has the form {}, not {FORM}", written.form)));
+    let written: AdminFile = serde_json::from_slice(&text)?;
+    if written.form != FORMAT {
+        return Err(io::Error::other(format!("it has the form {}, not {FORMAT}", written.form)));
     }
     let is_same_boot = written.boot == boot;
-    let is_kept = |ordered: &Ordered| {
-        ordered.duty == Duty::Maintenance && !ordered.remark.until_boot
-            || is_same_boot && ordered.duty != Duty::Ordinary
+    let is_kept = |ordered: &AdminOverride| {
+        ordered.duty == AdminState::Maintenance && !ordered.remark.until_boot
+            || is_same_boot && ordered.duty != AdminState::Ordinary
     };
     let duties = written.instances.into_iter().filter(|duty| is_kept(&duty.ordered));
     Ok((duties.map(|duty| (duty.instance, duty.ordered)).collect(), written.unmanaged_services))
@@ -252,22 +234,21 @@ fn replace(file: &Path, text: &[u8]) -> io::Result<()> {
             removed => removed?,
         }
     } else {
-        prepare(file, text)?;
-        fs::rename(beside(file), file)?;
+        write_temporary(file, text)?;
+        fs::rename(temporary_path(file), file)?;
     }
     file.parent().map_or(Ok(()), |directory| File::open(directory)?.sync_all())
 }
 
 /// Writes `text` to the temporary file next to `file` and syncs it.
-//=> write_temporary
-fn prepare(file: &Path, text: &[u8]) -> io::Result<()> {
+fn write_temporary(file: &Path, text: &[u8]) -> io::Result<()> {
     if let Some(directory) = file.parent()
         && let Err(error) = DirBuilder::new().mode(0o755).recursive(true).create(directory)
         && !directory.is_dir()
     {
         return Err(error);
     }
-    let new = beside(file);
+    let new = temporary_path(file);
     // Left over if a previous daemon was killed at this point.
     drop(fs::remove_file(&new));
     let mut open = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
@@ -279,8 +260,7 @@ fn prepare(file: &Path, text: &[u8]) -> io::Result<()> {
     written
 }
 
-//=> temporary_path
-fn beside(file: &Path) -> PathBuf {
+fn temporary_path(file: &Path) -> PathBuf {
     file.with_extension("new")
 }
 
@@ -288,30 +268,30 @@ fn beside(file: &Path) -> PathBuf {
 mod tests {
     use vrrpd_model::config::VrrpInstance;
     use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
-    use vrrpd_proto::engine::Remark;
+    use vrrpd_proto::engine::CommandInfo;
 
     use super::*;
 
-    fn ordered(vrid: u8, duty: Duty, until_boot: bool) -> (InstanceKey, Ordered) {
+    fn ordered(vrid: u8, duty: AdminState, until_boot: bool) -> (InstanceKey, AdminOverride) {
         let interval = AdvertInterval::V2(Seconds::new(1).unwrap());
         let key = VrrpInstance::with_defaults("one", Vrid::new(vrid).unwrap(), interval).key();
-        let remark = Remark { at: 1, by: "alice".into(), reason: "ü\n".into(), until: Some(9), until_boot };
-        (key, Ordered { duty, remark: remark.into() })
+        let remark =
+            CommandInfo { at: 1, by: "alice".into(), reason: "ü\n".into(), until: Some(9), until_boot };
+        (key, AdminOverride { duty, remark: remark.into() })
     }
 
     #[test]
-    //=> a_reboot_ends_only_holds_and_maintenance_until_boot
-    fn a_boot_ends_holds_and_what_was_to_end_with_it_and_nothing_else() {
+    fn a_reboot_ends_only_holds_and_maintenance_until_boot() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("deeper").join(NAME);
         assert_eq!(read(&file, "now").unwrap().0, []);
         let all = [
-            ordered(1, Duty::Hold, false),
-            ordered(2, Duty::Maintenance, true),
-            ordered(3, Duty::Maintenance, false),
+            ordered(1, AdminState::Hold, false),
+            ordered(2, AdminState::Maintenance, true),
+            ordered(3, AdminState::Maintenance, false),
         ];
-        replace(&file, &text(&all, &Unmanaged::new()).unwrap()).unwrap();
-        assert_eq!(read(&file, &boot()).unwrap().0, all);
+        replace(&file, &serialize(&all, &Unmanaged::new()).unwrap()).unwrap();
+        assert_eq!(read(&file, &boot_id()).unwrap().0, all);
         assert_eq!(read(&file, "another").unwrap().0, all[2..]);
         for damaged in ["", "{", "{\"form\":2,\"boot\":\"\",\"instances\":[]}"] {
             fs::write(&file, damaged).unwrap();
@@ -326,8 +306,9 @@ mod tests {
     fn unmanaged_services_outlive_a_boot_and_are_optional() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join(NAME);
-        let unmanaged = Unmanaged::from([("db".to_owned(), ordered(1, Duty::Ordinary, false).1.remark)]);
-        replace(&file, &text(&[], &unmanaged).unwrap()).unwrap();
+        let unmanaged =
+            Unmanaged::from([("db".to_owned(), ordered(1, AdminState::Ordinary, false).1.remark)]);
+        replace(&file, &serialize(&[], &unmanaged).unwrap()).unwrap();
         assert_eq!(read(&file, "another").unwrap(), (Vec::new(), unmanaged));
         fs::write(&file, r#"{"form":1,"boot":"","instances":[]}"#).unwrap();
         assert_eq!(read(&file, "another").unwrap(), Default::default());
@@ -340,7 +321,7 @@ mod tests {
             ("/run/keepalived/vrrp_a.pid", "/var/lib/vrrpd/maintenance-run-keepalived-vrrp_a.pid"),
             ("/srv/a/vrrp.pid", "/srv/a/vrrp.pid.d/maintenance"),
         ] {
-            assert_eq!(place(Path::new(pid_file)), Path::new(expected));
+            assert_eq!(state_path(Path::new(pid_file)), Path::new(expected));
         }
     }
 }

@@ -5,25 +5,27 @@ use std::os::fd::{BorrowedFd, OwnedFd};
 use std::sync::Arc;
 
 use tracing::{info, warn};
-use vrrpd_control::{Order, Outcome, Refused, STEERING, ServerWish, outcome_of};
+use vrrpd_control::{COMMAND_SOCKET, ControlCommand, Outcome, RealServerCommand, RefusalReason, outcome_of};
 use vrrpd_model::config::{GlobalDefs, InstanceKey};
-use vrrpd_proto::engine::{Ordered, Remark, ServiceAction, Steer, Steered, Task, Unmanaged};
+use vrrpd_proto::engine::{
+    AdminOverride, CommandInfo, OperatorAction, OperatorCommand, OperatorReply, ServiceAction, Unmanaged,
+};
 use vrrpd_sys::kernel;
 
-use super::admin_state::{Duties, Then};
-use super::socket::{OrderNumber, Received, Steering, Who};
+use super::admin_state::{AdminStore, AfterWrite};
+use super::socket::{CommandId, CommandSocket, Received, Requester};
 use crate::daemon::process::pid_paths::PidPaths;
 
 /// The command socket, the commands in progress, and the administrative state.
 pub(crate) struct Commands {
-    socket: Steering,
-    admin_state: Duties,
+    socket: CommandSocket,
+    admin_state: AdminStore,
     /// Commands that the VRRP process has not answered yet.
-    awaiting_vrrp: Vec<OrderNumber>,
+    awaiting_vrrp: Vec<CommandId>,
     /// `vrrpd reload` commands that the reload in progress will answer.
-    awaiting_reload: Vec<OrderNumber>,
+    awaiting_reload: Vec<CommandId>,
     /// `vrrpd reload` commands that arrived too late for the reload in progress.
-    awaiting_next_reload: Vec<OrderNumber>,
+    awaiting_next_reload: Vec<CommandId>,
     /// The problems that the reload in progress has found in the configuration, one per line.
     reload_problems: Vec<String>,
 }
@@ -32,28 +34,33 @@ pub(crate) struct Commands {
 pub(crate) enum Request {
     /// `vrrpd upgrade`, with the client's connection, on which the new binary replies.
     Upgrade {
-        id: OrderNumber,
-        by: Who,
+        id: CommandId,
+        by: Requester,
         connection: Option<OwnedFd>,
     },
     Reload {
-        id: OrderNumber,
-        by: Who,
+        id: CommandId,
+        by: Requester,
     },
     /// `vrrpd server`, for the checker process.
     Server {
-        id: OrderNumber,
-        by: Who,
-        command: ServerWish,
+        id: CommandId,
+        by: Requester,
+        command: RealServerCommand,
     },
     /// A command for the VRRP process.
-    Vrrp(Steer),
+    Vrrp(OperatorCommand),
 }
 
 impl Request {
     /// Creates a request to announce the VIPs of these instances, for which no reply is sent.
     pub(crate) fn announce(names: Vec<String>) -> Self {
-        Self::Vrrp(vrrp_command(OrderNumber::default(), names, Task::Announce, Remark::default()))
+        Self::Vrrp(vrrp_command(
+            CommandId::default(),
+            names,
+            OperatorAction::Announce,
+            CommandInfo::default(),
+        ))
     }
 }
 
@@ -62,8 +69,8 @@ impl Commands {
     /// upgrade.
     pub(crate) fn new(paths: &PidPaths, inherited: Option<OwnedFd>) -> Self {
         Self {
-            socket: Steering::new(paths.control_socket().with_file_name(STEERING), inherited),
-            admin_state: Duties::of(&paths.worker),
+            socket: CommandSocket::new(paths.control_socket().with_file_name(COMMAND_SOCKET), inherited),
+            admin_state: AdminStore::load(&paths.worker),
             awaiting_vrrp: Vec::new(),
             awaiting_reload: Vec::new(),
             awaiting_next_reload: Vec::new(),
@@ -73,7 +80,7 @@ impl Commands {
 
     /// Opens or closes the command socket according to `control` and `control_group`.
     pub(crate) fn configure(&mut self, global: &GlobalDefs) {
-        self.socket.follow(global);
+        self.socket.configure(global);
     }
 
     /// Returns the listening socket, so that an upgrade can hand it over.
@@ -87,107 +94,112 @@ impl Commands {
     }
 
     /// Sends the reply to a command.
-    pub(crate) fn reply(&mut self, id: OrderNumber, outcome: Outcome) {
-        self.socket.answer(id, outcome);
+    pub(crate) fn reply(&mut self, id: CommandId, outcome: Outcome) {
+        self.socket.reply(id, outcome);
     }
 
     /// Waits for a command or for the end of a write. Returns `None` if the supervisor has nothing to do. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Option<Request> {
         tokio::select! {
             biased;
-            (then, result) = self.admin_state.written() => self.continue_after_write(then, result),
+            (then, result) = self.admin_state.next_write() => self.continue_after_write(then, result),
             received = self.socket.next() => self.translate(received),
         }
     }
 
     fn translate(&mut self, Received { id, command, by, connection }: Received) -> Option<Request> {
         let (names, task, remark) = match command {
-            Order::Upgrade {} => return Some(Request::Upgrade { id, by, connection }),
-            Order::Reload {} => return Some(Request::Reload { id, by }),
-            Order::Server(command) => return Some(Request::Server { id, by, command }),
-            Order::Service { name, action, lasts } => {
+            ControlCommand::Upgrade {} => return Some(Request::Upgrade { id, by, connection }),
+            ControlCommand::Reload {} => return Some(Request::Reload { id, by }),
+            ControlCommand::Server(command) => return Some(Request::Server { id, by, command }),
+            ControlCommand::Service { name, action, lasts } => {
                 info!("{action} of service {} requested by {by}", name.escape_debug());
                 // Times are stored in whole seconds. Monitoring must not resume early, in the middle of manual work.
-                (vec![name], Task::Service(action), remark(&by, lasts.map(|seconds| seconds + 1)))
+                (vec![name], OperatorAction::Service(action), remark(&by, lasts.map(|seconds| seconds + 1)))
             }
-            Order::Announce { names, .. } => {
+            ControlCommand::Announce { names, .. } => {
                 info!("announcements of {} asked for by {by}", describe(&names));
-                (names, Task::Announce, Remark::default())
+                (names, OperatorAction::Announce, CommandInfo::default())
             }
-            Order::Fenced { names } => {
+            ControlCommand::Fenced { names } => {
                 info!("{} switched off: so says {by}", describe(&names));
-                (names, Task::ConfirmFenced, Remark::default())
+                (names, OperatorAction::ConfirmFenced, CommandInfo::default())
             }
-            Order::Switchover { names, back: true, .. } => {
+            ControlCommand::Switchover { names, back: true, .. } => {
                 info!("the way back of {} asked for by {by}", describe(&names));
-                (names, Task::Return, Remark::default())
+                (names, OperatorAction::Return, CommandInfo::default())
             }
-            Order::Switchover { names, release, force, lasts, .. } => {
+            ControlCommand::Switchover { names, release, force, lasts, .. } => {
                 info!("switchover of {} asked for by {by}", describe(&names));
-                let task =
-                    if force { Task::ForceSwitchOver { release } } else { Task::SwitchOver { release } };
+                let task = if force {
+                    OperatorAction::ForceSwitchOver { release }
+                } else {
+                    OperatorAction::SwitchOver { release }
+                };
                 (names, task, remark(&by, lasts))
             }
-            Order::Maintenance { on: false, names, .. } => {
+            ControlCommand::Maintenance { on: false, names, .. } => {
                 info!("end of the maintenance of {} asked for by {by}", describe(&names));
-                (names, Task::LeaveMaintenance, Remark::default())
+                (names, OperatorAction::LeaveMaintenance, CommandInfo::default())
             }
-            Order::Maintenance { names, reason, lasts, until_boot, release, force, .. } => {
+            ControlCommand::Maintenance { names, reason, lasts, until_boot, release, force, .. } => {
                 info!("maintenance of {} asked for by {by}", describe(&names));
                 (
                     names,
-                    Task::EnterMaintenance { release, force },
-                    Remark { reason, until_boot, ..remark(&by, lasts) },
+                    OperatorAction::EnterMaintenance { release, force },
+                    CommandInfo { reason, until_boot, ..remark(&by, lasts) },
                 )
             }
         };
-        let must_persist =
-            matches!(task, Task::EnterMaintenance { .. } | Task::Service(ServiceAction::Unmanage));
+        let must_persist = matches!(
+            task,
+            OperatorAction::EnterMaintenance { .. } | OperatorAction::Service(ServiceAction::Unmanage)
+        );
         let command = vrrp_command(id, names, task, remark);
         if must_persist {
             // These states must survive a reboot, so the command starts only if its result can be saved.
-            self.admin_state.begin(command);
+            self.admin_state.check_space(command);
             return None;
         }
         Some(Request::Vrrp(command))
     }
 
-    fn continue_after_write(&mut self, then: Then, result: io::Result<()>) -> Option<Request> {
+    fn continue_after_write(&mut self, then: AfterWrite, result: io::Result<()>) -> Option<Request> {
         let file = self.admin_state.file().display();
         let failure = result.err().map(|error| format!("{file} cannot be written: {error}"));
         match (then, failure) {
-            (Then::Begin(command), None) => return Some(Request::Vrrp(command)),
-            (Then::Begin(command), Some(failure)) => {
-                self.reply(command.number, Outcome::NotDone(failure + "; nothing was changed"));
+            (AfterWrite::Begin(command), None) => return Some(Request::Vrrp(command)),
+            (AfterWrite::Begin(command), Some(failure)) => {
+                self.reply(command.number, Outcome::Failed(failure + "; nothing was changed"));
             }
-            (Then::Answer(id, mut outcome), failure) => {
-                if let (Outcome::Done(text) | Outcome::NotDone(text), Some(failure)) = (&mut outcome, failure)
+            (AfterWrite::Reply(id, mut outcome), failure) => {
+                if let (Outcome::Done(text) | Outcome::Failed(text), Some(failure)) = (&mut outcome, failure)
                 {
                     *text = format!("{text}\n{failure}; this will not outlive the daemon");
                 }
                 self.reply(id, outcome);
             }
-            (Then::Nothing, None) => {}
-            (Then::Nothing, Some(failure)) => warn!("{failure}"),
+            (AfterWrite::Nothing, None) => {}
+            (AfterWrite::Nothing, Some(failure)) => warn!("{failure}"),
         }
         None
     }
 
     /// Records that a command is being sent to the VRRP process. If none is running, refuses the command and returns false.
-    pub(crate) fn await_vrrp(&mut self, id: OrderNumber, is_running: bool) -> bool {
+    pub(crate) fn await_vrrp(&mut self, id: CommandId, is_running: bool) -> bool {
         if is_running {
             self.awaiting_vrrp.push(id);
         } else {
-            self.reply(id, Outcome::refused(Refused::Unanswered, "no worker runs that could do it"));
+            self.reply(id, Outcome::refused(RefusalReason::Unavailable, "no worker runs that could do it"));
         }
         is_running
     }
 
     /// Replies with the results from the VRRP process, once the administrative state that they changed is on disk.
-    pub(crate) fn vrrp_answered(&mut self, results: Vec<(OrderNumber, Steered)>) {
+    pub(crate) fn vrrp_answered(&mut self, results: Vec<(CommandId, OperatorReply)>) {
         for (id, result) in results {
             self.awaiting_vrrp.retain(|pending| *pending != id);
-            self.admin_state.answer(id, outcome_of(&result));
+            self.admin_state.reply_after_write(id, outcome_of(&result));
         }
     }
 
@@ -195,18 +207,18 @@ impl Commands {
     pub(crate) fn vrrp_exited(&mut self) {
         for id in std::mem::take(&mut self.awaiting_vrrp) {
             let message = "the worker died meanwhile, another one goes on; nothing of the order counts";
-            self.reply(id, Outcome::NotDone(message.to_owned()));
+            self.reply(id, Outcome::Failed(message.to_owned()));
         }
     }
 
     /// Returns the administrative states of instances and the unmanaged services, for a new VRRP process.
-    pub(crate) fn admin_state(&self) -> (Vec<(InstanceKey, Ordered)>, Unmanaged) {
-        (self.admin_state.kept(), self.admin_state.unmanaged())
+    pub(crate) fn admin_state(&self) -> (Vec<(InstanceKey, AdminOverride)>, Unmanaged) {
+        (self.admin_state.instances(), self.admin_state.unmanaged())
     }
 
     /// Replaces and saves the administrative states of instances.
-    pub(crate) fn set_instance_states(&mut self, states: Vec<(InstanceKey, Ordered)>) {
-        self.admin_state.note(states);
+    pub(crate) fn set_instance_states(&mut self, states: Vec<(InstanceKey, AdminOverride)>) {
+        self.admin_state.set_instances(states);
     }
 
     /// Replaces and saves the unmanaged services.
@@ -215,7 +227,7 @@ impl Commands {
     }
 
     /// Defers the reply to `vrrpd reload` until the end of the current reload if `is_covered`, or else of the next one.
-    pub(crate) fn await_reload(&mut self, id: OrderNumber, is_covered: bool) {
+    pub(crate) fn await_reload(&mut self, id: CommandId, is_covered: bool) {
         if is_covered { &mut self.awaiting_reload } else { &mut self.awaiting_next_reload }.push(id);
     }
 
@@ -240,25 +252,30 @@ impl Commands {
         let mut lines = std::mem::take(&mut self.reload_problems);
         lines.push(failure.unwrap_or("the configuration runs").to_owned());
         let text = lines.join("\n");
-        let outcome = if failure.is_some() { Outcome::NotDone(text) } else { Outcome::Done(text) };
+        let outcome = if failure.is_some() { Outcome::Failed(text) } else { Outcome::Done(text) };
         for id in std::mem::take(&mut self.awaiting_reload) {
             self.reply(id, outcome.clone());
         }
     }
 }
 
-fn vrrp_command(number: OrderNumber, names: Vec<String>, task: Task, remark: Remark) -> Steer {
-    Steer { number, names, task, remark: Arc::new(remark) }
+fn vrrp_command(
+    number: CommandId,
+    names: Vec<String>,
+    task: OperatorAction,
+    remark: CommandInfo,
+) -> OperatorCommand {
+    OperatorCommand { number, names, task, remark: Arc::new(remark) }
 }
 
 /// Records the user, the time and the optional duration in seconds of a command with a lasting effect, for `vrrpd status`.
-fn remark(by: &Who, duration: Option<u64>) -> Remark {
+fn remark(by: &Requester, duration: Option<u64>) -> CommandInfo {
     let at = kernel::unix_time().as_secs();
-    Remark {
+    CommandInfo {
         at,
-        by: by.short(),
+        by: by.name_or_uid(),
         until: duration.map(|seconds| at.saturating_add(seconds)),
-        ..Remark::default()
+        ..CommandInfo::default()
     }
 }
 

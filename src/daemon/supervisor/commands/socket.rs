@@ -21,45 +21,40 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 use tracing::warn;
-use vrrpd_control::{Order, Outcome, Refused, hear_order, tell_outcome};
+use vrrpd_control::{ControlCommand, Outcome, RefusalReason, read_command, write_outcome};
 use vrrpd_host::resources::{blocking, shortage};
 use vrrpd_model::config::{ControlGroup, GlobalDefs};
 use vrrpd_sys::os;
 
 /// Maximum number of concurrent connections. Further clients wait in the listen backlog.
-//=> MAX_CONNECTIONS
-const CONNECTIONS: usize = 16;
+const MAX_CONNECTIONS: usize = 16;
 /// Timeout for the lookup of a client's user name, since a name service may not respond.
-//=> NAME_LOOKUP_TIMEOUT
-const NAMING: Duration = Duration::from_millis(200);
+const NAME_LOOKUP_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Identifies a command until its reply has been sent.
-//=> CommandId
-pub(crate) type OrderNumber = u32;
+pub(crate) type CommandId = u32;
 
 /// The user who sent a command, according to the socket's peer credentials.
 #[derive(Clone, Debug)]
-//=> Requester
-pub(crate) struct Who {
+pub(crate) struct Requester {
     uid: u32,
     /// The user name; `None` if the lookup has failed.
     name: Option<String>,
 }
 
-impl Who {
+impl Requester {
     /// Whether the user is root or the daemon's own user, either of which controls this process anyway.
     pub(crate) fn is_root(&self) -> bool {
         self.uid == 0 || self.uid == geteuid().as_raw()
     }
 
     /// Returns the user name, or the uid if the name is unknown.
-    //=> name_or_uid
-    pub(crate) fn short(&self) -> String {
+    pub(crate) fn name_or_uid(&self) -> String {
         self.name.clone().unwrap_or_else(|| format!("uid {}", self.uid))
     }
 }
 
-impl fmt::Display for Who {
+impl fmt::Display for Requester {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.name {
             Some(name) => write!(f, "{name} (uid {})", self.uid),
@@ -71,46 +66,50 @@ impl fmt::Display for Who {
 /// A command from a user who has passed the access check.
 #[derive(Debug)]
 pub(crate) struct Received {
-    pub(super) id: OrderNumber,
-    pub(super) command: Order,
-    pub(super) by: Who,
+    pub(super) id: CommandId,
+    pub(super) command: ControlCommand,
+    pub(super) by: Requester,
     /// For `vrrpd upgrade`, a duplicate of the client's connection, on which the new binary replies.
     pub(super) connection: Option<OwnedFd>,
 }
 
 /// A command on its way from a connection task to the supervisor, with the channel for its reply.
-//=> Submission
-type Given = (Order, Who, Option<OwnedFd>, oneshot::Sender<Outcome>);
+type Submission = (ControlCommand, Requester, Option<OwnedFd>, oneshot::Sender<Outcome>);
 
 /// The command socket, and the clients that wait for a reply.
-//=> CommandSocket
-pub(crate) struct Steering {
+pub(crate) struct CommandSocket {
     path: PathBuf,
     /// Aborts the task that accepts connections; `None` while the socket is closed.
     listening: Option<AbortHandle>,
     /// A duplicate of the listening socket for the next upgrade, or the inherited socket until it is used.
     socket: Option<OwnedFd>,
     group: Option<ControlGroup>,
-    //=> receiver
-    given: mpsc::Receiver<Given>,
-    //=> sender
-    give: mpsc::Sender<Given>,
-    waiting: HashMap<OrderNumber, oneshot::Sender<Outcome>>,
-    next: OrderNumber,
+    receiver: mpsc::Receiver<Submission>,
+    sender: mpsc::Sender<Submission>,
+    waiting: HashMap<CommandId, oneshot::Sender<Outcome>>,
+    next: CommandId,
 }
 
-impl Steering {
+impl CommandSocket {
     /// Creates the socket's state without listening yet. `socket` is the one that an upgrade has handed over,
     /// if any.
     pub(crate) fn new(path: PathBuf, socket: Option<OwnedFd>) -> Self {
-        let (give, given) = mpsc::channel(CONNECTIONS);
-        Self { path, listening: None, socket, group: None, given, give, waiting: HashMap::new(), next: 0 }
+        let (give, given) = mpsc::channel(MAX_CONNECTIONS);
+        Self {
+            path,
+            listening: None,
+            socket,
+            group: None,
+            receiver: given,
+            sender: give,
+            waiting: HashMap::new(),
+            next: 0,
+        }
     }
 
     /// Opens, reopens or closes the socket according to `control` and `control_group`. Requires a tokio
     /// runtime.
-    //=> configure
-    pub(crate) fn follow(&mut self, global: &GlobalDefs) {
+    pub(crate) fn configure(&mut self, global: &GlobalDefs) {
         if matches!(self.path.try_exists(), Ok(false)) {
             // No client can connect to a socket whose file has been removed.
             self.close();
@@ -130,11 +129,12 @@ impl Steering {
             Some(socket) => listen_on(socket),
             None => listen(&self.path),
         };
-        let opened = opened.and_then(|listener| permit(&self.path, gid).map(|()| listener));
+        let opened = opened.and_then(|listener| set_access(&self.path, gid).map(|()| listener));
         match opened {
             Ok(listener) => {
                 self.socket = listener.as_fd().try_clone_to_owned().ok();
-                self.listening = Some(tokio::spawn(accept(listener, gid, self.give.clone())).abort_handle());
+                self.listening =
+                    Some(tokio::spawn(accept(listener, gid, self.sender.clone())).abort_handle());
             }
             // The directory is shared with the status socket, whose failure has already been logged.
             Err(_) if !self.path.parent().is_some_and(Path::is_dir) => {}
@@ -161,7 +161,7 @@ impl Steering {
 
     /// Waits for the next command. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Received {
-        let Some((command, by, connection, reply)) = self.given.recv().await else {
+        let Some((command, by, connection, reply)) = self.receiver.recv().await else {
             // Unreachable, because `self` holds a sender.
             return std::future::pending().await;
         };
@@ -171,8 +171,7 @@ impl Steering {
     }
 
     /// Sends the reply to a command, if it is still pending.
-    //=> reply
-    pub(crate) fn answer(&mut self, number: OrderNumber, outcome: Outcome) {
+    pub(crate) fn reply(&mut self, number: CommandId, outcome: Outcome) {
         if let Some(waiting) = self.waiting.remove(&number) {
             // The client may have disconnected.
             drop(waiting.send(outcome));
@@ -180,7 +179,7 @@ impl Steering {
     }
 }
 
-impl Drop for Steering {
+impl Drop for CommandSocket {
     fn drop(&mut self) {
         self.close();
     }
@@ -198,22 +197,21 @@ fn listen_on(socket: OwnedFd) -> io::Result<UnixListener> {
 }
 
 /// Sets the socket's group and mode, so that only root and the members of the group `gid` can connect.
-//=> set_access
-fn permit(path: &Path, gid: Option<u32>) -> io::Result<()> {
+fn set_access(path: &Path, gid: Option<u32>) -> io::Result<()> {
     // An inherited socket may have another group.
     chown(path, None, gid.or_else(|| Some(getegid().as_raw())))?;
     fs::set_permissions(path, fs::Permissions::from_mode(if gid.is_some() { 0o660 } else { 0o600 }))
 }
 
-async fn accept(listener: UnixListener, gid: Option<u32>, sender: mpsc::Sender<Given>) {
-    let slots = Arc::new(Semaphore::new(CONNECTIONS));
+async fn accept(listener: UnixListener, gid: Option<u32>, sender: mpsc::Sender<Submission>) {
+    let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     loop {
         let Ok(permit) = slots.clone().acquire_owned().await else { return };
         match listener.accept().await {
             Ok((stream, _)) => {
                 let sender = sender.clone();
                 tokio::spawn(async move {
-                    take_order(stream, gid, sender).await;
+                    serve_client(stream, gid, sender).await;
                     drop(permit);
                 });
             }
@@ -225,22 +223,21 @@ async fn accept(listener: UnixListener, gid: Option<u32>, sender: mpsc::Sender<G
     }
 }
 
-//=> serve_client
-async fn take_order(mut stream: UnixStream, gid: Option<u32>, sender: mpsc::Sender<Given>) {
-    let outcome = match admitted(&stream, gid).await {
+async fn serve_client(mut stream: UnixStream, gid: Option<u32>, sender: mpsc::Sender<Submission>) {
+    let outcome = match authorize(&stream, gid).await {
         Err(outcome) => outcome,
-        Ok(by) => match hear_order(&mut stream).await {
+        Ok(by) => match read_command(&mut stream).await {
             Err(outcome) => outcome,
             Ok(command) => {
                 let (reply_sender, reply) = oneshot::channel();
-                let connection =
-                    matches!(command, Order::Upgrade {}).then(|| stream.as_fd().try_clone_to_owned().ok());
+                let connection = matches!(command, ControlCommand::Upgrade {})
+                    .then(|| stream.as_fd().try_clone_to_owned().ok());
                 let connection = connection.flatten();
                 // The receiver is dropped only at shutdown, which the next step reports.
                 drop(sender.send((command, by, connection, reply_sender)).await);
                 tokio::select! {
                     outcome = reply => outcome.unwrap_or_else(|_| {
-                        Outcome::refused(Refused::Unanswered, "the daemon has ended")
+                        Outcome::refused(RefusalReason::Unavailable, "the daemon has ended")
                     }),
                     // The client has disconnected. Its command is executed anyway.
                     _ = stream.read_u8() => return,
@@ -248,14 +245,13 @@ async fn take_order(mut stream: UnixStream, gid: Option<u32>, sender: mpsc::Send
             }
         },
     };
-    tell_outcome(&mut stream, outcome).await;
+    write_outcome(&mut stream, outcome).await;
 }
 
 /// Checks the peer credentials, which are those of the process that connected, even if it has passed the
 /// connection on.
-//=> authorize
-async fn admitted(stream: &UnixStream, gid: Option<u32>) -> Result<Who, Outcome> {
-    let denied = || Outcome::refused(Refused::NotPermitted, "this user may not steer the daemon");
+async fn authorize(stream: &UnixStream, gid: Option<u32>) -> Result<Requester, Outcome> {
+    let denied = || Outcome::refused(RefusalReason::NotPermitted, "this user may not steer the daemon");
     let credentials = stream.peer_cred().map_err(|_| denied())?;
     let is_member = |gid: u32| {
         credentials.gid() == gid || os::peer_groups(stream.as_fd()).is_ok_and(|groups| groups.contains(&gid))
@@ -266,8 +262,8 @@ async fn admitted(stream: &UnixStream, gid: Option<u32>) -> Result<Who, Outcome>
     }
     // The name is optional: without a thread for the lookup, the command is logged with the numeric uid.
     let name = match blocking::try_spawn(move || User::from_uid(Uid::from_raw(uid)).ok().flatten()) {
-        Ok(lookup) => timeout(NAMING, lookup).await.ok().flatten(),
+        Ok(lookup) => timeout(NAME_LOOKUP_TIMEOUT, lookup).await.ok().flatten(),
         Err(_) => None,
     };
-    Ok(Who { uid, name: name.map(|user| user.name) })
+    Ok(Requester { uid, name: name.map(|user| user.name) })
 }

@@ -12,14 +12,13 @@ use vrrpd_sys::kernel::{Addresses, ChangedSetting, Firewall, OwnInterfaces, OwnR
 
 /// The addresses, routes, rules and firewall table that a configuration adds to the kernel.
 #[derive(Default)]
-//=> KernelEntries
-pub(crate) struct Leftovers {
+pub(crate) struct KernelEntries {
     addresses: Vec<InterfaceAddress>,
     routing: Vec<Routing>,
     firewall: Option<FirewallTable>,
 }
 
-impl Leftovers {
+impl KernelEntries {
     /// Returns the entries of `model` that exist only in MASTER state, and its firewall table.
     pub(crate) fn virtual_of(model: &Model) -> Self {
         let firewall = (!model.global.process.without_vrrp).then(|| model.global.firewall.clone());
@@ -55,15 +54,15 @@ impl Leftovers {
     pub(crate) fn remove(&self) {
         if !self.routing.is_empty() {
             match RoutingTables::new() {
-                Ok(mut tables) => complain(&tables.remove(None, &self.routing)),
+                Ok(mut tables) => log_failures(&tables.remove(None, &self.routing)),
                 Err(error) => warn!("virtual routes and rules may stay behind: {error}"),
             }
         }
         if !self.addresses.is_empty() {
             let removed = Addresses::new(OwnRemovals::default())
-                .and_then(|mut addresses| addresses.remove_found(&self.addresses));
+                .and_then(|mut addresses| addresses.remove_leftovers(&self.addresses));
             match removed {
-                Ok(failed) => complain(&failed),
+                Ok(failed) => log_failures(&failed),
                 Err(error) => warn!("virtual addresses may stay behind: {error}"),
             }
         }
@@ -80,7 +79,7 @@ impl Leftovers {
     }
 
     fn routing(&mut self, routes: &[Route], rules: &[Rule]) {
-        self.routing.extend(routes.iter().filter_map(placed_route));
+        self.routing.extend(routes.iter().filter_map(resolve_route));
         self.routing.extend(rules.iter().map(|rule| Routing::Rule(Box::new(rule.clone()))));
     }
 }
@@ -118,15 +117,13 @@ pub(crate) fn remove_interfaces(
     own_interfaces.changed_settings().unwrap_or(changed)
 }
 
-//=> log_failures
-fn complain(failed: &[(usize, impl Display)]) {
+fn log_failures(failed: &[(usize, impl Display)]) {
     failed.iter().for_each(|(_, error)| error!("cannot remove what is virtual: {error}"));
 }
 
 /// Resolves the interfaces of a route. Returns `None` if one is gone, because the kernel has then removed the
 /// route.
-//=> resolve_route
-fn placed_route(route: &Route) -> Option<Routing> {
+fn resolve_route(route: &Route) -> Option<Routing> {
     let number = |dev: &Option<IfName>| match dev {
         Some(name) => index(name).map(Some),
         None => Some(None),

@@ -9,10 +9,10 @@ use tracing::warn;
 use vrrpd_model::config::Model;
 use vrrpd_sys::kernel::ChangedSetting;
 
-use crate::daemon::ipc::state_file::here;
+use crate::daemon::ipc::state_file::host_id;
 use crate::daemon::ipc::vrrp::PackedConfig;
 use crate::daemon::process::run_files::RunFile;
-use crate::daemon::supervisor::kernel_model::{self, bare};
+use crate::daemon::supervisor::kernel_model::{self, kernel_part};
 
 /// What a daemon may have added to the kernel. The file is a sequence of these as JSON.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -29,8 +29,7 @@ pub(crate) struct Inventory {
 impl Inventory {
     /// Reads the inventory of a dead daemon. It is empty unless it was written in this boot and network
     /// namespace.
-    //=> load
-    pub(crate) fn left_in(file: Option<&RunFile>) -> Self {
+    pub(crate) fn load(file: Option<&RunFile>) -> Self {
         let Some(file) = file else { return Self::default() };
         let mut left = Self::default();
         let read = file.read().and_then(|text| {
@@ -46,29 +45,29 @@ impl Inventory {
         if let Err(error) = read {
             warn!("ignoring {file}: {error}");
         }
-        if left.here == here() { left } else { Self::default() }
+        if left.here == host_id() { left } else { Self::default() }
     }
 
     /// Replaces the inventory with what these configurations may add to the kernel.
     pub(crate) fn write(file: Option<&RunFile>, models: Vec<Model>, settings: &[ChangedSetting]) {
-        tell(file, |file| file.replace_by(|new| write_to(new, models, settings)).map(drop));
+        write_or_warn(file, |file| file.replace_with(|new| write_to(new, models, settings)).map(drop));
     }
 
     /// Appends only what `after` adds to `before`, because a reload waits for this write. If the write is
     /// interrupted, the earlier content stays readable.
-    //=> append
-    pub(crate) fn add(
+    pub(crate) fn append(
         file: Option<&RunFile>,
         before: &PackedConfig,
         after: &PackedConfig,
         settings: &[ChangedSetting],
     ) {
-        tell(file, |file| write_to(&file.at_its_end()?, vec![after.differences(before)], settings));
+        write_or_warn(file, |file| {
+            write_to(&file.open_for_append()?, vec![after.differences(before)], settings)
+        });
     }
 }
 
-//=> write_or_warn
-fn tell(file: Option<&RunFile>, write: impl FnOnce(&RunFile) -> io::Result<()>) {
+fn write_or_warn(file: Option<&RunFile>, write: impl FnOnce(&RunFile) -> io::Result<()>) {
     if let Some(file) = file
         && let Err(error) = write(file)
     {
@@ -77,8 +76,8 @@ fn tell(file: Option<&RunFile>, write: impl FnOnce(&RunFile) -> io::Result<()>) 
 }
 
 fn write_to(file: &File, models: Vec<Model>, settings: &[ChangedSetting]) -> io::Result<()> {
-    let models = models.into_iter().map(bare).collect();
-    let inventory = Inventory { here: here(), models, settings: settings.to_vec() };
+    let models = models.into_iter().map(kernel_part).collect();
+    let inventory = Inventory { here: host_id(), models, settings: settings.to_vec() };
     // JSON rather than postcard, because another version may read the file.
     let mut writer = BufWriter::new(file);
     serde_json::to_writer(&mut writer, &inventory)?;
@@ -94,11 +93,10 @@ mod tests {
     use vrrpd_sys::script::ScriptPermissions;
 
     use super::*;
-    use crate::daemon::ipc::vrrp::{Pools, StoredConfig, WorkerConfig};
+    use crate::daemon::ipc::vrrp::{PackedServers, StoredConfig, WorkerConfig};
 
     #[test]
-    //=> appended_entries_are_read_despite_a_truncated_last_one
-    fn what_a_reload_brings_is_found_and_half_a_line_hides_nothing() {
+    fn appended_entries_are_read_despite_a_truncated_last_one() {
         let directory = tempfile::tempdir_in("/dev/shm").unwrap();
         let file = RunFile::beside(&directory.path().join("vrrp.pid"), "inventory").unwrap();
         let interval = AdvertInterval::V2(Seconds::new(1).unwrap());
@@ -108,16 +106,21 @@ mod tests {
         let model = |instances: &[_]| Model { instances: instances.to_vec(), ..Model::default() };
         let packed = |model: Model| {
             let permissions = ScriptPermissions::of(&model);
-            StoredConfig::new(WorkerConfig { model, pools: Pools::new(), permissions, fifos: Vec::new() })
-                .config
+            StoredConfig::new(WorkerConfig {
+                model,
+                virtual_servers: PackedServers::new(),
+                permissions,
+                fifos: Vec::new(),
+            })
+            .config
         };
         let (old, new) = (instance("old", 1), instance("new", 2));
         let before = model(std::slice::from_ref(&old));
         Inventory::write(Some(&file), vec![before.clone()], &[]);
-        Inventory::add(Some(&file), &packed(before), &packed(model(&[old, new])), &[]);
+        Inventory::append(Some(&file), &packed(before), &packed(model(&[old, new])), &[]);
         // The daemon was killed in the middle of the next append.
-        file.at_its_end().unwrap().write_all(b"{\"here\":").unwrap();
-        let left = Inventory::left_in(Some(&file));
+        file.open_for_append().unwrap().write_all(b"{\"here\":").unwrap();
+        let left = Inventory::load(Some(&file));
         let names: Vec<_> =
             left.models.iter().flat_map(|model| &model.instances).map(|one| &one.name).collect();
         assert_eq!(names, ["old", "new"]);

@@ -11,12 +11,12 @@ use nix::unistd::Pid;
 use tracing::{error, info, warn};
 use vrrpd_model::config::{Model, VrrpInstance};
 use vrrpd_model::units::Instant;
-use vrrpd_proto::vrrp::{Memory, Past, State};
+use vrrpd_proto::vrrp::{ReplayState, ResumeState, State};
 use vrrpd_sys::kernel::{self, ChangedSetting};
 
-use super::cleanup::{Leftovers, remove_interfaces};
+use super::cleanup::{KernelEntries, remove_interfaces};
 use super::inventory::Inventory;
-use crate::daemon::ipc::state_file::{Record, Records, last_sign};
+use crate::daemon::ipc::state_file::{Record, Records, last_heartbeat};
 use crate::daemon::process::heartbeat::Heartbeat;
 use crate::daemon::process::procfs::Stat;
 use crate::daemon::process::run_files::RunFile;
@@ -38,21 +38,21 @@ impl Predecessor {
         if let Some(states) = states {
             wait_for_worker(states);
         }
-        Self { records: Records::left_in(states), inventory: Inventory::left_in(inventory) }
+        Self { records: Records::read_leftover(states), inventory: Inventory::load(inventory) }
     }
 
     /// Returns the instances of `model` that can resume as MASTER at `now`, and the initial content of the
     /// state file.
-    pub(crate) fn resumable(&self, model: &Model, now: Instant) -> (Vec<Past>, Records) {
+    pub(crate) fn resumable(&self, model: &Model, now: Instant) -> (Vec<ResumeState>, Records) {
         let resumed = |instance: &Arc<VrrpInstance>| {
             let key = instance.key();
-            let record = self.records.of(&key)?;
+            let record = self.records.instance(&key)?;
             // The VIPs were unattended meanwhile, so this limit is stricter than the peers'
             // Master_Down_Interval.
             let is_recent = now.since(record.last_advert) < instance.advert_interval.duration() * 2;
             // A master whose VIPs wait for services is recorded in another state. The worker decides whether it resumes.
             let may_be_master = record.state == State::Master || may_withhold(model, instance, record);
-            (may_be_master && is_recent).then(|| past(instance, record, Memory::default()))
+            (may_be_master && is_recent).then(|| resume_state(instance, record, ReplayState::default()))
         };
         let resumed: Vec<_> = model.instances.iter().filter_map(resumed).collect();
         let records = self.records.resumed(&resumed);
@@ -61,22 +61,21 @@ impl Predecessor {
 
     /// Removes from the kernel what belongs neither to `resumed` nor to the static entries of `model`.
     /// Returns the sysctls that remain changed.
-    //=> clean_up
-    pub(crate) fn clear_away(&self, model: &Model, resumed: &[Past]) -> Vec<ChangedSetting> {
+    pub(crate) fn clean_up(&self, model: &Model, resumed: &[ResumeState]) -> Vec<ChangedSetting> {
         let stays = |instance: &&Arc<VrrpInstance>| {
             resumed.iter().any(|past| past.key == instance.key() && past.state == State::Master)
         };
-        let stays = Leftovers::all_of(&Model {
+        let stays = KernelEntries::all_of(&Model {
             instances: model.instances.iter().filter(stays).cloned().collect(),
             statics: model.statics.clone(),
             global: model.global.clone(),
             ..Model::default()
         });
         // There may be no inventory, for example after keepalived.
-        Leftovers::virtual_of(model).except(&stays).remove();
+        KernelEntries::virtual_of(model).except(&stays).remove();
         let mut settings = self.inventory.settings.clone();
         for old in &self.inventory.models {
-            Leftovers::all_of(old).except(&stays).remove();
+            KernelEntries::all_of(old).except(&stays).remove();
             settings = remove_interfaces(old, Some(model), &settings);
         }
         settings
@@ -87,12 +86,12 @@ impl Predecessor {
 /// worker may run meanwhile.
 fn wait_for_worker(states: &RunFile) {
     let Some(file) = states.still_held_after(EXIT_TIMEOUT) else { return };
-    if Records::left_in(Some(states)).has_takeovers() {
+    if Records::read_leftover(Some(states)).has_takeovers() {
         info!("Waiting for the worker of the previous daemon to stop its services");
         let mut heartbeat = Heartbeat::new(kernel::now());
-        while !heartbeat.hangs(kernel::now(), last_sign(&file)) {
+        while !heartbeat.is_hung(kernel::now(), last_heartbeat(&file)) {
             let next_check = heartbeat.next().since(kernel::now());
-            systemd::extend(next_check + EXIT_TIMEOUT);
+            systemd::extend_timeout(next_check + EXIT_TIMEOUT);
             if states.still_held_after(next_check).is_none() {
                 return;
             }
@@ -125,8 +124,7 @@ pub(super) fn may_withhold(model: &Model, instance: &VrrpInstance, record: &Reco
 }
 
 /// Converts a record of the state file into the state from which `instance` resumes.
-//=> resume_state
-pub(crate) fn past(instance: &VrrpInstance, record: &Record, memory: Memory) -> Past {
+pub(crate) fn resume_state(instance: &VrrpInstance, record: &Record, memory: ReplayState) -> ResumeState {
     let Record { state, last_advert, hooks_wait } = *record;
-    Past { key: instance.key(), state, last_advert, hooks_wait, memory }
+    ResumeState { key: instance.key(), state, last_advert, hooks_wait, memory }
 }

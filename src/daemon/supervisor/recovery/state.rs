@@ -7,18 +7,18 @@ use std::sync::Arc;
 use rustc_hash::{FxHashMap, FxHashSet};
 use tracing::warn;
 use vrrpd_model::config::{InstanceKey, Model, Test, VrrpInstance};
-use vrrpd_proto::vrrp::{Memory, Past, State};
+use vrrpd_proto::vrrp::{ReplayState, ResumeState, State};
 use vrrpd_sys::kernel::{self, ChangedSetting, LocalIgmp};
 
-use super::cleanup::{Leftovers, remove_interfaces};
+use super::cleanup::{KernelEntries, remove_interfaces};
 use super::inventory::Inventory;
-use super::predecessor::{Predecessor, may_withhold, past};
+use super::predecessor::{Predecessor, may_withhold, resume_state};
 use crate::daemon::ipc::split_model::SplitModel;
-use crate::daemon::ipc::state_file::{Records, StateFile, number};
-use crate::daemon::ipc::vrrp::{PackedConfig, Report};
+use crate::daemon::ipc::state_file::{Records, StateFile, build_hash};
+use crate::daemon::ipc::vrrp::{FromVrrp, PackedConfig};
 use crate::daemon::process::run_files::RunFile;
-use crate::daemon::supervisor::kernel_model::bare;
-use crate::daemon::supervisor::upgrade::{Handover, Known};
+use crate::daemon::supervisor::kernel_model::kernel_part;
+use crate::daemon::supervisor::upgrade::{Handover, SavedInstance};
 
 /// Everything that is needed to resume the work of a VRRP process, or to undo it.
 pub(crate) struct Recovery {
@@ -27,7 +27,7 @@ pub(crate) struct Recovery {
     /// The file that lists what the daemon may have added to the kernel.
     inventory: Option<RunFile>,
     /// What each instance remembers of earlier packets, as the VRRP process has reported it.
-    memories: FxHashMap<InstanceKey, Memory>,
+    memories: FxHashMap<InstanceKey, ReplayState>,
     /// The sysctls that have been changed and must be restored.
     settings: Vec<ChangedSetting>,
     /// Health checks that were ignored until their first success. They stay in effect after a restart or a reload.
@@ -37,7 +37,7 @@ pub(crate) struct Recovery {
     /// The remains of a previous daemon, until [`Self::clean_up_predecessor`].
     predecessor: Option<Predecessor>,
     /// The instances that a killed daemon left in MASTER recently enough to be resumed.
-    resumed: Vec<Past>,
+    resumed: Vec<ResumeState>,
 }
 
 impl Recovery {
@@ -72,18 +72,23 @@ impl Recovery {
     /// Removes from the kernel what a killed daemon has left and this one does not resume.
     pub(crate) fn clean_up_predecessor(&mut self, model: &Model) {
         if let Some(predecessor) = self.predecessor.take() {
-            self.settings = predecessor.clear_away(model, &self.resumed);
+            self.settings = predecessor.clean_up(model, &self.resumed);
         }
     }
 
     /// Returns the instances of a killed daemon that the first VRRP process resumes.
-    pub(crate) fn take_resumed(&mut self) -> Vec<Past> {
+    pub(crate) fn take_resumed(&mut self) -> Vec<ResumeState> {
         std::mem::take(&mut self.resumed)
     }
 
     /// Takes over from the previous binary's VRRP process, which has exited and left `records`. Removes from the kernel what
     /// `model` no longer has, and returns the states to resume.
-    pub(crate) fn inherit(&mut self, model: &Model, handover: &Handover, records: &Records) -> Vec<Past> {
+    pub(crate) fn inherit(
+        &mut self,
+        model: &Model,
+        handover: &Handover,
+        records: &Records,
+    ) -> Vec<ResumeState> {
         self.memories =
             handover.instances.iter().map(|saved| (saved.instance.clone(), saved.memory.clone())).collect();
         self.settings.clone_from(&handover.settings);
@@ -91,7 +96,7 @@ impl Recovery {
         if let Err(error) = self.states.fill(records) {
             warn!("cannot write the file of states: {error}");
         }
-        let (old, new) = (&handover.model, bare(model.clone()));
+        let (old, new) = (&handover.model, kernel_part(model.clone()));
         if new.instances != old.instances
             || new.statics != old.statics
             || new.global.firewall != old.global.firewall
@@ -105,7 +110,7 @@ impl Recovery {
     pub(crate) fn save(&self, model: &Model, handover: &mut Handover) {
         let save = |instance: &Arc<VrrpInstance>| {
             let instance = instance.key();
-            Known { number: number(&instance), memory: self.memory(&instance), instance }
+            SavedInstance { number: build_hash(&instance), memory: self.memory(&instance), instance }
         };
         handover.instances = model.instances.iter().map(save).collect();
         handover.local_igmp = self.local_igmp.clone();
@@ -113,7 +118,7 @@ impl Recovery {
         handover.proven.clone_from(&self.proven);
     }
 
-    fn memory(&self, instance: &InstanceKey) -> Memory {
+    fn memory(&self, instance: &InstanceKey) -> ReplayState {
         self.memories.get(instance).cloned().unwrap_or_default()
     }
 
@@ -130,11 +135,11 @@ impl Recovery {
     }
 
     /// Stores a report that a later VRRP process needs. Returns any other report.
-    pub(crate) fn record(&mut self, report: Report) -> Option<Report> {
+    pub(crate) fn record(&mut self, report: FromVrrp) -> Option<FromVrrp> {
         match report {
-            Report::Memories(memories) => self.memories.extend(memories),
-            Report::Settings(changed) => self.settings = changed,
-            Report::Proven(proven) => self.proven.extend(proven),
+            FromVrrp::ReplayStates(memories) => self.memories.extend(memories),
+            FromVrrp::Settings(changed) => self.settings = changed,
+            FromVrrp::Proven(proven) => self.proven.extend(proven),
             other => return Some(other),
         }
         None
@@ -154,14 +159,14 @@ impl Recovery {
     }
 
     /// Returns the last recorded state of each instance of `model`, for a new VRRP process to resume.
-    pub(crate) fn resume_states(&self, model: &Model) -> Vec<Past> {
+    pub(crate) fn resume_states(&self, model: &Model) -> Vec<ResumeState> {
         let records = self.states.records();
         let resume = |instance: &Arc<VrrpInstance>| {
             let key = instance.key();
             let record = records
-                .of(&key)
+                .instance(&key)
                 .filter(|record| record.state != State::Init || may_withhold(model, instance, record))?;
-            Some(past(instance, record, self.memory(&key)))
+            Some(resume_state(instance, record, self.memory(&key)))
         };
         model.instances.iter().filter_map(resume).collect()
     }
@@ -183,21 +188,21 @@ impl Recovery {
 
     /// Appends to the inventory what a reload from `old` to `new` may add to the kernel.
     pub(crate) fn extend_inventory(&self, old: &PackedConfig, new: &PackedConfig) {
-        Inventory::add(self.inventory.as_ref(), old, new, &self.settings);
+        Inventory::append(self.inventory.as_ref(), old, new, &self.settings);
     }
 
     /// Removes the addresses, routes, rules and interfaces of `models` from the kernel, and resets the recorded states.
     pub(crate) fn remove_all(&mut self, models: &[Model]) {
         for model in models {
-            Leftovers::all_of(model).remove();
+            KernelEntries::all_of(model).remove();
             self.settings = remove_interfaces(model, None, &self.settings);
         }
-        self.states.forget();
+        self.states.clear_instances();
     }
 
     /// Removes the addresses, routes, rules and interfaces from the kernel that `old` has and `new` does not.
     pub(crate) fn remove_difference(&mut self, old: &Model, new: &Model) {
-        Leftovers::all_of(old).except(&Leftovers::all_of(new)).remove();
+        KernelEntries::all_of(old).except(&KernelEntries::all_of(new)).remove();
         self.settings = remove_interfaces(old, Some(new), &self.settings);
     }
 

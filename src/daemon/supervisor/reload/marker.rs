@@ -15,10 +15,9 @@ pub(crate) struct ReloadMarker(PathBuf);
 impl ReloadMarker {
     /// Creates the marker file if `reload_file` is set. Without a path, it is placed next to the default pid
     /// file.
-    //=> create
-    pub(crate) fn make(global: &GlobalDefs) -> Option<Self> {
+    pub(crate) fn create(global: &GlobalDefs) -> Option<Self> {
         let named = global.reload.marker.clone()?;
-        let default_path = || PidPaths::usual(global).daemon.with_extension("reload");
+        let default_path = || PidPaths::defaults(global).daemon.with_extension("reload");
         let path = if named.as_os_str().is_empty() { default_path() } else { named };
         let mut options = fs::OpenOptions::new();
         let options = options.write(true).create(true).truncate(true).mode(0o644);
@@ -51,10 +50,10 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("reloading");
         let reload = ReloadOptions { marker: Some(path.clone()), ..ReloadOptions::default() };
-        let marker = ReloadMarker::make(&GlobalDefs { reload, ..GlobalDefs::default() });
+        let marker = ReloadMarker::create(&GlobalDefs { reload, ..GlobalDefs::default() });
         assert!(path.exists());
         drop(marker);
         assert!(!path.exists());
-        assert!(ReloadMarker::make(&GlobalDefs::default()).is_none());
+        assert!(ReloadMarker::create(&GlobalDefs::default()).is_none());
     }
 }

@@ -14,7 +14,7 @@ use vrrpd_host::resources::shortage;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::process::role::Role;
 use crate::daemon::systemd;
-use crate::daemon::workers::config_reader::{Findings, FromReader, Rejection, Wanted};
+use crate::daemon::workers::config_reader::{FromReader, ReadRequest, ReadResult, Rejection};
 
 /// Time that a reader has left once another reload is waiting for it.
 const SUPERSEDED_TIMEOUT: Duration = Duration::from_secs(2);
@@ -48,7 +48,7 @@ pub(crate) struct Reader {
     child: Child,
     receiver: Receiver<FromReader>,
     /// Holds the part of the request that did not fit into the socket buffer.
-    sender: Sender<Wanted>,
+    sender: Sender<ReadRequest>,
     time_limit: Duration,
     deadline: Instant,
     /// Another reload is waiting for this reader.
@@ -60,13 +60,13 @@ pub(crate) struct Reader {
 
 impl Reader {
     /// Starts the process. Requires a tokio runtime.
-    pub(crate) fn start(request: &Wanted) -> Result<Self, ReadError> {
+    pub(crate) fn start(request: &ReadRequest) -> Result<Self, ReadError> {
         let (child, socket) = Role::ConfigReader
             .start(|mut command, _| command.stdout(Stdio::null()).kill_on_drop(true).spawn())?;
         let (receiver, mut sender) = channel::open(socket)?;
         sender.send(request)?;
         let time_limit = request.time_limit();
-        systemd::extend(time_limit);
+        systemd::extend_timeout(time_limit);
         let (deadline, activity) = (Instant::now() + time_limit, "reading the configuration");
         Ok(Self {
             child,
@@ -92,7 +92,7 @@ impl Reader {
     }
 
     /// Waits for the result. Cancel-safe.
-    pub(crate) async fn result(&mut self) -> Result<Findings, ReadError> {
+    pub(crate) async fn result(&mut self) -> Result<ReadResult, ReadError> {
         loop {
             let message = async {
                 self.sender.flush().await?;

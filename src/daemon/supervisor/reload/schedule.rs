@@ -13,11 +13,9 @@ use vrrpd_model::config::ReloadOptions;
 
 /// Interval at which the time file is polled. inotify would miss a directory that does not exist yet, and
 /// some file systems. This also bounds how late a reload can be after a step of the clock.
-//=> POLL_INTERVAL
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of bytes read from the time file.
-//=> MAX_LENGTH
-const MOST_BYTES: u64 = 64;
+const MAX_LENGTH: u64 = 64;
 
 /// The reload time that the time file currently specifies.
 pub(crate) struct ScheduledReload {
@@ -25,14 +23,12 @@ pub(crate) struct ScheduledReload {
     /// The content of the time file when it was last polled.
     text: String,
     at: Option<DateTime<Local>>,
-    //=> next_poll
-    next_look: Instant,
+    next_poll: Instant,
 }
 
 /// A parsed reload time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> ReloadTime
-enum Wanted {
+enum ReloadTime {
     /// A time of day without a date, resolved to its next occurrence.
     Daily(DateTime<Local>),
     Once(DateTime<Local>),
@@ -40,12 +36,11 @@ enum Wanted {
 
 impl ScheduledReload {
     pub(crate) fn new(options: &ReloadOptions) -> Self {
-        Self { options: options.clone(), text: String::new(), at: None, next_look: Instant::now() }
+        Self { options: options.clone(), text: String::new(), at: None, next_poll: Instant::now() }
     }
 
     /// Applies the settings of a new configuration. The schedule starts over if they have changed.
-    //=> configure
-    pub(crate) fn follow(&mut self, options: &ReloadOptions) {
+    pub(crate) fn configure(&mut self, options: &ReloadOptions) {
         if self.options != *options {
             *self = Self::new(options);
         }
@@ -55,9 +50,9 @@ impl ScheduledReload {
     pub(crate) async fn due(&mut self) {
         let Some(file) = self.options.time_file.clone() else { return std::future::pending().await };
         loop {
-            tokio::time::sleep_until(self.next_look).await;
-            self.next_look = Instant::now() + LOOK;
-            if self.look(&file, Local::now()) {
+            tokio::time::sleep_until(self.next_poll).await;
+            self.next_poll = Instant::now() + POLL_INTERVAL;
+            if self.poll(&file, Local::now()) {
                 return;
             }
         }
@@ -65,8 +60,7 @@ impl ScheduledReload {
 
     /// Reads the time file and returns whether a reload is due at `now`. If so, removes the file unless the
     /// reload repeats daily.
-    //=> poll
-    fn look(&mut self, file: &Path, now: DateTime<Local>) -> bool {
+    fn poll(&mut self, file: &Path, now: DateTime<Local>) -> bool {
         let text = read(file);
         if text != self.text {
             self.text = text;
@@ -76,7 +70,7 @@ impl ScheduledReload {
             return false;
         }
         self.at = None;
-        if self.options.repeat && matches!(wanted(&self.text, now), Some(Wanted::Daily(_))) {
+        if self.options.repeat && matches!(parse_time(&self.text, now), Some(ReloadTime::Daily(_))) {
             self.plan(now);
         } else if let Err(error) = fs::remove_file(file) {
             warn!("{} cannot be removed: {error}", file.display());
@@ -92,13 +86,13 @@ impl ScheduledReload {
         if let Some(at) = self.at.take() {
             info!("Cancelling reload scheduled for {}", shown(at));
         }
-        match wanted(&self.text, now) {
+        match parse_time(&self.text, now) {
             _ if self.text.is_empty() => {}
             None => warn!("Invalid reload time '{}' specified - ignoring", self.text),
-            Some(Wanted::Once(at)) if at <= now => {
+            Some(ReloadTime::Once(at)) if at <= now => {
                 warn!("Reload time {} is in the past - ignoring", shown(at));
             }
-            Some(Wanted::Daily(at) | Wanted::Once(at)) => {
+            Some(ReloadTime::Daily(at) | ReloadTime::Once(at)) => {
                 info!("Scheduling reload for {}", shown(at));
                 self.at = Some(at);
             }
@@ -110,31 +104,29 @@ impl ScheduledReload {
 fn read(file: &Path) -> String {
     let mut text = Vec::new();
     let opened = OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(file);
-    let _unreadable_is_empty = opened.and_then(|open| open.take(MOST_BYTES).read_to_end(&mut text));
+    let _unreadable_is_empty = opened.and_then(|open| open.take(MAX_LENGTH).read_to_end(&mut text));
     String::from_utf8_lossy(&text).lines().next().unwrap_or_default().trim().to_owned()
 }
 
 /// Parses `HH:MM:SS`, `YY-MM-DD HH:MM:SS` or `YYYY-MM-DD HH:MM:SS`, in local time or, with a trailing `Z`, in
 /// UTC.
-//=> parse_time
-fn wanted(text: &str, now: DateTime<Local>) -> Option<Wanted> {
+fn parse_time(text: &str, now: DateTime<Local>) -> Option<ReloadTime> {
     match text.strip_suffix('Z') {
-        Some(text) => wanted_in(&Utc, text, now),
-        None => wanted_in(&Local, text, now),
+        Some(text) => parse_time_in(&Utc, text, now),
+        None => parse_time_in(&Local, text, now),
     }
 }
 
-//=> parse_time_in
-fn wanted_in<Z: TimeZone>(zone: &Z, text: &str, now: DateTime<Local>) -> Option<Wanted> {
+fn parse_time_in<Z: TimeZone>(zone: &Z, text: &str, now: DateTime<Local>) -> Option<ReloadTime> {
     // At a daylight saving change, a skipped time does not exist and a repeated one is ambiguous.
     let at = |naive: NaiveDateTime| Some(zone.from_local_datetime(&naive).earliest()?.with_timezone(&Local));
     if let Ok(time) = NaiveTime::parse_from_str(text, "%H:%M:%S") {
         let today: NaiveDate = now.with_timezone(zone).date_naive();
         let mut days = (0..=2).filter_map(|days| at(today.checked_add_days(Days::new(days))?.and_time(time)));
-        return days.find(|at| *at > now).map(Wanted::Daily);
+        return days.find(|at| *at > now).map(ReloadTime::Daily);
     }
     let pattern = if text.find('-') == Some(2) { "%y-%m-%d %H:%M:%S" } else { "%Y-%m-%d %H:%M:%S" };
-    NaiveDateTime::parse_from_str(text, pattern).ok().and_then(at).map(Wanted::Once)
+    NaiveDateTime::parse_from_str(text, pattern).ok().and_then(at).map(ReloadTime::Once)
 }
 
 #[cfg(test)]
@@ -154,40 +146,39 @@ mod tests {
             naive.and_utc().with_timezone(&Local)
         };
         let cases = [
-            ("12:00:01", Some(Wanted::Daily(local("2026-06-10 12:00:01")))),
-            ("12:00:00", Some(Wanted::Daily(local("2026-06-11 12:00:00")))),
-            ("26-06-10 13:00:00", Some(Wanted::Once(local("2026-06-10 13:00:00")))),
-            ("2026-06-09 13:00:00", Some(Wanted::Once(local("2026-06-09 13:00:00")))),
-            ("2027-01-01 00:00:00Z", Some(Wanted::Once(utc("2027-01-01 00:00:00")))),
+            ("12:00:01", Some(ReloadTime::Daily(local("2026-06-10 12:00:01")))),
+            ("12:00:00", Some(ReloadTime::Daily(local("2026-06-11 12:00:00")))),
+            ("26-06-10 13:00:00", Some(ReloadTime::Once(local("2026-06-10 13:00:00")))),
+            ("2026-06-09 13:00:00", Some(ReloadTime::Once(local("2026-06-09 13:00:00")))),
+            ("2027-01-01 00:00:00Z", Some(ReloadTime::Once(utc("2027-01-01 00:00:00")))),
             ("25:00:00", None),
             ("soon", None),
             ("", None),
         ];
         for (text, expected) in cases {
-            assert_eq!(wanted(text, now), expected, "{text}");
+            assert_eq!(parse_time(text, now), expected, "{text}");
         }
     }
 
     #[test]
-    //=> the_time_file_is_removed_unless_the_reload_repeats
-    fn a_reload_takes_its_file_along_unless_it_is_repeated() {
+    fn the_time_file_is_removed_unless_the_reload_repeats() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("time");
         let day = |day: u32, time: &str| local(&format!("2026-06-{day} {time}"));
         for repeat in [false, true] {
             let options = ReloadOptions { repeat, ..ReloadOptions::default() };
             let mut schedule = ScheduledReload::new(&options);
-            assert!(!schedule.look(&file, day(10, "11:00:00")), "no file");
+            assert!(!schedule.poll(&file, day(10, "11:00:00")), "no file");
             fs::write(&file, "12:00:00\n").unwrap();
-            assert!(!schedule.look(&file, day(10, "11:59:59")));
-            assert!(schedule.look(&file, day(10, "12:00:00")));
-            assert!(!schedule.look(&file, day(10, "12:00:01")), "only once");
-            assert_eq!((file.exists(), schedule.look(&file, day(11, "12:00:00"))), (repeat, repeat));
+            assert!(!schedule.poll(&file, day(10, "11:59:59")));
+            assert!(schedule.poll(&file, day(10, "12:00:00")));
+            assert!(!schedule.poll(&file, day(10, "12:00:01")), "only once");
+            assert_eq!((file.exists(), schedule.poll(&file, day(11, "12:00:00"))), (repeat, repeat));
         }
         fs::write(&file, "2026-06-12 12:00:00").unwrap();
         let mut schedule = ScheduledReload::new(&ReloadOptions::default());
-        assert!(!schedule.look(&file, day(12, "11:00:00")));
+        assert!(!schedule.poll(&file, day(12, "11:00:00")));
         fs::remove_file(&file).unwrap();
-        assert!(!schedule.look(&file, day(12, "13:00:00")), "cancelled");
+        assert!(!schedule.poll(&file, day(12, "13:00:00")), "cancelled");
     }
 }

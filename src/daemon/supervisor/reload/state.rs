@@ -17,7 +17,7 @@ use crate::cli::Options;
 use crate::daemon::ipc::vrrp::StoredConfig;
 use crate::daemon::process::supervised::sleep_until;
 use crate::daemon::supervisor::upgrade::Handover;
-use crate::daemon::workers::config_reader::{Findings, LoadedConfig, Wanted};
+use crate::daemon::workers::config_reader::{LoadedConfig, ReadRequest, ReadResult};
 
 /// Delay before a reload that failed because of a resource shortage is repeated.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -47,7 +47,7 @@ enum Stage {
     /// The reader process is reading the configuration.
     Reading(Box<Reader>),
     /// The configuration has been read, or reading it has failed.
-    Read(Box<Result<Findings, ReadError>>),
+    Read(Box<Result<ReadResult, ReadError>>),
     /// The configuration is valid, and waits for the exit of the scripts that read the notify FIFOs.
     StoppingFifoScripts(Box<LoadedConfig>),
     /// The configuration has been sent to the VRRP process, which has not confirmed it yet.
@@ -59,7 +59,7 @@ pub(crate) enum ReloadEvent {
     /// A scheduled reload, or the retry of a failed one, is due.
     Due,
     /// The configuration has been read: call [`Reload::validate`].
-    Read(Box<Result<Findings, ReadError>>),
+    Read(Box<Result<ReadResult, ReadError>>),
     /// The configuration can be sent to the VRRP process: call [`Reload::set_applying`].
     Ready(Box<LoadedConfig>),
 }
@@ -96,18 +96,18 @@ impl Reload {
 
     /// Starts a reload of a daemon that runs `current`. No reload may be in progress.
     pub(crate) fn start(&mut self, options: &Options, current: &StoredConfig) {
-        self.marker = ReloadMarker::make(&current.global);
+        self.marker = ReloadMarker::create(&current.global);
         self.count = self.count.wrapping_add(1);
         self.retry_at = None;
-        let request = Wanted::for_reload(options, &current.global, self.count)
-            .after(current)
+        let request = ReadRequest::for_reload(options, &current.global, self.count)
+            .skipping_unchanged(current)
             .with_known_interfaces(self.interfaces.names());
         self.stage = match Reader::start(&request) {
             Ok(reader) => Stage::Reading(Box::new(reader)),
             // Only when PIDs are exhausted: without memory or descriptors the supervisor could not read it either.
             Err(ReadError::NotStarted(error)) if error.raw_os_error() == Some(libc::EAGAIN) => {
                 shortage::report("Cannot fork, reading the configuration in the main process", &error);
-                request.settle();
+                request.wait_for_writers();
                 Stage::Read(Box::new(Ok(request.read(|| {}))))
             }
             Err(error) => Stage::Read(Box::new(Err(error))),
@@ -145,7 +145,7 @@ impl Reload {
     /// Decides whether a configuration that has been read may replace `current`. If not, the reload ends.
     pub(crate) fn validate(
         &mut self,
-        result: Result<Findings, ReadError>,
+        result: Result<ReadResult, ReadError>,
         current: &StoredConfig,
     ) -> Result<(), ReadError> {
         self.was_superseded = matches!(result, Err(ReadError::Superseded(_)));
@@ -209,7 +209,7 @@ impl Reload {
 
     /// Takes the reload schedule and the configured interfaces from the configuration that runs from now on.
     pub(crate) fn configure(&mut self, model: &Model) {
-        self.schedule.follow(&model.global.reload);
+        self.schedule.configure(&model.global.reload);
         self.interfaces.set_configuration(model);
     }
 
@@ -225,7 +225,7 @@ impl Stage {
         match self {
             Self::Idle | Self::Applying(_) | Self::Read(_) => {}
             Self::Reading(reader) => *self = Self::Read(Box::new(reader.result().await)),
-            Self::StoppingFifoScripts(_) => fifos.readers_have_ended().await,
+            Self::StoppingFifoScripts(_) => fifos.wait_for_readers().await,
         }
         match std::mem::take(self) {
             Self::Read(result) => ReloadEvent::Read(result),

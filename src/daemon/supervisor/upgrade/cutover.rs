@@ -6,22 +6,18 @@ use std::time::Duration;
 use vrrpd_model::units::Instant;
 
 /// A gap between adverts that is long enough to end the search.
-//=> SUFFICIENT_GAP
-const ENOUGH: Duration = Duration::from_millis(700);
+const SUFFICIENT_GAP: Duration = Duration::from_millis(700);
 /// Maximum time to wait for a gap.
-//=> MAX_WAIT
-const PATIENCE: Duration = Duration::from_secs(1);
+const MAX_WAIT: Duration = Duration::from_secs(1);
 /// Maximum number of upcoming adverts that are considered.
-//=> MAX_ADVERTS
-const MOST: usize = 10_000;
+const MAX_ADVERTS: usize = 10_000;
 /// Time allowed for a due advert to be sent.
 const LEEWAY: Duration = Duration::from_millis(5);
 
 /// Returns how long to wait from `now` for the best gap. `masters` has the time of the last advert and the
 /// advert interval of each MASTER.
-//=> delay
-pub(super) fn pause(now: Instant, masters: &[(Instant, Duration)]) -> Duration {
-    let end = now + PATIENCE + ENOUGH;
+pub(super) fn delay(now: Instant, masters: &[(Instant, Duration)]) -> Duration {
+    let end = now + MAX_WAIT + SUFFICIENT_GAP;
     let mut due: Vec<Instant> = Vec::new();
     for (last, interval) in masters {
         let mut next = *last + *interval;
@@ -29,7 +25,7 @@ pub(super) fn pause(now: Instant, masters: &[(Instant, Duration)]) -> Duration {
             if next > now {
                 due.push(next);
             }
-            if due.len() > MOST {
+            if due.len() > MAX_ADVERTS {
                 // The adverts are too dense for a useful gap.
                 return Duration::ZERO;
             }
@@ -41,7 +37,7 @@ pub(super) fn pause(now: Instant, masters: &[(Instant, Duration)]) -> Duration {
     let (mut best, mut longest) = (now, due[0].since(now));
     for pair in due.windows(2) {
         let gap = pair[1].since(pair[0]);
-        if longest >= ENOUGH || pair[0] > now + PATIENCE {
+        if longest >= SUFFICIENT_GAP || pair[0] > now + MAX_WAIT {
             break;
         }
         if gap > longest {
@@ -56,8 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> the_longest_gap_is_found
-    fn the_longest_silence_is_found() {
+    fn the_longest_gap_is_found() {
         let ms = Duration::from_millis;
         let now = Instant::ZERO + ms(10_000);
         let at = |milliseconds| Instant::ZERO + ms(milliseconds);
@@ -72,7 +67,7 @@ mod tests {
             (vec![(at(8_000), ms(1000))], 0),
             (vec![(at(9_999), ms(10))], 14),
         ] {
-            assert_eq!(pause(now, &masters), ms(expected), "{masters:?}");
+            assert_eq!(delay(now, &masters), ms(expected), "{masters:?}");
         }
     }
 }

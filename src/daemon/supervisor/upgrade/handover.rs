@@ -12,15 +12,15 @@ use serde_json::Value;
 use vrrpd_model::config::virtual_server::Protocol;
 use vrrpd_model::config::{Command, Fifo, InstanceKey, Model, Place, Test};
 use vrrpd_model::units::IfName;
-use vrrpd_proto::vrrp::Memory;
+use vrrpd_proto::vrrp::ReplayState;
 use vrrpd_sys::kernel::{ChangedSetting, LocalIgmp};
 
 use crate::cli::ProgramName;
-use crate::daemon::ipc::checker::Traces;
+use crate::daemon::ipc::checker::UndoLog;
 use crate::daemon::ipc::state_file::MAGIC;
 use crate::daemon::process::exec;
 use crate::daemon::process::pid_paths::PidPaths;
-use crate::daemon::supervisor::kernel_model::{self, bare, interface_names};
+use crate::daemon::supervisor::kernel_model::{self, interface_names, kernel_part};
 
 /// Version of the handover format.
 const FORMAT: u32 = 1;
@@ -40,7 +40,7 @@ pub(crate) struct Handover {
     /// Set in a rollback, which returns the handover to its writer: why the new binary could not take over.
     #[serde(default)]
     pub(super) failed: Option<String>,
-    pub(crate) open: Open,
+    pub(crate) open: OpenFiles,
     /// The network namespace and the other settings that cannot change while the daemon runs.
     pub(super) place: Place,
     pub(super) pid_files: PidPaths,
@@ -52,7 +52,7 @@ pub(crate) struct Handover {
     pub(crate) settings: Vec<ChangedSetting>,
     /// Health checks that were ignored until their first success, and have succeeded.
     pub(crate) proven: Vec<Test>,
-    pub(crate) instances: Vec<Known>,
+    pub(crate) instances: Vec<SavedInstance>,
     pub(crate) fifos: Vec<OpenFifo>,
     /// The parts of the running configuration that may have been added to the kernel.
     #[serde(deserialize_with = "kernel_model::deserialize")]
@@ -69,8 +69,7 @@ pub(crate) struct Handover {
 
 /// The file descriptors that stay open across `execve`, and the pids of the processes that keep running.
 #[derive(Debug, Default, Serialize, Deserialize)]
-//=> OpenFiles
-pub(crate) struct Open {
+pub(crate) struct OpenFiles {
     /// The binary that takes over.
     #[serde(rename = "successor")]
     pub(super) new_binary: RawFd,
@@ -90,8 +89,7 @@ pub(crate) struct Open {
     pub(crate) pid_files: [RawFd; 2],
     /// The pid file of the checker process.
     #[serde(rename = "checkers")]
-    //=> checker_pid_file
-    pub(crate) checkers: Option<RawFd>,
+    pub(crate) checker_pid_file: Option<RawFd>,
     /// Pid and socket of the VRRP process.
     pub(crate) worker: Option<(i32, RawFd)>,
     #[serde(default)]
@@ -120,7 +118,7 @@ pub(crate) struct OpenBfd {
     pub(crate) session_store: [RawFd; 3],
 }
 
-impl Open {
+impl OpenFiles {
     /// Returns the numbers of all descriptors.
     pub(super) fn all(&self) -> impl Iterator<Item = RawFd> {
         let Self {
@@ -130,7 +128,7 @@ impl Open {
             new_config,
             client,
             pid_files,
-            checkers,
+            checker_pid_file: checkers,
             worker,
             bfd,
             listeners,
@@ -153,12 +151,11 @@ impl Open {
 
 /// The state of one VRRP instance in a handover.
 #[derive(Debug, Serialize, Deserialize)]
-//=> SavedInstance
-pub(crate) struct Known {
+pub(crate) struct SavedInstance {
     pub(crate) instance: InstanceKey,
     /// The key of the instance's record in the state file.
     pub(crate) number: u64,
-    pub(crate) memory: Memory,
+    pub(crate) memory: ReplayState,
 }
 
 /// A notify FIFO that stays open during the upgrade, so that no line is lost.
@@ -181,7 +178,7 @@ pub(crate) struct CheckerState {
     pub(crate) quorum_pending: bool,
     /// Kernel settings outside the IPVS table that must be restored at shutdown.
     #[serde(rename = "traces")]
-    pub(crate) undo: Traces,
+    pub(crate) undo: UndoLog,
     /// Firewall marks of virtual servers.
     pub(crate) marks: Vec<((String, Protocol), u32)>,
     /// `MISC_CHECK` commands that have taken effect by succeeding.
@@ -207,7 +204,7 @@ pub(crate) enum HandoverError {
 impl Handover {
     /// Creates a handover with the configuration only. Each part of the supervisor then adds its state and descriptors.
     pub(crate) fn new(model: &Model, pid_files: &PidPaths) -> Self {
-        let bare = bare(model.clone());
+        let bare = kernel_part(model.clone());
         let mut global = bare.global;
         global.balancing = model.global.balancing.clone();
         // The marks are in `CheckerState::marks`.
@@ -217,7 +214,7 @@ impl Handover {
             state_file_magic: MAGIC,
             version: VERSION.to_owned(),
             failed: None,
-            open: Open::default(),
+            open: OpenFiles::default(),
             place: model.global.place.clone(),
             pid_files: pid_files.clone(),
             reloads: 0,
@@ -249,7 +246,7 @@ impl Handover {
 
     /// Serializes the handover into the file that the next binary receives as its standard input.
     pub(super) fn to_file(&self) -> io::Result<File> {
-        exec::letter(&serde_json::to_vec(self)?)
+        exec::handover_file(&serde_json::to_vec(self)?)
     }
 
     /// Parses a handover, which another version may have written.

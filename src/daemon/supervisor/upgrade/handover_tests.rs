@@ -15,10 +15,10 @@ fn model_of(file: &Path) -> Option<Model> {
 }
 
 fn handover_of(model: &Model) -> Handover {
-    let known = |instance: &std::sync::Arc<vrrpd_model::config::VrrpInstance>| Known {
+    let known = |instance: &std::sync::Arc<vrrpd_model::config::VrrpInstance>| SavedInstance {
         instance: instance.key(),
         number: 7,
-        memory: Memory::default(),
+        memory: ReplayState::default(),
     };
     let fifo = |fifo: &Fifo| OpenFifo { fifo: fifo.clone(), open: 3, made: true };
     Handover {
@@ -29,7 +29,7 @@ fn handover_of(model: &Model) -> Handover {
             marks: model.global.balancing.marks.given.clone().into_iter().collect(),
             ..CheckerState::default()
         },
-        ..Handover::new(model, &PidPaths::usual(&model.global))
+        ..Handover::new(model, &PidPaths::defaults(&model.global))
     }
 }
 
@@ -68,8 +68,7 @@ fn every_configuration_can_be_handed_over() {
 }
 
 #[test]
-//=> an_unknown_format_and_malformed_text_are_rejected
-fn another_form_is_refused_by_its_number_and_what_is_no_handover_too() {
+fn an_unknown_format_and_malformed_text_are_rejected() {
     let later = br#"{"form":2,"version":"vrrpd v9.0.0","anything":[]}"#;
     let refusal = Handover::read(later).unwrap_err().to_string();
     assert!(refusal.starts_with("vrrpd v9.0.0 hands over in form 2, and vrrpd v"), "{refusal}");

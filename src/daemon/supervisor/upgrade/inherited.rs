@@ -14,7 +14,7 @@ use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 use tokio::net::UnixStream;
 use tracing::{error, info, warn};
-use vrrpd_control::{Changed, Outcome, tell_outcome};
+use vrrpd_control::{InstanceTransition, Outcome, write_outcome};
 use vrrpd_host::resources::blocking;
 use vrrpd_model::config::{Model, VrrpInstance};
 use vrrpd_proto::vrrp::State;
@@ -52,13 +52,13 @@ impl InheritedState {
     /// Takes over the handover on standard input, if this binary was executed by an upgrade or a rollback. Call this before
     /// any file is opened.
     pub(crate) fn receive() -> Result<Option<Self>, HandoverError> {
-        let Some(text) = exec::left_letter() else { return Ok(None) };
+        let Some(text) = exec::read_handover_from_stdin() else { return Ok(None) };
         let handover = Handover::read(&text)?;
         let numbers = handover.open.all().chain(handover.fifos.iter().map(|fifo| fifo.open));
         let descriptors =
-            numbers.map(|number| Ok((number, os::left_open(number)?))).collect::<io::Result<_>>();
+            numbers.map(|number| Ok((number, os::adopt_descriptor(number)?))).collect::<io::Result<_>>();
         let descriptors = descriptors.map_err(HandoverError::MissingDescriptor)?;
-        exec::close_letter().map_err(HandoverError::Close)?;
+        exec::close_handover_file().map_err(HandoverError::Close)?;
         Ok(Some(Self { handover, text, descriptors, start_error: None }))
     }
 
@@ -85,7 +85,7 @@ impl InheritedState {
     pub(crate) fn pid_files(&self, options: &Options) -> io::Result<PidFiles> {
         let open = &self.handover.open;
         let [daemon, vrrp] = open.pid_files;
-        let checker = open.checkers.map(|number| self.duplicate(number)).transpose()?;
+        let checker = open.checker_pid_file.map(|number| self.duplicate(number)).transpose()?;
         let files = [self.duplicate(daemon)?, self.duplicate(vrrp)?];
         PidFiles::inherit(self.handover.pid_files.clone(), files, checker, options).map_err(io::Error::other)
     }
@@ -109,7 +109,7 @@ impl InheritedState {
     }
 
     /// Removes and returns the history of state changes, without the entries that this version cannot parse.
-    pub(crate) fn take_changes(&mut self) -> Vec<Changed> {
+    pub(crate) fn take_changes(&mut self) -> Vec<InstanceTransition> {
         let changes = std::mem::take(&mut self.handover.changes);
         changes.into_iter().filter_map(|change| serde_json::from_value(change).ok()).collect()
     }
@@ -117,7 +117,7 @@ impl InheritedState {
     /// Adds the inherited notify FIFOs to `fifos`.
     pub(crate) fn restore_fifos(&self, fifos: &mut FifoFiles) -> io::Result<()> {
         for fifo in &self.handover.fifos {
-            fifos.hold_on(fifo.fifo.clone(), self.duplicate(fifo.open)?.into(), fifo.made);
+            fifos.adopt(fifo.fifo.clone(), self.duplicate(fifo.open)?.into(), fifo.made);
         }
         Ok(())
     }
@@ -135,11 +135,11 @@ impl InheritedState {
         };
         let records = self.records(&states);
         let master = |instance: &Arc<VrrpInstance>| {
-            let record = records.of(&instance.key()).filter(|record| record.state == State::Master)?;
+            let record = records.instance(&instance.key()).filter(|record| record.state == State::Master)?;
             Some((record.last_advert, instance.advert_interval.duration()))
         };
         let masters: Vec<_> = model.instances.iter().filter_map(master).collect();
-        tokio::time::sleep(cutover::pause(kernel::now(), &masters)).await;
+        tokio::time::sleep(cutover::delay(kernel::now(), &masters)).await;
         self.kill_vrrp_process().await;
         self.records(&states)
     }
@@ -211,7 +211,7 @@ impl InheritedState {
         let reason = self.start_error.take().unwrap_or_else(|| reason.to_owned());
         let previous = &self.handover.version;
         error!("{VERSION} cannot take over: {reason}; {previous} goes on");
-        signals::hold_back();
+        signals::block_all();
         let Err(error) = self.execute_previous(&reason);
         drop(self.descriptors.values().try_for_each(|descriptor| exec::keep_open(descriptor, false)));
         error!("{previous} does not go on: {error}");
@@ -223,9 +223,9 @@ impl InheritedState {
         if self.handover.open.worker.is_none() {
             handover["open"]["worker"] = serde_json::Value::Null;
         }
-        let file = exec::letter(&serde_json::to_vec(&handover)?)?;
+        let file = exec::handover_file(&serde_json::to_vec(&handover)?)?;
         self.descriptors.values().try_for_each(|descriptor| exec::keep_open(descriptor, true))?;
-        Err(exec::become_program(self.handover.open.old_binary, &file))
+        Err(exec::execute(self.handover.open.old_binary, &file))
     }
 
     /// Completes the upgrade or rollback: dismisses the rollback process and replies to `vrrpd upgrade`. Requires a tokio
@@ -235,7 +235,7 @@ impl InheritedState {
         let outcome = if let Some(reason) = &self.handover.failed {
             let text = format!("{reason}\n{VERSION} goes on");
             warn!("No upgrade: {}", text.replace('\n', "; "));
-            Outcome::NotDone(text)
+            Outcome::Failed(text)
         } else {
             let text = format!("{VERSION} serves; it was {}", self.handover.version);
             info!("Upgrade complete: {text}");
@@ -247,7 +247,7 @@ impl InheritedState {
         };
         let client = std::os::unix::net::UnixStream::from(client);
         if let Ok(mut client) = client.set_nonblocking(true).and_then(|()| UnixStream::from_std(client)) {
-            tokio::spawn(async move { tell_outcome(&mut client, outcome).await });
+            tokio::spawn(async move { write_outcome(&mut client, outcome).await });
         }
     }
 }

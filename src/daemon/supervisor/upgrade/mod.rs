@@ -12,7 +12,7 @@ mod preflight;
 pub(crate) mod rollback;
 mod state;
 
-pub(super) use handover::{CheckerState, Handover, Known, Open, OpenBfd, OpenFifo};
+pub(super) use handover::{CheckerState, Handover, OpenBfd, OpenFifo, OpenFiles, SavedInstance};
 pub(super) use inherited::InheritedBfd;
 pub(crate) use inherited::InheritedState;
 pub(super) use preflight::NewBinary;

@@ -25,9 +25,9 @@ use vrrpd_sys::script::ScriptPermissions;
 
 use super::handover::{Handover, HandoverError, VERSION};
 use crate::cli::{self, Action, ProgramName, exit};
-use crate::daemon::ipc::vrrp::Pools;
+use crate::daemon::ipc::vrrp::PackedServers;
 use crate::daemon::process::exec;
-use crate::daemon::workers::config_reader::{self, LoadedConfig, Rejection, Wanted};
+use crate::daemon::workers::config_reader::{self, LoadedConfig, ReadRequest, Rejection};
 
 /// The first arguments of a preflight check. A binary that does not know the first one prints its version and exits because
 /// of the second, instead of starting a daemon.
@@ -66,7 +66,7 @@ struct Verdict {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct PreparedConfig {
     pub(crate) model: Model,
-    pub(crate) pools: Pools,
+    pub(crate) pools: PackedServers,
     pub(crate) permissions: ScriptPermissions,
     pub(crate) envelope: Envelope,
     /// Warnings about the configuration, which the new binary logs.
@@ -123,7 +123,7 @@ pub(super) async fn check(
     handover: Vec<u8>,
     directory: Option<PathBuf>,
 ) -> Result<NewBinary, PreflightError> {
-    let path = exec::program_on_disk().map_err(PreflightError::NotFound)?;
+    let path = exec::installed_binary().map_err(PreflightError::NotFound)?;
     let file = File::open(&path).map_err(|error| PreflightError::Unreadable(path.clone(), error))?;
     let (mut child, stdout, stderr) = spawn(&file, &handover, directory.as_deref())
         .map_err(|error| PreflightError::NotStarted(path.clone(), error))?;
@@ -156,7 +156,7 @@ pub(super) async fn check(
     if !is_complete {
         return Err(PreflightError::Truncated { version });
     }
-    let config = exec::memory(&bytes).map_err(PreflightError::NoMemory)?;
+    let config = exec::memory_file(&bytes).map_err(PreflightError::NoMemory)?;
     Ok(NewBinary { file, version, config, drops_instances, supports_rollback_process: dismisses })
 }
 
@@ -165,13 +165,13 @@ fn spawn(
     handover: &[u8],
     directory: Option<&Path>,
 ) -> io::Result<(Child, ChildStdout, ChildStderr)> {
-    let mut descriptors = exec::LeftOpen::default();
-    let mut command = std::process::Command::new(exec::path_of(descriptors.leave(binary)?));
+    let mut descriptors = exec::InheritableFds::default();
+    let mut command = std::process::Command::new(exec::path_of(descriptors.add(binary)?));
     let mut args = std::env::args_os();
     if let Some(name) = args.next() {
         command.arg0(name);
     }
-    command.args(CANDIDATE_ROLE).args(args).stdin(exec::letter(handover)?);
+    command.args(CANDIDATE_ROLE).args(args).stdin(exec::handover_file(handover)?);
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
     if let Some(directory) = directory {
         command.current_dir(directory);
@@ -260,16 +260,16 @@ fn prepare(
     name: ProgramName,
     args: impl IntoIterator<Item = OsString>,
 ) -> Result<(PreparedConfig, bool), Refusal> {
-    let handover = Handover::read(&exec::left_letter().ok_or(Refusal::NoHandover)?)?;
+    let handover = Handover::read(&exec::read_handover_from_stdin().ok_or(Refusal::NoHandover)?)?;
     let invocation = cli::parse(name, args).map_err(|outcome| {
         Refusal::CommandLine(outcome.err.lines().next().unwrap_or("it is no start of a daemon").to_owned())
     })?;
     if invocation.action != Action::Run {
         return Err(Refusal::NotADaemon);
     }
-    let request = Wanted::for_reload(&invocation.options, &GlobalDefs::default(), handover.reloads + 1)
+    let request = ReadRequest::for_reload(&invocation.options, &GlobalDefs::default(), handover.reloads + 1)
         .with_known_interfaces(handover.known_interfaces());
-    request.settle();
+    request.wait_for_writers();
     let findings = request.read(|| {});
     let warnings = findings.lines();
     let config =

@@ -24,7 +24,7 @@ use crate::daemon::ipc::vrrp::DISMISS_ROLLBACK;
 use crate::daemon::process::child::has_hung_up;
 use crate::daemon::process::exec;
 use crate::daemon::process::role::{self, Role};
-use crate::daemon::process::signals::end_ourselves;
+use crate::daemon::process::signals::raise_sigterm;
 use crate::daemon::systemd;
 
 /// Timeout for the start of the rollback process.
@@ -39,19 +39,19 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Starts a rollback process for an upgrade to `version`, and adds its socket to `handover`. Returns the handover file.
 pub(super) fn spawn(
     handover: &mut Handover,
-    descriptors: &mut exec::LeftOpen,
+    descriptors: &mut exec::InheritableFds,
     version: &str,
 ) -> io::Result<File> {
     let role = Role::Rollback { supervisor: Pid::this().as_raw(), version: version.to_owned() };
     let ((mut child, file), mut socket) = role.start(|mut command, socket| {
-        handover.open.rollback = Some(descriptors.leave(socket)?);
+        handover.open.rollback = Some(descriptors.add(socket)?);
         let file = handover.to_file()?;
         Ok((command.as_std_mut().stdout(Stdio::from(file.try_clone()?)).spawn()?, file))
     })?;
     // The child forks and exits. systemd inherits the grandchild, and so sees its exit if it becomes the supervisor.
     child.wait()?;
     socket.set_read_timeout(Some(START_TIMEOUT))?;
-    systemd::is_served_by(channel::read(&mut socket)?);
+    systemd::set_main_pid(channel::read(&mut socket)?);
     Ok(file)
 }
 
@@ -65,12 +65,12 @@ pub(super) fn dismiss(socket: OwnedFd) {
 
 /// Runs the rollback process for the upgrade of the process `supervisor` to `version`, and returns the exit status.
 pub(crate) fn run(supervisor: i32, version: &str) -> u8 {
-    match os::split() {
+    match os::fork_process() {
         Ok(Forked::Child) => {}
         Ok(Forked::Parent(_)) => return exit::OK,
         Err(_) => return exit::FATAL,
     }
-    let Some(handover) = exec::letter_in(io::stdout()) else { return exit::FATAL };
+    let Some(handover) = exec::read_handover(io::stdout()) else { return exit::FATAL };
     let result =
         role::supervisor().and_then(|socket| wait(socket, &handover, Pid::from_raw(supervisor), version));
     let Ok(Some(reason)) = result else { return exit::OK };
@@ -90,7 +90,7 @@ fn wait(
         && let Some(other_end) = open.rollback
     {
         // Only the new binary may hold the other end, or its death would go unnoticed.
-        drop(os::left_open(other_end));
+        drop(os::adopt_descriptor(other_end));
     }
     channel::write(&mut socket, &std::process::id())?;
     let signals = SignalFd::with_flags(&SigSet::all(), SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK)?;
@@ -103,22 +103,22 @@ fn wait(
             Err(error) => return Err(error.into()),
         }
         let is_readable = polled[0].any().unwrap_or(false);
-        systemd::alive();
+        systemd::ping_watchdog();
         while let Ok(Some(signal)) = signals.read_signal() {
             // systemd sends signals to its main process, which is this one for now.
             let number = signal.ssi_signo.cast_signed();
             is_stop_requested |= [libc::SIGTERM, libc::SIGINT].contains(&number);
-            os::pass_on(number, supervisor);
+            os::send_signal(number, supervisor);
         }
         if is_readable {
             let is_dismissed = socket.read(&mut [0]).is_ok_and(|read| read > 0);
             if is_dismissed {
-                systemd::is_served_by(supervisor.as_raw().cast_unsigned());
+                systemd::set_main_pid(supervisor.as_raw().cast_unsigned());
                 return Ok(None);
             }
             if is_stop_requested {
                 // There may be no worker left to release the VIPs. The signal stays pending for the old version, which does.
-                end_ourselves();
+                raise_sigterm();
             }
             return Ok(Some(format!("{version} ended before it served")));
         }
@@ -138,5 +138,5 @@ fn take_over(text: &[u8], reason: &str) -> io::Result<()> {
     handover["failed"] = format!("{reason}; the daemon is process {} now", std::process::id()).into();
     handover["open"]["fallback"] = serde_json::Value::Null;
     dup2_stdout(File::open("/dev/null")?)?;
-    Err(exec::become_program(open.old_binary, &exec::letter(&serde_json::to_vec(&handover)?)?))
+    Err(exec::execute(open.old_binary, &exec::handover_file(&serde_json::to_vec(&handover)?)?))
 }

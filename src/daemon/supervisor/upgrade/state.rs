@@ -15,7 +15,7 @@ use super::handover::{Handover, VERSION};
 use super::inherited::InheritedState;
 use super::preflight::{self, NewBinary, PreflightError, PreparedConfig};
 use super::rollback;
-use crate::daemon::process::exec::{self, LeftOpen};
+use crate::daemon::process::exec::{self, InheritableFds};
 
 /// The upgrade in progress, if any.
 pub(crate) struct Upgrade {
@@ -120,7 +120,7 @@ impl Upgrade {
         error!("no upgrade: {error}");
         self.stage = Stage::Idle;
         let (id, _) = self.command.take()?;
-        Some((id, Outcome::NotDone(format!("{error}\n{VERSION} goes on"))))
+        Some((id, Outcome::Failed(format!("{error}\n{VERSION} goes on"))))
     }
 
     /// Executes the new binary, and returns only if that fails. `running` is the configuration that a rollback resumes.
@@ -129,18 +129,18 @@ impl Upgrade {
         &self,
         binary: &NewBinary,
         mut handover: Handover,
-        mut descriptors: LeftOpen,
+        mut descriptors: InheritableFds,
         running: &PreparedConfig,
         is_daemonized: bool,
     ) -> io::Result<Infallible> {
-        let running = exec::memory(&postcard::to_stdvec(running).map_err(io::Error::other)?)?;
+        let running = exec::memory_file(&postcard::to_stdvec(running).map_err(io::Error::other)?)?;
         let connection = self.command.as_ref().and_then(|(_, connection)| connection.as_ref());
         let open = &mut handover.open;
-        open.new_binary = descriptors.leave(&binary.file)?;
-        open.old_binary = descriptors.leave(File::open("/proc/self/exe")?)?;
-        open.old_config = descriptors.leave(running)?;
-        open.new_config = descriptors.leave(&binary.config)?;
-        open.client = connection.map(|connection| descriptors.leave(connection)).transpose()?;
+        open.new_binary = descriptors.add(&binary.file)?;
+        open.old_binary = descriptors.add(File::open("/proc/self/exe")?)?;
+        open.old_config = descriptors.add(running)?;
+        open.new_config = descriptors.add(&binary.config)?;
+        open.client = connection.map(|connection| descriptors.add(connection)).transpose()?;
         if let Some(directory) = &self.directory {
             std::env::set_current_dir(directory)?;
         }
@@ -150,7 +150,7 @@ impl Upgrade {
             handover.to_file()
         };
         let error = match file {
-            Ok(file) => exec::become_program(handover.open.new_binary, &file),
+            Ok(file) => exec::execute(handover.open.new_binary, &file),
             Err(error) => error,
         };
         if let Some(socket) = handover.open.rollback.and_then(|socket| descriptors.take(socket)) {

@@ -8,38 +8,35 @@ use std::os::unix::net::UnixDatagram;
 use tracing::warn;
 use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::bfd::{News, Session};
+use vrrpd_proto::bfd::{Session, SessionUpdate};
 
-use crate::daemon::ipc::bfd_listener::MOST;
+use crate::daemon::ipc::bfd_listener::MAX_SESSIONS_PER_MESSAGE;
 
 /// The BFD process's end of the socket to one subscriber.
-//=> Publisher
-pub(super) struct Teller {
+pub(super) struct Publisher {
     socket: UnixDatagram,
     /// Selects the sessions that the subscriber may track.
-    //=> filter
-    hears: fn(&BfdInstance) -> bool,
+    filter: fn(&BfdInstance) -> bool,
     /// An update was dropped because the socket was full.
     pub(super) is_behind: bool,
 }
 
-impl Teller {
+impl Publisher {
     pub(super) fn new(socket: OwnedFd, filter: fn(&BfdInstance) -> bool) -> io::Result<Self> {
         let socket = UnixDatagram::from(socket);
         socket.set_nonblocking(true)?;
-        Ok(Self { socket, hears: filter, is_behind: false })
+        Ok(Self { socket, filter, is_behind: false })
     }
 
     /// Sends the current state of these sessions.
-    //=> publish
-    pub(super) fn tell<'s>(&mut self, now: Instant, sessions: impl IntoIterator<Item = &'s Session>) {
+    pub(super) fn publish<'s>(&mut self, now: Instant, sessions: impl IntoIterator<Item = &'s Session>) {
         let news = |session: &Session| {
             let name = session.config().name.clone();
-            News { name, up: session.is_believed_up(), sent: now }
+            SessionUpdate { name, up: session.is_reported_up(), sent: now }
         };
-        let selected = sessions.into_iter().filter(|session| (self.hears)(session.config()));
-        let news: Vec<News> = selected.map(news).collect();
-        for some in news.chunks(MOST) {
+        let selected = sessions.into_iter().filter(|session| (self.filter)(session.config()));
+        let news: Vec<SessionUpdate> = selected.map(news).collect();
+        for some in news.chunks(MAX_SESSIONS_PER_MESSAGE) {
             let sent = postcard::to_stdvec(some).map_err(io::Error::other);
             match sent.and_then(|text| self.socket.send(&text)) {
                 Ok(_) => {}
@@ -50,8 +47,7 @@ impl Teller {
     }
 
     /// Drains the socket. Returns whether a new subscriber has requested all session states.
-    //=> take_request
-    pub(super) fn is_asked(&self) -> bool {
+    pub(super) fn take_request(&self) -> bool {
         let mut is_asked = false;
         while self.socket.recv(&mut [0]).is_ok() {
             is_asked = true;
@@ -60,7 +56,7 @@ impl Teller {
     }
 }
 
-impl AsFd for Teller {
+impl AsFd for Publisher {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.socket.as_fd()
     }

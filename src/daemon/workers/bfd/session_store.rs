@@ -14,22 +14,18 @@ use vrrpd_proto::bfd::Session;
 use vrrpd_sys::os;
 
 /// File offset of the second copy of the sessions. The file is sparse.
-//=> SECOND_COPY
-const HALF: u64 = 1 << 30;
-/// Length of each copy's header: its generation (0 while it is being written), its length and [`FORM`].
-//=> HEADER_LEN
-const HEAD: usize = 24;
+const SECOND_COPY: u64 = 1 << 30;
+/// Length of each copy's header: its generation (0 while it is being written), its length and [`FORMAT`].
+const HEADER_LEN: usize = 24;
 /// Format version of a copy, which another release may read. It must be incremented whenever a field of a
 /// session changes.
-//=> FORMAT
-const FORM: u64 = 1;
+const FORMAT: u64 = 1;
 /// The most descriptors that [`os::take_descriptors`] of any version reads from one message.
 const SOCKETS_PER_MESSAGE: usize = 8;
 
 /// The saved state of one BFD session.
 #[derive(Debug, Serialize, Deserialize)]
-//=> SavedSession
-pub(super) struct Left {
+pub(super) struct SavedSession {
     pub(super) session: Session,
     /// The session's UDP source port.
     pub(super) port: u16,
@@ -37,17 +33,15 @@ pub(super) struct Left {
 
 /// A file with two copies of the sessions that are written alternately, so that one is intact whenever the
 /// process dies.
-//=> SessionStore
-pub(super) struct Memory {
+pub(super) struct SessionStore {
     file: File,
-    //=> generation
-    number: u64,
+    generation: u64,
 }
 
-impl Memory {
+impl SessionStore {
     /// Blocks until the active BFD process exits and its lock is released. Returns the store and the saved
     /// sessions.
-    pub(super) fn inherit(file: OwnedFd) -> io::Result<(Self, Vec<Left>)> {
+    pub(super) fn inherit(file: OwnedFd) -> io::Result<(Self, Vec<SavedSession>)> {
         // A POSIX record lock, which belongs to a process. `flock` would not work, because both share the
         // open file description.
         let whole = libc::flock {
@@ -61,50 +55,50 @@ impl Memory {
         Ok(Self::of(file))
     }
 
-    fn of(file: OwnedFd) -> (Self, Vec<Left>) {
+    fn of(file: OwnedFd) -> (Self, Vec<SavedSession>) {
         let file = File::from(file);
-        let newest = [0, HALF].into_iter().filter_map(|at| read(&file, at)).max_by_key(|(number, _)| *number);
+        let newest =
+            [0, SECOND_COPY].into_iter().filter_map(|at| read(&file, at)).max_by_key(|(number, _)| *number);
         let (number, left) = newest.unwrap_or_default();
-        (Self { file, number }, left)
+        (Self { file, generation: number }, left)
     }
 
     /// Saves the sessions over the older copy.
-    pub(super) fn write(&mut self, sessions: &[Left]) -> io::Result<()> {
+    pub(super) fn write(&mut self, sessions: &[SavedSession]) -> io::Result<()> {
         let text = postcard::to_stdvec(sessions).map_err(io::Error::other)?;
-        let number = self.number + 1;
-        let at = if number.is_multiple_of(2) { 0 } else { HALF };
+        let number = self.generation + 1;
+        let at = if number.is_multiple_of(2) { 0 } else { SECOND_COPY };
         self.file.write_all_at(&[0; 8], at)?;
-        self.file.write_all_at(&text, at + HEAD as u64)?;
-        let head = [number, text.len() as u64, FORM].map(u64::to_ne_bytes);
+        self.file.write_all_at(&text, at + HEADER_LEN as u64)?;
+        let head = [number, text.len() as u64, FORMAT].map(u64::to_ne_bytes);
         self.file.write_all_at(&head.concat(), at)?;
-        self.number = number;
+        self.generation = number;
         Ok(())
     }
 }
 
-fn read(file: &File, at: u64) -> Option<(u64, Vec<Left>)> {
-    let mut head = [0; HEAD];
+fn read(file: &File, at: u64) -> Option<(u64, Vec<SavedSession>)> {
+    let mut head = [0; HEADER_LEN];
     file.read_exact_at(&mut head, at).ok()?;
     let word = |at: usize| head[at..at + 8].try_into().map(u64::from_ne_bytes).ok();
-    word(16).filter(|form| *form == FORM)?;
+    word(16).filter(|form| *form == FORMAT)?;
     let (number, length) = (word(0).filter(|number| *number != 0)?, word(8)?);
-    let mut text = vec![0; usize::try_from(length).ok().filter(|length| *length < HALF as usize)?];
-    file.read_exact_at(&mut text, at + HEAD as u64).ok()?;
+    let mut text = vec![0; usize::try_from(length).ok().filter(|length| *length < SECOND_COPY as usize)?];
+    file.read_exact_at(&mut text, at + HEADER_LEN as u64).ok()?;
     Some((number, postcard::from_bytes(&text).ok()?))
 }
 
 /// A socket pair that holds file descriptors in flight, which keeps them open after the process that sent
 /// them has died.
-//=> SocketStore
-pub(super) struct Deposit {
+pub(super) struct SocketStore {
     pub(super) inlet: OwnedFd,
     pub(super) outlet: OwnedFd,
 }
 
-impl Deposit {
+impl SocketStore {
     /// Takes all stored descriptors out.
     pub(super) fn take(&self) -> Vec<OwnedFd> {
-        let batch = || os::take_descriptors(&self.outlet).ok().filter(|batch| !batch.is_empty());
+        let batch = || os::receive_descriptors(&self.outlet).ok().filter(|batch| !batch.is_empty());
         std::iter::from_fn(batch).flatten().collect()
     }
 
@@ -114,7 +108,7 @@ impl Deposit {
         let sockets: Vec<_> = sockets.collect();
         sockets
             .chunks(SOCKETS_PER_MESSAGE)
-            .try_for_each(|batch| os::put_descriptors(self.inlet.as_fd(), batch))
+            .try_for_each(|batch| os::send_descriptors(self.inlet.as_fd(), batch))
     }
 }
 
@@ -125,33 +119,32 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> the_last_intact_copy_is_read
-    fn a_successor_finds_the_last_whole_copy() {
+    fn the_last_intact_copy_is_read() {
         let path = tempfile::NamedTempFile::new().unwrap();
         let open = || OwnedFd::from(path.reopen().unwrap());
         let config = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&config, "bfd_instance a {\n neighbor_ip 10.0.0.2\n}\n").unwrap();
         let model = vrrpd_config::read(&vrrpd_config::Request::offline(config.path())).model.unwrap();
-        let left = |port| vec![Left { session: Session::new(model.bfd_instances[0].clone(), 7, 1), port }];
-        let found = || Memory::of(open()).1.iter().map(|left| left.port).collect::<Vec<_>>();
+        let left =
+            |port| vec![SavedSession { session: Session::new(model.bfd_instances[0].clone(), 7, 1), port }];
+        let found = || SessionStore::of(open()).1.iter().map(|left| left.port).collect::<Vec<_>>();
         assert_eq!(found(), [0; 0]);
-        let (mut memory, _) = Memory::of(open());
+        let (mut memory, _) = SessionStore::of(open());
         for port in 1..5 {
             memory.write(&left(port)).unwrap();
             assert_eq!(found(), [port]);
         }
         // Simulate a crash in the middle of writing the next copy.
-        memory.file.write_all_at(&[0; 8], HALF).unwrap();
-        memory.file.write_all_at(&[0xff; 9], HALF + HEAD as u64).unwrap();
+        memory.file.write_all_at(&[0; 8], SECOND_COPY).unwrap();
+        memory.file.write_all_at(&[0xff; 9], SECOND_COPY + HEADER_LEN as u64).unwrap();
         assert_eq!(found(), [4]);
     }
 
     #[test]
-    //=> stored_sockets_stay_open
-    fn sockets_outlive_who_opened_them() {
+    fn stored_sockets_stay_open() {
         let (inlet, outlet) = UnixStream::pair().unwrap();
         outlet.set_nonblocking(true).unwrap();
-        let deposit = Deposit { inlet: inlet.into(), outlet: outlet.into() };
+        let deposit = SocketStore { inlet: inlet.into(), outlet: outlet.into() };
         assert!(deposit.take().is_empty());
         let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
         let address = socket.local_addr().unwrap();

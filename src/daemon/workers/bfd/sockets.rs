@@ -9,39 +9,35 @@ use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::bfd::{Arrival, MULTIHOP_PORT, Packet, SINGLE_HOP_PORT, Scope, Session, Sessions};
 use vrrpd_sys::kernel::{BfdEndpoint, BfdReceiver, BfdSender};
 
-use super::session_store::Deposit;
+use super::session_store::SocketStore;
 
 /// One send socket per session, and the receive sockets that the sessions share.
 pub(super) struct Sockets {
     receivers: Vec<BfdReceiver>,
     senders: Vec<Sender>,
-    deposit: Deposit,
+    deposit: SocketStore,
     /// The current receive sockets are in the socket store, where a standby process would find them.
-    //=> is_stored
-    is_deposited: bool,
+    is_stored: bool,
     /// A required receive socket could not be opened.
-    //=> lacks_receiver
-    pub(super) is_deaf: bool,
+    pub(super) lacks_receiver: bool,
 }
 
 struct Sender {
-    //=> config
-    of: BfdInstance,
+    config: BfdInstance,
     socket: Option<BfdSender>,
     /// The interface or VRF that the socket is bound to.
     device: Option<IfIndex>,
     port: u16,
     /// The current send error has been logged.
-    //=> is_error_logged
-    is_known: bool,
+    is_error_logged: bool,
 }
 
 impl Sockets {
     /// Starts with the receive sockets that the previous BFD process left in `deposit`.
-    pub(super) fn new(deposit: Deposit) -> Self {
+    pub(super) fn new(deposit: SocketStore) -> Self {
         let receivers =
-            deposit.take().into_iter().filter_map(|socket| BfdReceiver::left(socket).ok()).collect();
-        Self { receivers, senders: Vec::new(), deposit, is_deposited: false, is_deaf: false }
+            deposit.take().into_iter().filter_map(|socket| BfdReceiver::adopt(socket).ok()).collect();
+        Self { receivers, senders: Vec::new(), deposit, is_stored: false, lacks_receiver: false }
     }
 
     /// Prepares a sender for each session. `port` returns the preferred source port of a new sender.
@@ -51,13 +47,13 @@ impl Sockets {
             let block = session.config();
             let same = known.iter().position(|sender| sender.is_for(block));
             self.senders.push(match same {
-                Some(index) => Sender { of: block.clone(), ..known.swap_remove(index) },
+                Some(index) => Sender { config: block.clone(), ..known.swap_remove(index) },
                 None => Sender {
-                    of: block.clone(),
+                    config: block.clone(),
                     socket: None,
                     device: None,
                     port: port(session),
-                    is_known: false,
+                    is_error_logged: false,
                 },
             });
         }
@@ -72,8 +68,8 @@ impl Sockets {
         let before = self.receivers.len();
         self.receivers.retain(|receiver| needed.contains(&receiver.endpoint()));
         // Inherited sockets were taken out of the store and must be put back.
-        let mut changed = self.receivers.len() != before || !self.is_deposited;
-        let lacked_receiver = std::mem::take(&mut self.is_deaf);
+        let mut changed = self.receivers.len() != before || !self.is_stored;
+        let lacked_receiver = std::mem::take(&mut self.lacks_receiver);
         for endpoint in needed {
             if self.receivers.iter().any(|receiver| receiver.endpoint() == endpoint) {
                 continue;
@@ -84,7 +80,7 @@ impl Sockets {
                     changed = true;
                 }
                 Err(error) => {
-                    self.is_deaf = true;
+                    self.lacks_receiver = true;
                     if !lacked_receiver {
                         let BfdEndpoint { port, family, .. } = endpoint;
                         error!(
@@ -96,7 +92,7 @@ impl Sockets {
         }
         if changed {
             let replaced = self.deposit.replace(self.receivers.iter().map(AsFd::as_fd));
-            self.is_deposited = replaced.is_ok();
+            self.is_stored = replaced.is_ok();
             if let Err(error) = replaced {
                 warn!("packets are lost when this process ends unexpectedly: {error}");
             }
@@ -128,11 +124,11 @@ impl Sockets {
     pub(super) fn send(&mut self, index: usize, scope: Scope, packet: &Packet) {
         let sender = &mut self.senders[index];
         if let Err(error) = sender.send(scope.interface.or(scope.vrf), packet) {
-            if !std::mem::replace(&mut sender.is_known, true) {
-                warn!("({}) cannot send: {error}", sender.of.name);
+            if !std::mem::replace(&mut sender.is_error_logged, true) {
+                warn!("({}) cannot send: {error}", sender.config.name);
             }
         } else {
-            sender.is_known = false;
+            sender.is_error_logged = false;
         }
     }
 
@@ -146,7 +142,7 @@ impl Sender {
     /// Whether this sender can be reused for the session configuration `block`.
     fn is_for(&self, block: &BfdInstance) -> bool {
         let about = |block: &BfdInstance| (block.neighbor, block.source, block.multihop, block.ttl);
-        self.of.name == block.name && about(&self.of) == about(block)
+        self.config.name == block.name && about(&self.config) == about(block)
     }
 
     fn send(&mut self, device: Option<IfIndex>, packet: &Packet) -> std::io::Result<()> {
@@ -157,7 +153,7 @@ impl Sender {
         let socket = match &self.socket {
             Some(socket) => socket,
             None => {
-                let socket = BfdSender::open(&self.of, device, self.port)?;
+                let socket = BfdSender::open(&self.config, device, self.port)?;
                 self.port = socket.port();
                 self.socket.insert(socket)
             }

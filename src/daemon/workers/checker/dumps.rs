@@ -11,7 +11,7 @@ use vrrpd_sys::kernel;
 
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::packed::Packed;
-use crate::dump::{Dump, DumpFile, DumpWriter, Subject};
+use crate::dump::{Dump, DumpFile, DumpSource, DumpWriter};
 
 /// Writes dumps on a background thread. Keeps the configuration in serialized form, because dumps are rare.
 pub(super) struct Dumps {
@@ -45,7 +45,8 @@ impl Dumps {
             unix_at_zero: kernel::unix_time().saturating_sub(kernel::now().since(Instant::ZERO)),
             ..Snapshot::default()
         };
-        self.writer.write(DumpFile::CheckData, Subject { standing: balancer.standing(), ..snapshot.into() });
+        self.writer
+            .write(DumpFile::CheckData, DumpSource { standing: balancer.snapshot(), ..snapshot.into() });
     }
 
     /// Waits at most `timeout` for the dumps that are being written.

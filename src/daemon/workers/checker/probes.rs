@@ -10,49 +10,45 @@ use std::time::Duration;
 use tokio::task::{AbortHandle, Id, JoinSet};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::{CheckId, Outcome, Probe, ProbeKind, Target};
-use vrrpd_sys::checker::{self, Means, begin_connection, judge_connection};
+use vrrpd_sys::checker::{self, ProbeContext, begin_connection, connection_outcome};
 use vrrpd_sys::kernel::{self, Connections};
 
 /// The result of one probe.
-//=> ProbeResult
-pub(super) type Found = (CheckId, Outcome);
+pub(super) type ProbeResult = (CheckId, Outcome);
 
 /// All running probes.
-//=> Probes
-pub(super) struct Looks {
+pub(super) struct Probes {
     connections: Connections<Duration>,
-    //=> tasks
-    others: JoinSet<Outcome>,
+    tasks: JoinSet<Outcome>,
     running: HashMap<CheckId, AbortHandle>,
     /// The check that each task belongs to. Cancelled tasks have no entry.
     ids: HashMap<Id, CheckId>,
     /// Results that have not been collected yet.
-    found: Vec<Found>,
+    found: Vec<ProbeResult>,
 }
 
-impl Looks {
+impl Probes {
     /// Creates an empty set. Must be called within the tokio runtime.
     pub(super) fn new() -> io::Result<Self> {
         let (others, running, ids) = (JoinSet::new(), HashMap::new(), HashMap::new());
-        Ok(Self { connections: Connections::new()?, others, running, ids, found: Vec::new() })
+        Ok(Self { connections: Connections::new()?, tasks: others, running, ids, found: Vec::new() })
     }
 
     /// Starts a probe for check `id`.
-    //=> start
-    pub(super) fn begin(&mut self, id: CheckId, probe: &Arc<Probe>, means: &Means) {
+    pub(super) fn start(&mut self, id: CheckId, probe: &Arc<Probe>, means: &ProbeContext) {
         if probe.kind == ProbeKind::Tcp {
             let begun = self.connect(id, &probe.target, means);
             self.found.extend(begun.err().map(|outcome| (id, outcome)));
             return;
         }
         let (probe, means) = (probe.clone(), means.clone());
-        let task = async move { checker::look(&probe, &means).await };
-        let task = self.others.spawn(task);
+        let task = async move { checker::run_probe(&probe, &means).await };
+        let task = self.tasks.spawn(task);
         self.ids.insert(task.id(), id);
         self.running.insert(id, task);
     }
 
-    fn connect(&mut self, id: CheckId, target: &Target, means: &Means) -> Result<(), Outcome> {
+    fn connect(&mut self, id: CheckId, target: &Target, means: &ProbeContext) -> Result<(), Outcome> {
         let socket = begin_connection(target, means)?;
         let now = kernel::now();
         self.connections.add(now, id.0, socket, now + target.timeout, target.timeout);
@@ -69,9 +65,8 @@ impl Looks {
     }
 
     /// Aborts all probe tasks.
-    //=> abort_all
-    pub(super) fn end(&mut self) {
-        self.others.abort_all();
+    pub(super) fn abort_all(&mut self) {
+        self.tasks.abort_all();
     }
 
     /// The latest time at which [`Self::found`] must be called.
@@ -89,7 +84,7 @@ impl Looks {
                 // An error is ignored because it would repeat; the connection attempts still end by their
                 // timeouts.
                 Ok(()) = self.connections.ready() => return,
-                Some(ended) = self.others.join_next_with_id() => match ended {
+                Some(ended) = self.tasks.join_next_with_id() => match ended {
                     Ok((task, outcome)) => (task, outcome),
                     // Without a result the check would never be scheduled again.
                     Err(error) => (error.id(), Outcome::Unknown("the check broke off".to_owned())),
@@ -105,10 +100,10 @@ impl Looks {
     }
 
     /// Takes the results of all completed probes.
-    pub(super) fn found(&mut self) -> Vec<Found> {
+    pub(super) fn found(&mut self) -> Vec<ProbeResult> {
         let mut found = std::mem::take(&mut self.found);
-        let connected = self.connections.ended(kernel::now()).into_iter();
-        found.extend(connected.map(|(id, timeout, how)| (CheckId(id), judge_connection(timeout, how))));
+        let connected = self.connections.take_completed(kernel::now()).into_iter();
+        found.extend(connected.map(|(id, timeout, how)| (CheckId(id), connection_outcome(timeout, how))));
         found
     }
 }
@@ -123,8 +118,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    //=> cancelled_probes_do_not_delay_others
-    async fn those_that_were_cancelled_hold_up_nobody() {
+    async fn cancelled_probes_do_not_delay_others() {
         let server = UdpSocket::bind("127.0.0.1:0").unwrap();
         let to = server.local_addr().unwrap();
         let target = Target {
@@ -138,13 +132,13 @@ mod tests {
         };
         let kind = ProbeKind::Udp { payload: Vec::new(), reply: None, min_reply: 0, max_reply: 0 };
         let probe = Arc::new(Probe { target, kind });
-        let means = Means::new(ScriptPermissions::default(), TlsClient::default());
-        let mut looks = Looks::new().unwrap();
+        let means = ProbeContext::new(ScriptPermissions::default(), TlsClient::default());
+        let mut looks = Probes::new().unwrap();
         for id in 0..100 {
-            looks.begin(CheckId(id), &probe, &means);
+            looks.start(CheckId(id), &probe, &means);
             looks.cancel(CheckId(id));
         }
-        looks.begin(CheckId(7), &probe, &means);
+        looks.start(CheckId(7), &probe, &means);
         looks.next().await;
         assert_eq!(looks.found(), [(CheckId(7), Outcome::Passed { weight: None })]);
         assert!(looks.running.is_empty() && looks.ids.is_empty());

@@ -7,22 +7,19 @@ use std::time::Duration;
 use tracing::{error, warn};
 use vrrpd_model::config::{ConnectionTimeouts, Model};
 use vrrpd_model::units::Instant;
-use vrrpd_sys::kernel::{self, Fact, Ipvs, Marks, Refusal, Timeouts};
+use vrrpd_sys::kernel::{self, Ipvs, LinkChange, Marks, NetlinkError, Timeouts};
 
 use super::namespace::within;
 use super::sync_daemon::Synchronisation;
-use crate::daemon::ipc::checker::{Report, Traces};
+use crate::daemon::ipc::checker::{FromChecker, UndoLog};
 
 /// Delay before a rejected change is retried.
-//=> RETRY_INTERVAL
-const RETRY: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// Minimum interval between repairs, so that a flapping link or repeated removal of the marks costs little.
-//=> REPAIR_INTERVAL
-const PAUSE: Duration = Duration::from_secs(1);
+const REPAIR_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Keeps the IPVS timeouts, sync daemons and firewall marks as configured.
-//=> IpvsSettings
-pub(super) struct Surroundings {
+pub(super) struct IpvsSettings {
     /// The IPVS connection timeouts before this daemon changed them.
     timeouts: Option<Timeouts>,
     synchronisation: Synchronisation,
@@ -30,38 +27,36 @@ pub(super) struct Surroundings {
     /// The nftables marks table of a previous checker process, until it has been adopted or removed.
     old_marks: Option<String>,
     /// The last logged error from installing the firewall marks.
-    refusal: Option<Refusal>,
-    //=> reconciled_at
-    settled_at: Instant,
+    refusal: Option<NetlinkError>,
+    reconciled_at: Instant,
     /// When the next retry or repair is due.
     due_at: Option<Instant>,
 }
 
-impl Surroundings {
+impl IpvsSettings {
     /// Creates the state without changing the kernel. `is_first` means that this is the daemon's first checker process.
-    pub(super) fn new(traces: Traces, is_master: bool, is_first: bool) -> Self {
-        let Traces { timeouts, synchronised, marks } = traces;
+    pub(super) fn new(traces: UndoLog, is_master: bool, is_first: bool) -> Self {
+        let UndoLog { timeouts, had_sync_daemon: synchronised, marks_table: marks } = traces;
         Self {
             timeouts,
             synchronisation: Synchronisation::new(is_master, synchronised, is_first),
             marks: None,
             old_marks: marks,
             refusal: None,
-            settled_at: Instant::ZERO,
+            reconciled_at: Instant::ZERO,
             due_at: None,
         }
     }
 
     /// Applies the settings in `model`. Before a change that a replacement process must be able to undo,
     /// `send` is called with the message for the supervisor.
-    //=> configure
-    pub(super) fn keep(&mut self, model: &Model, ipvs: &mut Ipvs, send: impl FnOnce(&Report)) {
+    pub(super) fn configure(&mut self, model: &Model, ipvs: &mut Ipvs, send: impl FnOnce(&FromChecker)) {
         let settings = &model.global.balancing;
         ipvs.set_receive_buffer(settings.netlink.requests);
         if self.timeouts.is_none() && settings.timeouts != ConnectionTimeouts::default() {
             match ipvs.timeouts() {
                 Ok(timeouts) => {
-                    send(&Report::Timeouts(timeouts));
+                    send(&FromChecker::Timeouts(timeouts));
                     self.timeouts = Some(timeouts);
                 }
                 Err(error) => {
@@ -72,18 +67,17 @@ impl Surroundings {
         self.set_timeouts(&settings.timeouts, ipvs);
         self.synchronisation.set_namespace(model.global.place.net_namespace_ipvs.clone());
         self.synchronisation.set(settings.sync_daemon.clone());
-        self.want_marks(model);
-        self.settle(ipvs);
+        self.configure_marks(model);
+        self.reconcile(ipvs);
     }
 
     /// Applies the settings again after the IPVS module was reloaded, which resets everything but the
     /// firewall marks.
-    //=> restore_after_module_reload
-    pub(super) fn begin_again(&mut self, model: &Model, ipvs: &mut Ipvs) {
-        self.synchronisation.forget();
+    pub(super) fn restore_after_module_reload(&mut self, model: &Model, ipvs: &mut Ipvs) {
+        self.synchronisation.invalidate();
         ipvs.set_receive_buffer(model.global.balancing.netlink.requests);
         self.set_timeouts(&model.global.balancing.timeouts, ipvs);
-        self.settle(ipvs);
+        self.reconcile(ipvs);
     }
 
     /// Sets the IPVS connection timeouts. Those that `wanted` leaves unset get their original values.
@@ -99,8 +93,7 @@ impl Surroundings {
         }
     }
 
-    //=> configure_marks
-    fn want_marks(&mut self, model: &Model) {
+    fn configure_marks(&mut self, model: &Model) {
         let settings = &model.global.balancing.marks;
         if self.marks.is_none() && (!settings.given.is_empty() || self.old_marks.is_some()) {
             let open = || Ok(Marks::open()?);
@@ -113,71 +106,65 @@ impl Surroundings {
         if let Some(old) = self.old_marks.take().filter(|old| settings.table.as_ref() != Some(old)) {
             marks.remove_table(&old);
         }
-        marks.want(model);
+        marks.configure(model);
     }
 
     /// Switches the sync daemon's role when the instance named in `lvs_sync_daemon` changes state.
-    //=> set_master
-    pub(super) fn follow(&mut self, is_master: bool, ipvs: &mut Ipvs) {
-        self.synchronisation.follow(is_master);
-        self.settle(ipvs);
+    pub(super) fn set_master(&mut self, is_master: bool, ipvs: &mut Ipvs) {
+        self.synchronisation.set_master(is_master);
+        self.reconcile(ipvs);
     }
 
     /// Retries rejected changes and restores removed ones, if that is due.
-    //=> reconcile_if_due
-    pub(super) fn settle_when_due(&mut self, ipvs: &mut Ipvs) {
+    pub(super) fn reconcile_if_due(&mut self, ipvs: &mut Ipvs) {
         if self.due_at.is_some_and(|at| at <= kernel::now()) {
-            self.settle(ipvs);
+            self.reconcile(ipvs);
         }
     }
 
-    //=> reconcile
-    fn settle(&mut self, ipvs: &mut Ipvs) {
-        let synchronises = self.synchronisation.settle(ipvs);
-        let refusal = self.marks.as_mut().and_then(|marks| marks.settle().err());
+    fn reconcile(&mut self, ipvs: &mut Ipvs) {
+        let synchronises = self.synchronisation.reconcile(ipvs);
+        let refusal = self.marks.as_mut().and_then(|marks| marks.apply().err());
         if let Some(why) = refusal.as_ref().filter(|_| refusal != self.refusal) {
             error!("virtual servers get no packets by firewall marks: {why}");
         }
-        self.settled_at = kernel::now();
+        self.reconciled_at = kernel::now();
         let repeats = !synchronises || refusal.is_some() || self.synchronisation.needs_polling();
-        self.due_at = repeats.then(|| self.settled_at + RETRY);
+        self.due_at = repeats.then(|| self.reconciled_at + RETRY_INTERVAL);
         self.refusal = refusal;
     }
 
     /// Handles a link or address event: the sync daemon may have to be restarted.
-    pub(super) fn handle_link_event(&mut self, fact: &Fact) {
+    pub(super) fn handle_link_event(&mut self, fact: &LinkChange) {
         if self.synchronisation.is_affected_by(fact) {
-            self.settle_soon();
+            self.schedule_repair();
         }
     }
 
-    //=> schedule_repair
-    fn settle_soon(&mut self) {
-        self.due_at = Some(kernel::now().max(self.settled_at + PAUSE));
+    fn schedule_repair(&mut self) {
+        self.due_at = Some(kernel::now().max(self.reconciled_at + REPAIR_INTERVAL));
     }
 
     /// Waits until another program removes the firewall marks, and schedules their repair. Never completes
     /// without marks. Cancel-safe.
-    //=> marks_removed
-    pub(super) async fn disturbed(&mut self) {
+    pub(super) async fn marks_removed(&mut self) {
         let Some(marks) = &mut self.marks else { return pending().await };
         match marks.removed().await {
-            Ok(()) => self.settle_soon(),
+            Ok(()) => self.schedule_repair(),
             Err(_) => pending().await,
         }
     }
 
-    /// When [`Self::settle_when_due`] must be called.
+    /// When [`Self::reconcile_if_due`] must be called.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.due_at
     }
 
     /// Restores the original timeouts, stops the sync daemons and removes the firewall marks.
-    //=> undo
-    pub(super) fn put_back(&mut self, ipvs: &mut Ipvs) {
+    pub(super) fn undo(&mut self, ipvs: &mut Ipvs) {
         self.set_timeouts(&ConnectionTimeouts::default(), ipvs);
         self.synchronisation.set(None);
-        self.synchronisation.settle(ipvs);
+        self.synchronisation.reconcile(ipvs);
         if let Some(marks) = &mut self.marks {
             marks.remove();
         }

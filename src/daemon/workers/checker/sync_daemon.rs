@@ -3,13 +3,12 @@
 
 use tracing::{error, info};
 use vrrpd_model::config as model;
-use vrrpd_sys::kernel::{Fact, Ipvs, SyncDaemon, SyncRole};
+use vrrpd_sys::kernel::{Ipvs, LinkChange, SyncDaemon, SyncRole};
 
 use super::sync_link::SyncLink;
 
 /// A sync daemon's role (master sends, backup receives) and its parameters.
-//=> RunningDaemon
-type End = (SyncRole, SyncDaemon);
+type RunningDaemon = (SyncRole, SyncDaemon);
 
 /// The running and the configured sync daemons. They are kernel threads, and keep running if this process
 /// dies.
@@ -19,17 +18,16 @@ pub(super) struct Synchronisation {
     /// The instance named in `lvs_sync_daemon` is MASTER.
     is_master: bool,
     /// The running sync daemons; `None` until they have been read from the kernel.
-    running: Option<Vec<End>>,
+    running: Option<Vec<RunningDaemon>>,
     /// The network namespace of the IPVS table (`net_namespace_ipvs`).
     namespace: Option<String>,
-    /// The interface as it was at the last [`Self::settle`]; `None` if it did not exist.
+    /// The interface as it was at the last [`Self::reconcile`]; `None` if it did not exist.
     link: Option<SyncLink>,
     /// Running sync daemons were started by the previous checker process of this daemon, and need no restart. Those of an
     /// earlier daemon may be bound to an interface that has been recreated since.
     adopts: bool,
     /// The last logged errors, which are not logged again.
-    //=> last_error
-    complaint: String,
+    last_error: String,
 }
 
 impl Synchronisation {
@@ -51,20 +49,20 @@ impl Synchronisation {
     }
 
     /// Whether a link or address event is about the interface.
-    pub(super) fn is_affected_by(&self, fact: &Fact) -> bool {
+    pub(super) fn is_affected_by(&self, fact: &LinkChange) -> bool {
         let Some(settings) = &self.settings else { return false };
         let index = match fact {
-            Fact::Link(link) if link.name == settings.interface => return true,
-            Fact::Link(link) => link.index,
-            Fact::LinkGone(index) => *index,
-            Fact::Address(address) | Fact::AddressGone(address) | Fact::AddressSwept(address) => {
-                address.interface
-            }
+            LinkChange::Link(link) if link.name == settings.interface => return true,
+            LinkChange::Link(link) => link.index,
+            LinkChange::LinkGone(index) => *index,
+            LinkChange::Address(address)
+            | LinkChange::AddressGone(address)
+            | LinkChange::AddressSwept(address) => address.interface,
         };
         self.link.is_some_and(|link| link.index() == index)
     }
 
-    /// Sets the configuration for the next [`Self::settle`].
+    /// Sets the configuration for the next [`Self::reconcile`].
     pub(super) fn set(&mut self, settings: Option<model::SyncDaemon>) {
         // Query the kernel again: a killed daemon may have left sync daemons running, or `ipvsadm` may have
         // stopped ours. With changed settings they are restarted anyway.
@@ -75,25 +73,22 @@ impl Synchronisation {
         self.settings = settings;
     }
 
-    /// Makes the next [`Self::settle`] read the running sync daemons from the kernel.
-    //=> invalidate
-    pub(super) fn forget(&mut self) {
+    /// Makes the next [`Self::reconcile`] read the running sync daemons from the kernel.
+    pub(super) fn invalidate(&mut self) {
         self.running = None;
     }
 
     /// Records whether the instance named in `lvs_sync_daemon` is MASTER.
-    //=> set_master
-    pub(super) fn follow(&mut self, is_master: bool) {
+    pub(super) fn set_master(&mut self, is_master: bool) {
         self.is_master = is_master;
     }
 
     /// Starts and stops sync daemons to match the configuration. Returns whether that succeeded.
-    //=> reconcile
-    pub(super) fn settle(&mut self, ipvs: &mut Ipvs) -> bool {
+    pub(super) fn reconcile(&mut self, ipvs: &mut Ipvs) -> bool {
         let wanted = self.wanted();
         let mut errors = Vec::new();
         let is_stale = self.update_link();
-        let running = self.running.get_or_insert_with(|| known(ipvs, &wanted));
+        let running = self.running.get_or_insert_with(|| read_running(ipvs, &wanted));
         if let Some((_, daemon)) = running.iter().find(|entry| wanted.contains(entry))
             && is_stale
             && self.link.is_some()
@@ -114,11 +109,11 @@ impl Synchronisation {
             }
         }
         let complaint = errors.join("; ");
-        if complaint != self.complaint && !complaint.is_empty() {
+        if complaint != self.last_error && !complaint.is_empty() {
             error!("{complaint}");
         }
-        self.complaint = complaint;
-        self.complaint.is_empty()
+        self.last_error = complaint;
+        self.last_error.is_empty()
     }
 
     /// Looks up the interface again. Returns whether running sync daemons may be bound to an earlier state of it.
@@ -133,7 +128,7 @@ impl Synchronisation {
 
     /// The sync daemons that should run. If they follow an instance, the role matches its state; otherwise
     /// both roles run.
-    fn wanted(&self) -> Vec<End> {
+    fn wanted(&self) -> Vec<RunningDaemon> {
         let Some(settings) = &self.settings else { return Vec::new() };
         let roles: &[SyncRole] = match (&settings.instance, self.is_master) {
             (None, _) => &[SyncRole::Master, SyncRole::Backup],
@@ -154,11 +149,10 @@ impl Synchronisation {
 
 /// Reads the running sync daemons. Parameters that the kernel chose count as matching where `wanted` leaves
 /// them unset.
-//=> read_running
-fn known(ipvs: &mut Ipvs, wanted: &[End]) -> Vec<End> {
+fn read_running(ipvs: &mut Ipvs, wanted: &[RunningDaemon]) -> Vec<RunningDaemon> {
     let running = ipvs.sync_daemons().unwrap_or_default();
-    let known = |(role, daemon): End| {
-        let same = wanted.iter().find(|(other, wanted)| *other == role && daemon.is_as(wanted));
+    let known = |(role, daemon): RunningDaemon| {
+        let same = wanted.iter().find(|(other, wanted)| *other == role && daemon.matches(wanted));
         same.cloned().unwrap_or((role, daemon))
     };
     running.into_iter().map(known).collect()

@@ -12,8 +12,7 @@ use super::namespace::AccessError;
 /// Polls the IPVS table, and backs off while another program keeps emptying it.
 pub(super) struct TableWatch {
     next: Instant,
-    //=> backoff
-    pauses: Backoff,
+    backoff: Backoff,
     /// When a status request may read the whole table again.
     next_refresh: Instant,
 }
@@ -22,7 +21,7 @@ impl TableWatch {
     /// Schedules the first poll for one interval after `now`.
     pub(super) fn new(now: Instant) -> Self {
         let mut pauses = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
-        Self { next: now + pauses.next_pause(), pauses, next_refresh: now }
+        Self { next: now + pauses.next_pause(), backoff: pauses, next_refresh: now }
     }
 
     /// When the next poll is due.
@@ -52,8 +51,7 @@ impl TableWatch {
     ///
     /// # Errors
     /// IPVS is no longer available.
-    //=> poll
-    pub(super) fn look(
+    pub(super) fn poll(
         &mut self,
         now: Instant,
         balancer: &Balancer,
@@ -62,9 +60,9 @@ impl TableWatch {
     ) -> Result<Option<Event>, AccessError> {
         let found = balancer.service_in_table().map_or(Ok(true), |service| ipvs.has(&service));
         if matches!(found, Ok(true)) {
-            self.pauses.reset();
+            self.backoff.reset();
         }
-        self.next = now + self.pauses.next_pause();
+        self.next = now + self.backoff.next_pause();
         let table = match found {
             Ok(true) => return Ok(None),
             Ok(false) => ipvs.table().map_err(AccessError::from),
@@ -76,8 +74,8 @@ impl TableWatch {
         };
         if table.is_err() {
             // Backing off is only meant for a program that keeps emptying the table.
-            self.pauses.reset();
-            self.next = now + self.pauses.next_pause();
+            self.backoff.reset();
+            self.next = now + self.backoff.next_pause();
         }
         table.map(|table| Some(Event::Table(table)))
     }

@@ -4,37 +4,33 @@
 use std::collections::VecDeque;
 
 use tracing::warn;
-use vrrpd_proto::balancer::Turn;
+use vrrpd_proto::balancer::ServerTransition;
 
 use crate::daemon::ipc::channel::Sender;
-use crate::daemon::ipc::checker::Report;
+use crate::daemon::ipc::checker::FromChecker;
 
 /// Maximum number of queued transitions. The oldest are dropped first, but `vrrpd why` still shows them.
-//=> MAX_QUEUED
-const MOST: usize = 1024;
+const MAX_QUEUED: usize = 1024;
 /// Number of transitions in one message.
-//=> PER_MESSAGE
-const AT_A_TIME: usize = 64;
+const PER_MESSAGE: usize = 64;
 
 /// The transitions that have not been sent to the supervisor yet.
 #[derive(Debug, Default)]
-//=> TransitionQueue
-pub(super) struct Turns(VecDeque<Turn>);
+pub(super) struct TransitionQueue(VecDeque<ServerTransition>);
 
-impl Turns {
-    pub(super) fn add(&mut self, turn: Turn) {
-        if self.0.len() == MOST {
+impl TransitionQueue {
+    pub(super) fn add(&mut self, turn: ServerTransition) {
+        if self.0.len() == MAX_QUEUED {
             self.0.pop_front();
         }
         self.0.push_back(turn);
     }
 
     /// Sends as many transitions as the socket accepts.
-    //=> send
-    pub(super) fn tell(&mut self, supervisor: &mut Sender<Report>) {
+    pub(super) fn send(&mut self, supervisor: &mut Sender<FromChecker>) {
         while !supervisor.is_waiting() && !self.0.is_empty() {
-            let some = self.0.drain(..self.0.len().min(AT_A_TIME)).collect();
-            send(supervisor, &Report::Turns(some));
+            let some = self.0.drain(..self.0.len().min(PER_MESSAGE)).collect();
+            send(supervisor, &FromChecker::Transitions(some));
         }
         if self.0.is_empty() {
             // Free the memory of a large burst.
@@ -44,7 +40,7 @@ impl Turns {
 }
 
 /// Sends a message to the supervisor, and logs a failure.
-pub(super) fn send(supervisor: &mut Sender<Report>, report: &Report) {
+pub(super) fn send(supervisor: &mut Sender<FromChecker>, report: &FromChecker) {
     if let Err(error) = supervisor.send(report) {
         warn!("the supervisor does not hear us: {error}");
     }

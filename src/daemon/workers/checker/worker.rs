@@ -7,47 +7,45 @@ use std::time::Duration;
 use tracing::{error, warn};
 use vrrpd_model::config::{GlobalDefs, Model};
 use vrrpd_model::units::Instant;
-use vrrpd_proto::balancer::{Action, Balancer, Change, Event, Outage, Place, TableEntry};
+use vrrpd_proto::balancer::{Action, Balancer, Change, Event, Outage, StatusCursor, TableEntry};
 use vrrpd_proto::bfd;
 use vrrpd_proto::engine::Unserved;
-use vrrpd_sys::checker::{Means, Vips};
-use vrrpd_sys::kernel::{self, DeadlineTimer, Fact, FileFact, FileWatch, Ipvs, Monitor, OwnRemovals};
+use vrrpd_sys::checker::{ProbeContext, Vips};
+use vrrpd_sys::kernel::{
+    self, DeadlineTimer, FileUpdate, FileWatch, Ipvs, LinkChange, LinkMonitor, OwnRemovals,
+};
 use vrrpd_sys::log::{LogHandle, LogSettings};
 use vrrpd_sys::notify::{Alert, FifoWriters};
 use vrrpd_sys::os;
 
 use super::dumps::Dumps;
 use super::namespace::{AccessError, within};
-use super::probes::Looks;
+use super::probes::Probes;
 use super::scripts::Scripts;
-use super::settings::Surroundings;
+use super::settings::IpvsSettings;
 use super::table_watch::TableWatch;
 use super::traffic::TrafficWatch;
-use super::transitions::{Turns, send};
+use super::transitions::{TransitionQueue, send};
 use crate::cli::ProgramName;
 use crate::daemon::ipc::bfd_listener::Listener;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
-use crate::daemon::ipc::checker::{Order, Report, Start};
+use crate::daemon::ipc::checker::{FromChecker, Start, ToChecker};
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::ipc::vrrp::WorkerConfig;
-use crate::daemon::process::doing::Doing;
-use crate::daemon::process::other_daemon::until_gone;
+use crate::daemon::process::doing::Context;
+use crate::daemon::process::other_daemon::wait_for_exit;
 use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::{Signalled, Signals};
 use crate::daemon::process::{heartbeat, role};
 
 /// Interval between attempts to open IPVS.
-//=> RETRY_INTERVAL
-const RETRY: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// How long to wait for an orphaned checker process to empty the IPVS table and exit.
-//=> ORPHAN_TIMEOUT
-const ORPHAN: Duration = Duration::from_secs(5);
+const ORPHAN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of virtual and real servers in one status message.
-//=> SERVERS_PER_MESSAGE
-const PIECES: usize = 128;
+const SERVERS_PER_MESSAGE: usize = 128;
 /// Time at shutdown for FIFO readers, the supervisor and dumps.
-//=> SHUTDOWN_TIMEOUT
-const LAST_WORDS: Duration = Duration::from_secs(1);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the checker process until it is stopped or the supervisor exits. Returns the exit status.
 pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
@@ -55,22 +53,22 @@ pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
 }
 
 async fn work(log: Option<LogHandle>) -> io::Result<()> {
-    let sessions = Listener::enclosed()?;
-    let (mut orders, mut reports) = channel::open::<Order, Report>(role::supervisor()?)?;
-    let sign = StateWriter::of(io::stdout()).doing("share memory with the supervisor")?;
-    let Some(Order::Run(mut start)) = orders.next().await.doing("hear the supervisor")? else {
+    let sessions = Listener::from_stdin()?;
+    let (mut orders, mut reports) = channel::open::<ToChecker, FromChecker>(role::supervisor()?)?;
+    let sign = StateWriter::map(io::stdout()).context("share memory with the supervisor")?;
+    let Some(ToChecker::Run(mut start)) = orders.next().await.context("hear the supervisor")? else {
         return Ok(());
     };
     let mut config = start.config.unpack();
-    os::apply("checker", &config.model.global.process.of_checkers());
+    os::apply_scheduling("checker", &config.model.global.process.of_checkers());
     // Write the log file on another thread, so that a hanging disk does not stop the health checks.
-    let _log_aside = log.as_ref().map(LogHandle::write_aside);
+    let _log_aside = log.as_ref().map(LogHandle::spawn_file_thread);
     if let Some(orphan) = start.orphan {
-        until_gone(orphan, ORPHAN).await;
+        wait_for_exit(orphan, ORPHAN_TIMEOUT).await;
     }
     let mut known = None;
     let (ipvs, table) = loop {
-        let has_servers = !config.pools.is_empty();
+        let has_servers = !config.virtual_servers.is_empty();
         match open(&config.model.global, start.is_first).map_err(|error| error.to_string()) {
             Ok(opened) => break opened,
             // An idle process does not need IPVS.
@@ -79,7 +77,7 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
             Err(reason) => {
                 if has_servers {
                     error!("virtual servers cannot be served: {reason}");
-                    reports.send(&Report::CannotBalance(reason.clone()))?;
+                    reports.send(&FromChecker::CannotBalance(reason.clone()))?;
                 } else {
                     error!("connections are not synchronised: {reason}");
                 }
@@ -87,24 +85,26 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
             }
         }
         // Retry, because the module may be loaded later or a reload may remove the virtual servers.
-        sign.alive(kernel::now() + 2 * RETRY);
+        sign.heartbeat(kernel::now() + 2 * RETRY_INTERVAL);
         let order = async {
             reports.flush().await?;
             orders.next().await
         };
-        match tokio::time::timeout(RETRY, order).await {
-            Ok(Ok(Some(Order::Reload(next)))) => {
+        match tokio::time::timeout(RETRY_INTERVAL, order).await {
+            Ok(Ok(Some(ToChecker::Reload(next)))) => {
                 config = next.unpack();
                 start.config = next;
             }
-            Ok(Ok(Some(Order::IsMaster(is_master)))) => start.is_master = is_master,
-            Ok(Ok(Some(Order::Obey(orders)))) => start.orders = orders,
-            Ok(Ok(Some(Order::Dump(_) | Order::Look(_) | Order::Tell(..)))) => {}
+            Ok(Ok(Some(ToChecker::IsMaster(is_master)))) => start.is_master = is_master,
+            Ok(Ok(Some(ToChecker::SetOverrides(orders)))) => start.overrides = orders,
+            Ok(Ok(Some(
+                ToChecker::Dump(_) | ToChecker::QueryServers(_) | ToChecker::QueryRealServer(..),
+            ))) => {}
             Ok(_) => return Ok(()),
             Err(_) => {}
         }
     };
-    let links = Links { reports, sessions, sign };
+    let links = Links { reports, sessions, heartbeat: sign };
     let mut worker = Worker::start(start, config, ipvs, table, links).await?;
     worker.run(&mut orders).await?;
     worker.finish().await;
@@ -129,42 +129,37 @@ fn open(global: &GlobalDefs, is_first: bool) -> Result<(Ipvs, Vec<TableEntry>), 
 
 /// The connections of the checker process to the other processes.
 struct Links {
-    reports: Sender<Report>,
+    reports: Sender<FromChecker>,
     sessions: Listener,
-    //=> heartbeat
-    sign: StateWriter,
+    heartbeat: StateWriter,
 }
 
 struct Worker {
     balancer: Balancer,
     ipvs: Ipvs,
-    //=> settings
-    surroundings: Surroundings,
+    settings: IpvsSettings,
     /// Carries the heartbeat, from which the supervisor detects a hang.
-    //=> heartbeat
-    sign: StateWriter,
-    //=> probes
-    looks: Looks,
+    heartbeat: StateWriter,
+    probes: Probes,
     scripts: Scripts,
-    means: Means,
+    means: ProbeContext,
     fifos: FifoWriters,
     dumps: Dumps,
     files: FileWatch,
     /// Receives the states of BFD sessions.
     sessions: Listener,
-    monitor: Monitor,
+    monitor: LinkMonitor,
     timer: DeadlineTimer,
     signals: Signals,
-    reports: Sender<Report>,
-    //=> transitions
-    turns: Turns,
+    reports: Sender<FromChecker>,
+    transitions: TransitionQueue,
     traffic: TrafficWatch,
     table_watch: TableWatch,
     /// The rejected virtual servers as last reported to the supervisor.
     refused: Option<Unserved>,
     /// Changes were sent to the kernel since `refused` was computed.
     table_changed: bool,
-    /// [`Report::QuorumReported`] has yet to be sent.
+    /// [`FromChecker::QuorumReported`] has yet to be sent.
     quorum_pending: bool,
     /// Leave the IPVS table in place at shutdown (`-I`).
     leaves_table: bool,
@@ -173,11 +168,11 @@ struct Worker {
 
 enum Wake {
     Event(Event),
-    Sessions(Vec<bfd::News>),
-    Order(Option<Order>),
+    Sessions(Vec<bfd::SessionUpdate>),
+    Order(Option<ToChecker>),
     /// The timer has expired, or a probe has a result.
     Due,
-    Fact(Fact),
+    Fact(LinkChange),
     Nothing,
 }
 
@@ -190,35 +185,44 @@ impl Worker {
         table: Vec<TableEntry>,
         links: Links,
     ) -> io::Result<Self> {
-        let Start { config: packed, is_first, quorum_pending, is_master, traces, orders, proven, .. } = start;
-        let Links { mut reports, sessions, sign } = links;
-        let mut surroundings = Surroundings::new(traces, is_master, is_first);
+        let Start {
+            config: packed,
+            is_first,
+            quorum_pending,
+            is_master,
+            undo_log: traces,
+            overrides: orders,
+            proven,
+            ..
+        } = start;
+        let Links { mut reports, sessions, heartbeat: sign } = links;
+        let mut surroundings = IpvsSettings::new(traces, is_master, is_first);
         let vips = Vips::of(&config.model, config.services());
-        let WorkerConfig { model, pools, permissions, fifos } = config;
+        let WorkerConfig { model, virtual_servers: pools, permissions, fifos } = config;
         let leaves_table = model.global.process.keep_table;
         let (monitor, facts) =
-            Monitor::start(OwnRemovals::default()).await.doing("read the addresses of this host")?;
+            LinkMonitor::start(OwnRemovals::default()).await.context("read the addresses of this host")?;
         monitor.set_receive_buffer(&model.global.balancing.netlink);
         let (files, numbers) = FileWatch::start(&model.track_files);
-        surroundings.keep(&model, &mut ipvs, |report| send(&mut reports, report));
+        surroundings.configure(&model, &mut ipvs, |report| send(&mut reports, report));
         let servers = pools.into_iter().map(|pool| pool.server.unpack());
         let mut worker = Self {
-            balancer: Balancer::of(&model, servers, &table, kernel::now()),
+            balancer: Balancer::with_servers(&model, servers, &table, kernel::now()),
             ipvs,
-            surroundings,
-            sign,
-            looks: Looks::new().doing("look at real servers")?,
+            settings: surroundings,
+            heartbeat: sign,
+            probes: Probes::new().context("look at real servers")?,
             scripts: Scripts::default(),
-            means: Means::new(permissions.clone(), model.global.balancing.tls.clone()).with_vips(vips),
+            means: ProbeContext::new(permissions.clone(), model.global.balancing.tls.clone()).with_vips(vips),
             fifos: FifoWriters::default(),
             dumps: Dumps::new(packed),
             files,
             sessions,
             monitor,
-            timer: DeadlineTimer::new().doing("make a timer")?,
-            signals: Signals::new().doing("receive signals")?,
+            timer: DeadlineTimer::new().context("make a timer")?,
+            signals: Signals::new().context("receive signals")?,
             reports,
-            turns: Turns::default(),
+            transitions: TransitionQueue::default(),
             traffic: TrafficWatch::default(),
             table_watch: TableWatch::new(kernel::now()),
             refused: None,
@@ -227,7 +231,7 @@ impl Worker {
             leaves_table,
             stopped: false,
         };
-        worker.traffic.follow(&model.global.snmp);
+        worker.traffic.configure(&model.global.snmp);
         drop(model);
         worker.scripts.set_permissions(permissions);
         worker.fifos.reopen(&fifos);
@@ -235,80 +239,83 @@ impl Worker {
             worker.balancer.mark_daemon_start();
         }
         worker.balancer.proven().extend(proven);
-        worker.handle(Event::Orders(orders));
-        facts.into_iter().for_each(|fact| worker.see(fact));
+        worker.handle(Event::Overrides(orders));
+        facts.into_iter().for_each(|fact| worker.handle_link_event(fact));
         numbers.into_iter().for_each(|fact| worker.handle(of_file(fact)));
         worker.handle(Event::Due);
         // Instances are waiting for this result, and must not claim a virtual IP only to release it after the first retry.
         worker.balancer.confirm_rejections();
-        worker.tell_that_it_runs();
+        worker.report_applied();
         // Notifications follow in a second step, after the table is in place.
         worker.handle(Event::Due);
-        os::give_memory_back();
+        os::trim_heap();
         Ok(worker)
     }
 
-    async fn run(&mut self, orders: &mut Receiver<Order>) -> io::Result<()> {
+    async fn run(&mut self, orders: &mut Receiver<ToChecker>) -> io::Result<()> {
         while !self.stopped {
             let now = kernel::now();
-            self.sign.alive(now);
-            self.surroundings.settle_when_due(&mut self.ipvs);
+            self.heartbeat.heartbeat(now);
+            self.settings.reconcile_if_due(&mut self.ipvs);
             if self.table_watch.deadline() <= now {
-                self.look_at_table(now);
+                self.poll_table(now);
             }
-            self.turns.tell(&mut self.reports);
-            self.tell_refusals();
+            self.transitions.send(&mut self.reports);
+            self.report_rejections();
             self.report_proven();
             if self.quorum_pending && !self.balancer.has_unreported_quorum() {
                 self.quorum_pending = false;
-                self.report(&Report::QuorumReported);
+                self.report(&FromChecker::QuorumReported);
             }
             let deadlines = [
-                self.balancer.deadline().map(together),
-                self.looks.deadline(),
-                self.surroundings.deadline(),
+                self.balancer.deadline().map(round_up),
+                self.probes.deadline(),
+                self.settings.deadline(),
                 Some(now + heartbeat::INTERVAL),
             ];
-            self.timer.set(deadlines.into_iter().flatten().min()).doing("set the timer")?;
+            self.timer.set(deadlines.into_iter().flatten().min()).context("set the timer")?;
             match self.wake(orders).await? {
                 Wake::Event(event) => self.handle(event),
                 Wake::Sessions(news) => news.into_iter().for_each(|news| self.handle(Event::Bfd(news))),
                 Wake::Due => {
-                    self.looks
+                    self.probes
                         .found()
                         .into_iter()
                         .for_each(|(id, outcome)| self.handle(Event::Checked(id, outcome)));
                     self.handle(Event::Due);
                 }
-                Wake::Fact(fact) => self.see(fact),
-                Wake::Order(Some(Order::Reload(config))) => {
+                Wake::Fact(fact) => self.handle_link_event(fact),
+                Wake::Order(Some(ToChecker::Reload(config))) => {
                     self.reload(config.unpack(), &self.dumps.config().unpack());
                     self.dumps.set_config(config);
                 }
-                Wake::Order(Some(Order::IsMaster(is_master))) => {
-                    self.surroundings.follow(is_master, &mut self.ipvs);
+                Wake::Order(Some(ToChecker::IsMaster(is_master))) => {
+                    self.settings.set_master(is_master, &mut self.ipvs);
                 }
-                Wake::Order(Some(Order::Obey(orders))) => self.handle(Event::Orders(orders)),
-                Wake::Order(Some(Order::Tell(number, server, real))) => {
-                    self.report(&Report::Told(number, self.balancer.told_of(&server, &real)));
+                Wake::Order(Some(ToChecker::SetOverrides(orders))) => self.handle(Event::Overrides(orders)),
+                Wake::Order(Some(ToChecker::QueryRealServer(number, server, real))) => {
+                    self.report(&FromChecker::RealServer(
+                        number,
+                        self.balancer.describe_real_server(&server, &real),
+                    ));
                 }
-                Wake::Order(Some(Order::Look(from))) => {
-                    if from == Place::default() {
+                Wake::Order(Some(ToChecker::QueryServers(from))) => {
+                    if from == StatusCursor::default() {
                         self.table_watch.refresh(&mut self.ipvs, &mut self.balancer);
                     }
-                    self.traffic.renew(&mut self.ipvs, &mut self.balancer);
-                    self.report(&Report::Servers(self.balancer.part(from, PIECES)));
+                    self.traffic.refresh(&mut self.ipvs, &mut self.balancer);
+                    self.report(&FromChecker::Servers(self.balancer.status_page(from, SERVERS_PER_MESSAGE)));
                 }
-                Wake::Order(Some(Order::Dump(dump))) => self.dumps.write(dump, &self.balancer),
-                Wake::Order(Some(Order::Leave)) => self.stopped = true,
+                Wake::Order(Some(ToChecker::Dump(dump))) => self.dumps.write(dump, &self.balancer),
+                Wake::Order(Some(ToChecker::Leave)) => self.stopped = true,
                 // A termination signal arrived, or the supervisor has exited.
                 Wake::Order(None) if self.leaves_table => self.stopped = true,
                 // The supervisor never sends `Run` twice.
-                Wake::Order(Some(Order::Stop | Order::Run(_)) | None) => {
+                Wake::Order(Some(ToChecker::Stop | ToChecker::Run(_)) | None) => {
                     self.report_last_status();
                     self.stop();
                 }
-                Wake::Order(Some(Order::RemoveAll)) => {
+                Wake::Order(Some(ToChecker::RemoveAll)) => {
                     let global = self.dumps.config().unpack().model.global;
                     self.handle(Event::Reload(Box::new(Model { global, ..Model::default() })));
                     self.stop();
@@ -323,25 +330,27 @@ impl Worker {
     fn report_last_status(&mut self) {
         let snmp = self.dumps.config().unpack().model.global.snmp;
         if snmp.checkers && snmp.traps {
-            self.report(&Report::LastStatus(self.balancer.part(Place::default(), usize::MAX)));
+            self.report(&FromChecker::LastStatus(
+                self.balancer.status_page(StatusCursor::default(), usize::MAX),
+            ));
         }
     }
 
-    async fn wake(&mut self, orders: &mut Receiver<Order>) -> io::Result<Wake> {
+    async fn wake(&mut self, orders: &mut Receiver<ToChecker>) -> io::Result<Wake> {
         tokio::select! {
             biased;
-            order = orders.next() => order.doing("hear the supervisor").map(Wake::Order),
+            order = orders.next() => order.context("hear the supervisor").map(Wake::Order),
             signalled = self.signals.next() => Ok(match signalled {
                 Signalled::Terminate | Signalled::Interrupt => Wake::Order(None),
-                Signalled::Dump(dump) => Wake::Order(Some(Order::Dump(dump))),
+                Signalled::Dump(dump) => Wake::Order(Some(ToChecker::Dump(dump))),
                 Signalled::Hangup => Wake::Nothing,
             }),
             news = self.sessions.next() => Ok(Wake::Sessions(news)),
-            result = self.timer.expired() => result.doing("wait for the timer").map(|()| Wake::Due),
-            () = self.looks.next() => Ok(Wake::Due),
-            fact = self.monitor.next() => fact.doing("follow addresses").map(Wake::Fact),
+            result = self.timer.expired() => result.context("wait for the timer").map(|()| Wake::Due),
+            () = self.probes.next() => Ok(Wake::Due),
+            fact = self.monitor.next() => fact.context("follow addresses").map(Wake::Fact),
             fact = self.files.next() => Ok(Wake::Event(of_file(fact))),
-            () = self.surroundings.disturbed() => Ok(Wake::Nothing),
+            () = self.settings.marks_removed() => Ok(Wake::Nothing),
             () = self.scripts.next() => Ok(Wake::Nothing),
             () = self.fifos.writable() => {
                 self.fifos.flush();
@@ -353,34 +362,34 @@ impl Worker {
     }
 
     /// Handles a link or address event, which matters to `ha_suspend` and `lvs_sync_daemon`.
-    //=> handle_link_event
-    fn see(&mut self, fact: Fact) {
-        self.surroundings.handle_link_event(&fact);
+    fn handle_link_event(&mut self, fact: LinkChange) {
+        self.settings.handle_link_event(&fact);
         match fact {
-            Fact::Address(address) => self.handle(Event::AddressHeld(address.address, true)),
-            Fact::AddressGone(address) | Fact::AddressSwept(address) => {
+            LinkChange::Address(address) => self.handle(Event::AddressHeld(address.address, true)),
+            LinkChange::AddressGone(address) | LinkChange::AddressSwept(address) => {
                 let is_elsewhere = self.monitor.addresses().any(|other| other.address == address.address);
                 self.handle(Event::AddressHeld(address.address, is_elsewhere));
             }
-            Fact::Link(_) | Fact::LinkGone(_) => {}
+            LinkChange::Link(_) | LinkChange::LinkGone(_) => {}
         }
     }
 
     fn reload(&mut self, config: WorkerConfig, before: &WorkerConfig) {
         // A reload of tens of thousands of real servers may take as long as a start.
-        self.sign.alive(kernel::now() + heartbeat::PATIENCE_AT_START);
+        self.heartbeat.heartbeat(kernel::now() + heartbeat::START_TIMEOUT);
         let vips = Vips::of(&config.model, config.services());
         let changed = config.changed_servers(before);
         let config = if changed.is_some() { config } else { config.whole() };
         let WorkerConfig { model, permissions, fifos, .. } = config;
-        self.traffic.follow(&model.global.snmp);
-        self.means = Means::new(permissions.clone(), model.global.balancing.tls.clone()).with_vips(vips);
+        self.traffic.configure(&model.global.snmp);
+        self.means =
+            ProbeContext::new(permissions.clone(), model.global.balancing.tls.clone()).with_vips(vips);
         self.scripts.set_permissions(permissions);
         self.fifos.reopen(&fifos);
         self.monitor.set_receive_buffer(&model.global.balancing.netlink);
         let (files, numbers) = FileWatch::start(&model.track_files);
         self.files = files;
-        self.surroundings.keep(&model, &mut self.ipvs, |report| send(&mut self.reports, report));
+        self.settings.configure(&model, &mut self.ipvs, |report| send(&mut self.reports, report));
         // Before the reload, so that no real server gets traffic that a tracked file forbids.
         numbers.into_iter().for_each(|fact| self.handle(of_file(fact)));
         let model = Box::new(model);
@@ -392,29 +401,28 @@ impl Worker {
             Ok(table) => self.handle(Event::Reconcile(table)),
             Err(error) => warn!("Cannot read the IPVS table to compare it with the configuration: {error}"),
         }
-        self.tell_that_it_runs();
-        os::give_memory_back();
+        self.report_applied();
+        os::trim_heap();
     }
 
     /// Checks whether another program has emptied the IPVS table, and repairs it.
-    //=> poll_table
-    fn look_at_table(&mut self, now: Instant) {
+    fn poll_table(&mut self, now: Instant) {
         let open_again = || {
             let config = self.dumps.config().unpack().whole();
             let (mut ipvs, table) = open(&config.model.global, false)?;
-            self.surroundings.begin_again(&config.model, &mut ipvs);
+            self.settings.restore_after_module_reload(&config.model, &mut ipvs);
             Ok((ipvs, table))
         };
-        let found = self.table_watch.look(now, &self.balancer, &mut self.ipvs, open_again);
+        let found = self.table_watch.poll(now, &self.balancer, &mut self.ipvs, open_again);
         match found {
             Ok(None) => {}
             Ok(Some(table)) => {
                 self.handle(table);
-                self.tell_that_it_runs();
+                self.report_applied();
             }
             Err(reason) => {
                 error!("virtual servers are not served any more: {reason}");
-                self.report(&Report::CannotBalance(reason.to_string()));
+                self.report(&FromChecker::CannotBalance(reason.to_string()));
             }
         }
     }
@@ -443,13 +451,13 @@ impl Worker {
             refused.extend(self.change(std::mem::take(&mut changes)));
             match order {
                 Action::Change(_) => {}
-                Action::Check(id, probe) => self.looks.begin(id, &probe, &self.means),
-                Action::Cancel(id) => self.looks.cancel(id),
+                Action::Check(id, probe) => self.probes.start(id, &probe, &self.means),
+                Action::Cancel(id) => self.probes.cancel(id),
                 Action::Run(hook) => self.scripts.run(hook),
                 Action::AwaitDownScripts => self.scripts.await_down_scripts(),
-                Action::Turned(turn) => self.turns.add(turn),
-                Action::Tell(line) => self.fifos.write(&line),
-                Action::Mail { subject, body } => self.report(&Report::Mail(Alert { subject, body })),
+                Action::Transition(turn) => self.transitions.add(turn),
+                Action::FifoLine(line) => self.fifos.write(&line),
+                Action::Mail { subject, body } => self.report(&FromChecker::Mail(Alert { subject, body })),
             }
         }
         refused.extend(self.change(changes));
@@ -469,22 +477,20 @@ impl Worker {
         refused.collect()
     }
 
-    //=> report_applied
-    fn tell_that_it_runs(&mut self) {
+    fn report_applied(&mut self) {
         self.refused = self.unserved();
-        self.report(&Report::Runs(self.refused.clone()));
+        self.report(&FromChecker::Applied(self.refused.clone()));
     }
 
     /// Reports a change in the set of virtual IPs that cannot be served, whose instances must be in FAULT.
-    //=> report_rejections
-    fn tell_refusals(&mut self) {
+    fn report_rejections(&mut self) {
         if !std::mem::take(&mut self.table_changed) {
             return;
         }
         let refused = self.unserved();
         if refused != self.refused {
             self.refused = refused;
-            self.report(&Report::Refused(self.refused.clone()));
+            self.report(&FromChecker::Refused(self.refused.clone()));
         }
     }
 
@@ -496,37 +502,37 @@ impl Worker {
     fn report_proven(&mut self) {
         let commands = self.balancer.proven().take_unreported();
         if !commands.is_empty() {
-            self.report(&Report::Proven(commands));
+            self.report(&FromChecker::Proven(commands));
         }
     }
 
-    fn report(&mut self, report: &Report) {
+    fn report(&mut self, report: &FromChecker) {
         send(&mut self.reports, report);
     }
 
     fn stop(&mut self) {
         self.scripts.begin_stop();
         self.handle(Event::Stop);
-        self.surroundings.put_back(&mut self.ipvs);
+        self.settings.undo(&mut self.ipvs);
         self.stopped = true;
     }
 
     async fn finish(&mut self) {
-        self.sign.alive(kernel::now() + 2 * LAST_WORDS);
-        self.looks.end();
+        self.heartbeat.heartbeat(kernel::now() + 2 * SHUTDOWN_TIMEOUT);
+        self.probes.abort_all();
         let child_wait_time = self.dumps.config().unpack().model.global.child_wait_time;
-        let scripts =
-            self.scripts.finish(child_wait_time, || self.sign.alive(kernel::now() + 2 * LAST_WORDS));
-        tokio::join!(scripts, self.fifos.finish(LAST_WORDS));
-        drop(tokio::time::timeout(LAST_WORDS, self.reports.flush()).await);
-        self.dumps.finish(LAST_WORDS);
+        let scripts = self
+            .scripts
+            .finish(child_wait_time, || self.heartbeat.heartbeat(kernel::now() + 2 * SHUTDOWN_TIMEOUT));
+        tokio::join!(scripts, self.fifos.finish(SHUTDOWN_TIMEOUT));
+        drop(tokio::time::timeout(SHUTDOWN_TIMEOUT, self.reports.flush()).await);
+        self.dumps.finish(SHUTDOWN_TIMEOUT);
     }
 }
 
 /// Rounds a deadline up so that checks start in batches. With thousands of checks, a wake-up for each would
 /// cost more than the check.
-//=> round_up
-fn together(at: Instant) -> Instant {
+fn round_up(at: Instant) -> Instant {
     const STEP: u64 = 50;
     let milliseconds = u64::try_from(at.since(Instant::ZERO).as_millis()).unwrap_or(u64::MAX - STEP);
     Instant::ZERO + Duration::from_millis((milliseconds / STEP + 1) * STEP)
@@ -539,6 +545,6 @@ fn change(order: Action) -> Option<Change> {
     }
 }
 
-fn of_file(FileFact { path, value }: FileFact) -> Event {
+fn of_file(FileUpdate { path, value }: FileUpdate) -> Event {
     Event::File { path, value }
 }

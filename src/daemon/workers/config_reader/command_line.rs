@@ -44,9 +44,8 @@ impl CommandLine {
     }
 
     /// Returns the global settings that result from `options` alone, without a configuration file.
-    //=> global_defs
-    pub(crate) fn alone(options: &Options) -> GlobalDefs {
-        Self::of(options).overrule(Model::default()).global
+    pub(crate) fn global_defs(options: &Options) -> GlobalDefs {
+        Self::of(options).apply_overrides(Model::default()).global
     }
 
     pub(super) fn file(&self) -> &Path {
@@ -65,8 +64,7 @@ impl CommandLine {
     }
 
     /// Applies the options that override the configuration.
-    //=> apply_overrides
-    pub(super) fn overrule(&self, mut model: Model) -> Model {
+    pub(super) fn apply_overrides(&self, mut model: Model) -> Model {
         let place = &mut model.global.place;
         place.net_namespace = self.namespace.clone().or(place.net_namespace.take());
         if self.snmp {
@@ -139,7 +137,7 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), SHARED).unwrap();
         let options = parse(ProgramName::Vrrpd, [OsString::from(option)]).unwrap().options;
-        CommandLine::of(&options).overrule(read(&Request::offline(file.path())).for_start().unwrap())
+        CommandLine::of(&options).apply_overrides(read(&Request::offline(file.path())).for_start().unwrap())
     }
 
     #[test]

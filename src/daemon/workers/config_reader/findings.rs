@@ -10,22 +10,21 @@ use vrrpd_sys::notify::Envelope;
 use vrrpd_sys::script::ScriptPermissions;
 
 use crate::daemon::ipc::split_model::SplitModel;
-use crate::daemon::ipc::vrrp::{Pool, Pools};
+use crate::daemon::ipc::vrrp::{PackedServer, PackedServers};
 
 /// A configuration that may run, with the results of its lookups on this host.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct LoadedConfig {
     /// The configuration without its virtual servers.
     pub(crate) model: SplitModel,
-    pub(crate) pools: Pools,
+    pub(crate) pools: PackedServers,
     pub(crate) permissions: ScriptPermissions,
     pub(crate) envelope: Envelope,
 }
 
 /// The result of reading the configuration, whether or not that is usable.
 #[derive(Debug, Serialize, Deserialize)]
-//=> ReadResult
-pub(crate) struct Findings {
+pub(crate) struct ReadResult {
     /// The configuration without virtual servers. If it has been rejected, it has only the global settings.
     config: LoadedConfig,
     servers: Vec<Server>,
@@ -39,7 +38,7 @@ pub(crate) struct Findings {
 /// A virtual server in the result of a read.
 #[derive(Debug, Serialize, Deserialize)]
 enum Server {
-    New(Pool),
+    New(PackedServer),
     /// The virtual server is identical to the one at this index in the running configuration.
     Unchanged(u32),
 }
@@ -69,7 +68,7 @@ pub(crate) enum Rejection {
     Authentication(String),
 }
 
-impl Findings {
+impl ReadResult {
     /// Looks up the users and paths of the scripts in a parsed configuration, and serializes its large parts.
     pub(super) fn new(
         model: Model,
@@ -82,15 +81,19 @@ impl Findings {
             ScriptPermissions::with_servers(&model, servers.iter().filter_map(ServerUpdate::parsed));
         let envelope = Envelope::new(&model.global);
         let pack = |update| match update {
-            ServerUpdate::Parsed(server, fingerprint) => Server::New(Pool::new(&server, fingerprint)),
+            ServerUpdate::Parsed(server, fingerprint) => Server::New(PackedServer::new(&server, fingerprint)),
             ServerUpdate::Unchanged(index) => Server::Unchanged(index),
         };
         let servers = servers.into_iter().map(pack).collect();
         let unusable = model.instances.iter().filter(|instance| instance.authentication_unusable);
         let unusable_authentication =
             unusable.map(|instance| (instance.name.clone(), instance.key())).collect();
-        let config =
-            LoadedConfig { model: SplitModel::new(model), pools: Pools::new(), permissions, envelope };
+        let config = LoadedConfig {
+            model: SplitModel::new(model),
+            pools: PackedServers::new(),
+            permissions,
+            envelope,
+        };
         Self { config, servers, unusable_authentication, refusal, messages }
     }
 
@@ -133,7 +136,7 @@ impl Findings {
     pub(crate) fn for_reload(
         self,
         place: &Place,
-        servers: &[Pool],
+        servers: &[PackedServer],
         instances: impl FnOnce() -> Vec<Arc<VrrpInstance>>,
     ) -> Result<LoadedConfig, Rejection> {
         self.log();
@@ -161,7 +164,7 @@ impl Findings {
     }
 
     /// Adds the virtual servers to the configuration, taking the unchanged ones from `running`.
-    fn complete(self, running: &[Pool]) -> LoadedConfig {
+    fn complete(self, running: &[PackedServer]) -> LoadedConfig {
         let resolve = |server| match server {
             Server::New(server) => server,
             Server::Unchanged(index) => running[index as usize].clone(),

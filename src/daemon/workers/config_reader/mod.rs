@@ -7,6 +7,6 @@ mod request;
 mod worker;
 
 pub(crate) use command_line::CommandLine;
-pub(crate) use findings::{Findings, LoadedConfig, Rejection};
-pub(crate) use request::Wanted;
+pub(crate) use findings::{LoadedConfig, ReadResult, Rejection};
+pub(crate) use request::ReadRequest;
 pub(crate) use worker::{FromReader, limit_resources, run};

@@ -19,8 +19,8 @@ use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_sys::os;
 
 use super::command_line::CommandLine;
-use super::findings::{Findings, Refusal, Rejection};
-use crate::cli::{MessageFormat, Options, exit, told};
+use super::findings::{ReadResult, Refusal, Rejection};
+use crate::cli::{MessageFormat, Options, exit, render_problems};
 use crate::daemon::ipc::vrrp::StoredConfig;
 
 /// Time limit for the read of a reload. 50,000 instances take a few seconds, an unresponsive name service most of a minute.
@@ -36,8 +36,7 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Everything that the reader needs to read the configuration for a start or a reload.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-//=> ReadRequest
-pub(crate) struct Wanted {
+pub(crate) struct ReadRequest {
     command_line: CommandLine,
     purpose: Purpose,
     /// Fingerprints of the running virtual servers, in file order.
@@ -57,7 +56,7 @@ enum Purpose {
     },
 }
 
-impl Wanted {
+impl ReadRequest {
     pub(crate) fn for_start(options: &Options) -> Self {
         Self::new(options, Purpose::Start)
     }
@@ -78,11 +77,10 @@ impl Wanted {
     }
 
     /// Lets the reader skip the virtual servers whose text is the same as in `current`.
-    //=> skipping_unchanged
-    pub(crate) fn after(mut self, current: &StoredConfig) -> Self {
+    pub(crate) fn skipping_unchanged(mut self, current: &StoredConfig) -> Self {
         // A copy for `config_save_dir` must be complete.
         let running = current.pools().iter().filter(|_| current.global.reload.copies.is_none());
-        self.fingerprints = running.map(|server| server.text).collect();
+        self.fingerprints = running.map(|server| server.fingerprint).collect();
         self
     }
 
@@ -102,8 +100,7 @@ impl Wanted {
 
     /// Before a reload, waits until the main configuration file has stopped changing. A partly written file can look
     /// complete, and the reload would then stop the instances that are missing from it.
-    //=> wait_for_writers
-    pub(crate) fn settle(&self) {
+    pub(crate) fn wait_for_writers(&self) {
         let deadline = Instant::now() + SETTLE_TIMEOUT;
         while self.is_reload()
             && let Some(delay) =
@@ -114,7 +111,7 @@ impl Wanted {
     }
 
     /// Reads the configuration. Calls `before_lookups` between parsing and the lookups of users and paths.
-    pub(crate) fn read(self, before_lookups: impl FnOnce()) -> Findings {
+    pub(crate) fn read(self, before_lookups: impl FnOnce()) -> ReadResult {
         let (reading, shortage) = shortage::detect(|| {
             read_update(&self.command_line.request(), &self.fingerprints, &self.interfaces)
         });
@@ -130,9 +127,9 @@ impl Wanted {
             Ok(update) => (update.base, update.virtual_servers, None),
             Err(refusal) => (Model { global, ..Model::default() }, Vec::new(), Some(refusal)),
         };
-        let mut model = self.command_line.overrule(model);
+        let mut model = self.command_line.apply_overrides(model);
         messages.extend(resolve_control_group(&mut model.global).map(|warning| (warning, false)));
-        Findings::new(model, servers, refusal, messages)
+        ReadResult::new(model, servers, refusal, messages)
     }
 
     /// Writes the copy and the report, if configured, and decides whether the configuration is usable. `messages` has a line
@@ -193,14 +190,14 @@ fn mark_reasons(messages: &mut [(String, bool)], problems: &[Problem], reasons: 
 fn settle_delay(file: &Path, limit: Duration) -> Option<Duration> {
     let metadata = fs::metadata(file).ok().filter(Metadata::is_file)?;
     let age = metadata.modified().ok()?.elapsed().ok()?;
-    let is_closed = age < SETTLE_TIME && fs::File::open(file).is_ok_and(|file| os::nobody_writes(&file));
+    let is_closed = age < SETTLE_TIME && fs::File::open(file).is_ok_and(|file| os::has_no_writer(&file));
     let required = if is_closed { SETTLE_TIME_CLOSED } else { SETTLE_TIME };
     required.checked_sub(age).map(|delay| delay.min(limit)).filter(|delay| !delay.is_zero())
 }
 
 /// Implements `reload_check_config`: writes what `-t` would report. Returns a warning if that fails.
 fn write_report(reading: &Reading<ModelUpdate>, path: &Path) -> Option<String> {
-    let text = told(&reading.problems, MessageFormat::Log, false);
+    let text = render_problems(&reading.problems, MessageFormat::Log, false);
     write_warning(path, write_private(path, text.as_bytes()))
 }
 

@@ -8,10 +8,10 @@ use nix::sys::prctl::set_pdeathsig;
 use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
-use vrrpd_sys::script::do_without_huge_pages;
+use vrrpd_sys::script::disable_huge_pages;
 
-use super::findings::Findings;
-use super::request::Wanted;
+use super::findings::ReadResult;
+use super::request::ReadRequest;
 use crate::cli::exit;
 use crate::daemon::ipc::channel;
 use crate::daemon::process::role;
@@ -26,21 +26,21 @@ pub(crate) enum FromReader {
     Reading,
     /// The users and paths of scripts are being looked up.
     LookingUp,
-    Done(Box<Findings>),
+    Done(Box<ReadResult>),
 }
 
 /// Serves one request from the supervisor and returns the exit status.
 pub(crate) fn run() -> u8 {
-    do_without_huge_pages();
+    disable_huge_pages();
     // An error means that the supervisor no longer waits for the result.
     if serve().is_ok() { exit::OK } else { exit::FATAL }
 }
 
 fn serve() -> io::Result<()> {
     let mut supervisor = role::supervisor()?;
-    let request: Wanted = channel::read(&mut supervisor)?;
+    let request: ReadRequest = channel::read(&mut supervisor)?;
     limit_resources(request.time_limit());
-    request.settle();
+    request.wait_for_writers();
     channel::write(&mut supervisor, &FromReader::Reading)?;
     let mut sent = Ok(());
     let findings = request.read(|| sent = channel::write(&mut supervisor, &FromReader::LookingUp));

@@ -11,38 +11,33 @@ use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::timeout;
-use vrrpd_control::{BusAsks, Service, serve_bus};
+use vrrpd_control::{BusRequest, ControlService, serve_bus};
 
-use crate::daemon::ipc::control::{Peer, Question};
+use crate::daemon::ipc::control::{FromControl, Peer};
 
 /// How long a shutdown waits for the last D-Bus signals to be sent.
-//=> SHUTDOWN_TIMEOUT
-const LAST_WORDS: Duration = Duration::from_millis(500);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Handle to the D-Bus service task, which is idle unless the configuration enables D-Bus.
 pub(super) struct Bus {
-    //=> requests
-    asks: mpsc::Receiver<BusAsks>,
-    //=> connections
-    made: mpsc::Sender<io::Result<UnixStream>>,
-    //=> task
-    serving: JoinHandle<()>,
+    requests: mpsc::Receiver<BusRequest>,
+    connections: mpsc::Sender<io::Result<UnixStream>>,
+    task: JoinHandle<()>,
 }
 
 impl Bus {
     /// Spawns the D-Bus service task. Must be called within a `LocalSet`.
-    pub(super) fn serve(service: &Rc<Service>) -> Self {
+    pub(super) fn serve(service: &Rc<ControlService>) -> Self {
         let ((ask, asks), (made, connections)) = (mpsc::channel(16), mpsc::channel(1));
         let serving = spawn_local(serve_bus(service.clone(), ask, connections));
-        Self { asks, made, serving }
+        Self { requests: asks, connections: made, task: serving }
     }
 
     /// Waits for the task's next request to the supervisor. Cancel-safe.
-    //=> next_request
-    pub(super) async fn asks(&mut self) -> Question {
-        match self.asks.recv().await {
-            Some(BusAsks::Connect) => Question::Connect(Peer::MessageBus),
-            Some(BusAsks::Order(order)) => Question::Order(order),
+    pub(super) async fn next_request(&mut self) -> FromControl {
+        match self.requests.recv().await {
+            Some(BusRequest::Connect) => FromControl::Connect(Peer::MessageBus),
+            Some(BusRequest::Command(order)) => FromControl::Order(order),
             None => std::future::pending().await,
         }
     }
@@ -51,12 +46,12 @@ impl Bus {
     pub(super) fn connected(&self, made: io::Result<OwnedFd>) {
         let stream = |socket| UnixStream::from_std(StdUnixStream::from(socket));
         // The channel has space, because only one connection is requested at a time.
-        let _ = self.made.try_send(made.and_then(stream));
+        let _ = self.connections.try_send(made.and_then(stream));
     }
 
     /// Waits for the task to exit. The service must already have been notified of the shutdown.
     pub(super) async fn finish(self) {
         // Signals that are not sent in time are dropped.
-        let _ = timeout(LAST_WORDS, self.serving).await;
+        let _ = timeout(SHUTDOWN_TIMEOUT, self.task).await;
     }
 }

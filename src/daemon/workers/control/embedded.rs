@@ -14,11 +14,11 @@ use tokio::net::UnixListener;
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::sleep;
 use vrrpd_control as control;
-use vrrpd_control::Service;
+use vrrpd_control::ControlService;
 
-use super::worker::{begin, follow};
+use super::worker::{load_initial_state, serve};
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
-use crate::daemon::ipc::control::{News, Question, Start};
+use crate::daemon::ipc::control::{FromControl, Start, ToControl};
 
 /// The server exits after this time without a connection.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(250);
@@ -27,8 +27,8 @@ const MAX_LIFETIME: Duration = Duration::from_secs(30);
 
 /// The server, with the supervisor's end of the channel that a control process would use.
 pub(in crate::daemon) struct EmbeddedServer {
-    news: Sender<News>,
-    questions: Receiver<Question>,
+    news: Sender<ToControl>,
+    questions: Receiver<FromControl>,
     server: Pin<Box<dyn Future<Output = ()>>>,
 }
 
@@ -44,25 +44,25 @@ impl EmbeddedServer {
         let (questions, news) = channel::open(ours)?;
         let (mut incoming, mut outgoing) = channel::open(theirs)?;
         let serve = async move {
-            let service = Rc::new(Service::default());
-            begin(&service, start);
+            let service = Rc::new(ControlService::default());
+            load_initial_state(&service, start);
             spawn_local(control::serve_privileged(service.clone(), listener, refusal));
             tokio::select! {
-                _ = follow(&service, None, &mut incoming, &mut outgoing) => {}
-                () = service.unused_for(IDLE_TIMEOUT) => {}
+                _ = serve(&service, None, &mut incoming, &mut outgoing) => {}
+                () = service.idle_for(IDLE_TIMEOUT) => {}
                 () = sleep(MAX_LIFETIME) => {}
             }
         };
         Ok(Self { news, questions, server: Box::pin(async { LocalSet::new().run_until(serve).await }) })
     }
 
-    pub(in crate::daemon) fn send(&mut self, news: &News) {
+    pub(in crate::daemon) fn send(&mut self, news: &ToControl) {
         // The channel fails only when the server has exited, which `next` reports.
         drop(self.news.send(news));
     }
 
     /// Runs the server until it needs data from a worker. `None` means that it has exited and must be dropped. Cancel-safe.
-    pub(in crate::daemon) async fn next(&mut self) -> Option<Question> {
+    pub(in crate::daemon) async fn next(&mut self) -> Option<FromControl> {
         loop {
             tokio::select! {
                 () = &mut self.server => return None,

@@ -8,8 +8,8 @@ use rustc_hash::FxHashMap;
 use tracing::{info, warn};
 use vrrpd_model::config::{LeaseStore, VrrpTakeover};
 use vrrpd_model::units::Instant;
-use vrrpd_proto::engine::ToStore;
-use vrrpd_proto::takeover::lease::Question;
+use vrrpd_proto::engine::EtcdQuery;
+use vrrpd_proto::takeover::lease::Query;
 
 use crate::daemon::ipc::etcd::{HostAddresses, MAX_ADDRESSES, Request};
 
@@ -29,12 +29,12 @@ pub(in crate::daemon) struct StoreCache {
 
 impl StoreCache {
     /// Returns the message that asks a client process for `query`.
-    pub(in crate::daemon) fn request(&self, query: ToStore) -> Request {
+    pub(in crate::daemon) fn request(&self, query: EtcdQuery) -> Request {
         let is_used = |name: &String| query.store.hosts.iter().any(|host| host.name == *name);
         let addresses = self.addresses.iter().filter(|(name, _)| is_used(name));
         let addresses = addresses.map(|(name, addresses)| (name.clone(), addresses.clone())).collect();
         // A probe must fail if the password file is wrong, because the next worker has nothing else.
-        let is_probe = matches!(query.question, Question::Probe(_));
+        let is_probe = matches!(query.question, Query::Probe(_));
         let accepted =
             self.passwords.get(&query.takeover).filter(|(store, _)| *store == query.store && !is_probe);
         Request { addresses, previous_password: accepted.map(|(_, password)| password.clone()), query }

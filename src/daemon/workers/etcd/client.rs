@@ -4,10 +4,10 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
-use vrrpd_proto::engine::ToStore;
+use vrrpd_proto::engine::EtcdQuery;
 use vrrpd_proto::takeover::lease::etcd::login::{self, Login};
 use vrrpd_proto::takeover::lease::etcd::{self, Reply, Subject};
-use vrrpd_proto::takeover::lease::{Finding, Question};
+use vrrpd_proto::takeover::lease::{Query, Response};
 use vrrpd_sys::kernel;
 
 use super::secrets::{Credentials, PasswordError};
@@ -59,10 +59,10 @@ impl Client {
     }
 
     /// Runs a query. Returns its result, with the fencing token if this node holds the lease.
-    pub(super) fn run(&mut self, request: &Request) -> (Finding, Option<u64>) {
-        let ToStore { takeover, store, node, question, mark, timeouts, .. } = &request.query;
-        self.transport.begin(store, &request.addresses, *timeouts, matches!(question, Question::Renew(_)));
-        let subject = Subject { takeover, node, ttl: store.ttl, mark: mark.as_deref() };
+    pub(super) fn run(&mut self, request: &Request) -> (Response, Option<u64>) {
+        let EtcdQuery { takeover, store, node, question, mark, timeouts, .. } = &request.query;
+        self.transport.begin(store, &request.addresses, *timeouts, matches!(question, Query::Renew(_)));
+        let subject = Subject { takeover, node, ttl: store.ttl, fence_name: mark.as_deref() };
         etcd::run(*question, subject, &mut |path, body| self.post(path, &body))
     }
 

@@ -10,25 +10,22 @@ use std::time::Duration;
 use vrrpd_config::decode_password;
 use vrrpd_model::config::{StoreAccess, StoreUser};
 use vrrpd_model::units::Instant;
-use vrrpd_sys::checker::{TlsError, Verified};
+use vrrpd_sys::checker::{TlsError, VerifyingClient};
 
 /// Delay between a file change and rereading, because a certificate and its key are replaced one after the
 /// other.
-//=> SETTLE_TIME
-const PATIENCE: Duration = Duration::from_secs(2);
+const SETTLE_TIME: Duration = Duration::from_secs(2);
 /// The files are reread after etcd has rejected them for this long. A parent directory may have been
 /// replaced, which cannot be detected.
-//=> MAX_REJECTION_TIME
-const REFUSED: Duration = Duration::from_secs(10);
+const MAX_REJECTION_TIME: Duration = Duration::from_secs(10);
 /// The files are reread at this age in any case, so that a renewed certificate is in use before the old one
 /// expires.
-//=> MAX_AGE
-const AGE: Duration = Duration::from_secs(12 * 60 * 60);
+const MAX_AGE: Duration = Duration::from_secs(12 * 60 * 60);
 
 /// The credentials for etcd, as read from their files.
 pub(super) struct Secrets {
     /// The TLS context for `https` endpoints.
-    pub(super) tls: Option<Verified>,
+    pub(super) tls: Option<VerifyingClient>,
     /// The login for an etcd with authentication.
     pub(super) credentials: Option<Credentials>,
 }
@@ -50,8 +47,7 @@ pub(super) enum PasswordError {
 }
 
 /// Detects changes to the credential files without needing permission to read them.
-//=> FileWatch
-pub(super) struct Watched {
+pub(super) struct FileWatch {
     /// An `O_PATH` descriptor and a change stamp for each file, and for the symlink that leads to it.
     seen: Vec<(File, [i64; 3])>,
     changed: Option<Instant>,
@@ -64,7 +60,7 @@ pub(super) struct Watched {
 impl Secrets {
     /// Reads the files. Fails if one of the TLS files is unusable.
     pub(super) fn read(access: &StoreAccess) -> Result<Self, TlsError> {
-        let tls = access.is_encrypted.then(|| Verified::new(&access.tls)).transpose()?;
+        let tls = access.is_encrypted.then(|| VerifyingClient::new(&access.tls)).transpose()?;
         let credentials = access.user.clone().map(|user| {
             let path = &user.password_file;
             let password = read(path)
@@ -78,7 +74,7 @@ impl Secrets {
     }
 }
 
-impl Watched {
+impl FileWatch {
     /// Starts watching the files. Call it before reading them, so that no change is missed.
     pub(super) fn new(access: &StoreAccess, now: Instant) -> Self {
         let StoreAccess { tls, user, .. } = access;
@@ -96,11 +92,12 @@ impl Watched {
     }
 
     /// Whether a new process should read the files again.
-    //=> needs_reread
-    pub(super) fn are_old(&mut self, now: Instant, queries_succeed: bool, is_refused: bool) -> bool {
+    pub(super) fn needs_reread(&mut self, now: Instant, queries_succeed: bool, is_refused: bool) -> bool {
         self.refused = self.refused.or(Some(now)).filter(|_| is_refused);
         let is_over = |since: Option<Instant>, time| since.is_some_and(|since| now.since(since) >= time);
-        self.have_changed(now, queries_succeed) || is_over(self.refused, REFUSED) || is_over(self.read, AGE)
+        self.have_changed(now, queries_succeed)
+            || is_over(self.refused, MAX_REJECTION_TIME)
+            || is_over(self.read, MAX_AGE)
     }
 
     /// Whether a file has changed and settled. If queries are failing, a change takes effect at once.
@@ -111,7 +108,7 @@ impl Watched {
         if self.changed.is_none() && self.seen.iter().any(is_new) {
             self.changed = Some(now);
         }
-        self.changed.is_some_and(|since| !queries_succeed || now.since(since) >= PATIENCE)
+        self.changed.is_some_and(|since| !queries_succeed || now.since(since) >= SETTLE_TIME)
     }
 }
 
@@ -130,7 +127,7 @@ mod tests {
         let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
         let user = StoreUser { name: "vrrpd".to_owned(), password_file: "/proc/self/exe".to_owned() };
         let with_files = StoreAccess { user: Some(user), ..StoreAccess::default() };
-        let mut files = Watched::new(&with_files, at(0));
+        let mut files = FileWatch::new(&with_files, at(0));
         for (seconds, is_refused, are_old) in [
             (1, true, false),
             (10, true, false),
@@ -141,8 +138,8 @@ mod tests {
             (43_199, false, false),
             (43_200, false, true),
         ] {
-            assert_eq!(files.are_old(at(seconds), !is_refused, is_refused), are_old, "{seconds}");
+            assert_eq!(files.needs_reread(at(seconds), !is_refused, is_refused), are_old, "{seconds}");
         }
-        assert!(!Watched::new(&StoreAccess::default(), at(0)).are_old(at(99_999), true, false));
+        assert!(!FileWatch::new(&StoreAccess::default(), at(0)).needs_reread(at(99_999), true, false));
     }
 }

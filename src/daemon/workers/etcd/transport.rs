@@ -12,7 +12,7 @@ use vrrpd_model::config::{HostPort, LeaseStore};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::takeover::lease::Timeouts;
 use vrrpd_proto::takeover::lease::etcd::{self, Reply, login};
-use vrrpd_sys::checker::{TlsError, Verified, http_answer};
+use vrrpd_sys::checker::{TlsError, VerifyingClient, parse_http_response};
 use vrrpd_sys::kernel;
 
 use super::resolver::Resolver;
@@ -79,7 +79,7 @@ impl fmt::Display for Unreachable {
 /// The endpoints of one etcd cluster.
 pub(super) struct Transport {
     store: Arc<LeaseStore>,
-    tls: Option<Verified>,
+    tls: Option<VerifyingClient>,
     resolver: Resolver,
     /// The first one is tried next. It moves to the back when it fails.
     endpoints: VecDeque<Endpoint>,
@@ -95,7 +95,7 @@ pub(super) struct Transport {
 }
 
 impl Transport {
-    pub(super) fn new(store: Arc<LeaseStore>, tls: Option<Verified>, resolver: Resolver) -> Self {
+    pub(super) fn new(store: Arc<LeaseStore>, tls: Option<VerifyingClient>, resolver: Resolver) -> Self {
         Self {
             timeouts: Timeouts::for_ttl(store.ttl),
             store,
@@ -247,7 +247,7 @@ impl Transport {
             }
             None => connection.request(request.as_bytes())?,
         };
-        let (status, page) = http_answer(&response).ok_or(Failure::NotHttp)?;
+        let (status, page) = parse_http_response(&response).ok_or(Failure::NotHttp)?;
         // A streaming response can contain several JSON values. The first one answers the request.
         let first = serde_json::Deserializer::from_slice(page).into_iter().next().and_then(Result::ok);
         let text = || Value::String(String::from_utf8_lossy(page).into_owned());
@@ -283,10 +283,15 @@ impl Connection {
         }
     }
 
-    fn request_over_tls(&mut self, tls: &Verified, server: &str, request: &[u8]) -> Result<Vec<u8>, Failure> {
+    fn request_over_tls(
+        &mut self,
+        tls: &VerifyingClient,
+        server: &str,
+        request: &[u8],
+    ) -> Result<Vec<u8>, Failure> {
         let mut is_broken = false;
         let response =
-            tls.ask(server, request, &mut |bytes| self.exchange(bytes).inspect_err(|_| is_broken = true));
+            tls.request(server, request, &mut |bytes| self.exchange(bytes).inspect_err(|_| is_broken = true));
         response.map_err(|error| if is_broken { io::Error::other(error).into() } else { Failure::Tls(error) })
     }
 

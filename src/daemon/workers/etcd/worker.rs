@@ -6,12 +6,12 @@ use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use nix::poll::{PollFd, PollFlags, poll};
-use vrrpd_proto::takeover::lease::{Answer, Finding, Question};
+use vrrpd_proto::takeover::lease::{Query, QueryReply, Response};
 use vrrpd_sys::kernel;
 
 use super::client::Client;
 use super::resolver::Resolver;
-use super::secrets::{Secrets, Watched};
+use super::secrets::{FileWatch, Secrets};
 use super::transport::Transport;
 use crate::cli::exit;
 use crate::daemon::ipc::channel;
@@ -45,7 +45,7 @@ fn work() -> io::Result<()> {
     // A read error means that the worker has exited or has no further query.
     let Ok(mut request) = channel::read::<Request>(&mut worker) else { return Ok(()) };
     let (began, store) = (kernel::now(), request.query.store.clone());
-    let mut files = Watched::new(&store.access, began);
+    let mut files = FileWatch::new(&store.access, began);
     let secrets = Secrets::read(&store.access);
     drop_privileges(fallback_user)?;
     let mut client = secrets.map(|Secrets { tls, credentials }| {
@@ -59,20 +59,23 @@ fn work() -> io::Result<()> {
         let sent = kernel::now();
         let (finding, token) = match &mut client {
             Ok(client) => client.run(&request),
-            Err(error) => (Finding::Unknown(error.to_string()), None),
+            Err(error) => (Response::Failed(error.to_string()), None),
         };
-        let succeeded = !matches!(finding, Finding::Unknown(_));
+        let succeeded = !matches!(finding, Response::Failed(_));
         if let Ok(client) = &mut client {
             send_reports(client, &mut worker)?;
         }
-        channel::write(&mut worker, &Report::Answer(Answer { to: request.query.id, sent, finding }, token))?;
+        channel::write(
+            &mut worker,
+            &Report::Answer(QueryReply { query_id: request.query.id, sent, response: finding }, token),
+        )?;
 
         let now = kernel::now();
-        let is_urgent = !succeeded && matches!(request.query.question, Question::Renew(_));
+        let is_urgent = !succeeded && matches!(request.query.question, Query::Renew(_));
         let interval = if is_urgent { URGENT_REREAD_INTERVAL } else { REREAD_INTERVAL };
         let lacks_file = client.as_ref().map_or(true, Client::lacks_password);
         let is_rejected = !succeeded && client.as_ref().is_ok_and(Client::is_rejected);
-        if files.are_old(now, succeeded, is_rejected) || (lacks_file && now.since(began) >= interval) {
+        if files.needs_reread(now, succeeded, is_rejected) || (lacks_file && now.since(began) >= interval) {
             // Only a new process has the privileges to read the files.
             return Ok(());
         }

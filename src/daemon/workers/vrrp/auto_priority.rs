@@ -7,42 +7,38 @@ use vrrpd_model::config::ProcessOptions;
 use vrrpd_model::units::Instant;
 
 /// Minimum time between two priority increases, so that the first can take effect.
-//=> RAISE_INTERVAL
-const PAUSE: Duration = Duration::from_secs(60);
+const RAISE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Decides when to raise the `SCHED_RR` priority of the VRRP process.
 #[derive(Debug)]
 pub(super) struct AutoPriority {
     /// `max_auto_priority`; `None` disables increases.
-    //=> max
-    most: Option<u8>,
+    max: Option<u8>,
     delay: Duration,
     /// The current `SCHED_RR` priority; 0 under normal scheduling.
-    //=> current
-    now_at: u8,
+    current: u8,
     not_before: Instant,
 }
 
 impl AutoPriority {
     pub(super) fn new(options: &ProcessOptions) -> Self {
         Self {
-            most: options.max_auto_priority,
+            max: options.max_auto_priority,
             delay: options.min_auto_priority_delay.unwrap_or(ProcessOptions::MIN_AUTO_PRIORITY_DELAY),
-            now_at: options.rt_priority.unwrap_or(0),
+            current: options.rt_priority.unwrap_or(0),
             not_before: Instant::ZERO,
         }
     }
 
     /// Records that a timer due at `due` was handled at `now`. Returns the new priority if it must be raised.
-    //=> record_timer
-    pub(super) fn late(&mut self, due: Instant, now: Instant) -> Option<u8> {
-        let higher = self.now_at + 1;
-        let rises = self.most.is_some_and(|most| higher <= most);
+    pub(super) fn record_timer(&mut self, due: Instant, now: Instant) -> Option<u8> {
+        let higher = self.current + 1;
+        let rises = self.max.is_some_and(|most| higher <= most);
         if !rises || now < self.not_before || now.since(due) < self.delay {
             return None;
         }
-        self.now_at = higher;
-        self.not_before = now + PAUSE;
+        self.current = higher;
+        self.not_before = now + RAISE_INTERVAL;
         Some(higher)
     }
 }
@@ -61,21 +57,19 @@ mod tests {
     }
 
     #[test]
-    //=> a_late_timer_raises_the_priority_by_one_at_most_once_a_minute
-    fn a_late_worker_rises_by_one_and_then_not_for_a_minute() {
+    fn a_late_timer_raises_the_priority_by_one_at_most_once_a_minute() {
         let mut priority = AutoPriority::new(&options(None, Some(2)));
-        assert_eq!(priority.late(at(1_000), at(1_499)), None);
-        assert_eq!(priority.late(at(1_000), at(1_500)), Some(1));
-        assert_eq!(priority.late(at(2_000), at(9_000)), None);
-        assert_eq!(priority.late(at(60_000), at(62_000)), Some(2));
-        assert_eq!(priority.late(at(200_000), at(300_000)), None, "2 is the maximum");
+        assert_eq!(priority.record_timer(at(1_000), at(1_499)), None);
+        assert_eq!(priority.record_timer(at(1_000), at(1_500)), Some(1));
+        assert_eq!(priority.record_timer(at(2_000), at(9_000)), None);
+        assert_eq!(priority.record_timer(at(60_000), at(62_000)), Some(2));
+        assert_eq!(priority.record_timer(at(200_000), at(300_000)), None, "2 is the maximum");
     }
 
     #[test]
-    //=> the_priority_rises_from_its_configured_value_and_only_if_enabled
-    fn it_rises_from_where_it_is_and_without_the_keyword_never() {
-        assert_eq!(AutoPriority::new(&options(Some(20), Some(25))).late(at(0), at(9_000)), Some(21));
-        assert_eq!(AutoPriority::new(&options(Some(20), Some(20))).late(at(0), at(9_000)), None);
-        assert_eq!(AutoPriority::new(&options(None, None)).late(at(0), at(9_000)), None);
+    fn the_priority_rises_from_its_configured_value_and_only_if_enabled() {
+        assert_eq!(AutoPriority::new(&options(Some(20), Some(25))).record_timer(at(0), at(9_000)), Some(21));
+        assert_eq!(AutoPriority::new(&options(Some(20), Some(20))).record_timer(at(0), at(9_000)), None);
+        assert_eq!(AutoPriority::new(&options(None, None)).record_timer(at(0), at(9_000)), None);
     }
 }

@@ -9,8 +9,7 @@ use vrrpd_proto::vrrp::{Notice, NoticeKind, Reason, State};
 use super::*;
 
 const ID: InstanceId = InstanceId(0);
-//=> FIREWALL_TIMEOUT
-const PATIENCE_ENDS: Instant = Instant::from_nanos(1_000_000_000);
+const FIREWALL_TIMEOUT: Instant = Instant::from_nanos(1_000_000_000);
 
 fn addresses(count: u32) -> Arc<[InterfaceAddress]> {
     let interface = IfIndex::new(1).unwrap();
@@ -45,8 +44,7 @@ fn ranges(backlog: &mut Backlog) -> Vec<(&'static str, Range<usize>)> {
 }
 
 #[test]
-//=> jobs_run_in_order_and_in_slices
-fn orders_are_done_in_order_and_in_slices() {
+fn jobs_run_in_order_and_in_slices() {
     let mut backlog = Backlog::default();
     backlog.push(ID, Action::RemoveAddresses(addresses(1)));
     backlog.push(ID, Action::AddAddresses(addresses(33)));
@@ -88,8 +86,7 @@ fn an_instance_with_many_addresses_lets_the_others_go_first() {
 }
 
 #[test]
-//=> an_address_is_removed_by_one_instance_before_another_adds_it
-fn an_address_is_given_up_by_one_instance_before_another_takes_it() {
+fn an_address_is_removed_by_one_instance_before_another_adds_it() {
     let mut backlog = Backlog::default();
     backlog.push(ID, Action::RemoveAddresses(addresses(40)));
     backlog.push(InstanceId(1), Action::AddAddresses(addresses(1)));
@@ -97,8 +94,7 @@ fn an_address_is_given_up_by_one_instance_before_another_takes_it() {
 }
 
 #[test]
-//=> a_removal_cancels_the_addition_and_the_announcements
-fn what_is_given_up_is_neither_taken_nor_announced_any_more() {
+fn a_removal_cancels_the_addition_and_the_announcements() {
     let mut backlog = Backlog::default();
     let (all, announced) = (addresses(40), announcements(40));
     backlog.push(ID, Action::AddAddresses(all.clone()));
@@ -110,8 +106,7 @@ fn what_is_given_up_is_neither_taken_nor_announced_any_more() {
 
 /// A reload that keeps a few of thousands of addresses does not wait for the others to be added.
 #[test]
-//=> a_partial_removal_leaves_the_other_additions_and_announcements
-fn what_stays_is_still_taken_and_announced_when_the_rest_is_given_up() {
+fn a_partial_removal_leaves_the_other_additions_and_announcements() {
     let (all, announced) = (addresses(40), announcements(40));
     for slices in 0..4 {
         let mut backlog = Backlog::default();
@@ -139,8 +134,7 @@ fn what_stays_is_still_taken_and_announced_when_the_rest_is_given_up() {
 }
 
 #[test]
-//=> a_route_removal_cancels_the_addition
-fn routes_that_are_given_up_are_not_put_in_place_any_more() {
+fn a_route_removal_cancels_the_addition() {
     let rule = |priority| Routing::Rule(Box::new(Rule::plain(Family::V4, priority, RuleAction::Nop)));
     let all: Arc<[Routing]> = (0..40).map(rule).collect();
     let mut backlog = Backlog::default();
@@ -152,9 +146,8 @@ fn routes_that_are_given_up_are_not_put_in_place_any_more() {
 }
 
 #[test]
-//=> a_removal_that_cancels_all_additions_does_not_wait_for_the_firewall
-fn who_gives_up_what_it_has_not_taken_does_not_wait_for_rules() {
-    let mut backlog = held_up();
+fn a_removal_that_cancels_all_additions_does_not_wait_for_the_firewall() {
+    let mut backlog = with_suspended_instance();
     backlog.push(ID, Action::AddAddresses(addresses(1)));
     backlog.push(ID, Action::RemoveAddresses(addresses(2)));
     assert_eq!(ranges(&mut backlog), [("remove", 0..2)]);
@@ -162,20 +155,18 @@ fn who_gives_up_what_it_has_not_taken_does_not_wait_for_rules() {
 }
 
 #[test]
-//=> the_wait_for_the_firewall_times_out
-fn rules_that_do_not_come_are_not_waited_for_for_ever() {
-    let mut backlog = held_up();
+fn the_wait_for_the_firewall_times_out() {
+    let mut backlog = with_suspended_instance();
     backlog.push(ID, Action::AddAddresses(addresses(1)));
-    assert_eq!((ranges(&mut backlog), backlog.patience_ends()), (vec![], Some(PATIENCE_ENDS)));
-    backlog.lose_patience(Instant::ZERO);
+    assert_eq!((ranges(&mut backlog), backlog.firewall_timeout()), (vec![], Some(FIREWALL_TIMEOUT)));
+    backlog.resume_timed_out(Instant::ZERO);
     assert_eq!(ranges(&mut backlog), []);
-    backlog.lose_patience(PATIENCE_ENDS);
-    assert_eq!((ranges(&mut backlog), backlog.patience_ends()), (vec![("add", 0..1)], None));
+    backlog.resume_timed_out(FIREWALL_TIMEOUT);
+    assert_eq!((ranges(&mut backlog), backlog.firewall_timeout()), (vec![("add", 0..1)], None));
 }
 
 #[test]
-//=> a_group_is_notified_after_its_members
-fn a_group_is_told_after_its_members() {
+fn a_group_is_notified_after_its_members() {
     let notice = |subject| {
         Action::Notify(Notice {
             name: "V".into(),
@@ -185,11 +176,11 @@ fn a_group_is_told_after_its_members() {
             reason: Reason::Start,
         })
     };
-    let mut backlog = held_up();
+    let mut backlog = with_suspended_instance();
     backlog.push(ID, notice(Subject::Instance(Priority::OWNER)));
     backlog.push(InstanceId(7), notice(Subject::Group));
     assert_eq!(ranges(&mut backlog), []);
-    backlog.go_on(|_| true);
+    backlog.resume_ready(|_| true);
     let notified = std::iter::from_fn(|| backlog.next()).map(|slice| match slice {
         Slice::Notify(id, _) => id,
         other => panic!("{other:?}"),
@@ -198,20 +189,18 @@ fn a_group_is_told_after_its_members() {
 }
 
 #[test]
-//=> routes_and_rules_are_added_after_addresses_and_removed_in_reverse
-fn routes_and_rules_come_after_their_addresses_and_go_before_them_the_last_first() {
+fn routes_and_rules_are_added_after_addresses_and_removed_in_reverse() {
     let rule = Routing::Rule(Box::new(Rule::plain(Family::V4, 5, RuleAction::Nop)));
     let places = HeldResources { addresses: addresses(1), routing: vec![rule; 20].into() };
     let mut backlog = Backlog::default();
-    backlog.keep(places.clone());
+    backlog.add_statics(places.clone());
     assert_eq!(ranges(&mut backlog), [("add", 0..1), ("route", 0..16), ("route", 16..20)]);
-    backlog.drop_all(places);
+    backlog.remove_statics(places);
     assert_eq!(ranges(&mut backlog), [("unroute", 4..20), ("unroute", 0..4), ("remove", 0..1)]);
 }
 
 #[test]
-//=> queued_firewall_rules_can_be_listed_in_advance
-fn what_will_be_blocked_is_known_before_its_turn() {
+fn queued_firewall_rules_can_be_listed_in_advance() {
     let mut backlog = Backlog::default();
     backlog.push(ID, Action::BlockPackets(addresses(257)));
     backlog.push(ID, Action::AddAddresses(addresses(1)));
@@ -221,42 +210,40 @@ fn what_will_be_blocked_is_known_before_its_turn() {
 }
 
 /// Returns a backlog in which instance `ID` waits for the firewall rules of one address.
-//=> with_suspended_instance
-fn held_up() -> Backlog {
+fn with_suspended_instance() -> Backlog {
     let mut backlog = Backlog::default();
     backlog.push(ID, Action::BlockPackets(addresses(1)));
     assert_eq!(backlog.next(), Some(Slice::Block(ID, addresses(1))));
-    backlog.hold_up(ID, Ordered::default(), PATIENCE_ENDS);
+    backlog.suspend(ID, FirewallTicket::default(), FIREWALL_TIMEOUT);
     backlog
 }
 
 #[test]
 fn an_address_comes_after_its_rules_and_others_do_not_wait() {
-    let mut backlog = held_up();
+    let mut backlog = with_suspended_instance();
     backlog.push(ID, Action::AddAddresses(addresses(2)));
     backlog.push(InstanceId(1), Action::AddAddresses(addresses(3)));
     backlog.push(ID, Action::UnblockPackets(addresses(1)));
     backlog.push(InstanceId(1), Action::RemoveAddresses(addresses(2)));
     assert_eq!(ranges(&mut backlog), [("add", 0..1), ("remove", 0..2)]);
     assert!(backlog.is_idle() && !backlog.is_empty());
-    backlog.go_on(|_| false);
+    backlog.resume_ready(|_| false);
     assert_eq!(ranges(&mut backlog), []);
-    backlog.go_on(|_| true);
+    backlog.resume_ready(|_| true);
     assert_eq!(ranges(&mut backlog), [("add", 0..2), ("unblock", 0..1)]);
     assert!(backlog.is_empty());
 }
 
 #[test]
-//=> an_address_addition_waits_for_suspended_removals
-fn an_address_is_taken_after_whoever_gives_one_up_has_done_so() {
-    let mut backlog = held_up();
+fn an_address_addition_waits_for_suspended_removals() {
+    let mut backlog = with_suspended_instance();
     backlog.push(ID, Action::AddAddresses(addresses(2)));
     backlog.push(ID, Action::RemoveAddresses(addresses(1)));
     backlog.push(InstanceId(1), Action::AddAddresses(addresses(2)));
-    backlog.keep(HeldResources { addresses: addresses(3), routing: [].into() });
+    backlog.add_statics(HeldResources { addresses: addresses(3), routing: [].into() });
     assert_eq!(ranges(&mut backlog), []);
     assert!(backlog.is_idle() && !backlog.is_empty());
-    backlog.go_on(|_| true);
+    backlog.resume_ready(|_| true);
     let done = [("add", 0..1), ("remove", 0..1), ("add", 0..2), ("add", 0..3), ("route", 0..0)];
     assert_eq!(ranges(&mut backlog), done);
 }
@@ -264,8 +251,7 @@ fn an_address_is_taken_after_whoever_gives_one_up_has_done_so() {
 /// Two instances that wait for firewall rules swap their addresses. A reload removes all addresses before it
 /// adds any.
 #[test]
-//=> suspended_instances_that_swap_addresses_remove_before_they_add
-fn instances_that_were_held_up_together_do_not_take_from_each_other() {
+fn suspended_instances_that_swap_addresses_remove_before_they_add() {
     let (one, other) = (InstanceId(1), InstanceId(2));
     // It must not matter which instance resumes first, or how far it gets before the other one does.
     for (first, slices) in
@@ -276,7 +262,7 @@ fn instances_that_were_held_up_together_do_not_take_from_each_other() {
             backlog.push(id, Action::BlockPackets(addresses(1)));
             backlog.next();
             let patience_ends = Instant::from_nanos(until);
-            backlog.hold_up(id, Ordered::default(), patience_ends);
+            backlog.suspend(id, FirewallTicket::default(), patience_ends);
         }
         backlog.push(one, Action::RemoveAddresses(addresses(1)));
         backlog.push(other, Action::RemoveAddresses(addresses(2)));
@@ -290,9 +276,9 @@ fn instances_that_were_held_up_together_do_not_take_from_each_other() {
             None => {}
             Some(other) => panic!("{other:?}"),
         };
-        backlog.release(|id, _| id == first);
+        backlog.resume(|id, _| id == first);
         (0..slices).for_each(|_| record(backlog.next()));
-        backlog.release(|_, _| true);
+        backlog.resume(|_, _| true);
         while !backlog.is_empty() {
             record(backlog.next());
         }
@@ -304,14 +290,13 @@ fn instances_that_were_held_up_together_do_not_take_from_each_other() {
 }
 
 #[test]
-//=> a_route_addition_waits_for_suspended_removals
-fn a_route_is_taken_after_whoever_gives_one_up_has_done_so() {
+fn a_route_addition_waits_for_suspended_removals() {
     let rule: Arc<[Routing]> = [Routing::Rule(Box::new(Rule::plain(Family::V4, 5, RuleAction::Nop)))].into();
-    let mut backlog = held_up();
+    let mut backlog = with_suspended_instance();
     backlog.push(ID, Action::RemoveRouting(rule.clone()));
     backlog.push(InstanceId(1), Action::AddRouting(rule));
     assert_eq!(ranges(&mut backlog), []);
-    backlog.go_on(|_| true);
+    backlog.resume_ready(|_| true);
     assert_eq!(ranges(&mut backlog), [("unroute", 0..1), ("route", 0..1)]);
 }
 

@@ -6,19 +6,18 @@ use std::net::IpAddr;
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::vrrp::{Announcement, InterfaceAddress, Routing};
 
-use super::job::{News, Work};
+use super::job::{FirstRound, Work};
 
 /// The addresses, or the routes and rules, that an instance is releasing.
-//=> Released
-pub(super) enum GivenUp<'a> {
+pub(super) enum Released<'a> {
     Addresses(HashSet<(IfIndex, IpAddr)>),
     /// Routes and rules, in the order in which they were added.
     Routing(&'a [Routing]),
 }
 
-impl<'a> GivenUp<'a> {
+impl<'a> Released<'a> {
     pub(super) fn addresses(gone: &[InterfaceAddress]) -> Self {
-        Self::Addresses(gone.iter().map(place).collect())
+        Self::Addresses(gone.iter().map(address_key).collect())
     }
 
     pub(super) fn routing(gone: &'a [Routing]) -> Self {
@@ -27,19 +26,18 @@ impl<'a> GivenUp<'a> {
 
     /// Removes the additions and announcements of the released items from `work`. Returns whether any work is
     /// left.
-    //=> cancel_in
-    pub(super) fn cut(&self, work: &mut Work) -> bool {
+    pub(super) fn cancel_in(&self, work: &mut Work) -> bool {
         match (self, work) {
             (Self::Addresses(gone), Work::Add(addresses, done, news)) => {
-                let told = news.as_ref().map_or(*done, |news| news.seen);
-                if !addresses[told..].iter().any(|one| gone.contains(&place(one))) {
+                let told = news.as_ref().map_or(*done, |news| news.matched);
+                if !addresses[told..].iter().any(|one| gone.contains(&address_key(one))) {
                     return true;
                 }
-                let stays = |one: &&InterfaceAddress| !gone.contains(&place(one));
+                let stays = |one: &&InterfaceAddress| !gone.contains(&address_key(one));
                 let before = addresses[told..*done].iter().filter(stays).count();
                 *addresses = addresses[told..].iter().filter(stays).cloned().collect();
                 *done = before;
-                if let Some(News { of, told, seen }) = news {
+                if let Some(FirstRound { announcements: of, sent: told, matched: seen }) = news {
                     let left = of[*told..].iter().filter(|one| !gone.contains(&(one.interface, one.address)));
                     *of = left.copied().collect();
                     *told = 0;
@@ -71,7 +69,6 @@ impl<'a> GivenUp<'a> {
 }
 
 /// The identity of an address in the backlog: its interface and its IP address.
-//=> address_key
-pub(super) fn place(placed: &InterfaceAddress) -> (IfIndex, IpAddr) {
+pub(super) fn address_key(placed: &InterfaceAddress) -> (IfIndex, IpAddr) {
     (placed.interface, placed.address.prefix.address())
 }

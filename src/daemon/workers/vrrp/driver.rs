@@ -11,16 +11,16 @@ use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Action, Engine, Event, InstanceId};
 use vrrpd_proto::vrrp::{self, Transmission};
 use vrrpd_sys::kernel::{self, DeadlineTimer, VrrpSockets};
-use vrrpd_sys::log::HeldLog;
+use vrrpd_sys::log::DeferredLog;
 use vrrpd_sys::os;
 
 use super::auto_priority::AutoPriority;
 use super::burst::Burst;
 use super::send_errors::SendErrors;
 use crate::daemon::ipc::state_file::StateWriter;
-use crate::daemon::process::doing::Doing;
+use crate::daemon::process::doing::Context;
 use crate::daemon::process::heartbeat;
-use crate::daemon::process::wall_clock::{News, WallClock};
+use crate::daemon::process::wall_clock::{ClockStep, WallClock};
 
 /// Maximum number of packets handled before a timer, so that a flood cannot stop the adverts.
 const PACKETS_PER_TIMER: usize = 1024;
@@ -50,7 +50,7 @@ pub(super) struct Driver {
     /// Histogram of how late adverts were sent.
     delays: AdvertDelays,
     /// Log messages are held back until the end of a turn, so that they delay no advert.
-    log: Option<HeldLog>,
+    log: Option<DeferredLog>,
 }
 
 /// The progress of one turn: a bounded round of queued packets and expired timers.
@@ -67,14 +67,14 @@ pub(super) struct Turn {
 
 impl Driver {
     /// Must be called within the tokio runtime.
-    pub(super) fn new(engine: Engine, sockets: VrrpSockets, log: Option<HeldLog>) -> io::Result<Self> {
+    pub(super) fn new(engine: Engine, sockets: VrrpSockets, log: Option<DeferredLog>) -> io::Result<Self> {
         Ok(Self {
             auto_priority: AutoPriority::new(&engine.model().global.process),
             engine,
             actions: Vec::new(),
             sockets,
             send_errors: SendErrors::new(),
-            timer: DeadlineTimer::new().doing("make a timer")?,
+            timer: DeadlineTimer::new().context("make a timer")?,
             wall_clock: WallClock::default(),
             due: None,
             oversleep: Duration::ZERO,
@@ -117,8 +117,8 @@ impl Driver {
 
     /// Returns the events for the engine if the host was suspended or the system time was set.
     pub(super) fn clock_events(&mut self) -> impl Iterator<Item = Event<'static>> + use<> {
-        self.wall_clock.news().into_iter().flat_map(|News { unix_at_zero, slept }| {
-            slept.map(Event::Slept).into_iter().chain([Event::Clock(unix_at_zero)])
+        self.wall_clock.take_step().into_iter().flat_map(|ClockStep { unix_at_zero, slept }| {
+            slept.map(Event::Suspended).into_iter().chain([Event::Clock(unix_at_zero)])
         })
     }
 
@@ -138,19 +138,19 @@ impl Driver {
             if let Some(pause) = burst.pause(now, deadline) {
                 std::thread::sleep(pause);
             }
-            self.wait(now, deadline).await.doing("wait for adverts")?;
+            self.wait(now, deadline).await.context("wait for adverts")?;
             now = kernel::now();
             self.oversleep = now.since(deadline.max(started));
             let mut turn = Turn::default();
-            if self.wall_clock.has_news(now) || !self.resume_turn(&mut turn, states) {
+            if self.wall_clock.has_stepped(now) || !self.resume_turn(&mut turn, states) {
                 return Ok(());
             }
             now = kernel::now();
             burst.record(started, turn.first_arrival);
-            states.alive(now);
-            let is_over = until.is_some_and(|until| until <= now) || self.engine.finished();
+            states.heartbeat(now);
+            let is_over = until.is_some_and(|until| until <= now) || self.engine.is_finished();
             // In a flood the sockets are always readable, so this loop would never yield to the runtime.
-            if turn.is_flooded || is_over || self.engine.has_news() || self.write_log() {
+            if turn.is_flooded || is_over || self.engine.has_updates() || self.write_log() {
                 return Ok(());
             }
         }
@@ -200,10 +200,10 @@ impl Driver {
             // Before the timers, because an instance that receives nothing would become MASTER.
             Event::ListenFailed(listen)
         } else if self.oversleep >= MIN_OVERSLEEP {
-            Event::HeldUp(std::mem::take(&mut self.oversleep))
+            Event::WokeLate(std::mem::take(&mut self.oversleep))
         } else if let Some(deadline) = self.expired(turn, now) {
-            if let Some(priority) = self.auto_priority.late(deadline, now) {
-                os::raise(priority);
+            if let Some(priority) = self.auto_priority.record_timer(deadline, now) {
+                os::raise_priority(priority);
             }
             self.due = Some(deadline);
             turn.timers += 1;
@@ -250,7 +250,7 @@ impl Driver {
         transmission: &Transmission,
         states: &StateWriter,
     ) {
-        states.advertised(id, now);
+        states.record_advert(id, now);
         if let Some(due) = self.due {
             self.delays.count(now.since(due), 1);
         }
@@ -263,6 +263,6 @@ impl Driver {
 
     /// Writes some of the held-back log messages. Returns whether more are waiting.
     pub(super) fn write_log(&self) -> bool {
-        self.log.as_ref().is_some_and(HeldLog::write_some)
+        self.log.as_ref().is_some_and(DeferredLog::write_some)
     }
 }

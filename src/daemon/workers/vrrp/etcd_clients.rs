@@ -15,8 +15,8 @@ use vrrpd_host::resources::blocking::{self, Task};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::LeaseStore;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::engine::ToStore;
-use vrrpd_proto::takeover::lease::{Answer, Finding, Question};
+use vrrpd_proto::engine::EtcdQuery;
+use vrrpd_proto::takeover::lease::{Query, QueryReply, Response};
 use vrrpd_sys::kernel;
 
 use super::tokens::Tokens;
@@ -28,43 +28,36 @@ use crate::daemon::process::supervised::{Event, Supervised, WorkerKind};
 use crate::daemon::workers::etcd::cache::StoreCache;
 
 /// Delay before a client process is started after one has crashed.
-//=> RESTART_DELAY
-const PAUSE: Duration = Duration::from_secs(1);
+const RESTART_DELAY: Duration = Duration::from_secs(1);
 /// How long a shutdown waits for etcd to confirm that a lease is revoked. If a fencing record must be deleted
 /// with the lease, the shutdown waits for the lease TTL instead.
-//=> SHUTDOWN_TIMEOUT
-const LAST_WORDS: Duration = Duration::from_secs(1);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Delay between attempts to revoke a lease during shutdown.
-//=> SHUTDOWN_RETRY_INTERVAL
-const AGAIN: Duration = Duration::from_millis(100);
+const SHUTDOWN_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The running etcd client processes and their pending queries.
-//=> EtcdClients
-pub(super) struct Stores {
+pub(super) struct EtcdClients {
     clients: Vec<Client>,
     /// Lease revocations that wait until the VIPs have been removed.
-    //=> held_revocations
-    returned: Vec<ToStore>,
+    held_revocations: Vec<EtcdQuery>,
     /// Unconfirmed revocations that also delete this node's fencing record. Peers would fence this node if
     /// the record remained.
-    //=> record_deletions
-    marked: Vec<ToStore>,
+    record_deletions: Vec<EtcdQuery>,
     /// Failure responses for queries that no client process could send.
-    //=> failed
-    unasked: VecDeque<Answer>,
+    failed: VecDeque<QueryReply>,
     /// No client process is started before this time.
     start_at: Instant,
     tokens: Tokens,
     cache: StoreCache,
 }
 
-impl Default for Stores {
+impl Default for EtcdClients {
     fn default() -> Self {
         Self {
             clients: Vec::new(),
-            returned: Vec::new(),
-            marked: Vec::new(),
-            unasked: VecDeque::new(),
+            held_revocations: Vec::new(),
+            record_deletions: Vec::new(),
+            failed: VecDeque::new(),
             start_at: Instant::ZERO,
             tokens: Tokens::default(),
             cache: StoreCache::default(),
@@ -96,10 +89,10 @@ enum Purpose {
 }
 
 impl Purpose {
-    fn of(question: Question) -> Self {
+    fn of(question: Query) -> Self {
         match question {
-            Question::Probe(_) => Self::Probe,
-            _ if question.is_about_marks() => Self::FencingRecords,
+            Query::Probe(_) => Self::Probe,
+            _ if question.is_about_records() => Self::FencingRecords,
             _ => Self::Lease,
         }
     }
@@ -119,13 +112,12 @@ struct Client {
     /// Requests that wait for the process to start.
     waiting: Vec<Request>,
     /// The unanswered queries, with the times at which they were sent.
-    //=> unanswered
-    open: Vec<(ToStore, Instant)>,
+    unanswered: Vec<(EtcdQuery, Instant)>,
 }
 
 impl Client {
     /// Starts a client process for `question`. Must be called within the tokio runtime.
-    fn start(question: &ToStore) -> Self {
+    fn start(question: &EtcdQuery) -> Self {
         let start = || {
             let mut process = Supervised::new(EtcdClient, ChildPidFile::default());
             process.try_start().map(|()| process)
@@ -138,14 +130,13 @@ impl Client {
             starting: Some(blocking::spawn_or_run(start)),
             process: None,
             waiting: Vec::new(),
-            open: Vec::new(),
+            unanswered: Vec::new(),
         }
     }
 
-    //=> send
-    fn ask(&mut self, request: Request) {
+    fn send(&mut self, request: Request) {
         self.store = request.query.store.clone();
-        self.open.push((request.query.clone(), kernel::now()));
+        self.unanswered.push((request.query.clone(), kernel::now()));
         match &mut self.process {
             Some(process) => process.send(&request),
             None => self.waiting.push(request),
@@ -168,7 +159,7 @@ impl Client {
     }
 }
 
-impl Stores {
+impl EtcdClients {
     pub(super) fn tokens(&mut self) -> &mut Tokens {
         &mut self.tokens
     }
@@ -177,14 +168,13 @@ impl Stores {
         &mut self.cache
     }
 
-    /// Sends a query to etcd. A lease revocation is held back until [`Self::addresses_are_gone`]. Must be
+    /// Sends a query to etcd. A lease revocation is held back until [`Self::send_revocations`]. Must be
     /// called within the tokio runtime.
-    //=> query
-    pub(super) fn ask(&mut self, question: ToStore) {
-        if matches!(question.question, Question::Return(_)) {
+    pub(super) fn query(&mut self, question: EtcdQuery) {
+        if matches!(question.question, Query::Release(_)) {
             // The engine repeats the revocation for as long as a VIP remains.
-            self.returned.retain(|one| one.question != question.question);
-            self.returned.push(question);
+            self.held_revocations.retain(|one| one.question != question.question);
+            self.held_revocations.push(question);
         } else {
             self.send(question);
         }
@@ -192,34 +182,33 @@ impl Stores {
 
     /// Sends the held-back lease revocations. To be called once all queued address removals are complete and
     /// verified.
-    //=> send_revocations
-    pub(super) fn addresses_are_gone(&mut self) {
-        std::mem::take(&mut self.returned).into_iter().for_each(|question| self.send(question));
+    pub(super) fn send_revocations(&mut self) {
+        std::mem::take(&mut self.held_revocations).into_iter().for_each(|question| self.send(question));
     }
 
-    fn send(&mut self, question: ToStore) {
+    fn send(&mut self, question: EtcdQuery) {
         let (now, id) = (kernel::now(), question.id);
-        if matches!(question.question, Question::Return(_)) {
-            self.marked.retain(|one| one.question != question.question);
-            self.marked.extend(question.mark.is_some().then(|| question.clone()));
+        if matches!(question.question, Query::Release(_)) {
+            self.record_deletions.retain(|one| one.question != question.question);
+            self.record_deletions.extend(question.mark.is_some().then(|| question.clone()));
         }
         let request = self.cache.request(question);
         match self.client(now, &request.query) {
-            Ok(client) => client.ask(request),
+            Ok(client) => client.send(request),
             Err(error) => {
-                let finding = Finding::Unknown(format!("no process can ask it: {error}"));
-                self.unasked.push_back(Answer { to: id, sent: now, finding });
+                let finding = Response::Failed(format!("no process can ask it: {error}"));
+                self.failed.push_back(QueryReply { query_id: id, sent: now, response: finding });
             }
         }
     }
 
-    fn client(&mut self, now: Instant, question: &ToStore) -> io::Result<&mut Client> {
+    fn client(&mut self, now: Instant, question: &EtcdQuery) -> io::Result<&mut Client> {
         let (takeover, access) = (&question.takeover, &question.store.access);
         // Drop the clients with outdated access settings. Their pending queries stay unanswered, and they
         // exit by themselves.
         self.clients.retain(|client| client.takeover != *takeover || client.store.access == *access);
-        let is_overdue = |(query, sent): &(ToStore, Instant)| now.since(*sent) >= query.timeouts.hang();
-        let hangs = |client: &Client| client.open.first().is_some_and(is_overdue);
+        let is_overdue = |(query, sent): &(EtcdQuery, Instant)| now.since(*sent) >= query.timeouts.hang();
+        let hangs = |client: &Client| client.unanswered.first().is_some_and(is_overdue);
         let purpose = Purpose::of(question.question);
         let is_match = |client: &Client| client.takeover == *takeover && client.purpose == purpose;
         if let Some(index) = self.clients.iter().position(is_match) {
@@ -240,9 +229,9 @@ impl Stores {
     }
 
     /// Waits for the next response; never completes while no query is pending. Cancel-safe.
-    pub(super) async fn next(&mut self) -> Answer {
+    pub(super) async fn next(&mut self) -> QueryReply {
         loop {
-            if let Some(answer) = self.unasked.pop_front() {
+            if let Some(answer) = self.failed.pop_front() {
                 return answer;
             }
             if self.clients.is_empty() {
@@ -256,7 +245,7 @@ impl Stores {
                         return answer;
                     }
                 }
-                Ok(Event::Exited(exit)) => self.has_ended(index, exit.status),
+                Ok(Event::Exited(exit)) => self.handle_exit(index, exit.status),
                 Ok(Event::Hung | Event::RestartDue) => {}
                 Err(error) => self.start_failed(index, &error),
             }
@@ -264,17 +253,17 @@ impl Stores {
     }
 
     /// Returns the answer to a query, if the report is one.
-    fn handle_report(&mut self, index: usize, report: Report) -> Option<Answer> {
-        let Client { takeover, store, open, has_answered, .. } = &mut self.clients[index];
+    fn handle_report(&mut self, index: usize, report: Report) -> Option<QueryReply> {
+        let Client { takeover, store, unanswered: open, has_answered, .. } = &mut self.clients[index];
         match report {
             Report::Answer(answer, token) => {
                 if let Some(token) = token {
-                    self.tokens.note(takeover, token);
+                    self.tokens.record(takeover, token);
                 }
                 *has_answered = true;
-                open.retain(|(query, _)| query.id != answer.to);
-                if answer.finding == Finding::Free {
-                    self.marked.retain(|one| one.id != answer.to);
+                open.retain(|(query, _)| query.id != answer.query_id);
+                if answer.response == Response::Free {
+                    self.record_deletions.retain(|one| one.id != answer.query_id);
                 }
                 return Some(answer);
             }
@@ -287,19 +276,18 @@ impl Stores {
 
     /// Fails the pending requests. The next request tries to start the process again.
     fn start_failed(&mut self, index: usize, error: &io::Error) {
-        let Client { takeover, open, .. } = self.clients.remove(index);
+        let Client { takeover, unanswered: open, .. } = self.clients.remove(index);
         shortage::report(format_args!("({takeover}) Cannot start the etcd client process, retrying"), error);
         let reason = format!("cannot start the etcd client process: {}", shortage::describe(error));
         self.fail(open, &reason);
     }
 
     /// Handles the exit of a process. It exits by itself when it is idle or its files have changed.
-    //=> handle_exit
-    fn has_ended(&mut self, index: usize, status: ExitStatus) {
-        let Client { takeover, open, has_answered, .. } = self.clients.remove(index);
+    fn handle_exit(&mut self, index: usize, status: ExitStatus) {
+        let Client { takeover, unanswered: open, has_answered, .. } = self.clients.remove(index);
         if !status.success() {
             warn!("({takeover}) the etcd client process has died: {status}");
-            self.start_at = kernel::now() + PAUSE;
+            self.start_at = kernel::now() + RESTART_DELAY;
         } else if has_answered {
             // These queries were sent while it was exiting, so it never read them.
             return open.into_iter().for_each(|(query, _)| self.send(query));
@@ -307,32 +295,37 @@ impl Stores {
         self.fail(open, "the etcd client process has died");
     }
 
-    fn fail(&mut self, queries: Vec<(ToStore, Instant)>, reason: &str) {
+    fn fail(&mut self, queries: Vec<(EtcdQuery, Instant)>, reason: &str) {
         for (query, sent) in queries {
-            self.unasked.push_back(Answer {
-                to: query.id,
+            self.failed.push_back(QueryReply {
+                query_id: query.id,
                 sent,
-                finding: Finding::Unknown(reason.to_owned()),
+                response: Response::Failed(reason.to_owned()),
             });
         }
     }
 
     /// Revokes the leases at shutdown, and waits a limited time for etcd to confirm that.
     pub(super) async fn finish(&mut self) {
-        self.addresses_are_gone();
-        let limit = self.marked.iter().map(|one| one.store.ttl).max().unwrap_or(LAST_WORDS);
-        let hang_timeout = self.marked.iter().map(|one| one.timeouts.hang()).max().unwrap_or(Duration::MAX);
+        self.send_revocations();
+        let limit = self.record_deletions.iter().map(|one| one.store.ttl).max().unwrap_or(SHUTDOWN_TIMEOUT);
+        let hang_timeout =
+            self.record_deletions.iter().map(|one| one.timeouts.hang()).max().unwrap_or(Duration::MAX);
         let all = async {
             // Sending a query again replaces a client process that hangs.
-            while timeout(hang_timeout, self.last_answers()).await.is_err() || !self.marked.is_empty() {
-                sleep(AGAIN).await;
-                std::mem::take(&mut self.marked).into_iter().for_each(|question| self.send(question));
+            while timeout(hang_timeout, self.await_lease_responses()).await.is_err()
+                || !self.record_deletions.is_empty()
+            {
+                sleep(SHUTDOWN_RETRY_INTERVAL).await;
+                std::mem::take(&mut self.record_deletions)
+                    .into_iter()
+                    .for_each(|question| self.send(question));
             }
         };
         if timeout(limit, all).await.is_err() {
             warn!("the store does not answer: others can take over when the lease has ended by itself");
         }
-        for ToStore { takeover, mark, .. } in &self.marked {
+        for EtcdQuery { takeover, mark, .. } in &self.record_deletions {
             error!(
                 "({takeover}) the store does not hear that nothing runs here any more: {} will be switched off when another \
                  node takes over",
@@ -343,10 +336,14 @@ impl Stores {
 
     /// Waits for the responses that decide when a peer can take over: revocations, and acquisitions that may
     /// yet be granted.
-    //=> await_lease_responses
-    async fn last_answers(&mut self) {
-        let matters = |question: &Question| matches!(question, Question::Take(_) | Question::Return(_));
-        while self.clients.iter().flat_map(|client| &client.open).any(|(query, _)| matters(&query.question)) {
+    async fn await_lease_responses(&mut self) {
+        let matters = |question: &Query| matches!(question, Query::Acquire(_) | Query::Release(_));
+        while self
+            .clients
+            .iter()
+            .flat_map(|client| &client.unanswered)
+            .any(|(query, _)| matters(&query.question))
+        {
             self.next().await;
         }
     }
@@ -355,21 +352,20 @@ impl Stores {
 #[cfg(test)]
 mod tests {
     use vrrpd_model::config::{StoreAccess, StoreLoss};
-    use vrrpd_proto::takeover::lease::{LeaseId, QuestionId, Timeouts};
+    use vrrpd_proto::takeover::lease::{LeaseId, QueryId, Timeouts};
 
     use super::*;
 
     #[tokio::test]
-    //=> shutdown_waits_only_for_responses_that_affect_peers
-    async fn the_end_of_the_daemon_waits_only_for_answers_that_matter_to_others() {
-        for (question, is_awaited) in [(Question::Look, false), (Question::Return(LeaseId(7)), true)] {
+    async fn shutdown_waits_only_for_responses_that_affect_peers() {
+        for (question, is_awaited) in [(Query::ReadHolder, false), (Query::Release(LeaseId(7)), true)] {
             let (ttl, on_loss, access) = (Duration::from_secs(6), StoreLoss::Release, StoreAccess::default());
             let store = Arc::new(LeaseStore { servers: Vec::new(), hosts: Vec::new(), ttl, on_loss, access });
-            let query = ToStore {
+            let query = EtcdQuery {
                 takeover: "web".to_owned(),
                 store: store.clone(),
                 node: "192.0.2.1".to_owned(),
-                id: QuestionId(1),
+                id: QueryId(1),
                 question,
                 mark: None,
                 timeouts: Timeouts::for_ttl(ttl),
@@ -382,10 +378,14 @@ mod tests {
                 starting: None,
                 process: None,
                 waiting: Vec::new(),
-                open: vec![(query, kernel::now())],
+                unanswered: vec![(query, kernel::now())],
             };
-            let mut stores = Stores { clients: vec![client], ..Stores::default() };
-            assert_eq!(timeout(LAST_WORDS / 2, stores.finish()).await.is_err(), is_awaited, "{question:?}");
+            let mut stores = EtcdClients { clients: vec![client], ..EtcdClients::default() };
+            assert_eq!(
+                timeout(SHUTDOWN_TIMEOUT / 2, stores.finish()).await.is_err(),
+                is_awaited,
+                "{question:?}"
+            );
         }
     }
 }

@@ -7,25 +7,25 @@ use std::time::Duration;
 use tracing::{error, info, warn};
 use vrrpd_model::config::{Model, OwnInterface};
 use vrrpd_model::units::{IfName, Instant, LogLimit};
-use vrrpd_proto::engine::{Action, Engine, Event, InstanceId, Listen, Make};
+use vrrpd_proto::engine::{Action, Engine, Event, InstanceId, InterfaceRequest, Listen};
 use vrrpd_proto::notify::fifo_line;
 use vrrpd_proto::takeover::services::CallId;
 use vrrpd_proto::track::{LinkAddress, ScriptAction};
 use vrrpd_proto::vrrp::{self, Announcement, InterfaceAddress, Notice, NoticeKind};
 use vrrpd_sys::kernel::{
-    self, AddressChange, AddressError, Addresses, Announcer, ChangedSetting, Claims, Fact, Firewall, Monitor,
-    OwnInterfaces, Removal, RoutingTables, VrrpSockets,
+    self, AddressChange, AddressError, Addresses, Announcer, ChangedSetting, Claims, Firewall, LinkChange,
+    LinkMonitor, OwnInterfaces, Removal, RoutingTables, VrrpSockets,
 };
 use vrrpd_sys::notify::{FifoWriters, Hooks};
 use vrrpd_sys::script::{AgentEvent, Agents, Progress, Runner, ScriptPermissions};
 
 use super::backlog::Backlog;
 use super::driver::Driver;
-use super::etcd_clients::Stores;
+use super::etcd_clients::EtcdClients;
 use super::job::Slice;
 use crate::daemon::ipc::state_file::StateWriter;
-use crate::daemon::ipc::vrrp::{Report, listeners};
-use crate::daemon::process::doing::Doing;
+use crate::daemon::ipc::vrrp::{FromVrrp, select_fifos};
+use crate::daemon::process::doing::Context;
 
 /// How long a VIP waits for its `no_accept` firewall rules: about as long as a BACKUP waits for a silent MASTER.
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -48,7 +48,7 @@ pub(super) struct Executor {
     addresses_changed: bool,
     scripts: Runner,
     agents: Agents,
-    etcd: Stores,
+    etcd: EtcdClients,
     hooks: Hooks,
     fifos: FifoWriters,
     /// Notifications for which the supervisor must send mail.
@@ -83,15 +83,15 @@ impl Executor {
         let mut executor = Self {
             backlog: Backlog::default(),
             addresses,
-            own_interfaces: OwnInterfaces::new(changed).doing("ask the kernel for interfaces")?,
-            routing: RoutingTables::new().doing("ask the kernel for routes")?,
+            own_interfaces: OwnInterfaces::new(changed).context("ask the kernel for interfaces")?,
+            routing: RoutingTables::new().context("ask the kernel for routes")?,
             firewall: Firewall::new(model.global.firewall.clone()),
-            announcer: Announcer::new().doing("open a socket for gratuitous ARP")?,
+            announcer: Announcer::new().context("open a socket for gratuitous ARP")?,
             claims: Claims::default(),
             addresses_changed: false,
             scripts: Runner::new(permissions.clone()),
             agents: Agents::default(),
-            etcd: Stores::default(),
+            etcd: EtcdClients::default(),
             hooks: Hooks::new(permissions),
             fifos: FifoWriters::default(),
             mails: Vec::new(),
@@ -119,8 +119,8 @@ impl Executor {
     }
 
     fn configure(&mut self, model: &Model, fifos: &[String]) {
-        self.etcd.tokens().follow(&model.takeovers);
-        self.fifos.reopen(&listeners(&model.global, fifos, |fifo| !fifo.virtual_servers_only));
+        self.etcd.tokens().configure(&model.takeovers);
+        self.fifos.reopen(&select_fifos(&model.global, fifos, |fifo| !fifo.virtual_servers_only));
         self.watch_routing(model);
         let buffers = &model.global.netlink;
         self.addresses.set_receive_buffer(buffers.requests);
@@ -147,7 +147,7 @@ impl Executor {
         &mut self.agents
     }
 
-    pub(super) fn etcd(&mut self) -> &mut Stores {
+    pub(super) fn etcd(&mut self) -> &mut EtcdClients {
         &mut self.etcd
     }
 
@@ -168,18 +168,18 @@ impl Executor {
     }
 
     /// Handles a link or address event. The kernel may have removed routes along with an address.
-    pub(super) fn handle_link_event(&mut self, fact: &Fact, model: &Model) {
+    pub(super) fn handle_link_event(&mut self, fact: &LinkChange, model: &Model) {
         let change = match fact {
-            Fact::LinkGone(gone) => {
+            LinkChange::LinkGone(gone) => {
                 self.addresses.forget_interface(*gone);
-                AddressChange::Gone
+                AddressChange::Removed
             }
-            Fact::AddressGone(_) | Fact::AddressSwept(_) => AddressChange::Gone,
-            Fact::Address(added) => {
+            LinkChange::AddressGone(_) | LinkChange::AddressSwept(_) => AddressChange::Removed,
+            LinkChange::Address(added) => {
                 self.addresses.clear_missing(added.interface, added.address);
-                AddressChange::Came
+                AddressChange::Added
             }
-            Fact::Link(link) => {
+            LinkChange::Link(link) => {
                 // The interface may have just been created.
                 if model.promoted().any(|name| *name == link.name) {
                     self.own_interfaces.promote_secondaries(&link.name);
@@ -187,7 +187,7 @@ impl Executor {
                 return;
             }
         };
-        self.routing.addresses_changed(kernel::now(), change);
+        self.routing.record_foreign_address_change(kernel::now(), change);
     }
 
     /// Records that another program has removed a VIP, so that it is not announced until it is back.
@@ -200,10 +200,10 @@ impl Executor {
         Ok(tokio::select! {
             biased;
             gone = self.routing.next() => {
-                Outcome::Event(Event::RoutingGone(Box::new(gone.doing("follow routes and rules")?)))
+                Outcome::Event(Event::RoutingGone(Box::new(gone.context("follow routes and rules")?)))
             }
             progress = self.firewall.progress() => {
-                progress.doing("change the firewall")?;
+                progress.context("change the firewall")?;
                 self.resume_after_firewall();
                 Outcome::Handled
             }
@@ -216,9 +216,9 @@ impl Executor {
             }),
             event = self.agents.next() => match event {
                 AgentEvent::Started(id, pid) => Outcome::AgentStarted(id, pid),
-                AgentEvent::Ended(id, result) => Outcome::Event(Event::ServiceCalled(id, result)),
+                AgentEvent::Ended(id, result) => Outcome::Event(Event::AgentFinished(id, result)),
             },
-            response = self.etcd.next() => Outcome::Event(Event::StoreAnswered(response)),
+            response = self.etcd.next() => Outcome::Event(Event::EtcdResponse(response)),
             ended = self.hooks.next() => {
                 self.hooks.ended(kernel::now(), ended);
                 Outcome::Handled
@@ -243,11 +243,11 @@ impl Executor {
             action if self.leaves_everything && is_release(&action) => {}
             Action::Listen(listen) => return Some(self.listen(listen, driver.sockets())),
             Action::Unlisten(listen) => driver.sockets().unlisten(&listen),
-            Action::NameRemover(interface) => {
+            Action::ReportRemover(interface) => {
                 warn!("others remove our addresses again and again: {}", self.addresses.remover(interface));
             }
             // Not queued, because the instance cannot start without its interface.
-            Action::MakeInterface(make) => self.make_interface(&make),
+            Action::CreateInterface(make) => self.make_interface(&make),
             Action::RemoveInterface(own) => self.backlog.push_removal(own),
             Action::ReceiveBuffer(listen, bytes) => {
                 if let Err(error) = driver.sockets().set_receive_buffer(&listen, bytes) {
@@ -259,15 +259,15 @@ impl Executor {
                     driver.send(kernel::now(), id, &transmission, states);
                 }
             }
-            Action::KeepStatics(statics) => self.backlog.keep(statics),
-            Action::DropStatics(statics) => self.backlog.drop_all(statics),
+            Action::AddStatics(statics) => self.backlog.add_statics(statics),
+            Action::RemoveStatics(statics) => self.backlog.remove_statics(statics),
             Action::Service(call) => {
-                self.agents.perform(call, |service| self.etcd.tokens().of_service(service))
+                self.agents.perform(call, |service| self.etcd.tokens().for_service(service))
             }
             Action::AnnounceReady(announcement) => self.announce_ready(&announcement),
             Action::RefreshClaimFilter => self.addresses_changed = true,
             Action::Fence(call) => self.agents.fence(call),
-            Action::AskStore(query) => self.etcd.ask(query),
+            Action::QueryEtcd(query) => self.etcd.query(query),
             Action::Expire(id, ends) => self.addresses.expire(Some(id), ends),
             Action::Script(id, script, ScriptAction::Run { first }) => self.scripts.run(id, &script, first),
             Action::Script(id, _, ScriptAction::Kill(signal)) => self.scripts.kill(id, signal),
@@ -292,14 +292,14 @@ impl Executor {
         &mut self,
         budget: Duration,
         engine: &Engine,
-        monitor: &mut Monitor,
+        monitor: &mut LinkMonitor,
         states: &StateWriter,
     ) {
         let now = kernel::now();
         if self.work(budget, states) {
             self.verify_removals(now, monitor);
             if self.are_removals_verified() {
-                self.etcd.addresses_are_gone();
+                self.etcd.send_revocations();
             }
         }
         self.update_claim_filter(engine);
@@ -315,10 +315,10 @@ impl Executor {
             // Slices alternate with updates of address lifetimes, so that neither starves the other.
             match self.backlog.next() {
                 Some(slice) => self.execute(slice, states),
-                None if self.addresses.owes_time() => {}
+                None if self.addresses.has_pending_lifetimes() => {}
                 None => break,
             }
-            for error in self.addresses.give_time(kernel::now()) {
+            for error in self.addresses.renew_lifetimes(kernel::now()) {
                 error!("the time of an address: {error}");
             }
         }
@@ -327,7 +327,7 @@ impl Executor {
     }
 
     /// Checks that removed VIPs are really gone, because one that stays would be on two nodes.
-    fn verify_removals(&mut self, now: Instant, monitor: &mut Monitor) {
+    fn verify_removals(&mut self, now: Instant, monitor: &mut LinkMonitor) {
         if self.addresses.deadline().is_some_and(|deadline| deadline <= now) {
             self.addresses.verify(now, monitor.addresses());
         }
@@ -351,7 +351,7 @@ impl Executor {
 
     /// Resumes the instances whose firewall rules have been installed.
     fn resume_after_firewall(&mut self) {
-        self.backlog.go_on(|rules| self.firewall.has_done(rules));
+        self.backlog.resume_ready(|rules| self.firewall.is_applied(rules));
     }
 
     /// Updates the set of VIPs that are defended against other hosts, once the address changes are complete.
@@ -370,26 +370,26 @@ impl Executor {
         match slice {
             Slice::Block(id, addresses) => {
                 let ordered = self.firewall.block(id, addresses);
-                self.backlog.hold_up(id, ordered, kernel::now() + BLOCK_TIMEOUT);
+                self.backlog.suspend(id, ordered, kernel::now() + BLOCK_TIMEOUT);
             }
             Slice::Unblock(id, addresses) => drop(self.firewall.unblock(id, addresses)),
             Slice::SweepFirewall => self.firewall.sweep(),
             Slice::Add(holder, addresses, range) => {
                 let addresses = &addresses[range];
-                log_address_errors(addresses, &self.addresses.keep(kernel::now(), holder, addresses));
-                self.routing.changed_addresses(AddressChange::Came);
+                log_address_errors(addresses, &self.addresses.acquire(kernel::now(), holder, addresses));
+                self.routing.record_own_address_change(AddressChange::Added);
             }
             Slice::Remove(holder, addresses, range) => {
-                log_address_errors(&addresses, &self.addresses.give_up(holder, &addresses, range));
-                self.routing.changed_addresses(AddressChange::Gone);
+                log_address_errors(&addresses, &self.addresses.release(holder, &addresses, range));
+                self.routing.record_own_address_change(AddressChange::Removed);
             }
             Slice::AddRouting(holder, routing, range) => {
                 let routing = &routing[range];
                 log_routing_errors(routing, &self.routing.add(kernel::now(), holder, routing));
             }
             Slice::RemoveRouting(holder, routing, range) => {
-                let (routing, to_come) = (&routing[range], self.backlog.routing_to_come(holder));
-                log_routing_errors(routing, &self.routing.give_way(holder, routing, to_come));
+                let (routing, to_come) = (&routing[range], self.backlog.pending_routing(holder));
+                log_routing_errors(routing, &self.routing.remove_or_replace(holder, routing, to_come));
             }
             Slice::Announce(addresses, range) => self.announce(&addresses[range], kernel::now()),
             Slice::RemoveInterface(own) => self.remove_interface(&own),
@@ -417,10 +417,10 @@ impl Executor {
         }
     }
 
-    fn make_interface(&mut self, make: &Make) {
+    fn make_interface(&mut self, make: &InterfaceRequest) {
         let OwnInterface { name, parent, .. } = &*make.interface;
         if let Err(error) = self.own_interfaces.make(make, &mut self.addresses)
-            && !error.is_for_want_of_a_parent()
+            && !error.is_parent_missing()
             && let Some(suppressed) = self.interface_errors.admit(kernel::now(), name)
         {
             error!("interface {name} over {parent}: {error}{suppressed}");
@@ -446,10 +446,10 @@ impl Executor {
     /// Delivers a notification in keepalived's order: notify scripts, FIFOs, mail.
     fn notify(&mut self, id: InstanceId, notice: &Notice, states: &StateWriter) {
         let now = kernel::now();
-        self.hooks.notice(now, id, notice, self.etcd.tokens().of_hooks(&notice.name));
+        self.hooks.notice(now, id, notice, self.etcd.tokens().for_hooks(&notice.name));
         if !self.hooks_wait(id) {
             // No notify script is configured for this change.
-            states.hooks_started(id);
+            states.record_hooks_started(id);
         }
         self.start_hooks(now, states);
         if let Some(line) = fifo_line(notice) {
@@ -470,12 +470,12 @@ impl Executor {
 
     /// Whether notify scripts of this instance are queued or running.
     pub(super) fn has_hooks(&self, id: InstanceId) -> bool {
-        self.hooks.has_some(id) || self.backlog.has_notice(id)
+        self.hooks.has_scripts(id) || self.backlog.has_notice(id)
     }
 
     /// Whether notify scripts of this instance have yet to start.
     pub(super) fn hooks_wait(&self, id: InstanceId) -> bool {
-        self.hooks.wait(id) || self.backlog.has_notice(id)
+        self.hooks.has_unstarted(id) || self.backlog.has_notice(id)
     }
 
     /// Starts the notify scripts that are due. That is recorded first: a script's effect may get this process killed, and its
@@ -483,15 +483,15 @@ impl Executor {
     fn start_hooks(&mut self, now: Instant, states: &StateWriter) {
         self.hooks.due(now, |instance| {
             if !self.backlog.has_notice(instance) {
-                states.hooks_started(instance);
+                states.record_hooks_started(instance);
             }
         });
     }
 
     /// Takes the messages for the supervisor: the changed sysctls, and the notifications to mail.
-    pub(super) fn take_reports(&mut self) -> impl Iterator<Item = Report> + use<> {
-        let mails = (!self.mails.is_empty()).then(|| Report::Notices(std::mem::take(&mut self.mails)));
-        self.own_interfaces.changed_settings().map(Report::Settings).into_iter().chain(mails)
+    pub(super) fn take_reports(&mut self) -> impl Iterator<Item = FromVrrp> + use<> {
+        let mails = (!self.mails.is_empty()).then(|| FromVrrp::Notices(std::mem::take(&mut self.mails)));
+        self.own_interfaces.changed_settings().map(FromVrrp::Settings).into_iter().chain(mails)
     }
 
     /// Whether the backlog is empty, including jobs that wait for firewall rules.
@@ -501,7 +501,7 @@ impl Executor {
 
     /// Whether [`Self::run`] has work that it can do at once.
     pub(super) fn has_work(&self) -> bool {
-        !self.backlog.is_idle() || self.addresses.owes_time()
+        !self.backlog.is_idle() || self.addresses.has_pending_lifetimes()
     }
 
     /// When [`Self::run`] must be called at the latest.
@@ -510,8 +510,12 @@ impl Executor {
         let retries = retries.into_iter().filter(|_| self.may_retry());
         // Removals are verified only after the backlog is done.
         let departed = self.addresses.deadline().filter(|_| !self.has_work());
-        let deadlines =
-            [self.hooks.deadline(), departed, self.backlog.patience_ends(), self.own_interfaces.deadline()];
+        let deadlines = [
+            self.hooks.deadline(),
+            departed,
+            self.backlog.firewall_timeout(),
+            self.own_interfaces.deadline(),
+        ];
         deadlines.into_iter().chain(retries).flatten().min()
     }
 
@@ -524,11 +528,11 @@ impl Executor {
     fn handle_timers(&mut self, now: Instant, engine: &Engine, states: &StateWriter) {
         self.start_hooks(now, states);
         if self.own_interfaces.deadline().is_some_and(|deadline| deadline <= now) {
-            self.own_interfaces.look_after_settings(now);
+            self.own_interfaces.enforce_settings(now);
         }
-        if self.backlog.patience_ends().is_some_and(|ends| ends <= now) {
+        if self.backlog.firewall_timeout().is_some_and(|ends| ends <= now) {
             error!("nftables does not answer: addresses are taken before packets to them are dropped");
-            self.backlog.lose_patience(now);
+            self.backlog.resume_timed_out(now);
         }
         if !self.may_retry() {
             return;
@@ -560,7 +564,7 @@ impl Executor {
     pub(super) async fn release(
         &mut self,
         keeps_firewall: bool,
-        monitor: &mut Monitor,
+        monitor: &mut LinkMonitor,
         states: &StateWriter,
     ) -> io::Result<()> {
         loop {
@@ -590,7 +594,7 @@ impl Executor {
 /// Whether an action of the shutdown removes something that a MASTER holds, or makes its peers take over.
 fn is_release(action: &Action) -> bool {
     match action {
-        Action::RemoveInterface(_) | Action::DropStatics(_) | Action::AskStore(_) => true,
+        Action::RemoveInterface(_) | Action::RemoveStatics(_) | Action::QueryEtcd(_) => true,
         Action::Vrrp(_, action) => matches!(
             action,
             vrrp::Action::Send(_)

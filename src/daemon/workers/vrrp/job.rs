@@ -9,19 +9,15 @@ use vrrpd_proto::vrrp::{Announcement, InterfaceAddress, Notice, Routing};
 use vrrpd_sys::kernel::Holder;
 
 /// Number of gratuitous ARP or neighbour advertisement packets in one slice. Each takes a few µs.
-//=> ANNOUNCEMENTS_PER_SLICE
-pub(super) const ANNOUNCEMENTS: usize = 64;
+pub(super) const ANNOUNCEMENTS_PER_SLICE: usize = 64;
 
 /// One entry of the backlog.
 #[derive(Debug)]
-//=> Job
-pub(super) struct Order {
+pub(super) struct Job {
     /// Sequence number, which gives the original position in the queue.
-    //=> sequence
-    pub(super) number: u64,
+    pub(super) sequence: u64,
     /// The instance that the job belongs to; `None` for a global job.
-    //=> owner
-    pub(super) of: Option<InstanceId>,
+    pub(super) owner: Option<InstanceId>,
     pub(super) work: Work,
 }
 
@@ -32,7 +28,7 @@ pub(super) enum Work {
     Unblock(Arc<[InterfaceAddress]>),
     SweepFirewall,
     /// Adds addresses. Includes their first round of announcements if that was queued directly afterwards.
-    Add(Arc<[InterfaceAddress]>, usize, Option<News>),
+    Add(Arc<[InterfaceAddress]>, usize, Option<FirstRound>),
     Remove(Arc<[InterfaceAddress]>, usize),
     AddRouting(Arc<[Routing]>, usize),
     /// Removes routes and rules in reverse order.
@@ -48,39 +44,34 @@ pub(super) enum Work {
 
 /// The first round of announcements, which is sent slice by slice as the addresses are added.
 #[derive(Debug)]
-//=> FirstRound
-pub(super) struct News {
-    //=> announcements
-    pub(super) of: Arc<[Announcement]>,
+pub(super) struct FirstRound {
+    pub(super) announcements: Arc<[Announcement]>,
     /// Number of announcements sent.
-    //=> sent
-    pub(super) told: usize,
+    pub(super) sent: usize,
     /// Number of added addresses that have been matched against the announcements.
-    //=> matched
-    pub(super) seen: usize,
+    pub(super) matched: usize,
 }
 
-impl News {
+impl FirstRound {
     /// Returns the unsent announcements for the first `done` addresses. Both lists are in the same order, but
     /// some addresses have no announcement.
     pub(super) fn next(&mut self, addresses: &[InterfaceAddress], done: usize) -> Range<usize> {
-        let from = self.told;
-        for placed in addresses.get(self.seen..done).unwrap_or_default() {
+        let from = self.sent;
+        for placed in addresses.get(self.matched..done).unwrap_or_default() {
             let is_next = |next: &Announcement| {
                 next.interface == placed.interface && next.address == placed.address.prefix.address()
             };
-            self.told += usize::from(self.of.get(self.told).is_some_and(is_next));
+            self.sent += usize::from(self.announcements.get(self.sent).is_some_and(is_next));
         }
-        self.seen = done;
+        self.matched = done;
         if done >= addresses.len() {
-            self.told = self.of.len().min(from + ANNOUNCEMENTS);
+            self.sent = self.announcements.len().min(from + ANNOUNCEMENTS_PER_SLICE);
         }
-        from..self.told
+        from..self.sent
     }
 
-    //=> is_complete
-    pub(super) fn is_told(&self) -> bool {
-        self.told >= self.of.len()
+    pub(super) fn is_complete(&self) -> bool {
+        self.sent >= self.announcements.len()
     }
 }
 
@@ -112,8 +103,7 @@ pub(super) enum Slice {
 }
 
 /// Converts a job that is executed in one piece into its slice. Returns `None` for other jobs.
-//=> single_slice
-pub(super) fn whole(id: Option<InstanceId>, work: Work) -> Option<Slice> {
+pub(super) fn single_slice(id: Option<InstanceId>, work: Work) -> Option<Slice> {
     match work {
         Work::Block(addresses) => id.map(|id| Slice::Block(id, addresses)),
         Work::Unblock(addresses) => id.map(|id| Slice::Unblock(id, addresses)),

@@ -84,7 +84,7 @@ fn unsaved_call(settings: &VrrpTakeover, candidates: &[Candidate], next_id: &mut
     actions.find_map(|(service, task)| {
         let age = candidates.iter().find(|one| one.is_call(service, task))?.process.age()?;
         let since = kernel::now() - age;
-        Some(RunningCall { id: CallId::fresh(next_id), service: Arc::clone(service), task, since })
+        Some(RunningCall { id: CallId::allocate(next_id), service: Arc::clone(service), task, since })
     })
 }
 
@@ -166,7 +166,7 @@ async fn exit(process: ProcessId, pidfd: Option<PidFd>) -> Option<ExitStatus> {
         None => false,
     };
     while !has_exited && process.is_running() {
-        kernel::rest_until(kernel::now() + POLL_INTERVAL).await;
+        kernel::sleep_until(kernel::now() + POLL_INTERVAL).await;
     }
     process.zombie_status().or_else(|| pidfd?.exit_status())
 }

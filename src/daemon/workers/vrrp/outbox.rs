@@ -3,22 +3,20 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use vrrpd_control::{Changed, Slice};
+use vrrpd_control::{InstanceTransition, StatusBatch};
 use vrrpd_model::config::{InstanceKey, Test};
 use vrrpd_model::units::IfName;
-use vrrpd_proto::engine::{InstanceId, Ordered, Steered, Unmanaged};
-use vrrpd_proto::vrrp::{Memory, Notice, Rejection};
+use vrrpd_proto::engine::{AdminOverride, InstanceId, OperatorReply, Unmanaged};
+use vrrpd_proto::vrrp::{Notice, Rejection, ReplayState};
 use vrrpd_sys::kernel::ChangedSetting;
 
-use crate::daemon::ipc::vrrp::{MAX_SEEN_INTERFACES, Report};
+use crate::daemon::ipc::vrrp::{FromVrrp, MAX_SEEN_INTERFACES};
 
 /// Maximum number of queued notifications, and of queued packet rejections. The oldest are dropped first.
-//=> MAX_NOTICES
-const NOTICES: usize = 1024;
+const MAX_NOTICES: usize = 1024;
 
 /// Maximum number of queued state changes. The oldest are dropped first.
-//=> MAX_CHANGES
-const CHANGES: usize = 16_384;
+const MAX_CHANGES: usize = 16_384;
 
 /// The messages that have not been sent to the supervisor yet.
 #[derive(Debug, Default)]
@@ -28,56 +26,56 @@ pub(super) struct Outbox {
     not_reloaded: Option<String>,
     reload_wanted: bool,
     settings: Option<Vec<ChangedSetting>>,
-    memories: HashMap<InstanceKey, Memory>,
+    memories: HashMap<InstanceKey, ReplayState>,
     notices: VecDeque<(InstanceId, Notice)>,
     proven: Vec<Test>,
-    changes: VecDeque<Changed>,
+    changes: VecDeque<InstanceTransition>,
     rejections: VecDeque<Rejection>,
-    duties: Option<Vec<(InstanceKey, Ordered)>>,
+    duties: Option<Vec<(InstanceKey, AdminOverride)>>,
     unmanaged: Option<Unmanaged>,
-    steered: Vec<(u32, Steered)>,
-    instances: VecDeque<Slice>,
+    steered: Vec<(u32, OperatorReply)>,
+    instances: VecDeque<StatusBatch>,
     interfaces: VecDeque<IfName>,
 }
 
 impl Outbox {
     /// Queues a message, merging it with a queued message of the same kind or replacing that.
-    pub(super) fn put(&mut self, report: Report) {
+    pub(super) fn put(&mut self, report: FromVrrp) {
         match report {
             // A startup failure is sent directly, before the outbox exists.
-            Report::CannotBegin(_) => {}
-            Report::Ready => self.ready = true,
-            Report::Reloaded => self.reloaded = true,
-            Report::NotReloaded(reason) => self.not_reloaded = Some(reason),
-            Report::ReloadWanted => self.reload_wanted = true,
-            Report::Settings(settings) => self.settings = Some(settings),
-            Report::Memories(memories) => self.memories.extend(memories),
-            Report::Proven(proven) => self.proven.extend(proven),
-            Report::Duties(duties) => self.duties = Some(duties),
-            Report::Unmanaged(services) => self.unmanaged = Some(services),
-            Report::Steered(steered) => self.steered.extend(steered),
-            Report::Instances(slice) => {
+            FromVrrp::StartFailed(_) => {}
+            FromVrrp::Ready => self.ready = true,
+            FromVrrp::Reloaded => self.reloaded = true,
+            FromVrrp::ReloadFailed(reason) => self.not_reloaded = Some(reason),
+            FromVrrp::ReloadRequested => self.reload_wanted = true,
+            FromVrrp::Settings(settings) => self.settings = Some(settings),
+            FromVrrp::ReplayStates(memories) => self.memories.extend(memories),
+            FromVrrp::Proven(proven) => self.proven.extend(proven),
+            FromVrrp::Duties(duties) => self.duties = Some(duties),
+            FromVrrp::Unmanaged(services) => self.unmanaged = Some(services),
+            FromVrrp::CommandResults(steered) => self.steered.extend(steered),
+            FromVrrp::Instances(slice) => {
                 self.instances.retain(|queued| queued.first != slice.first);
                 self.instances.push_back(slice);
             }
-            Report::Interfaces(names) => {
+            FromVrrp::Interfaces(names) => {
                 self.interfaces.extend(names);
                 let excess = self.interfaces.len().saturating_sub(MAX_SEEN_INTERFACES);
                 self.interfaces.drain(..excess);
             }
-            Report::Changes(changes) => {
+            FromVrrp::Changes(changes) => {
                 self.changes.extend(changes);
-                let excess = self.changes.len().saturating_sub(CHANGES);
+                let excess = self.changes.len().saturating_sub(MAX_CHANGES);
                 self.changes.drain(..excess);
             }
-            Report::Rejections(rejections) => {
+            FromVrrp::Rejections(rejections) => {
                 self.rejections.extend(rejections);
-                let excess = self.rejections.len().saturating_sub(NOTICES);
+                let excess = self.rejections.len().saturating_sub(MAX_NOTICES);
                 self.rejections.drain(..excess);
             }
-            Report::Notices(notices) => {
+            FromVrrp::Notices(notices) => {
                 self.notices.extend(notices);
-                let excess = self.notices.len().saturating_sub(NOTICES);
+                let excess = self.notices.len().saturating_sub(MAX_NOTICES);
                 self.notices.drain(..excess);
             }
         }
@@ -85,47 +83,47 @@ impl Outbox {
 
     /// Takes the next message. State that a replacement process needs is sent before messages that trigger
     /// new commands.
-    pub(super) fn take(&mut self) -> Option<Report> {
+    pub(super) fn take(&mut self) -> Option<FromVrrp> {
         if let Some(settings) = self.settings.take() {
-            return Some(Report::Settings(settings));
+            return Some(FromVrrp::Settings(settings));
         }
         if !self.memories.is_empty() {
-            return Some(Report::Memories(self.memories.drain().collect()));
+            return Some(FromVrrp::ReplayStates(self.memories.drain().collect()));
         }
         if !self.proven.is_empty() {
-            return Some(Report::Proven(std::mem::take(&mut self.proven)));
+            return Some(FromVrrp::Proven(std::mem::take(&mut self.proven)));
         }
         if !self.notices.is_empty() {
-            return Some(Report::Notices(std::mem::take(&mut self.notices).into()));
+            return Some(FromVrrp::Notices(std::mem::take(&mut self.notices).into()));
         }
         if !self.changes.is_empty() {
-            return Some(Report::Changes(std::mem::take(&mut self.changes).into()));
+            return Some(FromVrrp::Changes(std::mem::take(&mut self.changes).into()));
         }
         if !self.rejections.is_empty() {
-            return Some(Report::Rejections(std::mem::take(&mut self.rejections).into()));
+            return Some(FromVrrp::Rejections(std::mem::take(&mut self.rejections).into()));
         }
         if !self.interfaces.is_empty() {
-            return Some(Report::Interfaces(std::mem::take(&mut self.interfaces).into()));
+            return Some(FromVrrp::Interfaces(std::mem::take(&mut self.interfaces).into()));
         }
         if let Some(duties) = self.duties.take() {
-            return Some(Report::Duties(duties));
+            return Some(FromVrrp::Duties(duties));
         }
         if let Some(services) = self.unmanaged.take() {
-            return Some(Report::Unmanaged(services));
+            return Some(FromVrrp::Unmanaged(services));
         }
         if !self.steered.is_empty() {
-            return Some(Report::Steered(std::mem::take(&mut self.steered)));
+            return Some(FromVrrp::CommandResults(std::mem::take(&mut self.steered)));
         }
         if let Some(slice) = self.instances.pop_front() {
-            return Some(Report::Instances(slice));
+            return Some(FromVrrp::Instances(slice));
         }
         if let Some(reason) = self.not_reloaded.take() {
-            return Some(Report::NotReloaded(reason));
+            return Some(FromVrrp::ReloadFailed(reason));
         }
         let pending = [
-            (&mut self.ready, Report::Ready),
-            (&mut self.reloaded, Report::Reloaded),
-            (&mut self.reload_wanted, Report::ReloadWanted),
+            (&mut self.ready, FromVrrp::Ready),
+            (&mut self.reloaded, FromVrrp::Reloaded),
+            (&mut self.reload_wanted, FromVrrp::ReloadRequested),
         ];
         pending.into_iter().find_map(|(queued, report)| std::mem::take(queued).then_some(report))
     }
@@ -139,17 +137,16 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> messages_are_merged_while_the_supervisor_is_busy
-    fn nothing_is_lost_and_nothing_piles_up_while_the_supervisor_is_busy() {
+    fn messages_are_merged_while_the_supervisor_is_busy() {
         let interval = AdvertInterval::V2(Seconds::new(1).unwrap());
         let key = VrrpInstance::with_defaults("one", Vrid::new(1).unwrap(), interval).key();
         let mut outbox = Outbox::default();
-        outbox.put(Report::Ready);
+        outbox.put(FromVrrp::Ready);
         for _ in 0..100_000 {
-            outbox.put(Report::Memories(vec![(key.clone(), Memory::default())]));
-            outbox.put(Report::ReloadWanted);
+            outbox.put(FromVrrp::ReplayStates(vec![(key.clone(), ReplayState::default())]));
+            outbox.put(FromVrrp::ReloadRequested);
         }
-        outbox.put(Report::Reloaded);
+        outbox.put(FromVrrp::Reloaded);
         let pending: Vec<String> =
             std::iter::from_fn(|| outbox.take()).map(|report| format!("{report:?}")).collect();
         assert_eq!(pending.len(), 4, "{pending:?}");

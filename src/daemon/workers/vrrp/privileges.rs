@@ -12,8 +12,7 @@ use crate::daemon::ipc::vrrp::WorkerConfig;
 
 /// Drops all capabilities that `config` does not need. Must run before any thread starts, because
 /// capabilities are per thread.
-//=> drop_unneeded
-pub(in crate::daemon) fn keep_needed<S>(config: &WorkerConfig<S>) {
+pub(in crate::daemon) fn drop_unneeded<S>(config: &WorkerConfig<S>) {
     let runs_anything = config.permissions.run_anything() || !config.model.takeovers.is_empty();
     if runs_anything && get_no_new_privs().unwrap_or(true) {
         // With `no_new_privs`, scripts could not regain the dropped capabilities.

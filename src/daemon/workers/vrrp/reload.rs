@@ -8,7 +8,7 @@ use vrrpd_host::resources::blocking::{self, Task};
 use vrrpd_model::config::Model;
 use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::units::Instant;
-use vrrpd_sys::kernel::{self, FileFact, FileWatch, Ordered};
+use vrrpd_sys::kernel::{self, FileUpdate, FileWatch, FirewallTicket};
 
 use crate::daemon::ipc::vrrp::{PackedConfig, WorkerConfig};
 
@@ -22,7 +22,7 @@ pub(super) struct Unpacked {
     pub(super) config: WorkerConfig<Service>,
     pub(super) identities: Vec<Identity>,
     /// The watch on the tracked files, and their current values.
-    pub(super) files: (FileWatch, Vec<FileFact>),
+    pub(super) files: (FileWatch, Vec<FileUpdate>),
     fingerprints: Vec<u64>,
 }
 
@@ -40,7 +40,7 @@ pub(super) struct Reloader {
 /// A configuration that waits for the firewall rules of its VMACs.
 struct Staged {
     unpacked: Unpacked,
-    rules: Ordered,
+    rules: FirewallTicket,
     timeout_at: Instant,
 }
 
@@ -67,14 +67,14 @@ impl Reloader {
         let Some((task, deadline)) = &mut self.unpacking else { return pending().await };
         let unpacked = tokio::select! {
             unpacked = task => Some(unpacked),
-            () = kernel::rest_until(*deadline) => None,
+            () = kernel::sleep_until(*deadline) => None,
         };
         self.unpacking = None;
         unpacked
     }
 
     /// Holds `unpacked` back until the firewall has completed the change `rules`.
-    pub(super) fn stage(&mut self, unpacked: Unpacked, rules: Ordered) {
+    pub(super) fn stage(&mut self, unpacked: Unpacked, rules: FirewallTicket) {
         self.staged = Some(Staged { unpacked, rules, timeout_at: kernel::now() + FIREWALL_TIMEOUT });
     }
 
@@ -84,7 +84,7 @@ impl Reloader {
     }
 
     /// Takes the staged configuration once its firewall rules are installed or have timed out. The caller must apply it.
-    pub(super) fn take_ready(&mut self, is_installed: impl Fn(Ordered) -> bool) -> Option<Unpacked> {
+    pub(super) fn take_ready(&mut self, is_installed: impl Fn(FirewallTicket) -> bool) -> Option<Unpacked> {
         let is_ready = |staged: &mut Staged| is_installed(staged.rules) || staged.timeout_at <= kernel::now();
         let mut unpacked = self.staged.take_if(is_ready)?.unpacked;
         self.fingerprints = std::mem::take(&mut unpacked.fingerprints);

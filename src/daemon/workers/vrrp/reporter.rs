@@ -2,24 +2,24 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use tracing::debug;
-use vrrpd_control::{AdvertDelays, Changed, CheckStatus, Identity, Overall, Slice};
+use vrrpd_control::{AdvertDelays, CheckStatus, GlobalStatus, Identity, InstanceTransition, StatusBatch};
 use vrrpd_proto::engine::{Action, Engine, InstanceId};
-use vrrpd_proto::track::{Check, Verdict};
-use vrrpd_proto::vrrp::{self, Instance, Memory, Notice, NoticeKind, Rejection, Subject};
+use vrrpd_proto::track::{ScriptMonitor, ScriptState};
+use vrrpd_proto::vrrp::{self, Instance, Notice, NoticeKind, Rejection, ReplayState, Subject};
 use vrrpd_sys::kernel;
 
 use super::outbox::Outbox;
 use crate::daemon::ipc::channel::Sender;
-use crate::daemon::ipc::vrrp::Report;
+use crate::daemon::ipc::vrrp::FromVrrp;
 
 /// The VRRP process's side of the channel to the supervisor.
 pub(super) struct Reporter {
-    sender: Sender<Report>,
+    sender: Sender<FromVrrp>,
     outbox: Outbox,
     /// Identifies each instance to the control process, whose names are those of the old configuration during a reload.
     identities: FxHashMap<InstanceId, Identity>,
     /// The state changes of the current turn.
-    changes: Vec<(InstanceId, Changed)>,
+    changes: Vec<(InstanceId, InstanceTransition)>,
     /// The packets rejected in the current turn, for SNMP traps.
     rejections: Vec<Rejection>,
     /// The instances whose replay protection state must be sent to the supervisor.
@@ -27,7 +27,7 @@ pub(super) struct Reporter {
 }
 
 impl Reporter {
-    pub(super) fn new(sender: Sender<Report>) -> Self {
+    pub(super) fn new(sender: Sender<FromVrrp>) -> Self {
         Self {
             sender,
             outbox: Outbox::default(),
@@ -47,7 +47,7 @@ impl Reporter {
     pub(super) fn record(&mut self, action: &Action, engine: &Engine) {
         let Action::Vrrp(id, action) = action else { return };
         match action {
-            vrrp::Action::Remember(..) => drop(self.replay_changed.insert(*id)),
+            vrrp::Action::SaveReplayState(..) => drop(self.replay_changed.insert(*id)),
             vrrp::Action::Reject(rejection) if engine.model().global.snmp.traps => {
                 self.rejections.push(rejection.clone());
             }
@@ -59,22 +59,24 @@ impl Reporter {
                 ..
             }) => {
                 let (name, at) = (name.clone(), kernel::now());
-                self.changes
-                    .push((*id, Changed { name, identity: None, at, state: *state, reason: *reason }));
+                self.changes.push((
+                    *id,
+                    InstanceTransition { name, identity: None, at, state: *state, reason: *reason },
+                ));
                 self.replay_changed.insert(*id);
             }
             _ => {}
         }
     }
 
-    pub(super) fn queue(&mut self, report: Report) {
+    pub(super) fn queue(&mut self, report: FromVrrp) {
         self.outbox.put(report);
     }
 
     /// Queues the confirmation of a reload, with the replay protection state of all instances.
     pub(super) fn queue_reloaded(&mut self, engine: &Engine) {
         self.replay_changed.extend(engine.ids());
-        self.queue(Report::Reloaded);
+        self.queue(FromVrrp::Reloaded);
     }
 
     /// Queues everything that was recorded, and the engine's updates and command results.
@@ -82,27 +84,28 @@ impl Reporter {
         self.queue_replay_states(engine);
         let proven = engine.take_proven();
         if !proven.is_empty() {
-            self.queue(Report::Proven(proven));
+            self.queue(FromVrrp::Proven(proven));
         }
-        if let Some(duties) = engine.take_duties() {
-            self.queue(Report::Duties(duties));
+        if let Some(duties) = engine.take_admin_states() {
+            self.queue(FromVrrp::Duties(duties));
         }
         if let Some(services) = engine.take_unmanaged() {
-            self.queue(Report::Unmanaged(services));
+            self.queue(FromVrrp::Unmanaged(services));
         }
-        let answers = engine.take_answers();
+        let answers = engine.take_replies();
         if !answers.is_empty() {
-            self.queue(Report::Steered(answers));
+            self.queue(FromVrrp::CommandResults(answers));
         }
         if !self.changes.is_empty() {
             // Identified only now: a reload starts new instances before their identities are set.
-            let identify =
-                |(id, changed)| Some(Changed { identity: Some(*self.identities.get(&id)?), ..changed });
+            let identify = |(id, changed)| {
+                Some(InstanceTransition { identity: Some(*self.identities.get(&id)?), ..changed })
+            };
             let changes = std::mem::take(&mut self.changes).into_iter().filter_map(identify).collect();
-            self.queue(Report::Changes(changes));
+            self.queue(FromVrrp::Changes(changes));
         }
         if !self.rejections.is_empty() {
-            self.outbox.put(Report::Rejections(std::mem::take(&mut self.rejections)));
+            self.outbox.put(FromVrrp::Rejections(std::mem::take(&mut self.rejections)));
         }
     }
 
@@ -111,13 +114,13 @@ impl Reporter {
             return;
         }
         let changed = |(id, instance): (InstanceId, &Instance)| {
-            let state = self.replay_changed.contains(&id).then(|| instance.memory())?;
-            (state != Memory::default()).then(|| (instance.settings().key(), state))
+            let state = self.replay_changed.contains(&id).then(|| instance.replay_state())?;
+            (state != ReplayState::default()).then(|| (instance.settings().key(), state))
         };
         let states: Vec<_> = engine.ids().zip(engine.instances()).filter_map(changed).collect();
         self.replay_changed.clear();
         if !states.is_empty() {
-            self.queue(Report::Memories(states));
+            self.queue(FromVrrp::ReplayStates(states));
         }
     }
 
@@ -129,20 +132,20 @@ impl Reporter {
         delays: AdvertDelays,
         has_hooks: impl Fn(InstanceId) -> bool,
     ) {
-        let mut instances = engine.statuses(first, Slice::MOST);
+        let mut instances = engine.statuses(first, StatusBatch::MAX_INSTANCES);
         for (id, (_, status, _)) in engine.ids().skip(first).zip(&mut instances) {
             status.has_hooks = has_hooks(id);
         }
-        let is_last = instances.len() < Slice::MOST;
-        let overall = is_last.then(|| Overall {
+        let is_last = instances.len() < StatusBatch::MAX_INSTANCES;
+        let overall = is_last.then(|| GlobalStatus {
             checks: engine.checks().map(check_status).collect(),
             delays,
-            numbers: engine.numbers().collect(),
+            numbers: engine.file_values().collect(),
             quorums: engine.quorums().collect(),
         });
         let ids = engine.ids().skip(first).take(instances.len());
         let identities = ids.filter_map(|id| self.identities.get(&id).copied()).collect();
-        self.queue(Report::Instances(Slice { first, instances, identities, overall }));
+        self.queue(FromVrrp::Instances(StatusBatch { first, instances, identities, overall }));
     }
 
     /// Sends queued messages until the socket is full.
@@ -171,12 +174,12 @@ impl Reporter {
     }
 }
 
-fn check_status(check: &Check) -> CheckStatus {
-    let passes = check.is_judged().then(|| check.verdict() == Verdict::Up);
+fn check_status(check: &ScriptMonitor) -> CheckStatus {
+    let passes = check.has_result().then(|| check.state() == ScriptState::Up);
     CheckStatus {
         name: check.settings().name.clone(),
         passes,
-        counts: check.verdict() != Verdict::Unproven,
+        counts: check.state() != ScriptState::Unproven,
         kills: check.kills(),
     }
 }

@@ -8,95 +8,84 @@ use vrrpd_model::units::IfIndex;
 use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::Subject;
 
-use super::cancel::place;
-use super::job::{Order, Work};
+use super::cancel::address_key;
+use super::job::{Job, Work};
 
 /// Holds the remaining jobs of the instances that have had a turn, until all other instances have had one.
 #[derive(Debug, Default)]
-//=> RoundRobin
-pub(super) struct Turns {
-    //=> served
-    had: HashSet<InstanceId>,
+pub(super) struct RoundRobin {
+    served: HashSet<InstanceId>,
     /// The deferred jobs, in queue order.
-    //=> deferred
-    later: Vec<Order>,
+    deferred: Vec<Job>,
     /// The addresses removed by any job that has been deferred, and the sequence numbers of those jobs.
-    //=> removed_addresses
-    given_up: HashSet<(IfIndex, IpAddr)>,
-    //=> removal_jobs
-    giving_up: HashSet<u64>,
+    removed_addresses: HashSet<(IfIndex, IpAddr)>,
+    removal_jobs: HashSet<u64>,
 }
 
-impl Turns {
+impl RoundRobin {
     /// The jobs that are deferred to the next round.
-    //=> deferred
-    pub(super) fn later(&self) -> &[Order] {
-        &self.later
+    pub(super) fn deferred(&self) -> &[Job] {
+        &self.deferred
     }
 
-    //=> deferred_mut
-    pub(super) fn later_mut(&mut self) -> &mut Vec<Order> {
-        &mut self.later
+    pub(super) fn deferred_mut(&mut self) -> &mut Vec<Job> {
+        &mut self.deferred
     }
 
     /// Ends the turn of the instance whose job is first in `waiting`. A global job keeps its position.
-    //=> end_turn
-    pub(super) fn pass(&mut self, waiting: &mut VecDeque<Order>) {
-        if let Some(id) = waiting.front().and_then(|order| order.of) {
-            self.had.insert(id);
-            self.put_off(waiting);
+    pub(super) fn end_turn(&mut self, waiting: &mut VecDeque<Job>) {
+        if let Some(id) = waiting.front().and_then(|order| order.owner) {
+            self.served.insert(id);
+            self.defer(waiting);
         }
     }
 
     /// Defers the first job in `waiting` or starts a new round, if that job may not run now. Returns whether
     /// it did either.
-    pub(super) fn give_way(&mut self, waiting: &mut VecDeque<Order>) -> bool {
+    pub(super) fn give_way(&mut self, waiting: &mut VecDeque<Job>) -> bool {
         match waiting.front() {
-            _ if self.had.is_empty() => return false,
-            Some(first) if self.had_theirs(first) => self.put_off(waiting),
-            Some(first) if !self.comes_after_them(first) => return false,
-            _ => self.begin_anew(waiting),
+            _ if self.served.is_empty() => return false,
+            Some(first) if self.has_had_turn(first) => self.defer(waiting),
+            Some(first) if !self.depends_on_deferred(first) => return false,
+            _ => self.start_round(waiting),
         }
         true
     }
 
     /// Starts a new round: moves the deferred jobs back to the front of `waiting`.
-    //=> start_round
-    pub(super) fn begin_anew(&mut self, waiting: &mut VecDeque<Order>) {
-        self.had.clear();
-        self.later.drain(..).rev().for_each(|order| waiting.push_front(order));
+    pub(super) fn start_round(&mut self, waiting: &mut VecDeque<Job>) {
+        self.served.clear();
+        self.deferred.drain(..).rev().for_each(|order| waiting.push_front(order));
     }
 
-    //=> defer
-    fn put_off(&mut self, waiting: &mut VecDeque<Order>) {
+    fn defer(&mut self, waiting: &mut VecDeque<Job>) {
         let Some(order) = waiting.pop_front() else { return };
         if let Work::Remove(addresses, _) = &order.work
-            && self.giving_up.insert(order.number)
+            && self.removal_jobs.insert(order.sequence)
         {
-            self.given_up.extend(addresses.iter().map(place));
+            self.removed_addresses.extend(addresses.iter().map(address_key));
         }
-        self.later.push(order);
+        self.deferred.push(order);
     }
 
     /// Whether the job's instance has had its turn. A sync group's notification is always deferred, because
     /// it must follow those of its members.
-    //=> has_had_turn
-    fn had_theirs(&self, order: &Order) -> bool {
+    fn has_had_turn(&self, order: &Job) -> bool {
         let is_of_a_group = matches!(&order.work, Work::Notify(notice) if notice.subject == Subject::Group);
-        order.of.is_some_and(|id| self.had.contains(&id) || is_of_a_group)
+        order.owner.is_some_and(|id| self.served.contains(&id) || is_of_a_group)
     }
 
     /// Whether a job must follow all deferred jobs. A global job must, and so must the addition of something
     /// whose removal is deferred: a reload may move it from one instance to another.
-    //=> depends_on_deferred
-    fn comes_after_them(&self, order: &Order) -> bool {
-        match (order.of, &order.work) {
+    fn depends_on_deferred(&self, order: &Job) -> bool {
+        match (order.owner, &order.work) {
             (None, _) => true,
             (Some(_), Work::Add(addresses, ..)) => {
-                !self.given_up.is_empty() && addresses.iter().any(|one| self.given_up.contains(&place(one)))
+                !self.removed_addresses.is_empty()
+                    && addresses.iter().any(|one| self.removed_addresses.contains(&address_key(one)))
             }
             (Some(_), Work::AddRouting(..)) => {
-                self.later.iter().any(|order| matches!(order.work, Work::RemoveRouting(..)))
+                self.deferred.iter().any(|order| matches!(order.work, Work::RemoveRouting(..)))
             }
             (Some(_), _) => false,
         }

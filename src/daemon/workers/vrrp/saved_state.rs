@@ -3,14 +3,14 @@
 //! Everything is saved before the action that depends on it, so the saved state is valid whenever the process is killed.
 
 use tracing::warn;
-use vrrpd_proto::bfd::News;
+use vrrpd_proto::bfd::SessionUpdate;
 use vrrpd_proto::engine::{Action, Engine, Event, InstanceId};
 use vrrpd_proto::takeover::services::CallId;
 use vrrpd_proto::vrrp::{self, Notice, NoticeKind, State, Subject};
 use vrrpd_sys::kernel;
 use vrrpd_sys::script::Agents;
 
-use super::etcd_clients::Stores;
+use super::etcd_clients::EtcdClients;
 use super::orphans;
 use super::takeover_file::TakeoverFile;
 use crate::daemon::ipc::state_file::StateWriter;
@@ -45,7 +45,7 @@ impl SavedState {
         let sent = kernel::now();
         self.states
             .sessions()
-            .map(|(name, up)| Event::Bfd(News { name: name.to_owned(), up, sent }))
+            .map(|(name, up)| Event::Bfd(SessionUpdate { name: name.to_owned(), up, sent }))
             .collect()
     }
 
@@ -62,7 +62,7 @@ impl SavedState {
     }
 
     /// The saved etcd leases, whose VIPs stay until the leases expire. Also restores the resolved addresses of etcd's hosts.
-    pub(super) fn resume_leases(&self, etcd: &mut Stores) -> Option<Event<'static>> {
+    pub(super) fn resume_leases(&self, etcd: &mut EtcdClients) -> Option<Event<'static>> {
         etcd.cache().restore(self.takeover_file.etcd_addresses().clone());
         let leases: Vec<_> = self.states.leases().collect();
         (!leases.is_empty()).then_some(Event::Leases(leases))
@@ -75,7 +75,7 @@ impl SavedState {
         let sessions = engine.model().bfd_instances.iter().filter(|session| session.for_vrrp);
         let sessions: Vec<String> = sessions.map(|session| session.name.clone()).collect();
         let services: Vec<String> = engine.services().map(|(name, _)| name).collect();
-        let leases: Vec<String> = engine.leased().map(str::to_owned).collect();
+        let leases: Vec<String> = engine.leased_takeovers().map(str::to_owned).collect();
         if let Err(error) = self.states.arrange(&keys, &sessions, &services, &leases, &left_running(engine)) {
             warn!(
                 "cannot extend the state file, so states will be lost if this process is replaced: {error}"
@@ -86,9 +86,9 @@ impl SavedState {
     /// Saves the states of all instances. A reload starts new instances before the state file has records for them.
     pub(super) fn save_instances(&self, engine: &Engine, hooks_wait: impl Fn(InstanceId) -> bool) {
         for (id, instance) in engine.ids().zip(engine.instances()) {
-            self.states.entered(id, instance.known_state(), hooks_wait(id));
+            self.states.record_state(id, instance.reported_state(), hooks_wait(id));
             if let Some(at) = instance.last_advert() {
-                self.states.advertised(id, at);
+                self.states.record_advert(id, at);
             }
         }
     }
@@ -99,8 +99,8 @@ impl SavedState {
             action
         {
             match kind {
-                NoticeKind::Entered(state) => self.states.entered(*id, *state, true),
-                NoticeKind::Stopped => self.states.entered(*id, State::Init, false),
+                NoticeKind::Entered(state) => self.states.record_state(*id, *state, true),
+                NoticeKind::Stopped => self.states.record_state(*id, State::Init, false),
                 _ => {}
             }
         }
@@ -114,12 +114,12 @@ impl SavedState {
     }
 
     /// Saves services, agent calls and leases. Must be called before the engine's actions start an agent or use a lease.
-    pub(super) fn save_takeovers(&mut self, engine: &mut Engine, etcd: &mut Stores) {
+    pub(super) fn save_takeovers(&mut self, engine: &mut Engine, etcd: &mut EtcdClients) {
         if let Some(services) = engine.take_services() {
             for (name, condition) in services {
-                self.states.service_told(&name, condition);
+                self.states.record_service(&name, condition);
             }
-            if left_running(engine) != self.states.left() {
+            if left_running(engine) != self.states.left_running() {
                 self.arrange(engine);
             }
         }
@@ -130,7 +130,7 @@ impl SavedState {
             self.takeover_file.save(takeovers);
         }
         for (name, id, until) in engine.leases() {
-            self.states.lease_told(&name, id, until);
+            self.states.record_lease(&name, id, until);
         }
     }
 }

@@ -12,45 +12,39 @@ const VARIABLE: &str = "VRRPD_TOKEN";
 #[derive(Debug, Default)]
 pub(super) struct Tokens {
     by_name: FxHashMap<String, u64>,
-    //=> current
-    now: Vec<VrrpTakeover>,
+    current: Vec<VrrpTakeover>,
     /// The takeovers before the last reload. A service that the reload removed still has to be stopped.
-    //=> previous
-    before: Vec<VrrpTakeover>,
+    previous: Vec<VrrpTakeover>,
 }
 
 impl Tokens {
     /// Applies the takeovers of a new configuration.
-    //=> configure
-    pub(super) fn follow(&mut self, takeovers: &[VrrpTakeover]) {
+    pub(super) fn configure(&mut self, takeovers: &[VrrpTakeover]) {
         self.by_name.retain(|name, _| takeovers.iter().any(|one| one.name == *name && one.lease.is_some()));
-        self.before = std::mem::replace(&mut self.now, takeovers.to_vec());
+        self.previous = std::mem::replace(&mut self.current, takeovers.to_vec());
     }
 
-    //=> record
-    pub(super) fn note(&mut self, takeover: &str, token: u64) {
+    pub(super) fn record(&mut self, takeover: &str, token: u64) {
         self.by_name.insert(takeover.to_owned(), token);
     }
 
     /// The environment variable for the agent of the named service, if its takeover has a token.
-    //=> for_service
-    pub(super) fn of_service(&self, name: &str) -> Option<(String, String)> {
-        let mut all = self.now.iter().chain(&self.before);
-        self.of(all.find(|one| one.services().any(|service| service.name == name))?)
+    pub(super) fn for_service(&self, name: &str) -> Option<(String, String)> {
+        let mut all = self.current.iter().chain(&self.previous);
+        self.variable(all.find(|one| one.services().any(|service| service.name == name))?)
     }
 
     /// The environment variable for the notify scripts of the named instance or sync group, if its takeover
     /// has a token.
-    //=> for_hooks
-    pub(super) fn of_hooks(&self, name: &str) -> Option<(String, String)> {
-        self.of(self
-            .now
-            .iter()
-            .find(|one| one.name == name || one.members.iter().any(|member| member == name))?)
+    pub(super) fn for_hooks(&self, name: &str) -> Option<(String, String)> {
+        self.variable(
+            self.current
+                .iter()
+                .find(|one| one.name == name || one.members.iter().any(|member| member == name))?,
+        )
     }
 
-    //=> variable
-    fn of(&self, takeover: &VrrpTakeover) -> Option<(String, String)> {
+    fn variable(&self, takeover: &VrrpTakeover) -> Option<(String, String)> {
         Some((VARIABLE.to_owned(), self.by_name.get(&takeover.name)?.to_string()))
     }
 }

@@ -7,11 +7,10 @@ use std::time::Duration;
 use vrrpd_model::config::Model;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::Event;
-use vrrpd_sys::kernel::{self, Fact, FileFact, FileWatch, Linkbeats, ProcessFact, ProcessWatch};
+use vrrpd_sys::kernel::{self, FileUpdate, FileWatch, LinkChange, Linkbeats, ProcessCount, ProcessWatch};
 
 /// How often `linkbeat` interfaces are polled.
-//=> POLL_INTERVAL
-const BEAT: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The file watches, process watches and polled links of one configuration.
 pub(super) struct Watches {
@@ -19,11 +18,9 @@ pub(super) struct Watches {
     processes: ProcessWatch,
     linkbeats: Linkbeats,
     /// When the `linkbeat` interfaces are polled next.
-    //=> next_poll
-    next_beat: Instant,
+    next_poll: Instant,
     /// Results of the last poll that have not been returned yet.
-    //=> polled
-    answers: VecDeque<Fact>,
+    polled: VecDeque<LinkChange>,
 }
 
 impl Watches {
@@ -35,13 +32,13 @@ impl Watches {
 
     fn with_files(
         model: &Model,
-        (files, numbers): (FileWatch, Vec<FileFact>),
+        (files, numbers): (FileWatch, Vec<FileUpdate>),
     ) -> (Self, Vec<Event<'static>>) {
         let (processes, counts) = ProcessWatch::start(&model.track_processes, model.global.netlink.processes);
         let events = numbers.into_iter().map(of_file).chain(counts.into_iter().map(of_processes));
         let linkbeats = Linkbeats::new(&model.linkbeats);
-        let (next_beat, answers) = (kernel::now() + BEAT, VecDeque::new());
-        (Self { files, processes, linkbeats, next_beat, answers }, events.collect())
+        let (next_beat, answers) = (kernel::now() + POLL_INTERVAL, VecDeque::new());
+        (Self { files, processes, linkbeats, next_poll: next_beat, polled: answers }, events.collect())
     }
 
     /// Switches to a new configuration whose tracked files have already been read. Returns the initial values
@@ -49,7 +46,7 @@ impl Watches {
     pub(super) fn restart(
         &mut self,
         model: &Model,
-        files: (FileWatch, Vec<FileFact>),
+        files: (FileWatch, Vec<FileUpdate>),
     ) -> Vec<Event<'static>> {
         // Files that are already watched have reported values that are newer than those read during the
         // reload.
@@ -63,43 +60,42 @@ impl Watches {
     }
 
     /// Converts a link or address event for the engine, applying the polled state of `linkbeat` interfaces.
-    //=> link_event
-    pub(super) fn seen(&mut self, fact: Fact) -> Event<'static> {
-        of_link(self.linkbeats.seen(fact))
+    pub(super) fn link_event(&mut self, fact: LinkChange) -> Event<'static> {
+        of_link(self.linkbeats.apply(fact))
     }
 
     /// Waits for the next change of a tracked file, process or polled link. Cancel-safe.
     pub(super) async fn next(&mut self) -> Event<'static> {
         loop {
-            if let Some(fact) = self.answers.pop_front() {
+            if let Some(fact) = self.polled.pop_front() {
                 return of_link(fact);
             }
             tokio::select! {
                 fact = self.files.next() => return of_file(fact),
                 fact = self.processes.next() => return of_processes(fact),
-                () = kernel::rest_until(self.next_beat), if !self.linkbeats.is_empty() => {
-                    self.next_beat = kernel::now() + BEAT;
-                    self.answers.extend(self.linkbeats.poll());
+                () = kernel::sleep_until(self.next_poll), if !self.linkbeats.is_empty() => {
+                    self.next_poll = kernel::now() + POLL_INTERVAL;
+                    self.polled.extend(self.linkbeats.poll());
                 }
             }
         }
     }
 }
 
-fn of_file(FileFact { path, value }: FileFact) -> Event<'static> {
+fn of_file(FileUpdate { path, value }: FileUpdate) -> Event<'static> {
     Event::File { path, value }
 }
 
-fn of_processes(ProcessFact { of, count }: ProcessFact) -> Event<'static> {
+fn of_processes(ProcessCount { block: of, count }: ProcessCount) -> Event<'static> {
     Event::Processes { of, count }
 }
 
-fn of_link(fact: Fact) -> Event<'static> {
+fn of_link(fact: LinkChange) -> Event<'static> {
     match fact {
-        Fact::Link(link) => Event::Link(link),
-        Fact::LinkGone(index) => Event::LinkGone(index),
-        Fact::Address(address) => Event::Address(address),
-        Fact::AddressGone(address) => Event::AddressGone(address),
-        Fact::AddressSwept(address) => Event::AddressSwept(address),
+        LinkChange::Link(link) => Event::Link(link),
+        LinkChange::LinkGone(index) => Event::LinkGone(index),
+        LinkChange::Address(address) => Event::Address(address),
+        LinkChange::AddressGone(address) => Event::AddressGone(address),
+        LinkChange::AddressSwept(address) => Event::SecondaryGone(address),
     }
 }

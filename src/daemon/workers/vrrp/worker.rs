@@ -15,8 +15,8 @@ use vrrpd_model::units::Instant;
 use vrrpd_proto::bfd;
 use vrrpd_proto::engine::{Engine, Event};
 use vrrpd_proto::takeover::services::CallId;
-use vrrpd_sys::kernel::{self, Addresses, Fact, Monitor, OthersAlarm, OwnRemovals, VrrpSockets};
-use vrrpd_sys::log::{HeldLog, LogAside, LogHandle, LogSettings};
+use vrrpd_sys::kernel::{self, Addresses, HangTimer, LinkChange, LinkMonitor, OwnRemovals, VrrpSockets};
+use vrrpd_sys::log::{DeferredLog, LogHandle, LogSettings, LogThread};
 use vrrpd_sys::notify::Hooks;
 use vrrpd_sys::os;
 use vrrpd_sys::script::release_units;
@@ -33,8 +33,8 @@ use crate::cli::ProgramName;
 use crate::daemon::ipc::bfd_listener::Listener;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::state_file::StateWriter;
-use crate::daemon::ipc::vrrp::{Order, Report, Start, WorkerConfig};
-use crate::daemon::process::doing::Doing;
+use crate::daemon::ipc::vrrp::{FromVrrp, Start, ToVrrp, WorkerConfig};
+use crate::daemon::process::doing::Context;
 use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::{Signalled, Signals};
@@ -51,24 +51,24 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the VRRP process until it is stopped or the supervisor exits. Returns the exit status.
 pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
-    run_child("worker", name, log, |log| work(log.map(LogHandle::hold)))
+    run_child("worker", name, log, |log| work(log.map(LogHandle::defer)))
 }
 
-async fn work(log: Option<HeldLog>) -> io::Result<()> {
-    let mut descriptors = os::take_descriptors(io::stdin())?;
+async fn work(log: Option<DeferredLog>) -> io::Result<()> {
+    let mut descriptors = os::receive_descriptors(io::stdin())?;
     // A third descriptor is passed only during an upgrade.
     let rollback = if descriptors.len() > 2 { descriptors.pop().map(Rollback::new) } else { None };
     let [sessions, alarm]: [OwnedFd; 2] = descriptors.try_into().map_err(|_| io::ErrorKind::InvalidData)?;
-    let (sessions, alarm) = (Listener::new(sessions)?, OthersAlarm::new(alarm));
+    let (sessions, alarm) = (Listener::new(sessions)?, HangTimer::new(alarm));
     let socket = role::supervisor()?;
     let mut error_socket = socket.try_clone()?;
-    let (mut receiver, sender) = channel::open::<Order, Report>(socket)?;
-    let Some(Order::Run(start)) = receiver.next().await.doing("hear the supervisor")? else {
+    let (mut receiver, sender) = channel::open::<ToVrrp, FromVrrp>(socket)?;
+    let Some(ToVrrp::Run(start)) = receiver.next().await.context("hear the supervisor")? else {
         return Err(supervisor_exited());
     };
     let mut worker = Worker::start(start, sender, log, sessions, alarm).await.inspect_err(|error| {
         // Nothing else has been sent yet. The write fails only if the supervisor has exited.
-        drop(channel::write(&mut error_socket, &Report::CannotBegin(error.to_string())));
+        drop(channel::write(&mut error_socket, &FromVrrp::StartFailed(error.to_string())));
     })?;
     worker.rollback = rollback;
     worker.run(&mut receiver).await?;
@@ -87,7 +87,7 @@ struct Worker {
     saved: SavedState,
     reporter: Reporter,
     reloader: Reloader,
-    monitor: Monitor,
+    monitor: LinkMonitor,
     watches: Watches,
     /// Receives the states of BFD sessions.
     sessions: Listener,
@@ -100,7 +100,7 @@ struct Worker {
     /// Held-back log messages are waiting, from the startup or because the last turn could not write them all.
     has_log_backlog: bool,
     /// The thread that writes the log file. It is dropped after `driver`, so that the last messages are written.
-    _log_thread: Option<LogAside>,
+    _log_thread: Option<LogThread>,
 }
 
 /// What ended a wait of the event loop.
@@ -108,10 +108,10 @@ enum Wake {
     /// Nothing but another turn is needed.
     Turn,
     Event(Event<'static>),
-    Link(Fact),
-    Sessions(Vec<bfd::News>),
+    Link(LinkChange),
+    Sessions(Vec<bfd::SessionUpdate>),
     /// A message from the supervisor; `None` if it has exited.
-    Message(Option<Order>),
+    Message(Option<ToVrrp>),
     /// A new configuration; `None` if its tracked files could not be read in time.
     Unpacked(Option<Box<Unpacked>>),
     Signal(Signalled),
@@ -121,32 +121,32 @@ enum Wake {
 impl Worker {
     async fn start(
         start: Start,
-        sender: Sender<Report>,
-        log: Option<HeldLog>,
+        sender: Sender<FromVrrp>,
+        log: Option<DeferredLog>,
         sessions: Listener,
-        alarm: OthersAlarm,
+        alarm: HangTimer,
     ) -> io::Result<Self> {
         let Start { config, past, settings, proven, duties, unmanaged, balanced, takeover_file, is_stopping } =
             start;
         let (mut config, fingerprints) = config.unpack_after(&Default::default());
         config.model.trust(&proven);
-        os::apply("vrrp", &config.model.global.process.of_worker());
-        privileges::keep_needed(&config);
-        let log_thread = log.as_ref().map(HeldLog::write_aside);
-        let WorkerConfig { model, pools, permissions, fifos } = config;
+        os::apply_scheduling("vrrp", &config.model.global.process.of_worker());
+        privileges::drop_unneeded(&config);
+        let log_thread = log.as_ref().map(DeferredLog::spawn_file_thread);
+        let WorkerConfig { model, virtual_servers: pools, permissions, fifos } = config;
         let own_removals = OwnRemovals::default();
         let (monitor, facts) =
-            Monitor::start(own_removals.clone()).await.doing("read the links of this host")?;
+            LinkMonitor::start(own_removals.clone()).await.context("read the links of this host")?;
         monitor.set_receive_buffer(&model.global.netlink);
-        let states = StateWriter::of(io::stdout()).doing("share memory with the supervisor")?;
-        let saved = SavedState::new(states.with_alarm(alarm), takeover_file);
-        let mut addresses = Addresses::new(own_removals).doing("ask the kernel for addresses")?;
-        addresses.check_permission().doing("change addresses, which takes CAP_NET_ADMIN")?;
-        let sockets = VrrpSockets::new().doing("open a socket for adverts, which takes CAP_NET_RAW")?;
+        let states = StateWriter::map(io::stdout()).context("share memory with the supervisor")?;
+        let saved = SavedState::new(states.with_hang_timer(alarm), takeover_file);
+        let mut addresses = Addresses::new(own_removals).context("ask the kernel for addresses")?;
+        addresses.check_permission().context("change addresses, which takes CAP_NET_ADMIN")?;
+        let sockets = VrrpSockets::new().context("open a socket for adverts, which takes CAP_NET_RAW")?;
         let executor = Executor::new(addresses, settings, &model, permissions, &fifos)?;
         let (watches, tracked) = Watches::start(&model);
         let mut engine = Engine::new(model, kernel::now());
-        engine.set_services(pools);
+        engine.set_virtual_services(pools);
         let mut worker = Self {
             driver: Driver::new(engine, sockets, log)?,
             executor,
@@ -156,7 +156,7 @@ impl Worker {
             monitor,
             watches,
             sessions,
-            signals: Signals::new().doing("receive signals")?,
+            signals: Signals::new().context("receive signals")?,
             dumps: DumpWriter::default(),
             rollback: None,
             is_orphaned: false,
@@ -177,12 +177,16 @@ impl Worker {
         if past.is_empty() {
             let installed = worker.executor.firewall().wait_for(rules);
             let installed = tokio::time::timeout(reload::FIREWALL_TIMEOUT, installed).await;
-            installed.unwrap_or(Ok(())).doing("set up the firewall")?;
+            installed.unwrap_or(Ok(())).context("set up the firewall")?;
         }
         worker.create_interfaces(&interfaces);
         worker.handle_all(tracked);
         worker.check_clocks();
-        worker.handle_all([Event::Duties(duties), Event::Unmanaged(unmanaged), Event::Balanced(balanced)]);
+        worker.handle_all([
+            Event::AdminStates(duties),
+            Event::Unmanaged(unmanaged),
+            Event::Balanced(balanced),
+        ]);
         worker.resume_takeovers();
         if is_stopping {
             worker.handle(Event::ShuttingDown);
@@ -192,8 +196,8 @@ impl Worker {
         if !worker.driver.engine().model().global.process.without_vrrp {
             worker.executor.sweep_firewall();
         }
-        worker.reporter.queue(Report::Ready);
-        os::give_memory_back();
+        worker.reporter.queue(FromVrrp::Ready);
+        os::trim_heap();
         Ok(worker)
     }
 
@@ -206,15 +210,15 @@ impl Worker {
         self.handle_all(leases);
     }
 
-    async fn run(&mut self, receiver: &mut Receiver<Order>) -> io::Result<()> {
-        while !self.driver.engine().finished() {
+    async fn run(&mut self, receiver: &mut Receiver<ToVrrp>) -> io::Result<()> {
+        while !self.driver.engine().is_finished() {
             let wake = self.wait(receiver).await?;
             self.perform();
             // A MASTER that was suspended may have been replaced, and must not send an advert because of what woke it.
             self.check_clocks();
             self.handle_wake(wake)?;
             let firewall = self.executor.firewall();
-            if let Some(unpacked) = self.reloader.take_ready(|rules| firewall.has_done(rules)) {
+            if let Some(unpacked) = self.reloader.take_ready(|rules| firewall.is_applied(rules)) {
                 self.reload(unpacked);
             }
             self.turn();
@@ -223,7 +227,7 @@ impl Worker {
     }
 
     /// Waits until there is more to do than exchanging adverts, which continues in the meantime.
-    async fn wait(&mut self, receiver: &mut Receiver<Order>) -> io::Result<Wake> {
+    async fn wait(&mut self, receiver: &mut Receiver<ToVrrp>) -> io::Result<Wake> {
         let is_busy = self.has_log_backlog
             || self.executor.has_work()
             || self.driver.engine().is_reloading()
@@ -233,10 +237,10 @@ impl Worker {
             // Sources that can produce thousands of events come after those that must not wait for them.
             tokio::select! {
                 biased;
-                message = receiver.next(), if !self.is_orphaned => message.doing("hear the supervisor").map(Wake::Message),
+                message = receiver.next(), if !self.is_orphaned => message.context("hear the supervisor").map(Wake::Message),
                 states = self.sessions.next() => Ok(Wake::Sessions(states)),
                 config = self.reloader.unpacked() => Ok(Wake::Unpacked(config.map(Box::new))),
-                fact = self.monitor.next() => fact.doing("follow links and addresses").map(Wake::Link),
+                fact = self.monitor.next() => fact.context("follow links and addresses").map(Wake::Link),
                 outcome = self.executor.next() => Ok(match outcome? {
                     Outcome::Event(event) => Wake::Event(event),
                     Outcome::AgentStarted(id, pid) => Wake::AgentStarted(id, pid),
@@ -270,7 +274,7 @@ impl Worker {
             Wake::Link(fact) => self.handle_link_events(fact),
             Wake::Sessions(sessions) => {
                 for session in sessions {
-                    self.saved.states().session_told(&session.name, session.up);
+                    self.saved.states().record_session(&session.name, session.up);
                     self.handle(Event::Bfd(session));
                 }
             }
@@ -290,11 +294,11 @@ impl Worker {
             }
             Wake::Unpacked(None) => {
                 let reason = "a file that it tracks cannot be read: its file server does not answer";
-                self.reporter.queue(Report::NotReloaded(reason.to_owned()));
+                self.reporter.queue(FromVrrp::ReloadFailed(reason.to_owned()));
             }
             Wake::Signal(Signalled::Terminate) => self.stop("SIGTERM"),
             Wake::Signal(Signalled::Interrupt) => self.stop("SIGINT"),
-            Wake::Signal(Signalled::Hangup) => self.reporter.queue(Report::ReloadWanted),
+            Wake::Signal(Signalled::Hangup) => self.reporter.queue(FromVrrp::ReloadRequested),
             Wake::Signal(Signalled::Dump(dump)) => self.dump(dump),
             Wake::AgentStarted(id, pid) => {
                 self.saved.record_agent(id, pid);
@@ -304,28 +308,28 @@ impl Worker {
         Ok(())
     }
 
-    fn handle_message(&mut self, message: Order) {
+    fn handle_message(&mut self, message: ToVrrp) {
         match message {
-            Order::Reload(config) => self.reloader.start(config, self.driver.engine().model()),
-            Order::Balanced(balanced) => self.handle(Event::Balanced(balanced)),
-            Order::Dump(dump) => self.dump(dump),
-            Order::Look(first) => {
+            ToVrrp::Reload(config) => self.reloader.start(config, self.driver.engine().model()),
+            ToVrrp::Balanced(balanced) => self.handle(Event::Balanced(balanced)),
+            ToVrrp::Dump(dump) => self.dump(dump),
+            ToVrrp::QueryInstances(first) => {
                 let has_hooks = |id| self.executor.has_hooks(id);
                 self.reporter.queue_statuses(first, self.driver.engine(), self.driver.delays(), has_hooks);
             }
-            Order::Steer(command) => self.handle(Event::Steer(command)),
-            Order::Stop => self.stop("ordered by the supervisor"),
-            Order::Stay => {
+            ToVrrp::Command(command) => self.handle(Event::Command(command)),
+            ToVrrp::Stop => self.stop("ordered by the supervisor"),
+            ToVrrp::ConfirmUpgrade => {
                 if let Some(rollback) = self.rollback.take() {
                     rollback.dismiss();
                 }
             }
-            Order::Run(..) => warn!("told to run while running"),
+            ToVrrp::Run(..) => warn!("told to run while running"),
         }
     }
 
     /// Handles a batch of netlink events. Each VIP change causes one, and a link failure must not wait behind thousands of them.
-    fn handle_link_events(&mut self, first: Fact) {
+    fn handle_link_events(&mut self, first: LinkChange) {
         let until = kernel::now() + NETLINK_BUDGET;
         self.handle_link_event(first);
         while kernel::now() < until
@@ -335,19 +339,19 @@ impl Worker {
         }
     }
 
-    fn handle_link_event(&mut self, fact: Fact) {
+    fn handle_link_event(&mut self, fact: LinkChange) {
         let engine = self.driver.engine();
-        if let Fact::Link(link) = &fact
+        if let LinkChange::Link(link) = &fact
             && !engine.has_interface(&link.name)
         {
-            self.reporter.queue(Report::Interfaces(vec![link.name.clone()]));
+            self.reporter.queue(FromVrrp::Interfaces(vec![link.name.clone()]));
         }
         self.executor.handle_link_event(&fact, engine.model());
         let removed = match &fact {
-            Fact::AddressGone(gone) | Fact::AddressSwept(gone) => Some(*gone),
-            Fact::Link(_) | Fact::LinkGone(_) | Fact::Address(_) => None,
+            LinkChange::AddressGone(gone) | LinkChange::AddressSwept(gone) => Some(*gone),
+            LinkChange::Link(_) | LinkChange::LinkGone(_) | LinkChange::Address(_) => None,
         };
-        let event = self.watches.seen(fact);
+        let event = self.watches.link_event(fact);
         self.handle(event);
         if let Some(gone) = removed
             && self.driver.engine().lacks_virtual_address(gone.interface, gone.address)
@@ -370,10 +374,10 @@ impl Worker {
             self.reloader.confirm();
             self.enable_flood_filter();
             self.reporter.queue_reloaded(self.driver.engine());
-            os::give_memory_back();
+            os::trim_heap();
         }
         self.report();
-        self.saved.states().alive(kernel::now());
+        self.saved.states().heartbeat(kernel::now());
         self.has_log_backlog = self.driver.write_log();
     }
 
@@ -421,8 +425,12 @@ impl Worker {
     }
 
     fn reload(&mut self, unpacked: Unpacked) {
-        let Unpacked { config: WorkerConfig { model, pools, permissions, fifos }, identities, files, .. } =
-            unpacked;
+        let Unpacked {
+            config: WorkerConfig { model, virtual_servers: pools, permissions, fifos },
+            identities,
+            files,
+            ..
+        } = unpacked;
         let running = self.driver.engine().model();
         release_units(&running.takeovers, &model.takeovers);
         self.executor.reload(running, &model, permissions, &fifos);
@@ -430,8 +438,8 @@ impl Worker {
         let tracked = self.watches.restart(&model, files);
         self.handle_all(tracked);
         self.create_interfaces(&model.own_interfaces());
-        self.driver.sockets().want(None);
-        self.driver.engine_mut().set_services(pools);
+        self.driver.sockets().set_local_vrids(None);
+        self.driver.engine_mut().set_virtual_services(pools);
         self.handle(Event::Reload(Box::new(model)));
         let engine = self.driver.engine();
         self.reporter.set_identities(engine, identities);
@@ -457,7 +465,7 @@ impl Worker {
     /// Lets the sockets filter floods of packets for VRIDs that are not configured.
     fn enable_flood_filter(&mut self) {
         let vrids = self.driver.engine().model().instances.iter().map(|instance| instance.vrid).collect();
-        self.driver.sockets().want(Some(vrids));
+        self.driver.sockets().set_local_vrids(Some(vrids));
     }
 
     /// Starts writing a dump on a background thread.
@@ -485,7 +493,7 @@ impl Worker {
         let revocations: Duration = engine.model().takeovers.iter().map(VrrpTakeover::longest_farewell).sum();
         let longest =
             Hooks::longest_stop(child_wait_time) + revocations + executor::FIFO_TIMEOUT + REPORT_TIMEOUT;
-        self.saved.states().alive(kernel::now() + longest);
+        self.saved.states().heartbeat(kernel::now() + longest);
         let keeps_firewall = engine.model().global.process.keep_at_stop;
         if let Err(error) =
             self.executor.release(keeps_firewall, &mut self.monitor, self.saved.states()).await

@@ -12,8 +12,7 @@ use super::RealServer;
 
 /// The encoded form of one real server.
 #[derive(Serialize, Deserialize)]
-//=> Encoded
-enum Sent<R> {
+enum Encoded<R> {
     Whole(R),
     /// A copy of the previous real server with this address.
     Like(IpAddr),
@@ -27,14 +26,13 @@ pub(super) fn serialize<S: Serializer>(reals: &[RealServer], serializer: S) -> R
     let mut sent = serializer.serialize_seq(Some(reals.len()))?;
     let mut before = None;
     for real in reals {
-        let is_like = before.replace(real).is_some_and(|before| is_like(real, before));
-        sent.serialize_element(&if is_like { Sent::Like(real.address) } else { Sent::Whole(real) })?;
+        let is_like = before.replace(real).is_some_and(|before| differs_only_in_address(real, before));
+        sent.serialize_element(&if is_like { Encoded::Like(real.address) } else { Encoded::Whole(real) })?;
     }
     sent.end()
 }
 
-//=> differs_only_in_address
-fn is_like(one: &RealServer, other: &RealServer) -> bool {
+fn differs_only_in_address(one: &RealServer, other: &RealServer) -> bool {
     let RealServer {
         address: _,
         port,
@@ -62,13 +60,12 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
     if deserializer.is_human_readable() {
         return Vec::deserialize(deserializer);
     }
-    deserializer.deserialize_seq(Reals)
+    deserializer.deserialize_seq(RealServersVisitor)
 }
 
-//=> RealServersVisitor
-struct Reals;
+struct RealServersVisitor;
 
-impl<'de> Visitor<'de> for Reals {
+impl<'de> Visitor<'de> for RealServersVisitor {
     type Value = Vec<RealServer>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -77,14 +74,16 @@ impl<'de> Visitor<'de> for Reals {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut sent: A) -> Result<Self::Value, A::Error> {
         /// Limits preallocation, because the length comes from the input.
-        //=> MAX_PREALLOCATED
-        const MOST: usize = 4_096;
-        let mut reals: Vec<RealServer> = Vec::with_capacity(sent.size_hint().unwrap_or_default().min(MOST));
+        const MAX_PREALLOCATED: usize = 4_096;
+        let mut reals: Vec<RealServer> =
+            Vec::with_capacity(sent.size_hint().unwrap_or_default().min(MAX_PREALLOCATED));
         while let Some(next) = sent.next_element()? {
             let real = match (next, reals.last()) {
-                (Sent::Whole(real), _) => real,
-                (Sent::Like(address), Some(before)) => RealServer { address, ..before.clone() },
-                (Sent::Like(_), None) => return Err(A::Error::custom("there is none before the first one")),
+                (Encoded::Whole(real), _) => real,
+                (Encoded::Like(address), Some(before)) => RealServer { address, ..before.clone() },
+                (Encoded::Like(_), None) => {
+                    return Err(A::Error::custom("there is none before the first one"));
+                }
             };
             reals.push(real);
         }

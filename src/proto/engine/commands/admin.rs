@@ -8,15 +8,15 @@ use tracing::info;
 use vrrpd_model::config::{InstanceKey, Model};
 use vrrpd_model::units::Instant;
 
-use super::message::Ordered;
+use super::message::AdminOverride;
 use crate::engine::routers::Routers;
-use crate::vrrp::{Duty, InstanceId};
+use crate::vrrp::{AdminState, InstanceId};
 
 /// The administrative states that operators have set.
 #[derive(Debug, Default)]
 pub(in crate::engine) struct AdminStates {
     /// Instances in the default state have no entry.
-    by_id: FxHashMap<InstanceId, Ordered>,
+    by_id: FxHashMap<InstanceId, AdminOverride>,
     /// The states must be saved again.
     has_changed: bool,
     /// When the first state with a time limit expires, since the Unix epoch.
@@ -28,12 +28,12 @@ impl AdminStates {
         self.by_id.is_empty()
     }
 
-    pub(in crate::engine) fn get(&self, id: InstanceId) -> Option<&Ordered> {
+    pub(in crate::engine) fn get(&self, id: InstanceId) -> Option<&AdminOverride> {
         self.by_id.get(&id)
     }
 
-    pub(in crate::engine) fn state(&self, id: InstanceId) -> Duty {
-        self.get(id).map_or(Duty::Ordinary, |entry| entry.duty)
+    pub(in crate::engine) fn state(&self, id: InstanceId) -> AdminState {
+        self.get(id).map_or(AdminState::Ordinary, |entry| entry.duty)
     }
 
     pub(in crate::engine) fn has_changed(&self) -> bool {
@@ -45,8 +45,8 @@ impl AdminStates {
         self.first_expiry.map(|expiry| Instant::ZERO + expiry.saturating_sub(unix_at_zero))
     }
 
-    pub(in crate::engine) fn set(&mut self, id: InstanceId, state: &Ordered) {
-        if *state == Ordered::default() {
+    pub(in crate::engine) fn set(&mut self, id: InstanceId, state: &AdminOverride) {
+        if *state == AdminOverride::default() {
             self.by_id.remove(&id);
         } else {
             self.by_id.insert(id, state.clone());
@@ -58,8 +58,8 @@ impl AdminStates {
 
     /// Ends the hold of an instance that has become MASTER, which it does only when the other node is gone.
     pub(in crate::engine) fn end_hold(&mut self, id: InstanceId) {
-        if self.state(id) == Duty::Hold {
-            self.set(id, &Ordered::default());
+        if self.state(id) == AdminState::Hold {
+            self.set(id, &AdminOverride::default());
         }
     }
 
@@ -82,7 +82,7 @@ impl AdminStates {
             return expired;
         }
         for (slot, id) in routers.ids().enumerate() {
-            if let Some(Ordered { duty, remark }) = self.get(id)
+            if let Some(AdminOverride { duty, remark }) = self.get(id)
                 && remark.until.is_some_and(|until| Duration::from_secs(until) <= unix_time)
             {
                 info!("({}) the time is over for which it was ordered: {duty}", model.instances[slot].name);
@@ -96,7 +96,7 @@ impl AdminStates {
     }
 
     /// Applies the states that an earlier worker saved.
-    pub(in crate::engine) fn restore(&mut self, saved: &[(InstanceKey, Ordered)], routers: &Routers) {
+    pub(in crate::engine) fn restore(&mut self, saved: &[(InstanceKey, AdminOverride)], routers: &Routers) {
         let mut saved: HashMap<_, _> = saved.iter().map(|(key, state)| (key, state)).collect();
         for (id, instance) in routers.ids().zip(routers.instances()) {
             if let Some(state) = saved.remove(&instance.settings().key()) {
@@ -114,20 +114,22 @@ impl AdminStates {
     pub(in crate::engine) fn take_changed(
         &mut self,
         routers: &Routers,
-    ) -> Option<Vec<(InstanceKey, Ordered)>> {
+    ) -> Option<Vec<(InstanceKey, AdminOverride)>> {
         if !std::mem::take(&mut self.has_changed) {
             return None;
         }
         self.update_first_expiry(routers);
         let saved = routers.ids().zip(routers.instances()).filter_map(|(id, instance)| {
-            let state = self.get(id).filter(|state| matches!(state.duty, Duty::Maintenance | Duty::Hold))?;
+            let state = self
+                .get(id)
+                .filter(|state| matches!(state.duty, AdminState::Maintenance | AdminState::Hold))?;
             Some((instance.settings().key(), state.clone()))
         });
         Some(saved.collect())
     }
 
-    fn discard(&mut self, name: &str, state: &Ordered) {
-        if state.duty != Duty::Ordinary {
+    fn discard(&mut self, name: &str, state: &AdminOverride) {
+        if state.duty != AdminState::Ordinary {
             info!("({name}) is no longer configured; what was ordered of it is forgotten: {}", state.duty);
             self.has_changed = true;
         }

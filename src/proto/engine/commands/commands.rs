@@ -7,12 +7,12 @@ use std::time::Duration;
 use vrrpd_model::text::nearest;
 use vrrpd_model::units::{IfIndex, Instant};
 
-use super::message::{Ending, Ordered, Steer, Steered, Task};
+use super::message::{AdminOverride, OperatorAction, OperatorCommand, OperatorReply, TargetOutcome};
 use super::switchover::{Switchover, SwitchoverOptions};
 use super::view::{CommandEffect, CommandView, Unit};
 use crate::engine::routers::Routers;
 use crate::packet::ReceivedClaim;
-use crate::vrrp::{Announcement, Duty, InstanceId, State};
+use crate::vrrp::{AdminState, Announcement, InstanceId, State};
 
 /// Minimum time between two `announce` commands for one instance.
 const ANNOUNCE_GAP: Duration = Duration::from_secs(1);
@@ -20,12 +20,12 @@ const ANNOUNCE_GAP: Duration = Duration::from_secs(1);
 /// The commands in progress, and the replies that have not been fetched yet.
 #[derive(Debug, Default)]
 pub(in crate::engine) struct Commands {
-    replies: Vec<(u32, Steered)>,
+    replies: Vec<(u32, OperatorReply)>,
     /// The `announce` commands of the last [`ANNOUNCE_GAP`].
     announced: Vec<(InstanceId, Instant)>,
     switchovers: Vec<Switchover>,
     /// Commands that wait for an etcd probe, each with its instances. A probe always ends, by its timeout if necessary.
-    deferred: Vec<(Steer, Vec<InstanceId>)>,
+    deferred: Vec<(OperatorCommand, Vec<InstanceId>)>,
 }
 
 /// An instance or sync group that a command applies to.
@@ -40,7 +40,7 @@ pub(in crate::engine) struct Target {
 pub(in crate::engine) enum Begun {
     /// The target is not reported, or is reported when its switchover ends.
     NoOutcome,
-    Ended(Ending),
+    Ended(TargetOutcome),
     EnteredMaintenance,
     LeftMaintenance,
     MayReturn,
@@ -61,19 +61,19 @@ impl Commands {
         !self.replies.is_empty()
     }
 
-    pub(in crate::engine) fn take_replies(&mut self) -> Vec<(u32, Steered)> {
+    pub(in crate::engine) fn take_replies(&mut self) -> Vec<(u32, OperatorReply)> {
         std::mem::take(&mut self.replies)
     }
 
-    pub(in crate::engine) fn reply(&mut self, number: u32, reply: Steered) {
+    pub(in crate::engine) fn reply(&mut self, number: u32, reply: OperatorReply) {
         self.replies.push((number, reply));
     }
 
     /// Adds outcomes to the reply for command `number`. The reply is sent when all switchovers of the command have ended.
-    pub(in crate::engine) fn add_outcomes(&mut self, number: u32, outcomes: Vec<(Arc<str>, Ending)>) {
+    pub(in crate::engine) fn add_outcomes(&mut self, number: u32, outcomes: Vec<(Arc<str>, TargetOutcome)>) {
         match self.switchovers.iter_mut().find(|switchover| switchover.number() == number) {
             Some(switchover) => switchover.add_outcomes(outcomes),
-            None => self.reply(number, Steered::Ended(outcomes)),
+            None => self.reply(number, OperatorReply::Ended(outcomes)),
         }
     }
 
@@ -115,12 +115,16 @@ impl Commands {
     /// Defers `command` if it would give up a lease, and returns the slots whose leases must be probed first.
     ///
     /// A command with an unknown name or a busy instance is not deferred, so that it is rejected at once.
-    pub(in crate::engine) fn defer(&mut self, command: &Steer, view: CommandView<'_>) -> Option<Vec<usize>> {
+    pub(in crate::engine) fn defer(
+        &mut self,
+        command: &OperatorCommand,
+        view: CommandView<'_>,
+    ) -> Option<Vec<usize>> {
         let needs_peer = matches!(
             command.task,
-            Task::SwitchOver { .. }
-                | Task::ForceSwitchOver { .. }
-                | Task::EnterMaintenance { force: false, .. }
+            OperatorAction::SwitchOver { .. }
+                | OperatorAction::ForceSwitchOver { .. }
+                | OperatorAction::EnterMaintenance { force: false, .. }
         );
         let slots = named_slots(&command.names, view).ok()?;
         let unit = Unit::new(view, &slots);
@@ -133,7 +137,7 @@ impl Commands {
     }
 
     /// Removes and returns a deferred command whose probes have all ended.
-    pub(in crate::engine) fn take_probed(&mut self, view: CommandView<'_>) -> Option<Steer> {
+    pub(in crate::engine) fn take_probed(&mut self, view: CommandView<'_>) -> Option<OperatorCommand> {
         let is_probed = |ids: &[InstanceId]| view.takeovers.select(&view.routers.slots_of(ids)).is_probed();
         let index = self.deferred.iter().position(|(_, ids)| is_probed(ids))?;
         Some(self.deferred.remove(index).0)
@@ -142,12 +146,12 @@ impl Commands {
     /// Returns the targets of `command`, or the reply that rejects it.
     pub(in crate::engine) fn targets(
         &self,
-        command: &Steer,
+        command: &OperatorCommand,
         view: CommandView<'_>,
-    ) -> Result<Vec<Target>, Steered> {
+    ) -> Result<Vec<Target>, OperatorReply> {
         let slots = named_slots(&command.names, view)?;
         let instance_name = |slot: usize| Arc::from(view.model.instances[slot].name.as_str());
-        if command.task == Task::Announce {
+        if command.task == OperatorAction::Announce {
             return Ok(slots
                 .into_iter()
                 .map(|slot| Target { name: instance_name(slot), slots: vec![slot] })
@@ -164,7 +168,7 @@ impl Commands {
             let name =
                 view.groups.name(slot).filter(|_| slots.len() > 1).unwrap_or_else(|| instance_name(slot));
             if slots.iter().any(|slot| self.is_busy(view.routers.id(*slot), cancels_wait(command))) {
-                return Err(Steered::Busy(name));
+                return Err(OperatorReply::Busy(name));
             }
             seen.extend(slots.iter().copied());
             targets.push(Target { name, slots });
@@ -183,7 +187,7 @@ impl Commands {
     pub(in crate::engine) fn begin(
         &mut self,
         now: Instant,
-        command: &Steer,
+        command: &OperatorCommand,
         target: &Target,
         view: CommandView<'_>,
         out: &mut Vec<CommandEffect>,
@@ -196,34 +200,38 @@ impl Commands {
         // A command without names skips the targets to which it does not apply.
         let is_for_all = command.names.is_empty();
         let options = match command.task {
-            Task::ConfirmFenced | Task::Service(_) => return Begun::NoOutcome,
-            Task::Announce => return self.announce(now, unit, out).map_or(Begun::NoOutcome, Begun::Ended),
-            Task::Return if is_master => return Begun::MayReturn,
-            Task::Return if unit.admin_state() == Duty::Hold => {
-                out.push(unit.set_state(Ordered::default()));
+            OperatorAction::ConfirmFenced | OperatorAction::Service(_) => return Begun::NoOutcome,
+            OperatorAction::Announce => {
+                return self.announce(now, unit, out).map_or(Begun::NoOutcome, Begun::Ended);
+            }
+            OperatorAction::Return if is_master => return Begun::MayReturn,
+            OperatorAction::Return if unit.admin_state() == AdminState::Hold => {
+                out.push(unit.set_state(AdminOverride::default()));
                 return Begun::MayReturn;
             }
-            Task::Return if is_for_all => return Begun::NoOutcome,
-            Task::Return => return Begun::Ended(unit.stays_backup()),
-            Task::LeaveMaintenance => {
-                if unit.admin_state() != Duty::Ordinary {
-                    out.push(unit.set_state(Ordered::default()));
+            OperatorAction::Return if is_for_all => return Begun::NoOutcome,
+            OperatorAction::Return => return Begun::Ended(unit.stays_backup()),
+            OperatorAction::LeaveMaintenance => {
+                if unit.admin_state() != AdminState::Ordinary {
+                    out.push(unit.set_state(AdminOverride::default()));
                 }
                 return Begun::LeftMaintenance;
             }
-            Task::EnterMaintenance { .. } if !is_master => {
-                out.push(unit.set_state(command.with(Duty::Maintenance)));
+            OperatorAction::EnterMaintenance { .. } if !is_master => {
+                out.push(unit.set_state(command.with(AdminState::Maintenance)));
                 return Begun::EnteredMaintenance;
             }
-            Task::SwitchOver { .. } | Task::ForceSwitchOver { .. } if !is_master => {
+            OperatorAction::SwitchOver { .. } | OperatorAction::ForceSwitchOver { .. } if !is_master => {
                 return if is_for_all { Begun::NoOutcome } else { Begun::Ended(unit.not_master()) };
             }
-            Task::SwitchOver { release } => SwitchoverOptions { release, force: false, state: Duty::Hold },
-            Task::ForceSwitchOver { release } => {
-                SwitchoverOptions { release, force: true, state: Duty::Hold }
+            OperatorAction::SwitchOver { release } => {
+                SwitchoverOptions { release, force: false, state: AdminState::Hold }
             }
-            Task::EnterMaintenance { release, force } => {
-                SwitchoverOptions { release, force, state: Duty::Maintenance }
+            OperatorAction::ForceSwitchOver { release } => {
+                SwitchoverOptions { release, force: true, state: AdminState::Hold }
+            }
+            OperatorAction::EnterMaintenance { release, force } => {
+                SwitchoverOptions { release, force, state: AdminState::Maintenance }
             }
         };
         let begun = Switchover::away(now, command, &target.name, unit, options, out);
@@ -234,22 +242,24 @@ impl Commands {
     pub(in crate::engine) fn conclude(
         &mut self,
         now: Instant,
-        command: &Steer,
+        command: &OperatorCommand,
         target: Target,
         begun: Begun,
         view: CommandView<'_>,
-    ) -> Option<(Arc<str>, Ending)> {
+    ) -> Option<(Arc<str>, TargetOutcome)> {
         let unit = Unit::new(view, &target.slots);
         let outcome = match begun {
             Begun::NoOutcome => return None,
             Begun::Ended(outcome) => outcome,
             Begun::EnteredMaintenance => match unit.current_master() {
-                Some((peer, _)) if unit.takeovers().has_services() => Ending::InMaintenanceUnverified(peer),
-                master => Ending::InMaintenance(master),
+                Some((peer, _)) if unit.takeovers().has_services() => {
+                    TargetOutcome::InMaintenanceUnverified(peer)
+                }
+                master => TargetOutcome::InMaintenance(master),
             },
-            Begun::LeftMaintenance if unit.is_fully_up() => Ending::Serves,
+            Begun::LeftMaintenance if unit.is_fully_up() => TargetOutcome::IsMaster,
             Begun::LeftMaintenance => {
-                Ending::TakesPart(unit.priority(), unit.preempts(), unit.current_master())
+                TargetOutcome::Rejoined(unit.priority(), unit.preempts(), unit.current_master())
             }
             Begun::MayReturn => self.track(Switchover::back(now, command, &target.name, unit))?,
         };
@@ -257,22 +267,27 @@ impl Commands {
     }
 
     /// Stores a switchover that has begun, or returns the outcome of one that ended at once.
-    fn track(&mut self, begun: Result<Switchover, Ending>) -> Option<Ending> {
+    fn track(&mut self, begun: Result<Switchover, TargetOutcome>) -> Option<TargetOutcome> {
         begun.map(|switchover| self.switchovers.push(switchover)).err()
     }
 
-    fn announce(&mut self, now: Instant, unit: Unit<'_>, out: &mut Vec<CommandEffect>) -> Option<Ending> {
+    fn announce(
+        &mut self,
+        now: Instant,
+        unit: Unit<'_>,
+        out: &mut Vec<CommandEffect>,
+    ) -> Option<TargetOutcome> {
         let (&slot, instance) = unit.slots().iter().zip(unit.instances()).next()?;
         let id = unit.id(slot);
         self.announced.retain(|(_, at)| now.since(*at) < ANNOUNCE_GAP);
-        Some(if instance.state() != State::Master || instance.keeps_silent(now) {
-            Ending::NotMaster(instance.state(), instance.master())
+        Some(if instance.state() != State::Master || instance.is_stalled(now) {
+            TargetOutcome::NotMaster(instance.state(), instance.master())
         } else if self.announced.iter().any(|(known, _)| *known == id) {
-            Ending::TooSoon
+            TargetOutcome::TooSoon
         } else {
             self.announced.push((id, now));
             out.push(CommandEffect::Announce(slot));
-            Ending::Announced
+            TargetOutcome::Announced
         })
     }
 
@@ -281,7 +296,7 @@ impl Commands {
         for id in unit.ids() {
             if let Some(index) = self.switchovers.iter().position(|switchover| switchover.includes(id)) {
                 let switchover = self.switchovers.remove(index);
-                self.finish(switchover, Ending::Cancelled, out);
+                self.finish(switchover, TargetOutcome::Cancelled, out);
             }
         }
     }
@@ -302,7 +317,7 @@ impl Commands {
     pub(in crate::engine) fn finish(
         &mut self,
         switchover: Switchover,
-        outcome: Ending,
+        outcome: TargetOutcome,
         out: &mut Vec<CommandEffect>,
     ) {
         if switchover.has_services() {
@@ -313,12 +328,12 @@ impl Commands {
 }
 
 /// Whether `command` undoes a move. It may then end the wait for a peer's services, which can take minutes.
-fn cancels_wait(command: &Steer) -> bool {
-    matches!(command.task, Task::Return | Task::LeaveMaintenance)
+fn cancels_wait(command: &OperatorCommand) -> bool {
+    matches!(command.task, OperatorAction::Return | OperatorAction::LeaveMaintenance)
 }
 
 /// Returns the sorted slots of the named instances and sync groups, or of all instances if there are no names.
-fn named_slots(names: &[String], view: CommandView<'_>) -> Result<Vec<usize>, Steered> {
+fn named_slots(names: &[String], view: CommandView<'_>) -> Result<Vec<usize>, OperatorReply> {
     if names.is_empty() {
         return Ok((0..view.routers.len()).collect());
     }
@@ -332,7 +347,7 @@ fn named_slots(names: &[String], view: CommandView<'_>) -> Result<Vec<usize>, St
         } else {
             let groups = view.model.sync_groups.iter().map(|group| group.name.as_str());
             let similar = nearest(name, instances().chain(groups));
-            return Err(Steered::Unknown(name.clone(), similar.map(str::to_owned)));
+            return Err(OperatorReply::Unknown(name.clone(), similar.map(str::to_owned)));
         }
     }
     slots.sort_unstable();

@@ -10,35 +10,33 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::units::Priority;
 
 use crate::takeover::coordinator::FailedService;
-use crate::takeover::fence::Confirmed;
+use crate::takeover::fence::ConfirmationResult;
 use crate::takeover::services::{Failure, ServiceState};
-use crate::vrrp::{Duty, State};
+use crate::vrrp::{AdminState, State};
 
 /// An operator command for instances, sync groups or services.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> OperatorCommand
-pub struct Steer {
+pub struct OperatorCommand {
     /// Matches the reply to this command; 0 if no reply is awaited.
     pub number: u32,
     /// Names of instances and sync groups. An empty list means all instances.
     pub names: Vec<String>,
     /// The operation to perform.
-    pub task: Task,
+    pub task: OperatorAction,
     /// The command's author, reason and time limit.
-    pub remark: Arc<Remark>,
+    pub remark: Arc<CommandInfo>,
 }
 
-impl Steer {
+impl OperatorCommand {
     /// Returns the administrative state `duty` with this command's author, reason and time limit.
-    pub(super) fn with(&self, duty: Duty) -> Ordered {
-        Ordered { duty, remark: self.remark.clone() }
+    pub(super) fn with(&self, duty: AdminState) -> AdminOverride {
+        AdminOverride { duty, remark: self.remark.clone() }
     }
 }
 
 /// The author, time, reason and time limit of an operator command. Stored as JSON in the maintenance file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-//=> CommandInfo
-pub struct Remark {
+pub struct CommandInfo {
     /// When the command was given, in seconds since the Unix epoch.
     pub at: u64,
     /// The user that gave the command.
@@ -56,8 +54,7 @@ pub struct Remark {
 
 /// The operation of an operator command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> OperatorAction
-pub enum Task {
+pub enum OperatorAction {
     /// Announce the VIPs again.
     Announce,
     /// Move the VIPs to a peer and leave them there.
@@ -89,34 +86,31 @@ pub enum Task {
 
 /// The reply to an operator command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> OperatorReply
-pub enum Steered {
+pub enum OperatorReply {
     /// No instance or sync group has this name. The second field is a similar name that exists.
     Unknown(String, Option<String>),
     /// An earlier command for this instance or sync group is still in progress, so nothing was changed.
     Busy(Arc<str>),
     /// The outcome for each instance or sync group, by name.
-    Ended(Vec<(Arc<str>, Ending)>),
-    /// The result of [`Task::Service`].
+    Ended(Vec<(Arc<str>, TargetOutcome)>),
+    /// The result of [`OperatorAction::Service`].
     Service(ServiceAnswer),
 }
 
 /// The address and priority of the peer that is MASTER, if one is known.
-//=> CurrentMaster
-pub type Heard = Option<(IpAddr, Priority)>;
+pub type CurrentMaster = Option<(IpAddr, Priority)>;
 
 /// The outcome of an operator command for one instance or sync group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> TargetOutcome
-pub enum Ending {
+pub enum TargetOutcome {
     /// The VIPs were announced.
     Announced,
     /// The VIPs were not announced, because the last `announce` was less than a second ago.
     TooSoon,
     /// The instance is not MASTER but in this state, and this peer is MASTER.
-    NotMaster(State, Heard),
+    NotMaster(State, CurrentMaster),
     /// This peer holds the VIP and has started its services, after an outage of this length.
-    HandedOver(Heard, Duration, WayBack),
+    HandedOver(CurrentMaster, Duration, WayBack),
     /// A peer has advertised for longer than the timeouts of its services, but has not confirmed that they started.
     Unconfirmed {
         /// The source address of the peer's adverts.
@@ -144,8 +138,7 @@ pub enum Ending {
     /// The instance is in maintenance and this peer advertises; the state of the peer's services is unknown.
     InMaintenanceUnverified(IpAddr),
     /// No peer took over within this time, so this node is MASTER. The flag is set if it had released the VIPs meanwhile.
-    //=> NoPeerTookOver
-    NobodyCame(Duration, bool),
+    NoPeerTookOver(Duration, bool),
     /// A peer could not take over because etcd is unreachable, so nothing was changed.
     NoStore,
     /// etcd would not grant a peer the lease, for this reason, so nothing was changed.
@@ -153,17 +146,15 @@ pub enum Ending {
     /// Nothing was changed, because this service is unmanaged.
     Unmanaged(String),
     /// The instance is in maintenance, and this peer is MASTER.
-    InMaintenance(Heard),
+    InMaintenance(CurrentMaster),
     /// The instance takes part in the election again: its priority, whether it preempts, and the current master.
-    //=> Rejoined
-    TakesPart(Priority, bool, Heard),
+    Rejoined(Priority, bool, CurrentMaster),
     /// The instance is MASTER.
-    //=> IsMaster
-    Serves,
+    IsMaster,
     /// The instance, with this priority, stays BACKUP: it was not on hold, or it did not preempt this master in time.
-    StaysBackup(Priority, Heard),
+    StaysBackup(Priority, CurrentMaster),
     /// The result of the manual fence confirmation for this node.
-    Fenced(Arc<str>, Confirmed),
+    Fenced(Arc<str>, ConfirmationResult),
     /// No takeover has fencing configured.
     NoFence,
     /// A reload removed the target while the command was in progress.
@@ -198,16 +189,15 @@ pub enum WayBack {
 
 /// The administrative state of an instance, with the command that set it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-//=> AdminOverride
-pub struct Ordered {
+pub struct AdminOverride {
     /// The administrative state.
-    pub duty: Duty,
+    pub duty: AdminState,
     /// The author, reason and time limit of the command.
-    pub remark: Arc<Remark>,
+    pub remark: Arc<CommandInfo>,
 }
 
 /// The unmanaged services by name, each with the command that made it so.
-pub type Unmanaged = BTreeMap<String, Arc<Remark>>;
+pub type Unmanaged = BTreeMap<String, Arc<CommandInfo>>;
 
 /// The subcommands of `vrrpd service NAME`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -228,8 +218,7 @@ impl ServiceAction {
     pub const ALL: [Self; 4] = [Self::Cleanup, Self::Restart, Self::Unmanage, Self::Manage];
 
     /// Returns the subcommand name.
-    //=> as_str
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Cleanup => "cleanup",
             Self::Restart => "restart",
@@ -241,7 +230,7 @@ impl ServiceAction {
 
 impl fmt::Display for ServiceAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.word())
+        f.write_str(self.as_str())
     }
 }
 

@@ -16,8 +16,8 @@ mod view;
 pub(super) use admin::AdminStates;
 pub(super) use commands::Commands;
 pub use message::{
-    Abort, Ending, Heard, Ordered, Remark, ServiceAction, ServiceAnswer, ServiceOutcome, Steer, Steered,
-    Task, Unmanaged, WayBack,
+    Abort, AdminOverride, CommandInfo, CurrentMaster, OperatorAction, OperatorCommand, OperatorReply,
+    ServiceAction, ServiceAnswer, ServiceOutcome, TargetOutcome, Unmanaged, WayBack,
 };
 pub(super) use services::ServiceCommands;
 pub(super) use view::{CommandEffect, CommandView};

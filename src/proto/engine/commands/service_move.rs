@@ -9,11 +9,11 @@ use tracing::{info, warn};
 use vrrpd_model::config::Transport;
 use vrrpd_model::units::Instant;
 
-use super::message::{Abort, Ending, Ordered};
+use super::message::{Abort, AdminOverride, TargetOutcome};
 use super::peer_watch::{PeerChange, PeerWatch};
 use super::view::{CommandEffect, Unit};
 use crate::takeover::coordinator::needs_readiness_announcement;
-use crate::vrrp::Duty;
+use crate::vrrp::AdminState;
 
 /// The progress of one command that moves services.
 #[derive(Debug)]
@@ -24,7 +24,7 @@ pub(super) struct ServiceMove {
     /// Deadline of the phase.
     until: Instant,
     /// The administrative state after a successful move.
-    final_state: Ordered,
+    final_state: AdminOverride,
     /// `--force`: a failed stop does not block the move.
     force: bool,
 }
@@ -41,7 +41,7 @@ enum Phase {
 
 impl ServiceMove {
     /// Begins a move away from `unit`, which is MASTER.
-    pub(super) fn away(now: Instant, unit: Unit<'_>, final_state: Ordered, force: bool) -> Self {
+    pub(super) fn away(now: Instant, unit: Unit<'_>, final_state: AdminOverride, force: bool) -> Self {
         let until = now + unit.takeovers().time_to_stop() + unit.election_timeout();
         Self { phase: Phase::Stopping, since: now, until, final_state, force }
     }
@@ -53,7 +53,7 @@ impl ServiceMove {
             phase: Phase::Starting(None),
             since: now,
             until,
-            final_state: Ordered::default(),
+            final_state: AdminOverride::default(),
             force: false,
         }
     }
@@ -85,7 +85,7 @@ impl ServiceMove {
 
     /// Whether the command is `maintenance --force`, which is never undone.
     fn is_final(&self) -> bool {
-        self.force && self.final_state.duty == Duty::Maintenance
+        self.force && self.final_state.duty == AdminState::Maintenance
     }
 
     /// Advances the move, and returns its outcome when it is over.
@@ -94,7 +94,7 @@ impl ServiceMove {
         now: Instant,
         unit: Unit<'_>,
         out: &mut Vec<CommandEffect>,
-    ) -> Option<Ending> {
+    ) -> Option<TargetOutcome> {
         match &self.phase {
             Phase::Stopping => {
                 self.await_stop(now, unit, out);
@@ -106,9 +106,9 @@ impl ServiceMove {
                 let is_over =
                     is_up || !unit.is_master() || unit.takeovers().is_start_stalled() || now >= self.until;
                 is_over.then(|| match abort {
-                    Some(abort) => Ending::Undone(abort.clone(), is_up),
-                    None if is_up => Ending::Serves,
-                    None => Ending::NotStarted(unit.takeovers().start_error()),
+                    Some(abort) => TargetOutcome::Undone(abort.clone(), is_up),
+                    None if is_up => TargetOutcome::IsMaster,
+                    None => TargetOutcome::NotStarted(unit.takeovers().start_error()),
                 })
             }
         }
@@ -134,13 +134,18 @@ impl ServiceMove {
             }
         }
         // With `Hold` this node takes the VIP back if no peer keeps it.
-        let duty = if self.is_final() { Duty::Maintenance } else { Duty::Hold };
-        out.push(unit.hand_over(Ordered { duty, remark: self.final_state.remark.clone() }));
+        let duty = if self.is_final() { AdminState::Maintenance } else { AdminState::Hold };
+        out.push(unit.hand_over(AdminOverride { duty, remark: self.final_state.remark.clone() }));
         self.phase = Phase::AwaitingPeer(PeerWatch::default());
         self.until = now + time_to_elect(unit);
     }
 
-    fn await_peer(&mut self, now: Instant, unit: Unit<'_>, out: &mut Vec<CommandEffect>) -> Option<Ending> {
+    fn await_peer(
+        &mut self,
+        now: Instant,
+        unit: Unit<'_>,
+        out: &mut Vec<CommandEffect>,
+    ) -> Option<TargetOutcome> {
         let takeovers = unit.takeovers();
         // The members of a sync group see the same peer under different addresses, so one member decides.
         let (&first, instance) = unit.slots().iter().zip(unit.instances()).next()?;
@@ -173,26 +178,26 @@ impl ServiceMove {
                 return None;
             }
             if self.is_final() {
-                return Some(Ending::ForcedOut(abort));
+                return Some(TargetOutcome::ForcedOut(abort));
             }
-            out.push(unit.set_state(Ordered::default()));
-            return Some(Ending::Undone(abort, false));
+            out.push(unit.set_state(AdminOverride::default()));
+            return Some(TargetOutcome::Undone(abort, false));
         };
         if !(is_late || (is_confirmed && takeovers.is_stopped())) {
             return None;
         }
         if is_stalled && !self.is_final() {
-            out.push(unit.set_state(Ordered::default()));
-            return Some(Ending::Undone(Abort::PeerStalled(peer), false));
+            out.push(unit.set_state(AdminOverride::default()));
+            return Some(TargetOutcome::Undone(Abort::PeerStalled(peer), false));
         }
         out.push(unit.set_state(self.final_state.clone()));
         let way_back = unit.way_back(self.final_state.duty);
         Some(if is_stalled {
-            Ending::ForcedOut(Abort::PeerStalled(peer))
+            TargetOutcome::ForcedOut(Abort::PeerStalled(peer))
         } else if is_confirmed {
-            Ending::HandedOver(master, now.since(self.since), way_back)
+            TargetOutcome::HandedOver(master, now.since(self.since), way_back)
         } else {
-            Ending::Unconfirmed { peer, is_conclusive: !takeovers.retries_in_place(), way_back }
+            TargetOutcome::Unconfirmed { peer, is_conclusive: !takeovers.retries_in_place(), way_back }
         })
     }
 

@@ -8,7 +8,7 @@ use vrrpd_model::config::VrrpService;
 use vrrpd_model::text::nearest;
 use vrrpd_model::units::Instant;
 
-use super::message::{Remark, ServiceAction, ServiceAnswer, ServiceOutcome, Steer, Unmanaged};
+use super::message::{CommandInfo, OperatorCommand, ServiceAction, ServiceAnswer, ServiceOutcome, Unmanaged};
 use crate::takeover::coordinator::{Coordinator, GaveUp};
 use crate::takeover::services::{Condition, Failure, ServiceError, ServiceState, ServiceStatus, Takeover};
 
@@ -40,7 +40,7 @@ struct Waiting {
 
 impl ServiceCommands {
     /// The command that made a service unmanaged, if it is.
-    pub(in crate::engine) fn unmanaged(&self, service: &str) -> Option<&Arc<Remark>> {
+    pub(in crate::engine) fn unmanaged(&self, service: &str) -> Option<&Arc<CommandInfo>> {
         self.unmanaged.get(service)
     }
 
@@ -98,7 +98,7 @@ impl ServiceCommands {
     pub(in crate::engine) fn begin(
         &mut self,
         now: Instant,
-        command: &Steer,
+        command: &OperatorCommand,
         action: ServiceAction,
         takeovers: &mut Coordinator,
     ) -> Option<ServiceAnswer> {
@@ -201,7 +201,7 @@ impl Waiting {
         }
         // Unlike the state, the condition is not `Running` for a service that is about to be stopped.
         let mut affected = takeover.conditions().filter(|(name, _)| self.affects(name));
-        if takeover.is_open() && affected.all(|(_, condition)| condition == Condition::Running) {
+        if takeover.permits_vips() && affected.all(|(_, condition)| condition == Condition::Running) {
             return Some(ServiceOutcome::Restarted(self.affected.clone()));
         }
         takeover.statuses().find_map(|service| blocks_restart(service, |name| self.affects(name)))
@@ -269,6 +269,6 @@ fn failures(takeover: &Takeover) -> impl Iterator<Item = (String, Failure)> {
     takeover.statuses().filter_map(|service| Some((service.name, service.last_failure?)))
 }
 
-fn expiry(remark: &Remark, unix_at_zero: Duration) -> Option<Instant> {
+fn expiry(remark: &CommandInfo, unix_at_zero: Duration) -> Option<Instant> {
     remark.until.map(|until| Instant::ZERO + Duration::from_secs(until).saturating_sub(unix_at_zero))
 }

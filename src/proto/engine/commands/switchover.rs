@@ -6,12 +6,12 @@ use std::time::Duration;
 use tracing::info;
 use vrrpd_model::units::{IfIndex, Instant};
 
-use super::message::{Ending, Ordered, Steer};
+use super::message::{AdminOverride, OperatorCommand, TargetOutcome};
 use super::service_move::ServiceMove;
 use super::view::{CommandEffect, CommandView, Unit};
 use crate::engine::routers::Routers;
 use crate::packet::ReceivedClaim;
-use crate::vrrp::{Announcement, Duty, Instance, InstanceId, State};
+use crate::vrrp::{AdminState, Announcement, Instance, InstanceId, State};
 
 /// How long the lease holder may take to see a preemption request in etcd.
 const PREEMPTION_NOTICE_TIME: Duration = Duration::from_secs(3);
@@ -24,7 +24,7 @@ pub(super) struct SwitchoverOptions {
     /// `--force`: override a failed stop and an unmanaged service.
     pub(super) force: bool,
     /// The administrative state after a successful move.
-    pub(super) state: Duty,
+    pub(super) state: AdminState,
 }
 
 /// A command in progress for one instance or sync group.
@@ -38,13 +38,13 @@ pub(in crate::engine) struct Switchover {
     /// The deadline of the stage, except for [`Stage::Services`].
     until: Instant,
     /// The administrative state after a successful move.
-    final_state: Ordered,
+    final_state: AdminOverride,
     /// `maintenance --force`: the VIPs are released even if no peer takes over.
     is_final: bool,
     /// A member has acted since the switchover was last advanced.
     is_touched: bool,
     /// Outcomes of other targets of the same command.
-    outcomes: Vec<(Arc<str>, Ending)>,
+    outcomes: Vec<(Arc<str>, TargetOutcome)>,
 }
 
 #[derive(Debug)]
@@ -65,26 +65,26 @@ impl Switchover {
     /// Begins to move the VIPs of `unit`, which is MASTER, to a peer. Returns the outcome if the command ends at once.
     pub(super) fn away(
         now: Instant,
-        command: &Steer,
+        command: &OperatorCommand,
         name: &Arc<str>,
         unit: Unit<'_>,
         SwitchoverOptions { release, force, state }: SwitchoverOptions,
         out: &mut Vec<CommandEffect>,
-    ) -> Result<Self, Ending> {
+    ) -> Result<Self, TargetOutcome> {
         let takeovers = unit.takeovers();
-        let is_final = force && state == Duty::Maintenance;
+        let is_final = force && state == AdminState::Maintenance;
         if !is_final && takeovers.is_pinned() {
-            return Err(Ending::NoStore);
+            return Err(TargetOutcome::NoStore);
         }
         if !force && let Some(service) = takeovers.unmanaged_service() {
-            return Err(Ending::Unmanaged(service));
+            return Err(TargetOutcome::Unmanaged(service));
         }
         if !is_final && let Some(error) = takeovers.grant_error() {
-            return Err(Ending::NoGrant(error));
+            return Err(TargetOutcome::NoGrant(error));
         }
         if release && is_final && !takeovers.has_services() {
             out.push(unit.set_state(command.with(state)));
-            return Err(Ending::InMaintenance(None));
+            return Err(TargetOutcome::InMaintenance(None));
         }
         info!("({name}) another node is to take over");
         let mut timeout = unit.election_timeout();
@@ -96,10 +96,10 @@ impl Switchover {
             Stage::Stopping
         } else if release || !unit.preempts() || unit.has_owner() {
             // Peers with `nopreempt` ignore a lowered priority, and an address owner cannot lower its priority.
-            out.push(unit.hand_over(command.with(Duty::Hold)));
+            out.push(unit.hand_over(command.with(AdminState::Hold)));
             Stage::Released
         } else {
-            out.push(unit.set_state(command.with(Duty::Yielding)));
+            out.push(unit.set_state(command.with(AdminState::Yielding)));
             Stage::Yielding
         };
         Ok(Self {
@@ -112,12 +112,12 @@ impl Switchover {
     /// Begins to wait for `unit`, which is no longer held, to become MASTER. Returns the outcome if the command ends at once.
     pub(super) fn back(
         now: Instant,
-        command: &Steer,
+        command: &OperatorCommand,
         name: &Arc<str>,
         unit: Unit<'_>,
-    ) -> Result<Self, Ending> {
+    ) -> Result<Self, TargetOutcome> {
         if unit.is_fully_up() {
-            return Err(Ending::Serves);
+            return Err(TargetOutcome::IsMaster);
         }
         if !unit.is_master() && !unit.preempts() {
             return Err(unit.stays_backup());
@@ -132,7 +132,7 @@ impl Switchover {
 
     fn new(
         now: Instant,
-        command: &Steer,
+        command: &OperatorCommand,
         name: &Arc<str>,
         unit: Unit<'_>,
         stage: Stage,
@@ -145,7 +145,7 @@ impl Switchover {
             stage,
             since: now,
             until: now + timeout,
-            final_state: Ordered::default(),
+            final_state: AdminOverride::default(),
             is_final: false,
             is_touched: true,
             outcomes: Vec::new(),
@@ -242,9 +242,10 @@ impl Switchover {
                 self.stage = Stage::Released;
                 self.since = now;
                 self.until = now + unit.election_timeout();
-                out.push(
-                    unit.hand_over(Ordered { duty: Duty::Hold, remark: self.final_state.remark.clone() }),
-                );
+                out.push(unit.hand_over(AdminOverride {
+                    duty: AdminState::Hold,
+                    remark: self.final_state.remark.clone(),
+                }));
             }
             Stage::Returning if unit.is_master() && unit.takeovers().has_services() => {
                 self.stage = Stage::Services(ServiceMove::starting(now, unit));
@@ -259,10 +260,10 @@ impl Switchover {
         now: Instant,
         view: CommandView<'_>,
         out: &mut Vec<CommandEffect>,
-    ) -> Option<Ending> {
+    ) -> Option<TargetOutcome> {
         let slots = self.slots(view.routers);
         if slots.is_empty() {
-            return Some(Ending::Gone);
+            return Some(TargetOutcome::Gone);
         }
         let unit = Unit::new(view, &slots);
         if let Stage::Services(services) = &mut self.stage {
@@ -271,37 +272,40 @@ impl Switchover {
             let takeovers = unit.takeovers();
             if has_released && takeovers.has_failed_stop() {
                 let is_accepted = services.is_forced() || takeovers.can_be_fenced();
-                let warning = Ending::LeftRunning { error: takeovers.stop_error(), is_accepted };
+                let warning = TargetOutcome::LeftRunning { error: takeovers.stop_error(), is_accepted };
                 self.outcomes.push((self.name.clone(), warning));
             }
             return Some(outcome);
         }
         let outcome = self.outcome(now, unit)?;
         match outcome {
-            Ending::HandedOver(..) => out.push(unit.set_state(self.final_state.clone())),
-            Ending::NobodyCame(..) | Ending::NotMaster(..) if self.is_final => {
+            TargetOutcome::HandedOver(..) => out.push(unit.set_state(self.final_state.clone())),
+            TargetOutcome::NoPeerTookOver(..) | TargetOutcome::NotMaster(..) if self.is_final => {
                 out.push(unit.set_state(self.final_state.clone()));
-                return Some(Ending::InMaintenance(None));
+                return Some(TargetOutcome::InMaintenance(None));
             }
-            Ending::NobodyCame(..) | Ending::NotMaster(..) => out.push(unit.set_state(Ordered::default())),
+            TargetOutcome::NoPeerTookOver(..) | TargetOutcome::NotMaster(..) => {
+                out.push(unit.set_state(AdminOverride::default()))
+            }
             _ => {}
         }
         Some(outcome)
     }
 
     /// Returns the outcome of a switchover without services, or `None` while it is in progress.
-    fn outcome(&self, now: Instant, unit: Unit<'_>) -> Option<Ending> {
+    fn outcome(&self, now: Instant, unit: Unit<'_>) -> Option<TargetOutcome> {
         let is_master = unit.is_master();
         let master = unit.current_master();
         let is_late = now >= self.until;
         let elapsed = now.since(self.since);
-        let handed_over = |outage| Ending::HandedOver(master, outage, unit.way_back(self.final_state.duty));
+        let handed_over =
+            |outage| TargetOutcome::HandedOver(master, outage, unit.way_back(self.final_state.duty));
         match self.stage {
             Stage::Services(_) => None,
             Stage::Stopping | Stage::Yielding if is_master => {
-                is_late.then_some(Ending::NobodyCame(elapsed, false))
+                is_late.then_some(TargetOutcome::NoPeerTookOver(elapsed, false))
             }
-            Stage::Released if is_master => Some(Ending::NobodyCame(elapsed, true)),
+            Stage::Released if is_master => Some(TargetOutcome::NoPeerTookOver(elapsed, true)),
             // This node may have lost its link or its lease meanwhile.
             Stage::Stopping | Stage::Yielding | Stage::Released if master.is_none() => {
                 is_late.then(|| unit.not_master())
@@ -312,25 +316,26 @@ impl Switchover {
                     |member: &Instance| member.follows_a_master() || member.state() == State::Fault;
                 (is_late || unit.instances().all(is_settled)).then(|| handed_over(elapsed))
             }
-            Stage::Returning if is_master => Some(Ending::Serves),
+            Stage::Returning if is_master => Some(TargetOutcome::IsMaster),
             Stage::Returning => is_late.then(|| unit.stays_backup()),
         }
     }
 
     /// Updates the advice in `outcome` after the final state has been applied: only then does a node that was yielding
     /// have its own priority again.
-    pub(in crate::engine) fn update_way_back(&self, outcome: &mut Ending, view: CommandView<'_>) {
-        if let Ending::HandedOver(.., way_back) | Ending::Unconfirmed { way_back, .. } = outcome {
+    pub(in crate::engine) fn update_way_back(&self, outcome: &mut TargetOutcome, view: CommandView<'_>) {
+        if let TargetOutcome::HandedOver(.., way_back) | TargetOutcome::Unconfirmed { way_back, .. } = outcome
+        {
             *way_back = Unit::new(view, &self.slots(view.routers)).way_back(self.final_state.duty);
         }
     }
 
-    pub(super) fn add_outcomes(&mut self, outcomes: Vec<(Arc<str>, Ending)>) {
+    pub(super) fn add_outcomes(&mut self, outcomes: Vec<(Arc<str>, TargetOutcome)>) {
         self.outcomes.extend(outcomes);
     }
 
     /// Returns the collected outcomes, followed by the switchover's own `outcome`.
-    pub(super) fn into_outcomes(mut self, outcome: Ending) -> Vec<(Arc<str>, Ending)> {
+    pub(super) fn into_outcomes(mut self, outcome: TargetOutcome) -> Vec<(Arc<str>, TargetOutcome)> {
         self.outcomes.push((self.name, outcome));
         self.outcomes
     }

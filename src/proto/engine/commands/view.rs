@@ -6,19 +6,19 @@ use vrrpd_model::config::{Model, Preemption, VrrpInstance};
 use vrrpd_model::units::Priority;
 
 use super::admin::AdminStates;
-use super::message::{Ending, Heard, Ordered, WayBack};
+use super::message::{AdminOverride, CurrentMaster, TargetOutcome, WayBack};
 use crate::engine::group::SyncGroups;
 use crate::engine::routers::Routers;
 use crate::takeover::coordinator::{Coordinator, Selection, TakeoverEntry};
-use crate::vrrp::{Duty, Instance, InstanceId, State};
+use crate::vrrp::{AdminState, Instance, InstanceId, State};
 
 /// A change that the engine must make on behalf of a command. A `usize` is the slot of an instance.
 #[derive(Debug)]
 pub(in crate::engine) enum CommandEffect {
     /// Set the administrative state of the instances.
-    SetState(Vec<usize>, Ordered),
+    SetState(Vec<usize>, AdminOverride),
     /// Set the administrative state of the instances, then release their VIPs for a peer.
-    HandOver(Vec<usize>, Ordered),
+    HandOver(Vec<usize>, AdminOverride),
     /// Announce the instance's VIPs again.
     Announce(usize),
     /// Let other backups become MASTER before the instance does.
@@ -70,12 +70,12 @@ impl<'a> Unit<'a> {
     }
 
     /// Returns the effect that sets the administrative state of all members.
-    pub(super) fn set_state(self, state: Ordered) -> CommandEffect {
+    pub(super) fn set_state(self, state: AdminOverride) -> CommandEffect {
         CommandEffect::SetState(self.slots.to_vec(), state)
     }
 
     /// Returns the effect that releases the VIPs of all members and leaves the members in `state`.
-    pub(super) fn hand_over(self, state: Ordered) -> CommandEffect {
+    pub(super) fn hand_over(self, state: AdminOverride) -> CommandEffect {
         CommandEffect::HandOver(self.slots.to_vec(), state)
     }
 
@@ -86,17 +86,20 @@ impl<'a> Unit<'a> {
 
     /// Whether the members hold their VIPs and all their services have started.
     pub(super) fn is_fully_up(self) -> bool {
-        self.instances().any(|member| member.known_state() == State::Master) && self.takeovers().is_started()
+        self.instances().any(|member| member.reported_state() == State::Master)
+            && self.takeovers().is_started()
     }
 
     /// Returns the most restrictive administrative state of the members.
-    pub(super) fn admin_state(self) -> Duty {
+    pub(super) fn admin_state(self) -> AdminState {
         self.ids().map(|id| self.view.admin.state(id)).max().unwrap_or_default()
     }
 
     /// Returns the master that a member follows or is about to preempt.
-    pub(super) fn current_master(self) -> Heard {
-        self.instances().find_map(Instance::master).or_else(|| self.instances().find_map(Instance::replaces))
+    pub(super) fn current_master(self) -> CurrentMaster {
+        self.instances()
+            .find_map(Instance::master)
+            .or_else(|| self.instances().find_map(Instance::preempted_master))
     }
 
     /// Returns the lowest effective priority of the members.
@@ -135,28 +138,28 @@ impl<'a> Unit<'a> {
     }
 
     /// Returns the command that moves the VIPs back to the members, which have handed them over and are now in `state`.
-    pub(super) fn way_back(self, state: Duty) -> WayBack {
+    pub(super) fn way_back(self, state: AdminState) -> WayBack {
         let outranks_peer = self.current_master().is_some_and(|(_, theirs)| theirs < self.priority());
         // Only a lease makes a preempting node wait until the peer has stopped its services.
         let is_orderly =
             !self.takeovers().has_services() || self.lease_needs().all(|needs_lease| needs_lease);
         match state {
-            Duty::Maintenance => WayBack::MaintenanceOff,
+            AdminState::Maintenance => WayBack::MaintenanceOff,
             _ if self.preempts() && outranks_peer && is_orderly => WayBack::SwitchoverBack,
             _ => WayBack::SwitchoverOnPeer,
         }
     }
 
     /// Returns the outcome of a command that requires MASTER when the members are in another state.
-    pub(super) fn not_master(self) -> Ending {
+    pub(super) fn not_master(self) -> TargetOutcome {
         let states = self.instances().map(Instance::state);
         let state = states.reduce(|first, next| if first == State::Fault { first } else { next });
-        Ending::NotMaster(state.unwrap_or(State::Init), self.current_master())
+        TargetOutcome::NotMaster(state.unwrap_or(State::Init), self.current_master())
     }
 
     /// Returns the outcome of a `switchover --back` that does not make the members MASTER.
-    pub(super) fn stays_backup(self) -> Ending {
-        Ending::StaysBackup(self.priority(), self.current_master())
+    pub(super) fn stays_backup(self) -> TargetOutcome {
+        TargetOutcome::StaysBackup(self.priority(), self.current_master())
     }
 
     fn settings(self) -> impl Iterator<Item = &'a VrrpInstance> {

@@ -7,7 +7,7 @@ use vrrpd_model::units::Instant;
 use super::effect::{MemberCommand, TakeoverEffect};
 use super::entry::TakeoverEntry;
 use super::view::InstanceView;
-use crate::vrrp::{InstanceId, Trouble};
+use crate::vrrp::{InstanceId, TakeoverAlert};
 
 /// How long a change must last before it is reported. An etcd leader election or a lost packet takes less.
 const DEBOUNCE: Duration = Duration::from_secs(3);
@@ -25,7 +25,7 @@ pub(super) struct Alerts {
 struct Alert {
     /// The first member of the takeover, whose notify script reports the alert.
     member: InstanceId,
-    kind: Trouble,
+    kind: TakeoverAlert,
     is_present: bool,
     /// When `is_present` last changed.
     since: Instant,
@@ -52,7 +52,7 @@ impl Alerts {
         let mut present = Vec::new();
         for takeover in takeovers {
             let Some(member) = takeover.members().first().map(|slot| view.id(*slot)) else { continue };
-            let kinds = Trouble::ALL.into_iter().filter(|kind| takeover.has_alert(*kind));
+            let kinds = TakeoverAlert::ALL.into_iter().filter(|kind| takeover.has_alert(*kind));
             present.extend(kinds.map(|kind| (member, kind)));
         }
         for alert in &mut self.list {
@@ -80,7 +80,7 @@ impl Alert {
     /// Returns when to raise or clear the alert.
     fn deadline(&self) -> Option<Instant> {
         let delay =
-            if self.kind == Trouble::Fence && !self.is_present { FENCE_CLEAR_DELAY } else { DEBOUNCE };
+            if self.kind == TakeoverAlert::Fence && !self.is_present { FENCE_CLEAR_DELAY } else { DEBOUNCE };
         (self.is_present != self.is_raised).then(|| self.since + delay)
     }
 }

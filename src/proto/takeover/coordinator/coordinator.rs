@@ -11,15 +11,15 @@ use vrrpd_model::units::Instant;
 use super::alerts::Alerts;
 use super::effect::{MemberCommand, TakeoverEffect};
 use super::entry::{TakeoverEntry, TakeoverStep};
-use super::permit::{KnownLease, Permit};
+use super::permit::{Permit, SavedLease};
 use super::readiness::Readiness;
 use super::saved::SavedTakeover;
 use super::selection::Selection;
 use super::view::InstanceView;
-use crate::takeover::fence::{self, Confirmed, Fencing, SharedCalls};
-use crate::takeover::lease::{Answer, Wish};
+use crate::takeover::fence::{self, ConfirmationResult, Fencing, SharedCalls};
+use crate::takeover::lease::{Intent, QueryReply};
 use crate::takeover::services::{CallId, CallResult, Condition, Takeover};
-use crate::vrrp::{Circumstances, Instance, InstanceId, Past, State};
+use crate::vrrp::{Instance, InstanceConditions, InstanceId, ResumeState, State};
 
 /// All takeovers of the running configuration.
 #[derive(Debug, Default)]
@@ -50,7 +50,7 @@ struct Inherited {
     /// The condition of each service, by name.
     conditions: HashMap<String, Condition>,
     takeovers: Vec<SavedTakeover>,
-    leases: Vec<KnownLease>,
+    leases: Vec<SavedLease>,
 }
 
 /// The remains of leases and fencing that a reload has removed.
@@ -59,7 +59,7 @@ struct Removed {
     /// Leases to release, each with whether its services were stopped. If they were not, the fencing record stays.
     leases: Vec<(Permit, bool)>,
     /// Aborts of the fence agents that were running.
-    fence_orders: Vec<fence::Order>,
+    fence_orders: Vec<fence::FenceCommand>,
     /// Manual fence confirmations in progress: command number and takeover name.
     confirmations: Vec<(u32, Arc<str>)>,
 }
@@ -110,7 +110,7 @@ impl Coordinator {
     }
 
     /// Adds the restrictions of its takeover to the conditions of `instance`, which is in `slot`.
-    pub(crate) fn restrict(&self, slot: usize, instance: &Instance, conditions: &mut Circumstances) {
+    pub(crate) fn restrict(&self, slot: usize, instance: &Instance, conditions: &mut InstanceConditions) {
         if let Some(entry) = self.of_member(slot) {
             entry.restrict(instance, self.is_resuming(slot), conditions);
         }
@@ -118,7 +118,7 @@ impl Coordinator {
 
     /// Returns the slots of the members whose VIPs must wait for services.
     pub(crate) fn withheld_members(&self) -> impl Iterator<Item = usize> {
-        let closed = self.entries.iter().filter(|entry| !entry.services().is_open());
+        let closed = self.entries.iter().filter(|entry| !entry.services().permits_vips());
         closed.flat_map(|entry| entry.members().iter().copied())
     }
 
@@ -178,7 +178,7 @@ impl Coordinator {
         self.inherited.takeovers = takeovers;
     }
 
-    pub(crate) fn inherit_leases(&mut self, leases: Vec<KnownLease>) {
+    pub(crate) fn inherit_leases(&mut self, leases: Vec<SavedLease>) {
         self.inherited.leases = leases;
     }
 
@@ -196,7 +196,7 @@ impl Coordinator {
         &mut self,
         now: Instant,
         model: &Model,
-        previous: &[Option<&Past>],
+        previous: &[Option<&ResumeState>],
         view: &dyn InstanceView,
         out: &mut Vec<TakeoverEffect>,
     ) {
@@ -230,9 +230,9 @@ impl Coordinator {
         self.entries.iter().map(|entry| entry.save(view)).collect()
     }
 
-    pub(crate) fn saved_leases(&self) -> impl Iterator<Item = KnownLease> {
+    pub(crate) fn saved_leases(&self) -> impl Iterator<Item = SavedLease> {
         self.entries.iter().filter_map(|entry| {
-            let (id, until) = entry.permit()?.lease().known()?;
+            let (id, until) = entry.permit()?.lease().resume_state()?;
             Some((entry.name().to_owned(), id, until))
         })
     }
@@ -264,7 +264,7 @@ impl Coordinator {
     /// Aborts the agents of removed fencing, and replies to the confirmations that no other takeover will answer.
     fn end_removed_fencing(&mut self, out: &mut Vec<TakeoverEffect>) {
         let orders = std::mem::take(&mut self.removed.fence_orders);
-        out.extend(self.fence_calls.order(orders).map(TakeoverEffect::Fence));
+        out.extend(self.fence_calls.merge(orders).map(TakeoverEffect::Fence));
         let mut confirmations = std::mem::take(&mut self.removed.confirmations);
         confirmations.sort_unstable();
         confirmations.dedup_by_key(|(number, _)| *number);
@@ -279,10 +279,16 @@ impl Coordinator {
 
     fn release_removed_leases(&mut self, now: Instant, out: &mut Vec<TakeoverEffect>) {
         self.removed.leases.retain_mut(|(permit, is_clean)| {
-            let query =
-                permit.advance_lease(now, Wish::Leave, &mut self.next_query, "", Duration::ZERO, *is_clean);
+            let query = permit.advance_lease(
+                now,
+                Intent::Release,
+                &mut self.next_query,
+                "",
+                Duration::ZERO,
+                *is_clean,
+            );
             out.extend(query.map(TakeoverEffect::Query));
-            permit.lease().known().is_some()
+            permit.lease().resume_state().is_some()
         });
     }
 
@@ -338,7 +344,7 @@ impl Coordinator {
         out: &mut Vec<TakeoverEffect>,
     ) {
         for entry in &mut self.entries {
-            if entry.permit_mut().is_some_and(|permit| permit.lease_mut().ends_now(now)) && is_running {
+            if entry.permit_mut().is_some_and(|permit| permit.lease_mut().expire_if_due(now)) && is_running {
                 entry.sync_lease(view, out);
             }
         }
@@ -347,7 +353,7 @@ impl Coordinator {
     /// Shortens the leases by the time for which the machine was suspended.
     pub(crate) fn record_suspend(&mut self, duration: Duration) {
         for permit in self.entries.iter_mut().filter_map(TakeoverEntry::permit_mut) {
-            permit.lease_mut().slept(duration);
+            permit.lease_mut().account_for_suspend(duration);
         }
     }
 
@@ -370,28 +376,28 @@ impl Coordinator {
     }
 
     /// Passes an etcd response to the probe, fencing or lease that sent the request.
-    pub(crate) fn handle_response(&mut self, now: Instant, response: &Answer) {
+    pub(crate) fn handle_response(&mut self, now: Instant, response: &QueryReply) {
         let mut permits = self.entries.iter_mut().filter_map(TakeoverEntry::permit_mut);
         if permits.any(|permit| permit.handle_probe_response(now, response))
-            || self.fencings_mut().any(|fencing| fencing.hear(now, response))
+            || self.fencings_mut().any(|fencing| fencing.handle_reply(now, response))
         {
             return;
         }
         let removed = self.removed.leases.iter_mut().map(|(permit, _)| permit);
         for permit in self.entries.iter_mut().filter_map(TakeoverEntry::permit_mut).chain(removed) {
-            permit.lease_mut().hear(now, response.clone());
+            permit.lease_mut().handle_reply(now, response.clone());
         }
     }
 
     /// Passes the result of a service or fence agent to its caller. It is dropped if a reload has removed the caller.
     pub(crate) fn handle_call_result(&mut self, now: Instant, id: CallId, result: CallResult) {
         if let Some(entry) = self.entries.iter_mut().find(|entry| entry.services().has_call(id)) {
-            entry.services_mut().ended(now, id, result);
+            entry.services_mut().handle_exit(now, id, result);
             self.is_dirty = true;
         } else if let CallResult::Ended(outcome, _) = result {
-            for (id, outcome) in self.fence_calls.ended(id, outcome) {
+            for (id, outcome) in self.fence_calls.handle_exit(id, outcome) {
                 let mut fencings = self.entries.iter_mut().filter_map(TakeoverEntry::fencing_mut);
-                let _ = fencings.any(|fencing| fencing.ended(now, id, outcome));
+                let _ = fencings.any(|fencing| fencing.handle_exit(now, id, outcome));
             }
         } else if result == CallResult::Postponed {
             for id in self.fence_calls.postponed(id) {
@@ -420,7 +426,7 @@ impl Coordinator {
         finished.sort_unstable();
         finished.dedup();
         for number in finished {
-            let mut results: Vec<(Arc<str>, Arc<str>, Confirmed)> = Vec::new();
+            let mut results: Vec<(Arc<str>, Arc<str>, ConfirmationResult)> = Vec::new();
             for entry in &mut self.entries {
                 let name: Arc<str> = entry.name().into();
                 let confirmed =
@@ -428,7 +434,7 @@ impl Coordinator {
                 results.extend(confirmed.map(|(node, result)| (name.clone(), node.into(), result)));
             }
             // A node need not be listed in every takeover, so it is reported as unknown only if none lists it.
-            let is_unknown = |result: &Confirmed| matches!(result, Confirmed::Unknown(_));
+            let is_unknown = |result: &ConfirmationResult| matches!(result, ConfirmationResult::Unknown(_));
             let known: Vec<Arc<str>> = results
                 .iter()
                 .filter(|(.., result)| !is_unknown(result))
@@ -493,12 +499,12 @@ impl Coordinator {
         for fencing in self.fencings_mut() {
             fencing.stop(&mut orders);
         }
-        out.extend(self.fence_calls.order(orders).map(TakeoverEffect::Fence));
+        out.extend(self.fence_calls.merge(orders).map(TakeoverEffect::Fence));
         for entry in &mut self.entries {
             entry.release_lease(now, &mut self.next_query, view, out);
         }
         for (permit, _) in &mut self.removed.leases {
-            permit.lease_mut().hear_no_more(now);
+            permit.lease_mut().abandon_query(now);
         }
         self.release_removed_leases(now, out);
     }

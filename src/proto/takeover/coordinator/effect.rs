@@ -7,20 +7,20 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::LeaseStore;
 use vrrpd_model::units::{Instant, Priority};
 
-use crate::takeover::fence::{self, Confirmed};
-use crate::takeover::lease::{Question, QuestionId, Timeouts};
+use crate::takeover::fence::{self, ConfirmationResult};
+use crate::takeover::lease::{Query, QueryId, Timeouts};
 use crate::takeover::services;
-use crate::vrrp::{Announcement, InstanceId, Trouble};
+use crate::vrrp::{Announcement, InstanceId, TakeoverAlert};
 
 /// A change that the engine must make on behalf of a takeover. A `usize` is the slot of an instance.
 #[derive(Debug)]
 pub(crate) enum TakeoverEffect {
     /// Start or abort a call of a service agent.
-    Service(services::Order),
+    Service(services::ServiceCommand),
     /// Start or abort a call of a fence agent.
-    Fence(fence::Order),
+    Fence(fence::FenceCommand),
     /// Send a request to etcd.
-    Query(ToStore),
+    Query(EtcdQuery),
     /// Set or clear the time by which the kernel must have removed the instance's VIPs.
     Expire(InstanceId, Option<Instant>),
     /// Announce on the link that all services of a VIP have started.
@@ -40,7 +40,7 @@ pub(crate) enum TakeoverEffect {
     /// Notify the state of every sync group whose state has changed.
     NotifyAllGroups,
     /// Reply to the manual fence confirmation with this number: takeover name, node name and result.
-    FenceConfirmed(u32, Vec<(Arc<str>, Arc<str>, Confirmed)>),
+    FenceConfirmed(u32, Vec<(Arc<str>, Arc<str>, ConfirmationResult)>),
     /// Reply to the manual fence confirmation with this number that a reload removed this takeover's fencing.
     FenceRemoved(u32, Arc<str>),
 }
@@ -65,13 +65,12 @@ pub(crate) enum MemberCommand {
     /// Add the VIPs again, so that a new expiry time applies to them.
     ReapplyVips,
     /// Run `notify_alert` for an alert that was raised or cleared.
-    Alert { alert: Trouble, is_over: bool },
+    Alert { alert: TakeoverAlert, is_over: bool },
 }
 
 /// A request for etcd, with everything that the etcd process needs to send it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> EtcdQuery
-pub struct ToStore {
+pub struct EtcdQuery {
     /// Name of the `vrrp_takeover` block.
     pub takeover: String,
     /// The etcd endpoints and the lease TTL.
@@ -79,9 +78,9 @@ pub struct ToStore {
     /// The name under which this node holds the lease: the source address of its adverts.
     pub node: String,
     /// Matches the response to this request.
-    pub id: QuestionId,
+    pub id: QueryId,
     /// The operation to perform.
-    pub question: Question,
+    pub question: Query,
     /// This node's fencing name, if its fencing record is to be created and deleted together with the lease.
     pub mark: Option<String>,
     /// How long etcd may take to respond.

@@ -8,14 +8,14 @@ use vrrpd_model::config::{Model, VrrpTakeover};
 use vrrpd_model::units::{Instant, Priority, skew};
 
 use super::effect::{MemberCommand, TakeoverEffect};
-use super::permit::{KnownLease, Permit};
+use super::permit::{Permit, SavedLease};
 use super::preemption::LeasePreemption;
 use super::saved::SavedTakeover;
 use super::view::InstanceView;
-use crate::takeover::fence::{self, Fencing, SharedCalls, Situation};
-use crate::takeover::lease::{Claim, Lease, Obstacle, Question, QuestionId, Wish};
-use crate::takeover::services::{self, Aim, Condition, Takeover};
-use crate::vrrp::{Circumstances, Duty, Instance, Past, State, Trouble};
+use crate::takeover::fence::{self, Fencing, NodeState, SharedCalls};
+use crate::takeover::lease::{BlockedBy, Challenge, Intent, Lease, Query, QueryId};
+use crate::takeover::services::{self, Condition, Goal, Takeover};
+use crate::vrrp::{AdminState, Instance, InstanceConditions, ResumeState, State, TakeoverAlert};
 
 /// How long a new master without a lease waits before it starts a service. Two backups with equal priorities become
 /// MASTER at the same time, and the loser must receive the winner's advert first.
@@ -64,7 +64,7 @@ pub(crate) struct TakeoverEntry {
     fence_penalty_until: Option<Instant>,
     election: Election,
     /// The target state of the services in the last [`TakeoverStep::Services`].
-    target: Aim,
+    target: Goal,
     restrictions: Restrictions,
 }
 
@@ -106,7 +106,7 @@ impl TakeoverEntry {
             fencing: None,
             fence_penalty_until: None,
             election: Election::NotMaster,
-            target: Aim::Rest,
+            target: Goal::Stop,
             restrictions: Restrictions::default(),
         };
         entry.configure_fencing(settings);
@@ -187,8 +187,8 @@ impl TakeoverEntry {
     }
 
     /// Returns why this node does not get the lease although it won the election, and since when.
-    pub(crate) fn lease_blocker(&self) -> Option<(Instant, &Obstacle)> {
-        self.permit()?.lease().obstacle()
+    pub(crate) fn lease_blocker(&self) -> Option<(Instant, &BlockedBy)> {
+        self.permit()?.lease().blocked_by()
     }
 
     /// Returns why etcd does not, or would not, grant the lease, and since when.
@@ -198,32 +198,32 @@ impl TakeoverEntry {
 
     /// Whether a priority 0 advert from a member would let a peer start services that still run here.
     pub(crate) fn must_keep_advertising(&self) -> bool {
-        self.services.settings().lease.is_none() && !self.services.is_at_rest()
+        self.services.settings().lease.is_none() && !self.services.is_stopped()
     }
 
     /// Whether a peer can fence this node: fencing is configured, and the last test of this node's fence agent passed.
     pub(super) fn can_be_fenced(&self) -> bool {
-        self.fencing().is_some_and(|fencing| fencing.trouble().is_none())
+        self.fencing().is_some_and(|fencing| fencing.self_check_problem().is_none())
     }
 
     /// Whether the members hold their VIPs and all services have started.
     pub(super) fn is_fully_up(&self, view: &dyn InstanceView) -> bool {
-        self.instances(view).any(|member| member.known_state() == State::Master)
+        self.instances(view).any(|member| member.reported_state() == State::Master)
             && self.services.is_complete()
     }
 
     /// Whether the condition for `alert` holds at the moment.
-    pub(super) fn has_alert(&self, alert: Trouble) -> bool {
+    pub(super) fn has_alert(&self, alert: TakeoverAlert) -> bool {
         let lease = self.permit().map(Permit::lease);
         match alert {
-            Trouble::Store => lease.is_some_and(Lease::is_silent) || self.store_error().is_some(),
-            Trouble::Path => lease.is_some_and(Lease::is_elsewhere),
-            Trouble::Unguarded => {
-                lease.is_some_and(Lease::is_unused_by_a_worse_node)
-                    || self.permit().is_some_and(|permit| permit.probe().finds_it_unused())
+            TakeoverAlert::Store => lease.is_some_and(Lease::is_failing) || self.store_error().is_some(),
+            TakeoverAlert::Path => lease.is_some_and(Lease::is_held_by_unreachable_node),
+            TakeoverAlert::Unguarded => {
+                lease.is_some_and(Lease::has_unleased_master)
+                    || self.permit().is_some_and(|permit| permit.probe().finds_unleased_master())
             }
-            Trouble::Fence => self.fencing().is_some_and(Fencing::is_stuck),
-            Trouble::Unclean => self.services.is_littered(),
+            TakeoverAlert::Fence => self.fencing().is_some_and(Fencing::is_stuck),
+            TakeoverAlert::Unclean => self.services.has_failed_stop(),
         }
     }
 
@@ -244,17 +244,17 @@ impl TakeoverEntry {
     /// Adds the takeover's restrictions to the conditions of `member`.
     ///
     /// `is_resuming` is set while the member continues as MASTER after a restart of the worker.
-    pub(super) fn restrict(&self, member: &Instance, is_resuming: bool, conditions: &mut Circumstances) {
+    pub(super) fn restrict(&self, member: &Instance, is_resuming: bool, conditions: &mut InstanceConditions) {
         conditions.waiting |= self.restrictions.awaits_cleanup;
         if self.restrictions.is_penalized {
             conditions.priority = Priority::clamped(1);
         }
         if member.state() != State::Master && !is_resuming {
             conditions.abstains = self.restrictions.abstains;
-        } else if !self.services.is_at_rest() {
+        } else if !self.services.is_stopped() {
             // The services stop first. Any other advert, or silence, would let a peer start them meanwhile.
-            if conditions.duty == Duty::Maintenance {
-                conditions.duty = Duty::Ordinary;
+            if conditions.admin_state == AdminState::Maintenance {
+                conditions.admin_state = AdminState::Ordinary;
             }
             if !conditions.faults.is_empty() && conditions.can_advertise() {
                 conditions.faults.clear();
@@ -275,7 +275,7 @@ impl TakeoverEntry {
     pub(super) fn resume_lease(
         &mut self,
         now: Instant,
-        saved: &[KnownLease],
+        saved: &[SavedLease],
         view: &dyn InstanceView,
         out: &mut Vec<TakeoverEffect>,
     ) {
@@ -284,7 +284,7 @@ impl TakeoverEntry {
         if let Some((_, id, until)) = saved {
             lease.resume(now, *id, until.filter(|until| *until > now));
         }
-        self.applied.valid_until = lease.until();
+        self.applied.valid_until = lease.valid_until();
         for slot in &self.members {
             self.apply_lease(*slot, view, out);
         }
@@ -297,7 +297,7 @@ impl TakeoverEntry {
         &mut self,
         now: Instant,
         model: &Model,
-        previous: &[Option<&Past>],
+        previous: &[Option<&ResumeState>],
         saved: Option<SavedTakeover>,
         conditions: &HashMap<String, Condition>,
     ) -> Vec<usize> {
@@ -310,7 +310,7 @@ impl TakeoverEntry {
             })
         };
         let is_withheld = may_resume && saved.as_ref().is_some_and(was_withheld);
-        let lease = self.permit().and_then(|permit| permit.lease().known());
+        let lease = self.permit().and_then(|permit| permit.lease().resume_state());
         if has_vips && let (Some(fencing), Some((lease, _))) = (&mut self.fencing, lease) {
             fencing.resume(lease);
         }
@@ -321,7 +321,7 @@ impl TakeoverEntry {
         let saved = saved.unwrap_or_else(|| SavedTakeover::blank(&settings));
         self.services = saved.resume(&settings, has_vips, condition, left_running);
         self.restrictions = Restrictions {
-            awaits_cleanup: !self.services.is_at_rest() && !has_vips && !is_withheld,
+            awaits_cleanup: !self.services.is_stopped() && !has_vips && !is_withheld,
             is_penalized: self.services.unfit_until().is_some(),
             abstains: self.services.abstains(),
         };
@@ -354,18 +354,19 @@ impl TakeoverEntry {
     ) -> bool {
         let node = self.node_name(view);
         let (Some(fencing), Some(permit)) = (&mut self.fencing, &self.permit) else { return false };
-        let known = permit.lease().known();
+        let known = permit.lease().resume_state();
         let lease = known.filter(|(_, until)| until.is_some()).map(|(id, _)| id);
         let is_returning = known.is_some() && lease.is_none();
-        let situation = Situation { lease, is_returning, is_clean: self.services.is_clean() };
-        let before = (fencing.is_clear(), fencing.rests());
-        let mut orders: Vec<fence::Order> = Vec::new();
-        let request = fencing.go_on(now, situation, next_ids, &mut orders);
-        out.extend(calls.order(orders).map(TakeoverEffect::Fence));
+        let situation =
+            NodeState { lease, has_unconfirmed_lease: is_returning, is_clean: self.services.is_clean() };
+        let before = (fencing.is_clear(), fencing.is_backing_off());
+        let mut orders: Vec<fence::FenceCommand> = Vec::new();
+        let request = fencing.poll(now, situation, next_ids, &mut orders);
+        out.extend(calls.merge(orders).map(TakeoverEffect::Fence));
         out.extend(request.map(|request| TakeoverEffect::Query(permit.query(request, &node, true))));
         self.fence_penalty_until.take_if(|until| *until <= now || fencing.is_clear());
         let must_resign = fencing.take_resignation();
-        let has_changed = (fencing.is_clear(), fencing.rests()) != before;
+        let has_changed = (fencing.is_clear(), fencing.is_backing_off()) != before;
         if must_resign {
             // Without the penalty this node would preempt the next master, and fail to fence again.
             self.fence_penalty_until = Some(now + self.services.settings().fail_time);
@@ -378,7 +379,8 @@ impl TakeoverEntry {
     /// Applies a change of the lease to the members. Returns whether they gained or lost the right to be MASTER.
     pub(super) fn sync_lease(&mut self, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) -> bool {
         let Some(lease) = self.permit().map(Permit::lease) else { return false };
-        let current = AppliedLease { valid_until: lease.until(), is_alone: lease.is_alone() };
+        let current =
+            AppliedLease { valid_until: lease.valid_until(), is_alone: lease.is_held_without_etcd() };
         let is_valid = current.valid_until.is_some();
         let before = std::mem::replace(&mut self.applied, current);
         if before == current && self.instances(view).all(|member| member.lacks_lease() != is_valid) {
@@ -392,7 +394,7 @@ impl TakeoverEntry {
         }
         if !is_valid {
             self.command_members(MemberCommand::LoseLease, out);
-        } else if self.lease_intent(view).is_to_serve() {
+        } else if self.lease_intent(view).is_acquiring() {
             self.command_members(MemberCommand::Claim, out);
         } else {
             self.command_members(MemberCommand::Refresh, out);
@@ -406,7 +408,7 @@ impl TakeoverEntry {
         let is_valid = self.applied.valid_until.is_some();
         out.push(TakeoverEffect::SetLease { slot, is_valid, is_alone: self.applied.is_alone });
         if is_valid {
-            out.push(TakeoverEffect::Expire(view.id(slot), permit.lease().ends()));
+            out.push(TakeoverEffect::Expire(view.id(slot), permit.lease().expires()));
         }
     }
 
@@ -422,12 +424,12 @@ impl TakeoverEntry {
         let Some(lease) = self.permit.as_mut().map(Permit::lease_mut) else { return };
         for slot in &self.members {
             if view.instance(*slot).doubts_lease() {
-                lease.doubt();
+                lease.record_rival();
                 out.push(TakeoverEffect::ClearDoubt(*slot));
             }
         }
         let members = self.members.iter().map(|slot| view.instance(*slot));
-        self.preemption.update(now, lease.asker(), members, &self.services, can_be_fenced, is_fencing);
+        self.preemption.update(now, lease.challenger(), members, &self.services, can_be_fenced, is_fencing);
         self.advance_lease(now, self.lease_intent(view), next_id, view, out);
         self.advance_probe(now, next_id, view, out);
     }
@@ -435,7 +437,7 @@ impl TakeoverEntry {
     fn advance_lease(
         &mut self,
         now: Instant,
-        intent: Wish,
+        intent: Intent,
         next_id: &mut u32,
         view: &dyn InstanceView,
         out: &mut Vec<TakeoverEffect>,
@@ -471,25 +473,25 @@ impl TakeoverEntry {
         out: &mut Vec<TakeoverEffect>,
     ) {
         let Some(permit) = &mut self.permit else { return };
-        permit.lease_mut().hear_no_more(now);
-        self.advance_lease(now, Wish::Leave, next_id, view, out);
+        permit.lease_mut().abandon_query(now);
+        self.advance_lease(now, Intent::Release, next_id, view, out);
         if let (Some(permit), Some(fencing)) = (&self.permit, &self.fencing)
-            && permit.lease().known().is_none()
+            && permit.lease().resume_state().is_none()
             && self.services.is_clean()
-            && let Some(lease) = fencing.left_behind()
+            && let Some(lease) = fencing.remaining_record()
         {
-            let request = (QuestionId::fresh(next_id), Question::Return(lease));
+            let request = (QueryId::allocate(next_id), Query::Release(lease));
             out.push(TakeoverEffect::Query(permit.query(request, &self.node_name(view), true)));
         }
     }
 
     /// Decides whether to acquire, keep or release the lease.
-    fn lease_intent(&self, view: &dyn InstanceView) -> Wish {
+    fn lease_intent(&self, view: &dyn InstanceView) -> Intent {
         let is_master = self.is_master(view);
         // After a failed fencing, other nodes get their turn.
-        let is_backing_off = self.fencing().is_some_and(Fencing::rests);
+        let is_backing_off = self.fencing().is_some_and(Fencing::is_backing_off);
         // A node that is still stopping its services must keep its old lease, which prevents peers from fencing it.
-        let is_stopping = self.fencing.is_some() && !self.services.is_at_rest();
+        let is_stopping = self.fencing.is_some() && !self.services.is_stopped();
         let is_elected =
             !is_backing_off && !is_stopping && self.instances(view).all(Instance::is_ready_to_claim);
         if is_master || is_elected {
@@ -497,23 +499,23 @@ impl TakeoverEntry {
                 self.instances(view).map(|member| skew(member.priority(), member.settings().advert_interval));
             let skew = skews.max().unwrap_or_default();
             match self.preemption_claim(view).filter(|_| !is_master) {
-                Some(claim) => Wish::Replace(skew, claim),
-                None => Wish::Serve(skew),
+                Some(claim) => Intent::Preempt(skew, claim),
+                None => Intent::Acquire(skew),
             }
-        } else if self.services.is_at_rest() {
-            Wish::Leave
+        } else if self.services.is_stopped() {
+            Intent::Release
         } else {
-            Wish::Keep
+            Intent::Keep
         }
     }
 
     /// Returns the request for the lease of a lower-priority master, if a member receives adverts from one.
-    fn preemption_claim(&self, view: &dyn InstanceView) -> Option<Claim> {
+    fn preemption_claim(&self, view: &dyn InstanceView) -> Option<Challenge> {
         // Each of these members outranks its peer, so their minimum outranks the minimum of the peers. Members that
         // receive no adverts have no peer to compare with.
-        let preempting = self.instances(view).filter(|member| member.replaces().is_some());
+        let preempting = self.instances(view).filter(|member| member.preempted_master().is_some());
         let priority = preempting.map(Instance::priority).min()?;
-        Some(Claim { priority, is_ordered: self.members.iter().any(|slot| view.is_moving_back(*slot)) })
+        Some(Challenge { priority, is_manual: self.members.iter().any(|slot| view.is_moving_back(*slot)) })
     }
 
     /// Advances the services towards their target state. `is_dirty` is set if their saved state is now out of date.
@@ -532,13 +534,13 @@ impl TakeoverEntry {
         let mut orders = Vec::new();
         let left_running = self.services.left_running().count();
         let is_due = self.services.deadline().is_some_and(|at| at <= now);
-        self.services.go_on(now, self.target, next_call, &mut orders);
+        self.services.poll(now, self.target, next_call, &mut orders);
         *is_dirty |= is_due || !orders.is_empty() || self.services.left_running().count() != left_running;
         let mut have_vips_changed = false;
         for order in orders {
             let command = match order {
-                services::Order::Release => MemberCommand::AllowVips,
-                services::Order::Withhold => MemberCommand::WithholdVips,
+                services::ServiceCommand::AssignVips => MemberCommand::AllowVips,
+                services::ServiceCommand::WithholdVips => MemberCommand::WithholdVips,
                 order => {
                     out.push(TakeoverEffect::Service(order));
                     continue;
@@ -553,9 +555,9 @@ impl TakeoverEntry {
         have_vips_changed
     }
 
-    fn choose_target(&self, is_shutting_down: bool, view: &dyn InstanceView) -> Aim {
+    fn choose_target(&self, is_shutting_down: bool, view: &dyn InstanceView) -> Goal {
         if !self.is_master(view) {
-            return Aim::Rest;
+            return Goal::Stop;
         }
         let must_leave = is_shutting_down
             || self.members.iter().any(|slot| {
@@ -566,43 +568,43 @@ impl TakeoverEntry {
         let is_moving =
             self.preemption.is_in_progress() || self.members.iter().any(|slot| view.is_moving_away(*slot));
         if must_leave || (is_moving && self.can_be_fenced()) {
-            Aim::Leave
+            Goal::Leave
         } else if is_moving {
-            Aim::Move
+            Goal::Move
         } else if self.is_fencing() {
-            Aim::Hold
+            Goal::Hold
         } else {
-            Aim::Serve
+            Goal::Run
         }
     }
 
     /// Delays the start of services for the first [`TIE_BREAK_DELAY`] as MASTER, unless a lease has broken the tie.
-    fn await_tie_break(&mut self, now: Instant, target: Aim) -> Aim {
-        let has_lease = self.permit().is_some_and(|permit| !permit.lease().is_alone());
+    fn await_tie_break(&mut self, now: Instant, target: Goal) -> Goal {
+        let has_lease = self.permit().is_some_and(|permit| !permit.lease().is_held_without_etcd());
         self.election = match self.election {
-            _ if target == Aim::Rest => Election::NotMaster,
+            _ if target == Goal::Stop => Election::NotMaster,
             Election::NotMaster if !has_lease => Election::ContestedUntil(now + TIE_BREAK_DELAY),
             Election::ContestedUntil(until) if now < until => self.election,
             Election::NotMaster | Election::ContestedUntil(_) | Election::Won => Election::Won,
         };
-        if target == Aim::Serve && self.election != Election::Won { Aim::Hold } else { target }
+        if target == Goal::Run && self.election != Election::Won { Goal::Hold } else { target }
     }
 
     /// Applies the state of the services to the members' election. Returns whether anything changed.
     pub(super) fn update_election(&mut self, now: Instant, out: &mut Vec<TakeoverEffect>) -> bool {
-        let is_stopped = self.services.is_at_rest();
-        let has_given_up = is_stopped && self.services.gives_up();
+        let is_stopped = self.services.is_stopped();
+        let has_given_up = is_stopped && self.services.is_giving_up();
         if has_given_up {
             self.services.finish_giving_up(now);
         }
         let restrictions = Restrictions {
             awaits_cleanup: self.restrictions.awaits_cleanup && !is_stopped,
             is_penalized: self.services.unfit_until().is_some() || self.fence_penalty_until.is_some(),
-            abstains: self.target == Aim::Rest && self.services.abstains(),
+            abstains: self.target == Goal::Stop && self.services.abstains(),
         };
         let has_changed = std::mem::replace(&mut self.restrictions, restrictions) != restrictions;
         // Members in maintenance or with a deferred fault leave once the services have stopped.
-        let may_leave = is_stopped && matches!(self.target, Aim::Leave | Aim::Move);
+        let may_leave = is_stopped && matches!(self.target, Goal::Leave | Goal::Move);
         if has_changed || may_leave {
             out.extend(self.members.iter().copied().map(TakeoverEffect::Reassess));
         }
@@ -618,11 +620,11 @@ impl TakeoverEntry {
 
     /// Completes a preemption if the challenger still requests the lease. Returns whether the members leave MASTER.
     fn yield_to_challenger(&mut self, now: Instant, out: &mut Vec<TakeoverEffect>) -> bool {
-        if self.permit().and_then(|permit| permit.lease().asker()).is_none() {
+        if self.permit().and_then(|permit| permit.lease().challenger()).is_none() {
             return false;
         }
         let Some(challenger) = self.preemption.finish(now) else { return false };
-        self.command_members(MemberCommand::YieldTo(challenger.address, challenger.claim.priority), out);
+        self.command_members(MemberCommand::YieldTo(challenger.address, challenger.challenge.priority), out);
         true
     }
 

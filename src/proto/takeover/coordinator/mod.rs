@@ -17,11 +17,11 @@ mod selection;
 mod view;
 
 pub(crate) use coordinator::Coordinator;
-pub use effect::ToStore;
+pub use effect::EtcdQuery;
 pub(crate) use effect::{MemberCommand, TakeoverEffect};
 pub(crate) use entry::{TakeoverEntry, TakeoverStep};
 pub use penalty::GaveUp;
-pub use permit::KnownLease;
+pub use permit::SavedLease;
 pub(crate) use readiness::needs_readiness_announcement;
 pub use saved::SavedTakeover;
 pub use selection::FailedService;

@@ -20,7 +20,7 @@ impl GaveUp {
     /// Returns `None` if the node has its configured priority.
     pub(crate) fn of(takeover: &Takeover) -> Option<Self> {
         let until = takeover.unfit_until();
-        if until.is_none() && !takeover.gives_up() {
+        if until.is_none() && !takeover.is_giving_up() {
             return None;
         }
         let failures = takeover.statuses().filter_map(|service| {

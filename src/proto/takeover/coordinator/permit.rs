@@ -6,12 +6,11 @@ use std::time::Duration;
 use vrrpd_model::config::{LeaseStore, StoreLoss, VrrpTakeover};
 use vrrpd_model::units::{Instant, stable_hash};
 
-use super::effect::ToStore;
-use crate::takeover::lease::{Answer, Lease, LeaseId, Probe, Question, QuestionId, Timeouts, Wish};
+use super::effect::EtcdQuery;
+use crate::takeover::lease::{Intent, Lease, LeaseId, Probe, Query, QueryId, QueryReply, Timeouts};
 
 /// The lease of a takeover as a restarted worker needs it: takeover name, lease ID, and until when the VIPs may be held.
-//=> SavedLease
-pub type KnownLease = (String, LeaseId, Option<Instant>);
+pub type SavedLease = (String, LeaseId, Option<Instant>);
 
 /// A takeover's lease, which permits its members to be MASTER.
 #[derive(Debug)]
@@ -44,7 +43,7 @@ impl Permit {
         let Some(store) = &settings.lease else { return };
         self.lease.reconfigure(store.ttl, store.on_loss);
         if self.store != *store {
-            self.probe.ask_again();
+            self.probe.restart();
         }
         self.store = store.clone();
         if let Some(fences) = &settings.fence {
@@ -75,14 +74,14 @@ impl Permit {
     pub(super) fn advance_lease(
         &mut self,
         now: Instant,
-        intent: Wish,
+        intent: Intent,
         next_id: &mut u32,
         node: &str,
         unix_time: Duration,
         is_clean: bool,
-    ) -> Option<ToStore> {
+    ) -> Option<EtcdQuery> {
         let new_id = || unique_lease_id("", &self.takeover, node, unix_time);
-        let request = self.lease.go_on(now, intent, next_id, new_id)?;
+        let request = self.lease.poll(now, intent, next_id, new_id)?;
         Some(self.query(request, node, is_clean))
     }
 
@@ -94,11 +93,11 @@ impl Permit {
         next_id: &mut u32,
         node: &str,
         unix_time: Duration,
-    ) -> Option<ToStore> {
-        self.probe.follow(now, has_master);
+    ) -> Option<EtcdQuery> {
+        self.probe.set_master_present(now, has_master);
         // The probe revokes its lease, so the ID must differ from that of a real lease requested at the same instant.
         let new_id = || unique_lease_id("probe", &self.takeover, node, unix_time);
-        let request = self.probe.go_on(now, &self.lease, next_id, new_id)?;
+        let request = self.probe.poll(now, &self.lease, next_id, new_id)?;
         Some(self.query(request, node, true))
     }
 
@@ -108,26 +107,21 @@ impl Permit {
     }
 
     /// Passes an etcd response to the probe. Returns whether the probe was waiting for it.
-    pub(super) fn handle_probe_response(&mut self, now: Instant, response: &Answer) -> bool {
-        self.probe.hear(now, &self.takeover, response)
+    pub(super) fn handle_probe_response(&mut self, now: Instant, response: &QueryReply) -> bool {
+        self.probe.handle_reply(now, &self.takeover, response)
     }
 
     /// Builds the query for a request.
     ///
     /// Unless `is_clean`, a service may still run here, and revoking the lease leaves the fencing record in etcd.
-    pub(super) fn query(
-        &self,
-        (id, question): (QuestionId, Question),
-        node: &str,
-        is_clean: bool,
-    ) -> ToStore {
-        let mark = self.fencing_name.clone().filter(|_| is_clean || !matches!(question, Question::Return(_)));
+    pub(super) fn query(&self, (id, question): (QueryId, Query), node: &str, is_clean: bool) -> EtcdQuery {
+        let mark = self.fencing_name.clone().filter(|_| is_clean || !matches!(question, Query::Release(_)));
         let timeouts = match question {
-            Question::Take(_) | Question::Renew(_) => self.lease.timeouts(),
+            Query::Acquire(_) | Query::Renew(_) => self.lease.timeouts(),
             _ => self.timeouts(),
         };
         let takeover = self.takeover.clone();
-        ToStore { takeover, store: self.store.clone(), node: node.to_owned(), id, question, mark, timeouts }
+        EtcdQuery { takeover, store: self.store.clone(), node: node.to_owned(), id, question, mark, timeouts }
     }
 
     /// Returns the timeouts for queries on which no held lease depends.
@@ -142,12 +136,13 @@ impl Permit {
 
     /// Whether no peer could take over, because etcd is unreachable and `on_store_loss keep` is set.
     pub(super) fn pins_vips(&self) -> bool {
-        self.store.on_loss == StoreLoss::Keep && (self.lease.is_alone() || self.lease.is_silent())
+        self.store.on_loss == StoreLoss::Keep
+            && (self.lease.is_held_without_etcd() || self.lease.is_failing())
     }
 
     /// Returns why etcd does not, or would not, grant the lease, and since when.
     pub(super) fn store_error(&self) -> Option<&(Instant, String)> {
-        self.lease.outage().or(self.probe.fault())
+        self.lease.outage().or(self.probe.error())
     }
 }
 

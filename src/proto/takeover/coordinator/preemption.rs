@@ -6,7 +6,7 @@ use std::time::Duration;
 use tracing::{info, warn};
 use vrrpd_model::units::{Instant, Priority};
 
-use crate::takeover::lease::Asker;
+use crate::takeover::lease::Challenger;
 use crate::takeover::services::{Takeover, Task};
 use crate::vrrp::{Instance, State};
 
@@ -21,7 +21,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct LeasePreemption {
     /// The challenger for which the services are stopping, and when its request was last seen.
-    challenger: Option<(Asker, Instant)>,
+    challenger: Option<(Challenger, Instant)>,
     /// Start of the [`DAMPING`] period. It advances with the clock while this node is not MASTER.
     damped_since: Option<Instant>,
     /// The highest priority that this node has had since it became MASTER.
@@ -43,7 +43,7 @@ impl LeasePreemption {
     pub(super) fn update<'a>(
         &mut self,
         now: Instant,
-        request: Option<Asker>,
+        request: Option<Challenger>,
         members: impl Iterator<Item = &'a Instance> + Clone,
         takeover: &Takeover,
         can_be_fenced: bool,
@@ -56,12 +56,13 @@ impl LeasePreemption {
         let own = members.clone().map(Instance::priority).min();
         self.highest = own.max(self.highest);
         let request = request.filter(|request| {
-            own.is_some_and(|own| request.claim.priority > own)
+            own.is_some_and(|own| request.challenge.priority > own)
                 && members.clone().all(|member| member.source() != Some(request.address))
         });
         let name = &takeover.settings().name;
-        if let Some((Asker { address, .. }, last_seen)) = &mut self.challenger {
-            if (takeover.is_blocked() || (takeover.is_at_rest() && takeover.is_littered())) && !can_be_fenced
+        if let Some((Challenger { address, .. }, last_seen)) = &mut self.challenger {
+            if (takeover.is_blocked() || (takeover.is_stopped() && takeover.has_failed_stop()))
+                && !can_be_fenced
             {
                 warn!(
                     "({name}) not giving way to {address}: a service failed to stop; staying MASTER until \
@@ -80,15 +81,15 @@ impl LeasePreemption {
         }
         let Some(request) = request else { return };
         self.is_blocked = self.is_blocked && has_stop_failure(takeover);
-        if (self.is_blocked || takeover.is_littered()) && !can_be_fenced {
+        if (self.is_blocked || takeover.has_failed_stop()) && !can_be_fenced {
             return;
         }
         // If this node's own priority has dropped, a check has failed here, and the challenger is not the unstable one.
-        let is_urgent = request.claim.is_ordered || own < self.highest;
+        let is_urgent = request.challenge.is_manual || own < self.highest;
         let is_damped = !is_urgent && self.damped_since.is_some_and(|since| now.since(since) < DAMPING);
         // A handover during fencing would make the challenger start the fencing again.
         if !is_damped && !is_fencing {
-            let (address, priority) = (request.address, request.claim.priority);
+            let (address, priority) = (request.address, request.challenge.priority);
             info!(
                 "({name}) {address} asks for the lease with the higher priority {priority}: leaving in order"
             );
@@ -97,7 +98,7 @@ impl LeasePreemption {
     }
 
     /// Ends the preemption after the services have stopped. Returns the challenger, if there is one.
-    pub(super) fn finish(&mut self, now: Instant) -> Option<Asker> {
+    pub(super) fn finish(&mut self, now: Instant) -> Option<Challenger> {
         let (challenger, _) = self.challenger.take()?;
         self.damped_since = Some(now);
         Some(challenger)

@@ -64,7 +64,7 @@ impl Readiness {
                 schedule.remaining -= 1;
                 schedule.next_at = now + INTERVAL;
                 let members = takeover.members().iter().map(|slot| view.instance(*slot));
-                let active = members.filter(|member| !member.keeps_silent(now));
+                let active = members.filter(|member| !member.is_stalled(now));
                 let vips = active.filter_map(|member| member.announced().first().copied());
                 out.extend(vips.map(TakeoverEffect::AnnounceReady));
             }

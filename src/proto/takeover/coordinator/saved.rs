@@ -7,7 +7,7 @@ use vrrpd_model::config::{VrrpInstance, VrrpService, VrrpTakeover};
 use vrrpd_model::units::Instant;
 
 use crate::takeover::services::{Condition, FailureRecord, RunningCall, Takeover};
-use crate::vrrp::{Past, State};
+use crate::vrrp::{ResumeState, State};
 
 /// The state of one takeover, saved for the next VRRP worker. Stored as JSON, so new fields need a default.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,7 +78,7 @@ impl SavedTakeover {
     }
 
     /// Whether `member` was advertising without its VIPs, and so recently that no peer has taken over.
-    pub(super) fn was_withheld(&self, now: Instant, member: &VrrpInstance, past: &Past) -> bool {
+    pub(super) fn was_withheld(&self, now: Instant, member: &VrrpInstance, past: &ResumeState) -> bool {
         let peers_wait = member.advert_interval.duration() * u32::from(member.down_timer_adverts.max(2));
         self.is_master
             && matches!(past.state, State::Init | State::Backup)

@@ -51,7 +51,7 @@ impl<'a> Selection<'a> {
 
     /// Whether no service is running or being stopped.
     pub(crate) fn is_stopped(self) -> bool {
-        self.entries().all(|entry| entry.services().is_at_rest())
+        self.entries().all(|entry| entry.services().is_stopped())
     }
 
     /// Whether all services have started.
@@ -66,7 +66,7 @@ impl<'a> Selection<'a> {
 
     /// Whether a service failed to stop and may still run here.
     pub(crate) fn has_failed_stop(self) -> bool {
-        self.takeovers().any(Takeover::is_littered)
+        self.takeovers().any(Takeover::has_failed_stop)
     }
 
     /// Whether the services now wait for a retry or for the operator, which can take any time.

@@ -7,8 +7,8 @@ use tracing::{info, warn};
 use vrrpd_model::config::FenceNode;
 use vrrpd_model::units::Instant;
 
-use super::call::{Answer, Call, RETRY_INTERVAL};
-use super::{Order, Task};
+use super::call::{Call, CallResult, RETRY_INTERVAL};
+use super::{AgentAction, FenceCommand};
 use crate::takeover::lease::LeaseId;
 use crate::takeover::services::CallId;
 use crate::track::Outcome;
@@ -16,20 +16,17 @@ use crate::track::Outcome;
 /// Number of tries before fencing is left to another node.
 const TRIES: u32 = 2;
 /// Time between `status` calls that verify a power-off.
-//=> STATUS_INTERVAL
-const PAUSE: Duration = Duration::from_secs(1);
+const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The fencing of one node.
 #[derive(Clone, Debug)]
-//=> Attempt
-pub(super) struct Shot {
+pub(super) struct Attempt {
     node: Arc<FenceNode>,
     /// The lease ID in the fencing record of the target node.
     pub(super) lease: LeaseId,
     failures: u32,
     /// When the current try times out.
-    //=> deadline
-    until: Instant,
+    deadline: Instant,
     step: Step,
 }
 
@@ -39,31 +36,27 @@ enum Step {
     Ready,
     Calling(Call),
     /// The agent has reported a power-off, which a `status` call verifies at this time.
-    //=> Verifying
-    Looking(Instant),
+    Verifying(Instant),
     /// The agent could not be started for lack of resources, and is called again at this time.
-    Postponed(Instant, Task),
-    Over(Ending),
+    Postponed(Instant, AgentAction),
+    Over(AttemptResult),
 }
 
 /// The final result of fencing a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> AttemptResult
-pub(super) enum Ending {
+pub(super) enum AttemptResult {
     /// The node is fenced.
-    //=> Fenced
-    Off,
+    Fenced,
     /// Every try has failed, so the node may still be running.
     Failed,
 }
 
-impl Shot {
+impl Attempt {
     pub(super) fn new(node: Arc<FenceNode>, lease: LeaseId) -> Self {
-        Self { node, lease, failures: 0, until: Instant::ZERO, step: Step::Ready }
+        Self { node, lease, failures: 0, deadline: Instant::ZERO, step: Step::Ready }
     }
 
-    //=> result
-    pub(super) fn ending(&self) -> Option<Ending> {
+    pub(super) fn result(&self) -> Option<AttemptResult> {
         if let Step::Over(ending) = self.step { Some(ending) } else { None }
     }
 
@@ -75,45 +68,43 @@ impl Shot {
     pub(super) fn deadline(&self) -> Option<Instant> {
         match &self.step {
             Step::Ready => Some(Instant::ZERO),
-            Step::Calling(call) => Some(call.until()),
-            Step::Looking(at) | Step::Postponed(at, _) => Some(*at),
+            Step::Calling(call) => Some(call.deadline()),
+            Step::Verifying(at) | Step::Postponed(at, _) => Some(*at),
             Step::Over(_) => None,
         }
     }
 
-    //=> poll
-    pub(super) fn go_on(&mut self, now: Instant, takeover: &str, next: &mut u32, out: &mut Vec<Order>) {
+    pub(super) fn poll(&mut self, now: Instant, takeover: &str, next: &mut u32, out: &mut Vec<FenceCommand>) {
         if let Step::Calling(call) = &mut self.step
-            && call.is_given_up(now, out)
+            && call.enforce_timeout(now, out)
         {
-            self.note(now, takeover, Answer::Late, None);
+            self.record_result(now, takeover, CallResult::TimedOut, None);
         }
         let task = match self.step {
             Step::Ready => {
-                self.until = now + self.node.timeout;
-                let task = Task::from(self.node.action);
+                self.deadline = now + self.node.timeout;
+                let task = AgentAction::from(self.node.action);
                 info!("({takeover}) fencing {}: {task}", self.node.name);
                 task
             }
-            Step::Looking(at) if at <= now => Task::Status,
+            Step::Verifying(at) if at <= now => AgentAction::Status,
             Step::Postponed(at, task) if at <= now => {
-                self.until = now + self.node.timeout;
+                self.deadline = now + self.node.timeout;
                 task
             }
-            Step::Looking(_) | Step::Postponed(..) | Step::Calling(_) | Step::Over(_) => return,
+            Step::Verifying(_) | Step::Postponed(..) | Step::Calling(_) | Step::Over(_) => return,
         };
-        self.step = Step::Calling(Call::begin(&self.node, task, self.until, next, out));
+        self.step = Step::Calling(Call::begin(&self.node, task, self.deadline, next, out));
     }
 
     /// Processes the exit of a fence agent. Returns whether it was this attempt's call.
-    //=> handle_exit
-    pub(super) fn ended(&mut self, now: Instant, takeover: &str, id: CallId, outcome: Outcome) -> bool {
+    pub(super) fn handle_exit(&mut self, now: Instant, takeover: &str, id: CallId, outcome: Outcome) -> bool {
         let Step::Calling(call) = &self.step else { return false };
         if !call.is(id) {
             return false;
         }
-        let (task, answer) = (call.task, call.answer(outcome));
-        self.note(now, takeover, answer, Some(task));
+        let (task, answer) = (call.task, call.result(outcome));
+        self.record_result(now, takeover, answer, Some(task));
         true
     }
 
@@ -128,28 +119,32 @@ impl Shot {
         true
     }
 
-    //=> record_result
-    fn note(&mut self, now: Instant, takeover: &str, answer: Answer, task: Option<Task>) {
+    fn record_result(&mut self, now: Instant, takeover: &str, answer: CallResult, task: Option<AgentAction>) {
         let name = &self.node.name;
         self.step = match (task, answer) {
             // An agent may report success too early, or for a node that it does not know.
-            (Some(Task::Off), Answer::Done) => Step::Looking(now),
-            (Some(Task::Status), Answer::Done | Answer::Failed) if now + PAUSE < self.until => {
-                Step::Looking(now + PAUSE)
+            (Some(AgentAction::Off), CallResult::Succeeded) => Step::Verifying(now),
+            (Some(AgentAction::Status), CallResult::Succeeded | CallResult::Failed)
+                if now + STATUS_INTERVAL < self.deadline =>
+            {
+                Step::Verifying(now + STATUS_INTERVAL)
             }
-            (Some(Task::Reboot), Answer::Done) | (Some(Task::Status), Answer::Off) => {
+            (Some(AgentAction::Reboot), CallResult::Succeeded)
+            | (Some(AgentAction::Status), CallResult::Off) => {
                 info!("({takeover}) {name} is fenced");
-                Step::Over(Ending::Off)
+                Step::Over(AttemptResult::Fenced)
             }
             _ => {
                 self.failures += 1;
                 let reason = match (task, answer) {
-                    (_, Answer::Late) => "its agent did not end in time",
-                    (Some(Task::Status), Answer::Done) => "its agent says that it is still on",
+                    (_, CallResult::TimedOut) => "its agent did not end in time",
+                    (Some(AgentAction::Status), CallResult::Succeeded) => {
+                        "its agent says that it is still on"
+                    }
                     _ => "its agent failed",
                 };
                 warn!("({takeover}) {name} could not be fenced: {reason}");
-                if self.failures < TRIES { Step::Ready } else { Step::Over(Ending::Failed) }
+                if self.failures < TRIES { Step::Ready } else { Step::Over(AttemptResult::Failed) }
             }
         };
     }

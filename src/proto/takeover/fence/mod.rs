@@ -9,18 +9,17 @@ mod shared;
 use std::fmt;
 use std::sync::Arc;
 
-pub use fencing::{Confirmed, Fencing, Situation};
+pub use fencing::{ConfirmationResult, Fencing, NodeState};
 use serde::{Deserialize, Serialize};
 pub use shared::SharedCalls;
 use vrrpd_model::config::{FenceAction, FenceNode};
 use vrrpd_model::units::Instant;
 
-use crate::takeover::services::{CallId, How};
+use crate::takeover::services::{AgentSignal, CallId};
 
 /// An action of a fence agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-//=> AgentAction
-pub enum Task {
+pub enum AgentAction {
     /// Power-cycle the node.
     Reboot,
     /// Power the node off.
@@ -29,7 +28,7 @@ pub enum Task {
     Status,
 }
 
-impl From<FenceAction> for Task {
+impl From<FenceAction> for AgentAction {
     fn from(action: FenceAction) -> Self {
         match action {
             FenceAction::Reboot => Self::Reboot,
@@ -39,7 +38,7 @@ impl From<FenceAction> for Task {
 }
 
 /// Formats the action as fence agents expect it.
-impl fmt::Display for Task {
+impl fmt::Display for AgentAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Reboot => "reboot",
@@ -51,22 +50,18 @@ impl fmt::Display for Task {
 
 /// A request to start or stop a fence agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> FenceCommand
-pub enum Order {
+pub enum FenceCommand {
     /// Start the fence agent for this node with this action.
-    Call(CallId, Arc<FenceNode>, Task),
+    Call(CallId, Arc<FenceNode>, AgentAction),
     /// Send a signal to a running fence agent.
-    //=> Signal
-    End(CallId, How),
+    Signal(CallId, AgentSignal),
     /// Terminate a fence agent that has exceeded its timeout, even if other takeovers are waiting for it too.
-    //=> TimedOut
-    Late(CallId),
+    TimedOut(CallId),
 }
 
 /// A fencing problem that is shown to operators.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> FenceProblem
-pub struct Remark {
+pub struct FenceProblem {
     /// When the problem began.
     pub since: Instant,
     /// The name of the affected node.

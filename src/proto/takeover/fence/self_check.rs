@@ -8,8 +8,8 @@ use tracing::{info, warn};
 use vrrpd_model::config::FenceNode;
 use vrrpd_model::units::Instant;
 
-use super::call::{Answer, Call, RETRY_INTERVAL};
-use super::{Order, Remark, Task};
+use super::call::{Call, CallResult, RETRY_INTERVAL};
+use super::{AgentAction, FenceCommand, FenceProblem};
 use crate::takeover::services::CallId;
 use crate::track::Outcome;
 
@@ -18,28 +18,24 @@ const INTERVAL: Duration = Duration::from_secs(60);
 
 /// The periodic `status` check of this node's own fence device.
 #[derive(Clone, Debug)]
-//=> SelfCheck
-pub(super) struct Own {
+pub(super) struct SelfCheck {
     call: Option<Call>,
-    //=> next_check_at
-    look_at: Instant,
-    //=> problem
-    trouble: Option<Remark>,
+    next_check_at: Instant,
+    problem: Option<FenceProblem>,
 }
 
-impl Own {
+impl SelfCheck {
     pub(super) fn new() -> Self {
-        Self { call: None, look_at: Instant::ZERO, trouble: None }
+        Self { call: None, next_check_at: Instant::ZERO, problem: None }
     }
 
     /// Schedules a check at once, because the `fence` block has changed.
-    //=> check_now
-    pub(super) fn look_again(&mut self) {
-        self.look_at = Instant::ZERO;
+    pub(super) fn check_now(&mut self) {
+        self.next_check_at = Instant::ZERO;
     }
 
     pub(super) fn deadline(&self) -> Instant {
-        self.call.as_ref().map_or(self.look_at, |call| call.until())
+        self.call.as_ref().map_or(self.next_check_at, |call| call.deadline())
     }
 
     /// Returns the running `status` call, if any.
@@ -47,33 +43,30 @@ impl Own {
         self.call.as_ref()
     }
 
-    //=> problem
-    pub(super) fn trouble(&self) -> Option<&Remark> {
-        self.trouble.as_ref()
+    pub(super) fn problem(&self) -> Option<&FenceProblem> {
+        self.problem.as_ref()
     }
 
-    //=> poll
-    pub(super) fn go_on(
+    pub(super) fn poll(
         &mut self,
         now: Instant,
         takeover: &str,
         node: &Arc<FenceNode>,
         next: &mut u32,
-        out: &mut Vec<Order>,
+        out: &mut Vec<FenceCommand>,
     ) {
-        if self.call.as_mut().is_some_and(|call| call.is_given_up(now, out)) {
+        if self.call.as_mut().is_some_and(|call| call.enforce_timeout(now, out)) {
             self.call = None;
-            self.note(now, takeover, node, Answer::Late);
+            self.record_result(now, takeover, node, CallResult::TimedOut);
         }
-        if self.call.is_none() && self.look_at <= now {
-            self.look_at = now + INTERVAL;
-            self.call = Some(Call::begin(node, Task::Status, now + node.timeout, next, out));
+        if self.call.is_none() && self.next_check_at <= now {
+            self.next_check_at = now + INTERVAL;
+            self.call = Some(Call::begin(node, AgentAction::Status, now + node.timeout, next, out));
         }
     }
 
     /// Processes the exit of a fence agent. Returns whether it was this check's call.
-    //=> handle_exit
-    pub(super) fn ended(
+    pub(super) fn handle_exit(
         &mut self,
         now: Instant,
         takeover: &str,
@@ -82,7 +75,7 @@ impl Own {
         outcome: Outcome,
     ) -> bool {
         let Some(call) = self.call.take_if(|call| call.is(id)) else { return false };
-        self.note(now, takeover, node, call.answer(outcome));
+        self.record_result(now, takeover, node, call.result(outcome));
         true
     }
 
@@ -90,21 +83,20 @@ impl Own {
     pub(super) fn postpone(&mut self, now: Instant, id: CallId) -> bool {
         let is_current = self.call.take_if(|call| call.is(id)).is_some();
         if is_current {
-            self.look_at = now + RETRY_INTERVAL;
+            self.next_check_at = now + RETRY_INTERVAL;
         }
         is_current
     }
 
-    //=> record_result
-    fn note(&mut self, now: Instant, takeover: &str, node: &FenceNode, answer: Answer) {
+    fn record_result(&mut self, now: Instant, takeover: &str, node: &FenceNode, answer: CallResult) {
         let detail = match answer {
-            Answer::Done => None,
-            Answer::Off => Some("its agent says that this node is off, so it looks at another one"),
-            Answer::Failed => Some("its agent cannot tell whether this node is on"),
-            Answer::Late => Some("its agent does not say in time whether this node is on"),
+            CallResult::Succeeded => None,
+            CallResult::Off => Some("its agent says that this node is off, so it looks at another one"),
+            CallResult::Failed => Some("its agent cannot tell whether this node is on"),
+            CallResult::TimedOut => Some("its agent does not say in time whether this node is on"),
         };
         let name = &node.name;
-        match (detail, &mut self.trouble) {
+        match (detail, &mut self.problem) {
             (None, None) => {}
             (None, trouble) => {
                 info!("({takeover}) fence {name}: others can switch this node off again");
@@ -114,7 +106,7 @@ impl Own {
             (Some(detail), trouble) => {
                 warn!("({takeover}) fence {name}: {detail}; others may not be able to take over");
                 let since = trouble.as_ref().map_or(now, |known| known.since);
-                *trouble = Some(Remark { since, node: name.clone(), detail: detail.to_owned() });
+                *trouble = Some(FenceProblem { since, node: name.clone(), detail: detail.to_owned() });
             }
         }
     }

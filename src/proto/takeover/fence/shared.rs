@@ -5,13 +5,12 @@ use std::sync::Arc;
 
 use vrrpd_model::config::FenceNode;
 
-use super::{Order, Task};
-use crate::takeover::services::{CallId, How};
+use super::{AgentAction, FenceCommand};
+use crate::takeover::services::{AgentSignal, CallId};
 use crate::track::Outcome;
 
 /// The result reported for an agent that was cancelled: killed by `SIGTERM`.
-//=> TERMINATED
-const ENDED: Outcome = Outcome::Killed(15);
+const TERMINATED: Outcome = Outcome::Killed(15);
 
 /// The running fence agents of all takeovers.
 #[derive(Debug, Default)]
@@ -20,22 +19,21 @@ pub struct SharedCalls(Vec<SharedCall>);
 #[derive(Debug)]
 struct SharedCall {
     node: Arc<FenceNode>,
-    task: Task,
+    task: AgentAction,
     /// The calls that wait for this agent, each with the signal that it has requested. The agent runs under
     /// the first call's ID.
-    callers: Vec<(CallId, Option<How>)>,
+    callers: Vec<(CallId, Option<AgentSignal>)>,
 }
 
 impl SharedCalls {
     /// Filters the commands of one takeover down to those that must be executed.
-    //=> merge
-    pub fn order(&mut self, orders: Vec<Order>) -> impl Iterator<Item = Order> {
+    pub fn merge(&mut self, orders: Vec<FenceCommand>) -> impl Iterator<Item = FenceCommand> {
         orders.into_iter().filter_map(|order| self.take(order))
     }
 
-    fn take(&mut self, order: Order) -> Option<Order> {
+    fn take(&mut self, order: FenceCommand) -> Option<FenceCommand> {
         match order {
-            Order::Call(id, node, task) => {
+            FenceCommand::Call(id, node, task) => {
                 // An agent that a caller has given up on may be hung, so no new caller joins it.
                 let matches = |one: &&mut SharedCall| {
                     one.task == task
@@ -47,9 +45,9 @@ impl SharedCalls {
                     return None;
                 }
                 self.0.push(SharedCall { node: node.clone(), task, callers: vec![(id, None)] });
-                Some(Order::Call(id, node, task))
+                Some(FenceCommand::Call(id, node, task))
             }
-            Order::End(id, how) => {
+            FenceCommand::Signal(id, how) => {
                 let one =
                     self.0.iter_mut().find(|one| one.callers.iter().any(|(caller, _)| *caller == id))?;
                 one.callers
@@ -57,21 +55,21 @@ impl SharedCalls {
                     .filter(|(caller, _)| *caller == id)
                     .for_each(|(_, signal)| *signal = Some(how));
                 let is_wanted = one.callers.iter().any(|(_, signal)| signal.is_none());
-                let is_forced = one.callers.iter().all(|(_, signal)| *signal == Some(How::ByForce));
+                let is_forced = one.callers.iter().all(|(_, signal)| *signal == Some(AgentSignal::Kill));
                 let (first, _) = one.callers.first()?;
-                let how = if is_forced { How::ByForce } else { How::Politely };
-                (!is_wanted).then_some(Order::End(*first, how))
+                let how = if is_forced { AgentSignal::Kill } else { AgentSignal::Term };
+                (!is_wanted).then_some(FenceCommand::Signal(*first, how))
             }
-            Order::Late(id) => {
+            FenceCommand::TimedOut(id) => {
                 let began =
                     |one: &&mut SharedCall| one.callers.first().is_some_and(|(first, _)| *first == id);
                 let Some(one) = self.0.iter_mut().find(began) else {
                     // A caller that joined later may have had less time left than the agent needs.
-                    return self.take(Order::End(id, How::Politely));
+                    return self.take(FenceCommand::Signal(id, AgentSignal::Term));
                 };
                 // The agent is hung for all callers. If one kept waiting, it would stay alive beside the next
                 // attempt.
-                one.callers.iter_mut().for_each(|(_, signal)| *signal = Some(How::ByForce));
+                one.callers.iter_mut().for_each(|(_, signal)| *signal = Some(AgentSignal::Kill));
                 Some(order)
             }
         }
@@ -79,9 +77,9 @@ impl SharedCalls {
 
     /// Returns the result of an exited agent for each waiting call. A signalled agent can exit with 0, so it
     /// is reported as killed.
-    //=> handle_exit
-    pub fn ended(&mut self, id: CallId, outcome: Outcome) -> Vec<(CallId, Outcome)> {
-        let result = |(caller, signal): (_, Option<How>)| (caller, signal.map_or(outcome, |_| ENDED));
+    pub fn handle_exit(&mut self, id: CallId, outcome: Outcome) -> Vec<(CallId, Outcome)> {
+        let result =
+            |(caller, signal): (_, Option<AgentSignal>)| (caller, signal.map_or(outcome, |_| TERMINATED));
         self.remove(id).into_iter().map(result).collect()
     }
 
@@ -90,7 +88,7 @@ impl SharedCalls {
         self.remove(id).into_iter().map(|(caller, _)| caller).collect()
     }
 
-    fn remove(&mut self, id: CallId) -> Vec<(CallId, Option<How>)> {
+    fn remove(&mut self, id: CallId) -> Vec<(CallId, Option<AgentSignal>)> {
         let matches = |one: &SharedCall| one.callers.first().is_some_and(|(first, _)| *first == id);
         self.0.iter().position(matches).map(|index| self.0.swap_remove(index).callers).unwrap_or_default()
     }
@@ -118,52 +116,56 @@ mod tests {
     }
 
     #[test]
-    //=> identical_calls_share_one_agent
-    fn who_wants_the_same_waits_for_the_same_call() {
+    fn identical_calls_share_one_agent() {
         let mut calls = SharedCalls::default();
-        let call = |id, name, task| Order::Call(CallId(id), node(name), task);
+        let call = |id, name, task| FenceCommand::Call(CallId(id), node(name), task);
         for (order, is_new) in [
-            (call(1, "a", Task::Off), true),
-            (call(2, "a", Task::Off), false),
-            (call(3, "b", Task::Off), true),
-            (call(4, "a", Task::Status), true),
+            (call(1, "a", AgentAction::Off), true),
+            (call(2, "a", AgentAction::Off), false),
+            (call(3, "b", AgentAction::Off), true),
+            (call(4, "a", AgentAction::Status), true),
         ] {
             assert_eq!(calls.take(order.clone()), is_new.then_some(order));
         }
-        assert_eq!(calls.ended(CallId(1), DONE), [(CallId(1), DONE), (CallId(2), DONE)]);
-        assert_eq!(calls.ended(CallId(1), DONE), []);
-        assert_eq!(calls.take(call(5, "a", Task::Off)), Some(call(5, "a", Task::Off)), "that one is over");
+        assert_eq!(calls.handle_exit(CallId(1), DONE), [(CallId(1), DONE), (CallId(2), DONE)]);
+        assert_eq!(calls.handle_exit(CallId(1), DONE), []);
+        assert_eq!(
+            calls.take(call(5, "a", AgentAction::Off)),
+            Some(call(5, "a", AgentAction::Off)),
+            "that one is over"
+        );
     }
 
     #[test]
-    //=> an_agent_is_signalled_when_its_last_caller_leaves_and_is_not_joined_after_a_cancel
-    fn a_call_ends_when_nobody_waits_for_it_and_nobody_joins_one_that_may_hang() {
+    fn an_agent_is_signalled_when_its_last_caller_leaves_and_is_not_joined_after_a_cancel() {
         let mut calls = SharedCalls::default();
-        let call = |id| Order::Call(CallId(id), node("a"), Task::Off);
-        let end = |id, how| Order::End(CallId(id), how);
+        let call = |id| FenceCommand::Call(CallId(id), node("a"), AgentAction::Off);
+        let end = |id, how| FenceCommand::Signal(CallId(id), how);
         assert_eq!((calls.take(call(1)), calls.take(call(2))), (Some(call(1)), None));
-        assert_eq!(calls.take(end(1, How::Politely)), None);
+        assert_eq!(calls.take(end(1, AgentSignal::Term)), None);
         assert_eq!(calls.take(call(3)), Some(call(3)));
-        assert_eq!(calls.take(end(1, How::ByForce)), None);
-        assert_eq!(calls.take(end(2, How::Politely)), Some(end(1, How::Politely)));
-        assert_eq!(calls.take(end(2, How::ByForce)), Some(end(1, How::ByForce)));
-        assert_eq!(calls.ended(CallId(1), DONE), [(CallId(1), ENDED), (CallId(2), ENDED)]);
-        assert_eq!(calls.take(end(3, How::ByForce)), Some(end(3, How::ByForce)));
+        assert_eq!(calls.take(end(1, AgentSignal::Kill)), None);
+        assert_eq!(calls.take(end(2, AgentSignal::Term)), Some(end(1, AgentSignal::Term)));
+        assert_eq!(calls.take(end(2, AgentSignal::Kill)), Some(end(1, AgentSignal::Kill)));
+        assert_eq!(calls.handle_exit(CallId(1), DONE), [(CallId(1), TERMINATED), (CallId(2), TERMINATED)]);
+        assert_eq!(calls.take(end(3, AgentSignal::Kill)), Some(end(3, AgentSignal::Kill)));
     }
 
     #[test]
-    //=> the_first_caller_s_timeout_ends_the_agent_for_all
-    fn a_call_that_is_late_for_who_began_it_ends_for_all() {
+    fn the_first_caller_s_timeout_ends_the_agent_for_all() {
         let mut calls = SharedCalls::default();
-        let call = |id| Order::Call(CallId(id), node("a"), Task::Off);
-        let (late, kill) = (|id| Order::Late(CallId(id)), |id| Order::End(CallId(id), How::ByForce));
+        let call = |id| FenceCommand::Call(CallId(id), node("a"), AgentAction::Off);
+        let (late, kill) = (
+            |id| FenceCommand::TimedOut(CallId(id)),
+            |id| FenceCommand::Signal(CallId(id), AgentSignal::Kill),
+        );
         assert_eq!((calls.take(call(1)), calls.take(call(2))), (Some(call(1)), None));
         assert_eq!(calls.take(call(4)), None);
         assert_eq!(calls.take(late(2)), None);
         assert_eq!(calls.take(late(1)), Some(late(1)));
         assert_eq!(calls.take(kill(1)), Some(kill(1)));
         assert_eq!(calls.take(call(3)), Some(call(3)), "a hung agent is not joined");
-        let result = [1, 2, 4].map(|id| (CallId(id), ENDED));
-        assert_eq!(calls.ended(CallId(1), DONE), result, "whatever it says then");
+        let result = [1, 2, 4].map(|id| (CallId(id), TERMINATED));
+        assert_eq!(calls.handle_exit(CallId(1), DONE), result, "whatever it says then");
     }
 }

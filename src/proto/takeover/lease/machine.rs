@@ -13,7 +13,7 @@ use vrrpd_model::config::{LeaseStore, StoreLoss};
 use vrrpd_model::units::Instant;
 
 use super::state::{Hold, State, Upkeep};
-use super::{Answer, Asker, Claim, Finding, LeaseId, Question, QuestionId, Timeouts};
+use super::{Challenge, Challenger, LeaseId, Query, QueryId, QueryReply, Response, Timeouts};
 
 /// Lease TTL used when the configuration sets none.
 const DEFAULT_TTL: Duration = Duration::from_secs(6);
@@ -43,66 +43,55 @@ pub(super) const NO_RESPONSE: &str = "the etcd client process does not respond";
 
 /// What the node needs from its lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> Intent
-pub enum Wish {
+pub enum Intent {
     /// Acquire and hold the lease. When it becomes free, first wait this long, so that higher-priority nodes get it.
-    //=> Acquire
-    Serve(Duration),
+    Acquire(Duration),
     /// Acquire the lease from a lower-priority master, which is challenged to step down first.
-    //=> Preempt
-    Replace(Duration, Claim),
+    Preempt(Duration, Challenge),
     /// Keep renewing a held or lapsed lease while services are still running here, but do not acquire it.
     Keep,
     /// Release the lease, so that other nodes can acquire it.
-    //=> Release
-    Leave,
+    Release,
 }
 
-impl Wish {
+impl Intent {
     /// Whether the node tries to acquire the lease.
-    //=> is_acquiring
-    pub fn is_to_serve(self) -> bool {
-        matches!(self, Self::Serve(_) | Self::Replace(..))
+    pub fn is_acquiring(self) -> bool {
+        matches!(self, Self::Acquire(_) | Self::Preempt(..))
     }
 }
 
 /// Why a node that needs the lease does not have it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> BlockedBy
-pub enum Obstacle {
+pub enum BlockedBy {
     /// etcd has not responded to the first query yet.
-    //=> FirstQuery
-    Unasked,
+    FirstQuery,
     /// The named node holds the lease.
     Holder(String),
     /// The named lower-priority node holds the lease and has been challenged to step down.
-    //=> ChallengedHolder
-    Asked(String),
+    ChallengedHolder(String),
     /// A lower-priority node is MASTER although the lease is free. The flag is true if this node takes over after a delay.
-    //=> UnleasedMaster
-    Unused(bool),
+    UnleasedMaster(bool),
     /// Queries to etcd fail with this error.
-    //=> Outage
-    Silence(String),
+    Outage(String),
     /// The lease is free, and this node is waiting so that higher-priority nodes can acquire it first.
-    //=> PriorityDelay
-    Turn,
+    PriorityDelay,
 }
 
-impl fmt::Display for Obstacle {
+impl fmt::Display for BlockedBy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unasked => f.write_str("the store is being asked"),
+            Self::FirstQuery => f.write_str("the store is being asked"),
             Self::Holder(node) => write!(f, "{node} has it"),
-            Self::Asked(node) => write!(f, "{node} has it, and is asked to leave"),
-            Self::Unused(true) => {
+            Self::ChallengedHolder(node) => write!(f, "{node} has it, and is asked to leave"),
+            Self::UnleasedMaster(true) => {
                 f.write_str("it is free, but a lower-priority node is MASTER without a lease")
             }
-            Self::Unused(false) => f.write_str(
+            Self::UnleasedMaster(false) => f.write_str(
                 "it is free, but a lower-priority node is MASTER without a lease and has to stop first",
             ),
-            Self::Silence(error) => write!(f, "the store does not answer: {error}"),
-            Self::Turn => f.write_str("it is free, and higher-priority nodes go first"),
+            Self::Outage(error) => write!(f, "the store does not answer: {error}"),
+            Self::PriorityDelay => f.write_str("it is free, and higher-priority nodes go first"),
         }
     }
 }
@@ -111,7 +100,7 @@ impl fmt::Display for Obstacle {
 #[derive(Clone, Debug)]
 struct Wait {
     since: Instant,
-    blocked_by: Obstacle,
+    blocked_by: BlockedBy,
     /// Another node has held the lease for longer than a dead node could, and a warning about that has been logged.
     is_holder_alive: bool,
     /// Since when a lower-priority node has been MASTER while the lease is free.
@@ -120,15 +109,15 @@ struct Wait {
 
 impl Wait {
     fn new(since: Instant) -> Self {
-        Self { since, blocked_by: Obstacle::Unasked, is_holder_alive: false, unleased_since: None }
+        Self { since, blocked_by: BlockedBy::FirstQuery, is_holder_alive: false, unleased_since: None }
     }
 }
 
 /// The etcd query that awaits its reply.
 #[derive(Clone, Copy, Debug)]
 struct InFlight {
-    id: QuestionId,
-    query: Question,
+    id: QueryId,
+    query: Query,
     sent: Instant,
 }
 
@@ -142,7 +131,7 @@ pub struct Lease {
     /// The TTL of the current lease. A reload does not change it.
     granted_ttl: Duration,
     on_loss: StoreLoss,
-    intent: Wish,
+    intent: Intent,
     state: State,
     wait: Wait,
     in_flight: Option<InFlight>,
@@ -157,7 +146,7 @@ pub struct Lease {
     failing_since: Option<Instant>,
     /// An advert from another master has been received since the latest reply from etcd.
     has_rival: bool,
-    challenger: Option<Asker>,
+    challenger: Option<Challenger>,
 }
 
 impl Lease {
@@ -168,7 +157,7 @@ impl Lease {
             ttl,
             granted_ttl: ttl,
             on_loss,
-            intent: Wish::Leave,
+            intent: Intent::Release,
             state: State::Idle,
             wait: Wait::new(Instant::ZERO),
             in_flight: None,
@@ -213,32 +202,27 @@ impl Lease {
     }
 
     /// Returns until when this node may hold the VIP, or `None` if it must not hold it.
-    //=> valid_until
-    pub fn until(&self) -> Option<Instant> {
+    pub fn valid_until(&self) -> Option<Instant> {
         self.state.hold().map(|hold| hold.until)
     }
 
     /// Returns the earliest time at which etcd can grant this node's lease to another node.
-    //=> expires
-    pub fn ends(&self) -> Option<Instant> {
-        self.until().map(|until| until + SAFETY_MARGIN)
+    pub fn expires(&self) -> Option<Instant> {
+        self.valid_until().map(|until| until + SAFETY_MARGIN)
     }
 
     /// Returns the lease ID and validity that a replacement VRRP process passes to [`Self::resume`].
-    //=> resume_state
-    pub fn known(&self) -> Option<(LeaseId, Option<Instant>)> {
-        self.state.id().map(|id| (id, self.until()))
+    pub fn resume_state(&self) -> Option<(LeaseId, Option<Instant>)> {
+        self.state.id().map(|id| (id, self.valid_until()))
     }
 
     /// Returns since when and why a node that needs the lease has no grant from etcd.
-    //=> blocked_by
-    pub fn obstacle(&self) -> Option<(Instant, &Obstacle)> {
-        (self.intent.is_to_serve() && !self.is_granted()).then_some((self.wait.since, &self.wait.blocked_by))
+    pub fn blocked_by(&self) -> Option<(Instant, &BlockedBy)> {
+        (self.intent.is_acquiring() && !self.is_granted()).then_some((self.wait.since, &self.wait.blocked_by))
     }
 
     /// Whether the node needs etcd and its queries are failing.
-    //=> is_failing
-    pub fn is_silent(&self) -> bool {
+    pub fn is_failing(&self) -> bool {
         self.outage.is_some() && self.needs_etcd()
     }
 
@@ -248,28 +232,24 @@ impl Lease {
     }
 
     /// Whether the node holds the VIP without a valid grant from etcd.
-    //=> is_held_without_etcd
-    pub fn is_alone(&self) -> bool {
+    pub fn is_held_without_etcd(&self) -> bool {
         matches!(self.state, State::HeldWithoutEtcd(_))
     }
 
     /// Whether a live node holds the lease although its adverts do not arrive here.
-    //=> is_held_by_unreachable_node
-    pub fn is_elsewhere(&self) -> bool {
-        self.wait.is_holder_alive && self.obstacle().is_some()
+    pub fn is_held_by_unreachable_node(&self) -> bool {
+        self.wait.is_holder_alive && self.blocked_by().is_some()
     }
 
     /// Whether a lower-priority node is MASTER although the lease is free.
-    //=> has_unleased_master
-    pub fn is_unused_by_a_worse_node(&self) -> bool {
-        matches!(self.obstacle(), Some((_, Obstacle::Unused(_))))
+    pub fn has_unleased_master(&self) -> bool {
+        matches!(self.blocked_by(), Some((_, BlockedBy::UnleasedMaster(_))))
     }
 
     /// Returns the higher-priority node that requests the lease. None is reported during an etcd outage, when it could not
     /// acquire the lease.
-    //=> challenger
-    pub fn asker(&self) -> Option<Asker> {
-        self.challenger.filter(|_| self.is_granted() && !self.is_silent())
+    pub fn challenger(&self) -> Option<Challenger> {
+        self.challenger.filter(|_| self.is_granted() && !self.is_failing())
     }
 
     /// Returns the etcd error that keeps this node from holding the lease, and when the errors began.
@@ -288,21 +268,20 @@ impl Lease {
             Some(InFlight { sent, .. }) => Some(sent + self.timeouts.response()),
             None => self.needs_etcd().then_some(self.next_query_at),
         };
-        self.until().into_iter().chain(next).chain(self.local_extension_at()).min()
+        self.valid_until().into_iter().chain(next).chain(self.local_extension_at()).min()
     }
 
     fn needs_etcd(&self) -> bool {
         match self.intent {
-            Wish::Serve(_) | Wish::Replace(..) => true,
-            Wish::Keep => !matches!(self.state, State::Idle | State::Unconfirmed(_)),
-            Wish::Leave => self.state.id().is_some(),
+            Intent::Acquire(_) | Intent::Preempt(..) => true,
+            Intent::Keep => !matches!(self.state, State::Idle | State::Unconfirmed(_)),
+            Intent::Release => self.state.id().is_some(),
         }
     }
 
     /// Accounts for a system suspend, during which etcd's clock advanced and the monotonic clock did not. The query in flight
     /// is abandoned, because its reply would be counted from the wrong time.
-    //=> account_for_suspend
-    pub fn slept(&mut self, time: Duration) {
+    pub fn account_for_suspend(&mut self, time: Duration) {
         if let Some(hold) = self.state.hold_mut() {
             hold.until = hold.until - time;
         }
@@ -314,9 +293,8 @@ impl Lease {
     }
 
     /// Lets the lease lapse if it was not renewed in time. Returns true if the VIP must be removed at once.
-    //=> expire_if_due
-    pub fn ends_now(&mut self, now: Instant) -> bool {
-        let is_due = self.until().is_some_and(|until| until <= now);
+    pub fn expire_if_due(&mut self, now: Instant) -> bool {
+        let is_due = self.valid_until().is_some_and(|until| until <= now);
         if is_due {
             warn!("({}) the lease was not renewed in time: its addresses go", self.name);
             self.lose(now);
@@ -327,28 +305,25 @@ impl Lease {
 
     /// Stops waiting for the query in flight, so that the next one is sent at once. At shutdown no more replies are read; the
     /// etcd client runs queries in order, so a release still follows a grant that is under way.
-    //=> abandon_query
-    pub fn hear_no_more(&mut self, now: Instant) {
+    pub fn abandon_query(&mut self, now: Instant) {
         self.in_flight = None;
         self.next_query_at = now;
     }
 
     /// Records an advert from another master, and renews early to learn which node holds the lease.
-    //=> record_rival
-    pub fn doubt(&mut self) {
+    pub fn record_rival(&mut self) {
         self.has_rival = true;
         self.next_query_at = self.next_query_at.min(self.renewed + RETRY_INTERVAL);
     }
 
     /// Advances the state machine and returns the query to send, if any. `new_id` returns a lease ID that has never been used.
-    //=> poll
-    pub fn go_on(
+    pub fn poll(
         &mut self,
         now: Instant,
-        intent: Wish,
+        intent: Intent,
         next_id: &mut u32,
         mut new_id: impl FnMut() -> LeaseId,
-    ) -> Option<(QuestionId, Question)> {
+    ) -> Option<(QueryId, Query)> {
         self.set_intent(now, intent);
         let timeout = self.timeouts.response();
         if let Some(InFlight { query, sent, .. }) =
@@ -367,15 +342,15 @@ impl Lease {
         let query = self.next_query(new_id);
         // After a reload, the lease that is held may be much shorter than the configured TTL.
         let timeouts = Timeouts::for_ttl(self.ttl);
-        self.timeouts = self.until().map_or(timeouts, |until| timeouts.within(until.since(now)));
-        let id = QuestionId::fresh(next_id);
+        self.timeouts = self.valid_until().map_or(timeouts, |until| timeouts.within(until.since(now)));
+        let id = QueryId::allocate(next_id);
         self.in_flight = Some(InFlight { id, query, sent: now });
         Some((id, query))
     }
 
-    fn set_intent(&mut self, now: Instant, intent: Wish) {
+    fn set_intent(&mut self, now: Instant, intent: Intent) {
         let is_held = self.state.hold().is_some();
-        if intent.is_to_serve() && discriminant(&intent) != discriminant(&self.intent) && !is_held {
+        if intent.is_acquiring() && discriminant(&intent) != discriminant(&self.intent) && !is_held {
             self.wait = Wait::new(now);
             self.next_query_at = now;
             if matches!(self.state, State::Idle) {
@@ -385,29 +360,29 @@ impl Lease {
         }
         self.intent = intent;
         let has_lapsed = matches!(self.state, State::Lapsed(_));
-        if (is_held && intent == Wish::Leave) || (has_lapsed && intent != Wish::Keep) {
+        if (is_held && intent == Intent::Release) || (has_lapsed && intent != Intent::Keep) {
             info!("({}) returning the lease", self.name);
             self.state.give_up();
-            self.hear_no_more(now);
+            self.abandon_query(now);
         }
     }
 
-    fn next_query(&mut self, new_id: impl FnOnce() -> LeaseId) -> Question {
+    fn next_query(&mut self, new_id: impl FnOnce() -> LeaseId) -> Query {
         match &mut self.state {
             State::Held { hold, .. } | State::HeldWithoutEtcd(hold) => match &mut hold.upkeep {
-                Upkeep::Renew(id) => Question::Renew(*id),
-                Upkeep::Acquire(id) => Question::Take(*id.get_or_insert_with(new_id)),
+                Upkeep::Renew(id) => Query::Renew(*id),
+                Upkeep::Acquire(id) => Query::Acquire(*id.get_or_insert_with(new_id)),
             },
-            State::Lapsed(id) => Question::Renew(*id),
-            State::Unconfirmed(id) => Question::Return(*id),
-            State::Idle if self.wait.blocked_by == Obstacle::Turn => {
+            State::Lapsed(id) => Query::Renew(*id),
+            State::Unconfirmed(id) => Query::Release(*id),
+            State::Idle if self.wait.blocked_by == BlockedBy::PriorityDelay => {
                 let id = new_id();
                 self.state = State::Unconfirmed(id);
-                Question::Take(id)
+                Query::Acquire(id)
             }
             State::Idle => match self.intent {
-                Wish::Replace(_, challenge) => Question::Request(new_id(), challenge),
-                Wish::Serve(_) | Wish::Keep | Wish::Leave => Question::Look,
+                Intent::Preempt(_, challenge) => Query::Challenge(new_id(), challenge),
+                Intent::Acquire(_) | Intent::Keep | Intent::Release => Query::ReadHolder,
             },
         }
     }
@@ -416,17 +391,17 @@ impl Lease {
     fn may_continue_without_etcd(&self) -> bool {
         self.on_loss != StoreLoss::Release
             && self.state.hold().is_some()
-            && matches!(self.intent, Wish::Serve(_))
+            && matches!(self.intent, Intent::Acquire(_))
     }
 
     /// Returns when the node next takes the VIP, or extends its lifetime, without a grant from etcd.
     fn local_extension_at(&self) -> Option<Instant> {
-        match self.until() {
+        match self.valid_until() {
             Some(until) => self
                 .may_continue_without_etcd()
                 .then(|| until - self.local_lifetime() + LOCAL_EXTENSION_INTERVAL),
             None => {
-                let may_start = self.on_loss == StoreLoss::Vrrp && matches!(self.intent, Wish::Serve(_));
+                let may_start = self.on_loss == StoreLoss::Vrrp && matches!(self.intent, Intent::Acquire(_));
                 self.failing_since.filter(|_| may_start).map(|since| since + LEADER_ELECTION_TIME)
             }
         }
@@ -435,7 +410,7 @@ impl Lease {
     /// Returns the lifetime that a local extension gives the VIP.
     fn local_lifetime(&self) -> Duration {
         let lifetime = self.granted_ttl.saturating_sub(SAFETY_MARGIN);
-        if self.is_alone() && self.on_loss == StoreLoss::Keep {
+        if self.is_held_without_etcd() && self.on_loss == StoreLoss::Keep {
             lifetime.max(MIN_KEPT_LIFETIME)
         } else {
             lifetime
@@ -468,74 +443,72 @@ impl Lease {
     }
 
     /// Processes a reply from etcd. The caller must call [`Self::poll`] afterwards.
-    //=> handle_reply
-    pub fn hear(&mut self, now: Instant, reply: Answer) {
-        let Some(InFlight { query, sent, .. }) = self.in_flight.take_if(|query| query.id == reply.to) else {
+    pub fn handle_reply(&mut self, now: Instant, reply: QueryReply) {
+        let Some(InFlight { query, sent, .. }) = self.in_flight.take_if(|query| query.id == reply.query_id)
+        else {
             return;
         };
         self.next_query_at = now + RETRY_INTERVAL;
-        let (response, challenger) = match reply.finding {
-            Finding::Wanted(ttl, challenger) => (Finding::Ours(ttl), Some(challenger)),
+        let (response, challenger) = match reply.response {
+            Response::Challenged(ttl, challenger) => (Response::Granted(ttl), Some(challenger)),
             other => (other, None),
         };
         self.challenger = challenger;
         // Reading a free lease proves nothing: a full etcd does that too, and then grants it to no node.
-        if matches!((query, &response), (_, Finding::HeldBy(_)) | (Question::Return(_), Finding::Free)) {
+        if matches!((query, &response), (_, Response::HeldBy(_)) | (Query::Release(_), Response::Free)) {
             self.failing_since = None;
         }
         let has_lapsed = matches!(self.state, State::Lapsed(_));
-        let is_preempting = matches!(self.intent, Wish::Replace(..));
+        let is_preempting = matches!(self.intent, Intent::Preempt(..));
         match (query, response) {
             // The grant is no longer needed, and the next query releases it.
-            (Question::Take(_), Finding::Ours(_)) if !self.intent.is_to_serve() => {}
+            (Query::Acquire(_), Response::Granted(_)) if !self.intent.is_acquiring() => {}
             // The renewal keeps other nodes out while services stop, but does not bring the VIP back.
-            (Question::Renew(_), Finding::Ours(_)) if has_lapsed => {
+            (Query::Renew(_), Response::Granted(_)) if has_lapsed => {
                 self.next_query_at = reply.sent + RENEWAL_INTERVAL;
             }
-            (Question::Renew(_), Finding::Free | Finding::HeldBy(_)) if has_lapsed => {
-                self.state = State::Idle
-            }
-            (Question::Take(id) | Question::Renew(id), Finding::Ours(ttl)) => {
+            (Query::Renew(_), Response::Free | Response::HeldBy(_)) if has_lapsed => self.state = State::Idle,
+            (Query::Acquire(id) | Query::Renew(id), Response::Granted(ttl)) => {
                 self.record_grant(now, id, reply.sent, ttl.min(MAX_TTL));
             }
-            (Question::Renew(_), Finding::Free) if self.may_continue_without_etcd() => self.reacquire(now),
-            (Question::Renew(_), Finding::Free | Finding::HeldBy(_)) => {
+            (Query::Renew(_), Response::Free) if self.may_continue_without_etcd() => self.reacquire(now),
+            (Query::Renew(_), Response::Free | Response::HeldBy(_)) => {
                 warn!("({}) the store says that the lease is not ours: its addresses go", self.name);
                 self.lose(now);
             }
-            (Question::Return(_), Finding::Free | Finding::HeldBy(_)) => {
+            (Query::Release(_), Response::Free | Response::HeldBy(_)) => {
                 self.state = State::Idle;
                 self.next_query_at = now;
             }
-            (Question::Request(..), Finding::Free) if is_preempting => self.record_unleased_master(now),
-            (Question::Request(..), Finding::HeldBy(node)) if is_preempting => {
+            (Query::Challenge(..), Response::Free) if is_preempting => self.record_unleased_master(now),
+            (Query::Challenge(..), Response::HeldBy(node)) if is_preempting => {
                 self.record_challenge(now, node)
             }
-            (Question::Look | Question::Request(..), Finding::Free) => self.record_free(now),
-            (Question::Take(_), Finding::HeldBy(node)) if self.state.hold().is_some() => {
+            (Query::ReadHolder | Query::Challenge(..), Response::Free) => self.record_free(now),
+            (Query::Acquire(_), Response::HeldBy(node)) if self.state.hold().is_some() => {
                 self.contest(now, node)
             }
-            (Question::Look | Question::Take(_) | Question::Request(..), Finding::HeldBy(node)) => {
+            (Query::ReadHolder | Query::Acquire(_) | Query::Challenge(..), Response::HeldBy(node)) => {
                 self.record_holder(now, node);
             }
-            (_, Finding::Unknown(error)) => {
+            (_, Response::Failed(error)) => {
                 if self.outage.is_none() {
                     warn!("({}) the store does not answer: {error}", self.name);
                 }
                 self.record_failure(now, sent, error);
-                if self.is_alone() {
+                if self.is_held_without_etcd() {
                     self.renewed = reply.sent;
                 }
-                if self.is_alone() || matches!(query, Question::Request(..)) {
+                if self.is_held_without_etcd() || matches!(query, Query::Challenge(..)) {
                     self.next_query_at = now + SLOW_RETRY_INTERVAL;
                 }
             }
             // The etcd client never gives these responses to these queries.
-            (Question::Take(_), Finding::Free)
-            | (Question::Look | Question::Request(..) | Question::Return(_), Finding::Ours(_))
-            | (_, Finding::Wanted(..) | Finding::Marked(_)) => {}
+            (Query::Acquire(_), Response::Free)
+            | (Query::ReadHolder | Query::Challenge(..) | Query::Release(_), Response::Granted(_))
+            | (_, Response::Challenged(..) | Response::Records(_)) => {}
             // The lease never sends these queries.
-            (Question::Marks | Question::Mark(_) | Question::Unmark(_) | Question::Probe(_), _) => {}
+            (Query::ListRecords | Query::WriteRecord(_) | Query::DeleteRecord(_) | Query::Probe(_), _) => {}
         }
         self.has_rival = false;
     }
@@ -550,7 +523,7 @@ impl Lease {
         }
         self.state = State::granted(id, until);
         self.granted_ttl = ttl;
-        self.wait.blocked_by = Obstacle::Turn;
+        self.wait.blocked_by = BlockedBy::PriorityDelay;
         self.wait.is_holder_alive = false;
         self.outage = None;
         self.failing_since = None;
@@ -561,7 +534,7 @@ impl Lease {
     fn record_failure(&mut self, now: Instant, sent: Instant, error: String) {
         let since = self.outage.as_ref().map_or(now, |(since, _)| *since);
         self.outage = Some((since, error.clone()));
-        self.wait.blocked_by = Obstacle::Silence(error);
+        self.wait.blocked_by = BlockedBy::Outage(error);
         self.failing_since.get_or_insert(sent);
         // When etcd recovers it restarts the TTL of every lease, including that of a dead node.
         if let Some(hold) = self.state.hold_mut() {
@@ -572,30 +545,30 @@ impl Lease {
     /// Schedules the acquisition of a free lease. The first query needs no priority delay: the VRRP timers have just applied it.
     fn record_free(&mut self, now: Instant) {
         let delay = match self.intent {
-            Wish::Serve(delay) if self.wait.blocked_by != Obstacle::Unasked => delay,
-            Wish::Serve(_) | Wish::Replace(..) | Wish::Keep | Wish::Leave => Duration::ZERO,
+            Intent::Acquire(delay) if self.wait.blocked_by != BlockedBy::FirstQuery => delay,
+            Intent::Acquire(_) | Intent::Preempt(..) | Intent::Keep | Intent::Release => Duration::ZERO,
         };
-        self.wait.blocked_by = Obstacle::Turn;
+        self.wait.blocked_by = BlockedBy::PriorityDelay;
         self.next_query_at = now + delay;
     }
 
     fn record_holder(&mut self, now: Instant, node: String) {
-        if matches!(self.intent, Wish::Serve(_)) && self.outlasts_a_lease(now, self.wait.since) {
+        if matches!(self.intent, Intent::Acquire(_)) && self.outlasts_a_lease(now, self.wait.since) {
             self.next_query_at = now + SLOW_RETRY_INTERVAL;
             if !std::mem::replace(&mut self.wait.is_holder_alive, true) {
                 warn!("({}) {node} has the lease, and its adverts are not heard here", self.name);
             }
         }
-        self.wait.blocked_by = Obstacle::Holder(node);
+        self.wait.blocked_by = BlockedBy::Holder(node);
         self.outage = None;
     }
 
     /// Records that etcd has stored this node's challenge to `node`.
     fn record_challenge(&mut self, now: Instant, node: String) {
-        if !matches!(self.wait.blocked_by, Obstacle::Asked(_)) {
+        if !matches!(self.wait.blocked_by, BlockedBy::ChallengedHolder(_)) {
             info!("({}) {node} has the lease, and is asked to leave", self.name);
         }
-        self.wait.blocked_by = Obstacle::Asked(node);
+        self.wait.blocked_by = BlockedBy::ChallengedHolder(node);
         self.wait.unleased_since = None;
         self.outage = None;
         self.next_query_at = now + CHALLENGE_INTERVAL;
@@ -607,10 +580,10 @@ impl Lease {
         let since = *self.wait.unleased_since.get_or_insert(now);
         let may_preempt = self.on_loss == StoreLoss::Vrrp;
         if may_preempt && self.outlasts_a_lease(now, since) {
-            self.wait.blocked_by = Obstacle::Turn;
+            self.wait.blocked_by = BlockedBy::PriorityDelay;
             self.next_query_at = now;
         } else {
-            self.wait.blocked_by = Obstacle::Unused(may_preempt);
+            self.wait.blocked_by = BlockedBy::UnleasedMaster(may_preempt);
             self.next_query_at = now + SLOW_RETRY_INTERVAL;
         }
         self.outage = None;
@@ -634,7 +607,7 @@ impl Lease {
             warn!("({}) the store says that {node} has the lease: the addresses go", self.name);
             self.lose(now);
         }
-        self.wait.blocked_by = Obstacle::Holder(node);
+        self.wait.blocked_by = BlockedBy::Holder(node);
     }
 
     /// Whether the lease of a node that was already dead at `since` would have expired by now.
@@ -645,7 +618,7 @@ impl Lease {
     fn lose(&mut self, now: Instant) {
         self.state.give_up();
         self.wait.since = now;
-        self.hear_no_more(now);
+        self.abandon_query(now);
     }
 }
 

@@ -9,7 +9,7 @@ mod query;
 mod state;
 mod timeouts;
 
-pub use machine::{Lease, Obstacle, Wish};
+pub use machine::{BlockedBy, Intent, Lease};
 pub use probe::{Probe, ProbeError};
-pub use query::{Answer, Asker, Claim, Finding, LeaseId, Mark, Question, QuestionId};
+pub use query::{Challenge, Challenger, FencingRecord, LeaseId, Query, QueryId, QueryReply, Response};
 pub use timeouts::Timeouts;

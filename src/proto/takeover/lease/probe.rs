@@ -7,7 +7,7 @@ use tracing::{info, warn};
 use vrrpd_model::units::Instant;
 
 use super::machine::NO_RESPONSE;
-use super::{Answer, Finding, Lease, LeaseId, Obstacle, Question, QuestionId, Timeouts};
+use super::{BlockedBy, Lease, LeaseId, Query, QueryId, QueryReply, Response, Timeouts};
 
 /// Time between successful probes.
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -23,20 +23,18 @@ pub struct ProbeError(String);
 #[derive(Clone, Debug)]
 pub struct Probe {
     /// The probe in progress and its deadline.
-    pending: Option<(QuestionId, Instant)>,
+    pending: Option<(QueryId, Instant)>,
     next_at: Instant,
     is_paused: bool,
     /// The previous attempt failed, so the next failure is reported.
     has_failed: bool,
-    //=> error
-    fault: Option<(Instant, String)>,
+    error: Option<(Instant, String)>,
     /// The latest result, unless [`Self::request`] has discarded it.
     result: Option<Result<(), ProbeError>>,
     /// Consecutive probes that found the lease free. A single one may have coincided with a failover.
     free: u8,
     /// This node receives adverts from a master.
-    //=> is_master_present
-    follows: bool,
+    is_master_present: bool,
 }
 
 impl Default for Probe {
@@ -46,39 +44,35 @@ impl Default for Probe {
             next_at: Instant::ZERO,
             is_paused: false,
             has_failed: false,
-            fault: None,
+            error: None,
             result: None,
             free: 0,
-            follows: false,
+            is_master_present: false,
         }
     }
 }
 
 impl Probe {
     /// Returns why etcd would not grant the lease, and since when, after two consecutive failures.
-    //=> error
-    pub fn fault(&self) -> Option<&(Instant, String)> {
-        self.fault.as_ref()
+    pub fn error(&self) -> Option<&(Instant, String)> {
+        self.error.as_ref()
     }
 
     /// Whether adverts from a master arrive while the lease has been free for longer than a failover takes.
-    //=> finds_unleased_master
-    pub fn finds_it_unused(&self) -> bool {
-        self.follows && self.free > 1
+    pub fn finds_unleased_master(&self) -> bool {
+        self.is_master_present && self.free > 1
     }
 
     /// Records whether adverts from a master arrive. When they begin, earlier results that found the lease
     /// free are discarded.
-    //=> set_master_present
-    pub fn follow(&mut self, now: Instant, follows: bool) {
-        if !std::mem::replace(&mut self.follows, follows) && follows && self.free > 0 {
+    pub fn set_master_present(&mut self, now: Instant, follows: bool) {
+        if !std::mem::replace(&mut self.is_master_present, follows) && follows && self.free > 0 {
             (self.free, self.next_at) = (0, now);
         }
     }
 
     /// Discards the probe in progress and starts another, because the etcd settings have changed.
-    //=> restart
-    pub fn ask_again(&mut self) {
+    pub fn restart(&mut self) {
         (self.pending, self.next_at) = (None, Instant::ZERO);
     }
 
@@ -98,20 +92,19 @@ impl Probe {
     }
 
     /// Returns the probe to send, if one is due. `fresh` returns a lease ID that has never been used.
-    //=> poll
-    pub fn go_on(
+    pub fn poll(
         &mut self,
         now: Instant,
         lease: &Lease,
         next: &mut u32,
         fresh: impl FnOnce() -> LeaseId,
-    ) -> Option<(QuestionId, Question)> {
+    ) -> Option<(QueryId, Query)> {
         let takeover = lease.name();
         if !may_probe(lease) {
             (self.pending, self.next_at, self.free) = (None, now, 0);
-            (self.is_paused, self.has_failed) = (true, lease.is_silent());
+            (self.is_paused, self.has_failed) = (true, lease.is_failing());
             if is_answered(lease) {
-                self.clear_fault(takeover);
+                self.clear_error(takeover);
             }
             return None;
         }
@@ -125,21 +118,20 @@ impl Probe {
         if self.pending.is_some() || now < self.next_at {
             return None;
         }
-        let id = QuestionId::fresh(next);
+        let id = QueryId::allocate(next);
         self.pending = Some((id, now + Timeouts::for_ttl(lease.ttl()).response()));
-        Some((id, Question::Probe(fresh())))
+        Some((id, Query::Probe(fresh())))
     }
 
     /// Processes a response. Returns whether it belongs to this probe.
-    //=> handle_reply
-    pub fn hear(&mut self, now: Instant, takeover: &str, answer: &Answer) -> bool {
-        if self.pending.take_if(|(id, _)| *id == answer.to).is_none() {
+    pub fn handle_reply(&mut self, now: Instant, takeover: &str, answer: &QueryReply) -> bool {
+        if self.pending.take_if(|(id, _)| *id == answer.query_id).is_none() {
             return false;
         }
-        if let Finding::Unknown(error) = &answer.finding {
+        if let Response::Failed(error) = &answer.response {
             self.record_failure(now, takeover, error.clone());
         } else {
-            self.free = if answer.finding == Finding::Free { self.free.saturating_add(1) } else { 0 };
+            self.free = if answer.response == Response::Free { self.free.saturating_add(1) } else { 0 };
             self.record_success(now + if self.free == 1 { RETRY_INTERVAL } else { INTERVAL }, takeover);
         }
         true
@@ -147,12 +139,11 @@ impl Probe {
 
     fn record_success(&mut self, next_at: Instant, takeover: &str) {
         (self.result, self.next_at, self.has_failed) = (Some(Ok(())), next_at, false);
-        self.clear_fault(takeover);
+        self.clear_error(takeover);
     }
 
-    //=> clear_error
-    fn clear_fault(&mut self, takeover: &str) {
-        if self.fault.take().is_some() {
+    fn clear_error(&mut self, takeover: &str) {
+        if self.error.take().is_some() {
             info!("({takeover}) the store answers again");
         }
     }
@@ -162,11 +153,11 @@ impl Probe {
         if !std::mem::replace(&mut self.has_failed, true) {
             return;
         }
-        match &mut self.fault {
+        match &mut self.error {
             Some((_, known)) => *known = error,
             None => {
                 warn!("({takeover}) the store does not answer: {error}; this node could not get its lease");
-                self.fault = Some((now, error));
+                self.error = Some((now, error));
             }
         }
     }
@@ -180,8 +171,8 @@ fn may_probe(lease: &Lease) -> bool {
 /// Whether the node is waiting for the lease and etcd responds to its queries.
 fn is_answered(lease: &Lease) -> bool {
     let is_known =
-        |(_, obstacle): (_, &Obstacle)| !matches!(obstacle, Obstacle::Unasked | Obstacle::Silence(_));
-    !lease.is_silent() && lease.obstacle().is_some_and(is_known)
+        |(_, obstacle): (_, &BlockedBy)| !matches!(obstacle, BlockedBy::FirstQuery | BlockedBy::Outage(_));
+    !lease.is_failing() && lease.blocked_by().is_some_and(is_known)
 }
 
 #[cfg(test)]
@@ -189,7 +180,7 @@ mod tests {
     use vrrpd_model::config::StoreLoss;
 
     use super::*;
-    use crate::takeover::lease::Wish;
+    use crate::takeover::lease::Intent;
 
     fn fresh() -> LeaseId {
         LeaseId(9)
@@ -200,59 +191,62 @@ mod tests {
     }
 
     #[test]
-    //=> etcd_is_probed_every_minute_and_reported_after_two_failures
-    fn a_store_is_tried_every_minute_and_doubted_after_two_failures() {
+    fn etcd_is_probed_every_minute_and_reported_after_two_failures() {
         let (mut probe, mut questions) = (Probe::default(), 0);
         let lease = Lease::new("web", Duration::from_secs(6), StoreLoss::Release);
-        let unknown = |why: &str| Finding::Unknown(why.to_owned());
+        let unknown = |why: &str| Response::Failed(why.to_owned());
         for (seconds, finding, fault, next) in [
-            (0, Finding::HeldBy("10.0.0.1".to_owned()), None, 60),
+            (0, Response::HeldBy("10.0.0.1".to_owned()), None, 60),
             (60, unknown("an election"), None, 65),
-            (65, Finding::HeldBy("10.0.0.1".to_owned()), None, 125),
+            (65, Response::HeldBy("10.0.0.1".to_owned()), None, 125),
             (125, unknown("a certificate"), None, 130),
             (130, unknown("a certificate"), Some((130, "a certificate")), 135),
             (135, unknown("a password"), Some((130, "a password")), 140),
-            (140, Finding::HeldBy("10.0.0.1".to_owned()), None, 200),
+            (140, Response::HeldBy("10.0.0.1".to_owned()), None, 200),
         ] {
             let before = at(seconds) - Duration::from_nanos(1);
-            assert!(seconds == 0 || probe.go_on(before, &lease, &mut questions, fresh).is_none());
-            let (to, question) = probe.go_on(at(seconds), &lease, &mut questions, fresh).unwrap();
-            assert_eq!(question, Question::Probe(fresh()));
-            assert!(!probe.hear(
+            assert!(seconds == 0 || probe.poll(before, &lease, &mut questions, fresh).is_none());
+            let (to, question) = probe.poll(at(seconds), &lease, &mut questions, fresh).unwrap();
+            assert_eq!(question, Query::Probe(fresh()));
+            assert!(!probe.handle_reply(
                 at(seconds),
                 "web",
-                &Answer { to: QuestionId(99), sent: at(0), finding: Finding::Free }
+                &QueryReply { query_id: QueryId(99), sent: at(0), response: Response::Free }
             ));
-            assert!(probe.hear(at(seconds), "web", &Answer { to, sent: at(seconds), finding }));
+            assert!(probe.handle_reply(
+                at(seconds),
+                "web",
+                &QueryReply { query_id: to, sent: at(seconds), response: finding }
+            ));
             assert_eq!(
-                probe.fault().map(|(since, why)| (*since, why.as_str())),
+                probe.error().map(|(since, why)| (*since, why.as_str())),
                 fault.map(|(since, why)| (at(since), why))
             );
             assert_eq!(probe.deadline(&lease), Some(at(next)));
         }
-        probe.go_on(at(200), &lease, &mut questions, fresh).unwrap();
+        probe.poll(at(200), &lease, &mut questions, fresh).unwrap();
         assert_eq!(probe.deadline(&lease), Some(at(202)));
-        assert_eq!(probe.go_on(at(202), &lease, &mut questions, fresh), None);
+        assert_eq!(probe.poll(at(202), &lease, &mut questions, fresh), None);
         assert_eq!(probe.deadline(&lease), Some(at(207)), "no answer is none");
     }
 
     #[test]
-    //=> probes_pause_during_acquisition_and_the_error_stays_until_etcd_responds
-    fn whose_turn_has_come_asks_for_himself_and_what_was_wrong_is_until_he_is_heard() {
+    fn probes_pause_during_acquisition_and_the_error_stays_until_etcd_responds() {
         let (mut probe, mut questions) = (Probe::default(), 0);
         let mut lease = Lease::new("web", Duration::from_secs(6), StoreLoss::Release);
-        probe.fault = Some((at(0), "a certificate".to_owned()));
-        let serve = Wish::Serve(Duration::ZERO);
+        probe.error = Some((at(0), "a certificate".to_owned()));
+        let serve = Intent::Acquire(Duration::ZERO);
         for (seconds, finding, is_faulty) in [
-            (1, Finding::Unknown("a certificate".to_owned()), true),
-            (2, Finding::HeldBy("10.0.0.1".to_owned()), false),
+            (1, Response::Failed("a certificate".to_owned()), true),
+            (2, Response::HeldBy("10.0.0.1".to_owned()), false),
         ] {
-            let (to, _) = lease.go_on(at(seconds), serve, &mut questions, || LeaseId(1)).unwrap();
-            assert_eq!(probe.go_on(at(seconds), &lease, &mut questions, fresh), None);
-            assert!(probe.fault().is_some());
-            lease.hear(at(seconds), Answer { to, sent: at(seconds), finding });
-            assert_eq!(probe.go_on(at(seconds), &lease, &mut questions, fresh), None);
-            assert_eq!((probe.fault().is_some(), probe.deadline(&lease)), (is_faulty, None));
+            let (to, _) = lease.poll(at(seconds), serve, &mut questions, || LeaseId(1)).unwrap();
+            assert_eq!(probe.poll(at(seconds), &lease, &mut questions, fresh), None);
+            assert!(probe.error().is_some());
+            lease
+                .handle_reply(at(seconds), QueryReply { query_id: to, sent: at(seconds), response: finding });
+            assert_eq!(probe.poll(at(seconds), &lease, &mut questions, fresh), None);
+            assert_eq!((probe.error().is_some(), probe.deadline(&lease)), (is_faulty, None));
         }
     }
 
@@ -261,31 +255,34 @@ mod tests {
         let (mut probe, mut questions) = (Probe::default(), 0);
         let ttl = Duration::from_secs(60);
         let mut lease = Lease::new("web", ttl, StoreLoss::Release);
-        for finding in [Finding::Free, Finding::Ours(ttl)] {
-            let (to, _) = lease.go_on(at(0), Wish::Serve(Duration::ZERO), &mut questions, fresh).unwrap();
-            assert_eq!(probe.go_on(at(0), &lease, &mut questions, fresh), None);
-            lease.hear(at(0), Answer { to, sent: at(0), finding });
+        for finding in [Response::Free, Response::Granted(ttl)] {
+            let (to, _) = lease.poll(at(0), Intent::Acquire(Duration::ZERO), &mut questions, fresh).unwrap();
+            assert_eq!(probe.poll(at(0), &lease, &mut questions, fresh), None);
+            lease.handle_reply(at(0), QueryReply { query_id: to, sent: at(0), response: finding });
         }
-        assert_eq!(probe.go_on(at(0), &lease, &mut questions, fresh), None);
+        assert_eq!(probe.poll(at(0), &lease, &mut questions, fresh), None);
         assert_eq!(probe.deadline(&lease), Some(at(60)));
 
         probe.request(at(1));
-        let (to, _) = probe.go_on(at(1), &lease, &mut questions, fresh).unwrap();
+        let (to, _) = probe.poll(at(1), &lease, &mut questions, fresh).unwrap();
         assert_eq!(probe.result(), None);
-        probe.hear(at(9), "web", &Answer { to, sent: at(1), finding: Finding::Unknown("full".to_owned()) });
+        probe.handle_reply(
+            at(9),
+            "web",
+            &QueryReply { query_id: to, sent: at(1), response: Response::Failed("full".to_owned()) },
+        );
         assert_eq!(probe.result(), Some(&Err(ProbeError("full".to_owned()))));
     }
 
     #[test]
-    //=> an_acquisition_that_is_abandoned_before_a_reply_keeps_the_error
-    fn a_turn_that_ends_before_the_store_has_answered_says_nothing_of_it() {
+    fn an_acquisition_that_is_abandoned_before_a_reply_keeps_the_error() {
         let (mut probe, mut questions) = (Probe::default(), 0);
         let mut lease = Lease::new("web", Duration::from_secs(6), StoreLoss::Release);
-        probe.fault = Some((at(0), "a certificate".to_owned()));
-        for wish in [Wish::Serve(Duration::ZERO), Wish::Leave] {
-            lease.go_on(at(1), wish, &mut questions, || LeaseId(1));
-            assert_eq!(probe.go_on(at(1), &lease, &mut questions, fresh), None);
-            assert!(probe.fault().is_some(), "{wish:?}");
+        probe.error = Some((at(0), "a certificate".to_owned()));
+        for wish in [Intent::Acquire(Duration::ZERO), Intent::Release] {
+            lease.poll(at(1), wish, &mut questions, || LeaseId(1));
+            assert_eq!(probe.poll(at(1), &lease, &mut questions, fresh), None);
+            assert!(probe.error().is_some(), "{wish:?}");
         }
     }
 }

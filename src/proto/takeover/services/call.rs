@@ -7,7 +7,7 @@ use vrrpd_model::config::{Agent, VrrpService};
 use vrrpd_model::units::Instant;
 
 use super::ocf;
-use super::{CallId, CallResult, CallTimeout, Failure, FailureCause, How, Order, Task};
+use super::{AgentSignal, CallId, CallResult, CallTimeout, Failure, FailureCause, ServiceCommand, Task};
 use crate::track::Outcome;
 
 /// Delay before a postponed call is attempted again.
@@ -64,15 +64,15 @@ impl Call {
 
     /// When to call [`Self::poll`].
     pub(super) fn deadline(&self) -> Instant {
-        self.relaunch_at.unwrap_or(self.timeout.until())
+        self.relaunch_at.unwrap_or(self.timeout.deadline())
     }
 
     /// Kills a monitor whose result is no longer needed. A monitor changes nothing, so it needs no time to
     /// clean up.
-    pub(super) fn cancel_monitor(&mut self, now: Instant, out: &mut Vec<Order>) {
-        if self.task == Task::Monitor && !self.timeout.has_ended() {
+    pub(super) fn cancel_monitor(&mut self, now: Instant, out: &mut Vec<ServiceCommand>) {
+        if self.task == Task::Monitor && !self.timeout.was_signalled() {
             self.is_cancelled = true;
-            self.timeout.end(now, How::ByForce, |how| out.push(Order::End(self.id, how)));
+            self.timeout.signal(now, AgentSignal::Kill, |how| out.push(ServiceCommand::Signal(self.id, how)));
         }
     }
 
@@ -82,10 +82,11 @@ impl Call {
         now: Instant,
         service: &Arc<VrrpService>,
         is_active: bool,
-        out: &mut Vec<Order>,
+        out: &mut Vec<ServiceCommand>,
     ) -> Option<Verdict> {
         let Some(relaunch_at) = self.relaunch_at else {
-            let is_abandoned = self.timeout.is_over(now, |how| out.push(Order::End(self.id, how)));
+            let is_abandoned =
+                self.timeout.enforce(now, |how| out.push(ServiceCommand::Signal(self.id, how)));
             return is_abandoned.then(|| self.interrupted(now, None));
         };
         if now < relaunch_at {
@@ -97,15 +98,15 @@ impl Call {
         }
         self.relaunch_at = None;
         self.timeout = CallTimeout::new(now + self.task.timeout(service));
-        out.push(Order::Call(self.id, service.clone(), self.task));
+        out.push(ServiceCommand::Call(self.id, service.clone(), self.task));
         None
     }
 
     /// Interprets the result of the agent. Returns `None` if the call was postponed and is still in progress.
     pub(super) fn finish(&mut self, now: Instant, agent: &Agent, result: CallResult) -> Option<Verdict> {
         Some(match result {
-            CallResult::Ended(_, reason) if self.timeout.has_ended() => self.interrupted(now, reason),
-            _ if self.timeout.has_ended() => self.interrupted(now, None),
+            CallResult::Ended(_, reason) if self.timeout.was_signalled() => self.interrupted(now, reason),
+            _ if self.timeout.was_signalled() => self.interrupted(now, None),
             CallResult::Ended(Outcome::Exited(status), reason) => self.exited(now, agent, status, reason),
             CallResult::Ended(Outcome::Killed(signal), reason) => {
                 Verdict::Failed(self.failure(now, FailureCause::Signal(signal), reason))

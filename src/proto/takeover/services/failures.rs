@@ -84,8 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> three_failures_within_fail_time_reach_the_limit
-    fn the_third_failure_in_time_is_one_too_many() {
+    fn three_failures_within_fail_time_reach_the_limit() {
         let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
         let time = Duration::from_secs(600);
         for (failures, want) in [

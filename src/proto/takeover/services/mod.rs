@@ -13,7 +13,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use sequence::{Aim, FailureRecord, ServiceError, Takeover};
+pub use sequence::{FailureRecord, Goal, ServiceError, Takeover};
 use serde::{Deserialize, Serialize};
 pub use service::Condition;
 pub use status::{Failure, FailureCause, ServiceState, ServiceStatus};
@@ -29,8 +29,7 @@ pub struct CallId(pub u32);
 
 impl CallId {
     /// Returns an unused call ID and advances the counter `next`.
-    //=> allocate
-    pub fn fresh(next: &mut u32) -> Self {
+    pub fn allocate(next: &mut u32) -> Self {
         let id = Self(*next);
         *next = next.wrapping_add(1);
         id
@@ -103,31 +102,24 @@ pub struct RunningCall {
 
 /// What a takeover requires its caller to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> ServiceCommand
-pub enum Order {
+pub enum ServiceCommand {
     /// Start the service's resource agent with this action.
     Call(CallId, Arc<VrrpService>, Task),
     /// Send a signal to a running resource agent.
-    //=> Signal
-    End(CallId, How),
+    Signal(CallId, AgentSignal),
     /// Assign the VIPs, because all services listed before `address` are running.
-    //=> AssignVips
-    Release,
+    AssignVips,
     /// Remove the VIPs, or do not assign them yet.
-    //=> WithholdVips
-    Withhold,
+    WithholdVips,
 }
 
 /// The signal that ends an agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> AgentSignal
-pub enum How {
+pub enum AgentSignal {
     /// `SIGTERM`, which lets the agent clean up.
-    //=> Term
-    Politely,
+    Term,
     /// `SIGKILL`, for an agent that ignores `SIGTERM` or has nothing to clean up.
-    //=> Kill
-    ByForce,
+    Kill,
 }
 
 /// The resource agent call that a takeover is waiting for.

@@ -10,15 +10,13 @@ use vrrpd_model::units::Instant;
 
 use super::failures::Failures;
 use super::service::{Context, Effect, Service, ServiceFailures};
-use super::{CallId, CallResult, Condition, Order, Pending, RunningCall, ServiceStatus, Task};
+use super::{CallId, CallResult, Condition, Pending, RunningCall, ServiceCommand, ServiceStatus, Task};
 
 /// The state that a takeover works toward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> Goal
-pub enum Aim {
+pub enum Goal {
     /// The node is MASTER: run all services.
-    //=> Run
-    Serve,
+    Run,
     /// The node is MASTER, but start nothing yet: another node may still run the services or be about to start them.
     Hold,
     /// Stop all services in reverse order while the node still advertises. A failed stop blocks the move.
@@ -26,8 +24,7 @@ pub enum Aim {
     /// Like [`Self::Move`], but continue after a failed stop.
     Leave,
     /// The node is not MASTER and its VIPs are gone: stop all services.
-    //=> Stop
-    Rest,
+    Stop,
 }
 
 /// Why an operator's command for a service is rejected.
@@ -62,10 +59,9 @@ pub struct Takeover {
     /// is configured again and found stopped.
     left_running: Vec<u64>,
     /// Whether the VIPs may be assigned while the node is MASTER.
-    //=> permits_vips
-    is_open: bool,
+    permits_vips: bool,
     failures: Failures,
-    aim: Aim,
+    aim: Goal,
     /// The value of [`Self::is_active`] at the previous poll.
     was_active: bool,
 }
@@ -87,9 +83,9 @@ impl Takeover {
             settings,
             former: Vec::new(),
             left_running: Vec::new(),
-            is_open,
+            permits_vips: is_open,
             failures: Failures::default(),
-            aim: Aim::Rest,
+            aim: Goal::Stop,
             was_active: false,
         }
     }
@@ -131,43 +127,40 @@ impl Takeover {
     }
 
     /// Whether the VIPs may be assigned.
-    //=> permits_vips
-    pub fn is_open(&self) -> bool {
-        self.is_open
+    pub fn permits_vips(&self) -> bool {
+        self.permits_vips
     }
 
     /// Whether the VIPs are assigned and every service is running.
     pub fn is_complete(&self) -> bool {
-        self.is_open
+        self.permits_vips
             && self.is_active()
             && self.former.is_empty()
             && self.services.iter().all(Service::is_running)
     }
 
     /// Whether nothing is left to stop, so that the node may release its mastership.
-    //=> is_stopped
-    pub fn is_at_rest(&self) -> bool {
+    pub fn is_stopped(&self) -> bool {
         let is_idle = |service: &Service| {
             // The retries of a failed stop may never end.
-            (self.aim == Aim::Rest && service.is_unclean())
+            (self.aim == Goal::Stop && service.is_unclean())
                 || (!service.needs_stop() && service.call().is_none())
         };
-        (!self.is_open || self.is_empty()) && self.all().all(is_idle) && !self.is_blocked()
+        (!self.permits_vips || self.is_empty()) && self.all().all(is_idle) && !self.is_blocked()
     }
 
     /// Whether the daemon may exit: all services are stopped, and no agent is running, not even for a retry.
     pub fn is_idle(&self) -> bool {
-        self.is_at_rest() && !self.is_busy()
+        self.is_stopped() && !self.is_busy()
     }
 
     /// Whether no service can be running here, not even after a failed stop.
     pub fn is_clean(&self) -> bool {
-        self.is_at_rest() && !self.is_littered()
+        self.is_stopped() && !self.has_failed_stop()
     }
 
     /// Whether a service may still run here because its stop failed.
-    //=> has_failed_stop
-    pub fn is_littered(&self) -> bool {
+    pub fn has_failed_stop(&self) -> bool {
         !self.left_running.is_empty() || self.all().any(Service::is_unclean)
     }
 
@@ -179,9 +172,9 @@ impl Takeover {
     /// Whether the node goes on leaving after a failed stop: it has no choice, or its successor will fence it.
     fn ignores_failed_stops(&self) -> bool {
         match self.aim {
-            Aim::Leave | Aim::Rest => true,
-            Aim::Move => false,
-            Aim::Serve | Aim::Hold => self.gives_up() && self.settings.fence.is_some(),
+            Goal::Leave | Goal::Stop => true,
+            Goal::Move => false,
+            Goal::Run | Goal::Hold => self.is_giving_up() && self.settings.fence.is_some(),
         }
     }
 
@@ -202,8 +195,7 @@ impl Takeover {
     }
 
     /// Whether all services are being stopped because of their failures.
-    //=> is_giving_up
-    pub fn gives_up(&self) -> bool {
+    pub fn is_giving_up(&self) -> bool {
         self.failures.is_giving_up()
     }
 
@@ -375,7 +367,7 @@ impl Takeover {
 
     /// The time of the next retry and the index of its service. Retries must not delay a node that has to leave.
     fn next_retry(&self) -> Option<(Instant, usize)> {
-        let has_left = self.aim == Aim::Rest && self.is_at_rest();
+        let has_left = self.aim == Goal::Stop && self.is_stopped();
         if self.is_busy() || (self.ignores_failed_stops() && !has_left) {
             return None;
         }
@@ -396,8 +388,7 @@ impl Takeover {
     }
 
     /// Processes the result of an agent call. The caller must call [`Self::poll`] afterwards.
-    //=> handle_exit
-    pub fn ended(&mut self, now: Instant, id: CallId, result: CallResult) {
+    pub fn handle_exit(&mut self, now: Instant, id: CallId, result: CallResult) {
         let is_caller = |service: &Service| service.call().is_some_and(|call| call.id() == id);
         let context = Context { takeover: &self.settings.name, is_active: self.is_active() };
         if let Some(former) = self.former.iter_mut().find(|former| is_caller(&former.service)) {
@@ -409,10 +400,9 @@ impl Takeover {
     }
 
     /// Takes the next steps toward `goal`. `next_id` is the counter for call IDs.
-    //=> poll
-    pub fn go_on(&mut self, now: Instant, goal: Aim, next_id: &mut u32, out: &mut Vec<Order>) {
+    pub fn poll(&mut self, now: Instant, goal: Goal, next_id: &mut u32, out: &mut Vec<ServiceCommand>) {
         self.aim = goal;
-        if self.failures.expire(now) && !self.gives_up() {
+        if self.failures.expire(now) && !self.is_giving_up() {
             self.services.iter_mut().for_each(Service::expire_failure);
         }
         self.poll_calls(now, out);
@@ -420,7 +410,7 @@ impl Takeover {
         if std::mem::replace(&mut self.was_active, is_active) != is_active {
             self.services.iter_mut().for_each(|service| service.change_direction(now, is_active));
         }
-        if goal == Aim::Rest && !self.is_empty() {
+        if goal == Goal::Stop && !self.is_empty() {
             self.set_open(false, out);
         }
         while let Some(step) = self.next_step(now) {
@@ -442,10 +432,10 @@ impl Takeover {
 
     /// Whether the services are to run on this node.
     pub fn is_active(&self) -> bool {
-        matches!(self.aim, Aim::Serve | Aim::Hold) && !self.gives_up()
+        matches!(self.aim, Goal::Run | Goal::Hold) && !self.is_giving_up()
     }
 
-    fn poll_calls(&mut self, now: Instant, out: &mut Vec<Order>) {
+    fn poll_calls(&mut self, now: Instant, out: &mut Vec<ServiceCommand>) {
         for index in 0..self.services.len() {
             let context = Context { takeover: &self.settings.name, is_active: self.is_active() };
             let effect = self.services[index].poll(now, context, out);
@@ -459,7 +449,7 @@ impl Takeover {
     /// Returns the next step, or `None` if there is nothing to do or an agent must finish first.
     fn next_step(&self, now: Instant) -> Option<Step> {
         if self.is_empty() {
-            return (!self.is_open).then_some(Step::SetOpen(true));
+            return (!self.permits_vips).then_some(Step::SetOpen(true));
         }
         // Not even an unwanted start is interrupted: its agent may have asked another daemon, which would carry on.
         if self.is_busy() {
@@ -491,13 +481,13 @@ impl Takeover {
             let is_held = is_active && self.services[first_to_stop..].iter().any(|one| !one.is_managed());
             return if is_held { None } else { self.stop_step(index) };
         }
-        if self.is_open && !is_active {
+        if self.permits_vips && !is_active {
             return Some(Step::SetOpen(false));
         }
         if let Some(last) = self.former.last() {
             return self.former_step(last);
         }
-        if is_active && self.aim == Aim::Serve { self.start_step() } else { None }
+        if is_active && self.aim == Goal::Run { self.start_step() } else { None }
     }
 
     /// The index from which an active node must stop services before it starts any.
@@ -506,7 +496,7 @@ impl Takeover {
             _ if service.is_retrying() => false,
             Condition::Broken | Condition::Unclean => true,
             // A service that a reload inserts starts without disturbing an active VIP.
-            Condition::Stopped => !self.is_open,
+            Condition::Stopped => !self.permits_vips,
             Condition::Unknown | Condition::Running => false,
         };
         self.services.iter().position(needs_restart).unwrap_or(self.services.len())
@@ -515,7 +505,7 @@ impl Takeover {
     fn stop_step(&self, index: usize) -> Option<Step> {
         if self.services[index].is_stuck() {
             None
-        } else if self.is_open && index < self.settings.above.len() {
+        } else if self.permits_vips && index < self.settings.above.len() {
             Some(Step::SetOpen(false))
         } else {
             Some(self.call(index, Task::Stop))
@@ -526,7 +516,7 @@ impl Takeover {
         let index = self.former.len() - 1;
         if !last.service.needs_stop() {
             Some(Step::DropFormer)
-        } else if self.is_open && self.former.iter().any(|former| former.is_above) {
+        } else if self.permits_vips && self.former.iter().any(|former| former.is_above) {
             Some(Step::SetOpen(false))
         } else if last.service.is_unknown() {
             Some(Step::Call(index, Task::Probe))
@@ -537,7 +527,7 @@ impl Takeover {
 
     fn start_step(&self) -> Option<Step> {
         let first_stopped = self.services.iter().position(|one| !one.is_running() && !one.is_retrying());
-        if !self.is_open && first_stopped.is_none_or(|index| index >= self.settings.above.len()) {
+        if !self.permits_vips && first_stopped.is_none_or(|index| index >= self.settings.above.len()) {
             return Some(Step::SetOpen(true));
         }
         if let Some(index) = first_stopped {
@@ -551,9 +541,9 @@ impl Takeover {
         Step::Call(self.former.len() + index, task)
     }
 
-    fn set_open(&mut self, is_open: bool, out: &mut Vec<Order>) {
-        if std::mem::replace(&mut self.is_open, is_open) != is_open {
-            out.push(if is_open { Order::Release } else { Order::Withhold });
+    fn set_open(&mut self, is_open: bool, out: &mut Vec<ServiceCommand>) {
+        if std::mem::replace(&mut self.permits_vips, is_open) != is_open {
+            out.push(if is_open { ServiceCommand::AssignVips } else { ServiceCommand::WithholdVips });
         }
     }
 
@@ -587,7 +577,7 @@ impl Takeover {
             // Without fencing, the service would run on both nodes.
             Effect::StopFailed => self.is_active() && fence.is_some(),
         };
-        if gives_up && !self.gives_up() {
+        if gives_up && !self.is_giving_up() {
             error!(
                 "({name}) its services fail here: another node is to serve, for {} s at least (service {})",
                 fail_time.as_secs(),

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use vrrpd_model::config::{Agent, OnFail, VrrpService};
 
 use super::*;
-use crate::takeover::services::{How, ServiceState};
+use crate::takeover::services::{AgentSignal, ServiceState};
 use crate::track::Outcome;
 
 fn at(millis: u64) -> Instant {
@@ -47,7 +47,7 @@ fn settings(above: &[&str], below: &[&str]) -> VrrpTakeover {
 /// A takeover with a simulated clock and a trace of its commands.
 struct Node {
     takeover: Takeover,
-    aim: Aim,
+    aim: Goal,
     now: u64,
     next: u32,
     calls: BTreeMap<String, CallId>,
@@ -57,41 +57,40 @@ struct Node {
 impl Node {
     fn new(settings: VrrpTakeover) -> Self {
         let takeover = Takeover::new(settings, false, |_| Condition::Stopped);
-        Self { takeover, aim: Aim::Rest, now: 0, next: 0, calls: BTreeMap::new(), trace: String::new() }
+        Self { takeover, aim: Goal::Stop, now: 0, next: 0, calls: BTreeMap::new(), trace: String::new() }
     }
 
     /// Polls the takeover and returns its commands as text.
     fn orders(&mut self) -> Vec<String> {
         let mut orders = Vec::new();
-        self.takeover.go_on(at(self.now), self.aim, &mut self.next, &mut orders);
-        let label = |order: Order| match order {
-            Order::Call(id, service, task) => {
+        self.takeover.poll(at(self.now), self.aim, &mut self.next, &mut orders);
+        let label = |order: ServiceCommand| match order {
+            ServiceCommand::Call(id, service, task) => {
                 let action = if task == Task::Probe { "probe".to_owned() } else { task.to_string() };
                 let label = format!("{action} {}", service.name);
                 self.calls.insert(label.clone(), id);
                 label
             }
-            Order::End(id, how) => {
+            ServiceCommand::Signal(id, how) => {
                 let call = self.calls.iter().find(|(_, known)| **known == id).unwrap().0;
-                format!("{} {call}", if how == How::Politely { "end" } else { "kill" })
+                format!("{} {call}", if how == AgentSignal::Term { "end" } else { "kill" })
             }
-            Order::Release => "addresses come".to_owned(),
-            Order::Withhold => "addresses go".to_owned(),
+            ServiceCommand::AssignVips => "addresses come".to_owned(),
+            ServiceCommand::WithholdVips => "addresses go".to_owned(),
         };
         orders.into_iter().map(label).collect()
     }
 
     /// Plays one line of a scenario: a goal, elapsed milliseconds, an operator's command, or a call with its
     /// result.
-    //=> play
-    fn tell(&mut self, line: &str) {
+    fn play(&mut self, line: &str) {
         let now = at(self.now);
         match line.rsplit_once(' ') {
             None => match line {
-                "serve" => self.aim = Aim::Serve,
-                "move" => self.aim = Aim::Move,
-                "leave" => self.aim = Aim::Leave,
-                "rest" => self.aim = Aim::Rest,
+                "serve" => self.aim = Goal::Run,
+                "move" => self.aim = Goal::Move,
+                "leave" => self.aim = Goal::Leave,
+                "rest" => self.aim = Goal::Stop,
                 time => self.now += time.parse::<u64>().unwrap(),
             },
             Some(("cleanup", name)) => self.takeover.cleanup(now, name).unwrap(),
@@ -108,7 +107,7 @@ impl Node {
                     status => Outcome::Exited(status.parse().unwrap()).into(),
                 };
                 assert!(self.takeover.has_call(id));
-                self.takeover.ended(now, id, result);
+                self.takeover.handle_exit(now, id, result);
             }
         }
         let orders = self.orders();
@@ -122,7 +121,7 @@ impl Node {
     fn expect(&mut self, scenario: &str) {
         self.trace.clear();
         let lines: Vec<&str> = scenario.trim().lines().map(str::trim).collect();
-        lines.iter().for_each(|line| self.tell(line.split_once(':').unwrap().0));
+        lines.iter().for_each(|line| self.play(line.split_once(':').unwrap().0));
         assert_eq!(self.trace.lines().collect::<Vec<_>>(), lines);
     }
 
@@ -139,23 +138,21 @@ impl Node {
     }
 }
 
-//=> trace_of
-fn story(above: &[&str], below: &[&str], lines: &[&str]) -> String {
+fn trace_of(above: &[&str], below: &[&str], lines: &[&str]) -> String {
     let mut node = Node::new(settings(above, below));
-    lines.iter().for_each(|line| node.tell(line));
+    lines.iter().for_each(|line| node.play(line));
     node.trace
 }
 
 #[test]
-//=> a_removed_service_whose_stop_failed_is_tracked_until_it_stops
-fn one_that_a_reload_has_removed_and_that_does_not_stop_counts_until_it_does() {
+fn a_removed_service_whose_stop_failed_is_tracked_until_it_stops() {
     let mut node = Node::new(settings(&["fs"], &[]));
-    ["serve", "start fs 0"].iter().for_each(|line| node.tell(line));
+    ["serve", "start fs 0"].iter().for_each(|line| node.play(line));
     node.takeover.reconfigure(settings(&["db"], &[]));
-    ["rest", "probe db 7", "stop fs 1"].iter().for_each(|line| node.tell(line));
-    assert!(node.takeover.is_at_rest() && !node.takeover.is_clean(), "{}", node.trace);
+    ["rest", "probe db 7", "stop fs 1"].iter().for_each(|line| node.play(line));
+    assert!(node.takeover.is_stopped() && !node.takeover.is_clean(), "{}", node.trace);
     node.takeover.reconfigure(settings(&["fs"], &[]));
-    ["1", "probe fs 0", "stop fs 0"].iter().for_each(|line| node.tell(line));
+    ["1", "probe fs 0", "stop fs 0"].iter().for_each(|line| node.play(line));
     assert!(node.takeover.is_clean(), "{}", node.trace);
 }
 
@@ -163,7 +160,7 @@ fn one_that_a_reload_has_removed_and_that_does_not_stop_counts_until_it_does() {
 fn services_start_from_top_to_bottom_and_stop_the_other_way_round() {
     let lines =
         ["serve", "start fs 0", "start db 0", "start app 0", "leave", "stop app 0", "stop db 0", "stop fs 0"];
-    insta::assert_snapshot!(story(&["fs", "db"], &["app"], &lines), @"
+    insta::assert_snapshot!(trace_of(&["fs", "db"], &["app"], &lines), @"
     serve: start fs
     start fs 0: start db
     start db 0: addresses come, start app
@@ -176,10 +173,9 @@ fn services_start_from_top_to_bottom_and_stop_the_other_way_round() {
 }
 
 #[test]
-//=> a_node_that_lost_its_vips_stops_all_services
-fn one_that_has_lost_its_addresses_stops_everything_after_them() {
+fn a_node_that_lost_its_vips_stops_all_services() {
     let lines = ["serve", "start fs 0", "start app 0", "rest", "stop app 0", "stop fs 0"];
-    insta::assert_snapshot!(story(&["fs"], &["app"], &lines), @"
+    insta::assert_snapshot!(trace_of(&["fs"], &["app"], &lines), @"
     serve: start fs
     start fs 0: addresses come, start app
     start app 0:
@@ -235,13 +231,13 @@ fn a_failed_stop_blocks_a_move_and_the_node_can_serve_again() {
         stop app 0: addresses go, stop db
         stop db 1:",
     );
-    assert!(node.takeover.is_blocked() && !node.takeover.is_at_rest());
+    assert!(node.takeover.is_blocked() && !node.takeover.is_stopped());
     node.expect(
         "serve: probe db
         probe db 0: addresses come, start app
         start app 0:",
     );
-    assert!(node.takeover.is_complete() && !node.takeover.is_littered());
+    assert!(node.takeover.is_complete() && !node.takeover.has_failed_stop());
     assert_eq!(node.states()[1], (ServiceState::Running, 1));
 }
 
@@ -258,7 +254,7 @@ fn without_a_fence_a_failed_stop_during_recovery_is_retried_and_the_node_does_no
         1999:",
     );
     assert_eq!(node.states(), [(ServiceState::StopFailed, 3)]);
-    assert!(!node.takeover.gives_up() && node.takeover.is_blocked());
+    assert!(!node.takeover.is_giving_up() && node.takeover.is_blocked());
     node.expect("1: probe db\nprobe db 7: start db\nstart db 0:");
     assert!(node.takeover.is_complete());
 }
@@ -339,7 +335,7 @@ fn an_adopted_start_is_awaited_and_then_probed() {
 #[test]
 fn a_start_that_hangs_is_ended_and_the_node_gives_up() {
     let lines = ["serve", "4999", "1", "1000", "1000", "stop fs 0", "599999", "1"];
-    insta::assert_snapshot!(story(&["fs"], &[], &lines), @"
+    insta::assert_snapshot!(trace_of(&["fs"], &[], &lines), @"
     serve: start fs
     4999:
     1: end start fs
@@ -352,8 +348,7 @@ fn a_start_that_hangs_is_ended_and_the_node_gives_up() {
 }
 
 #[test]
-//=> a_hung_stop_is_abandoned_after_its_timeout
-fn a_stop_that_hangs_holds_up_nobody_for_ever() {
+fn a_hung_stop_is_abandoned_after_its_timeout() {
     let lines = [
         "serve",
         "start fs 0",
@@ -368,7 +363,7 @@ fn a_stop_that_hangs_holds_up_nobody_for_ever() {
         "stop db 0",
         "start fs 0",
     ];
-    insta::assert_snapshot!(story(&["fs", "db"], &[], &lines), @"
+    insta::assert_snapshot!(trace_of(&["fs", "db"], &[], &lines), @"
     serve: start fs
     start fs 0: start db
     start db 0: addresses come
@@ -385,8 +380,7 @@ fn a_stop_that_hangs_holds_up_nobody_for_ever() {
 }
 
 #[test]
-//=> a_failed_service_restarts_with_the_services_after_it
-fn a_service_that_fails_starts_again_with_what_stands_below_it() {
+fn a_failed_service_restarts_with_the_services_after_it() {
     let lines = [
         "serve",
         "start fs 0",
@@ -399,7 +393,7 @@ fn a_service_that_fails_starts_again_with_what_stands_below_it() {
         "start fs 0",
         "start db 0",
     ];
-    insta::assert_snapshot!(story(&["fs"], &["db"], &lines), @"
+    insta::assert_snapshot!(trace_of(&["fs"], &["db"], &lines), @"
     serve: start fs
     start fs 0: addresses come, start db
     start db 0:
@@ -414,15 +408,14 @@ fn a_service_that_fails_starts_again_with_what_stands_below_it() {
 }
 
 #[test]
-//=> the_node_gives_up_at_the_third_failure
-fn the_third_failure_in_time_is_the_last() {
+fn the_node_gives_up_at_the_third_failure() {
     let round = ["10000", "monitor fs 7", "stop fs 0", "start fs 0"];
     let lines = ["serve", "start fs 0"].into_iter().chain(round).chain(round).chain([
         "10000",
         "monitor fs 7",
         "stop fs 0",
     ]);
-    insta::assert_snapshot!(story(&["fs"], &[], &lines.collect::<Vec<_>>()), @"
+    insta::assert_snapshot!(trace_of(&["fs"], &[], &lines.collect::<Vec<_>>()), @"
     serve: start fs
     start fs 0: addresses come
     10000: monitor fs
@@ -449,19 +442,18 @@ fn a_service_that_cannot_run_here_is_not_started_again() {
         agent.into_iter().for_each(|agent| Arc::make_mut(&mut settings.above[0]).agent = agent);
         let mut node = Node::new(settings);
         for line in ["serve", "start fs 0", "10000", &format!("monitor fs {status}"), "stop fs 0"] {
-            node.tell(line);
+            node.play(line);
         }
         assert_eq!(node.trace.ends_with("stop fs 0: start fs\n"), starts, "{}", node.trace);
-        assert_eq!(node.takeover.gives_up(), !starts, "{status}");
+        assert_eq!(node.takeover.is_giving_up(), !starts, "{status}");
     }
 }
 
 #[test]
-//=> a_reload_restarts_a_changed_service_and_those_after_it
-fn a_reload_restarts_what_it_changes_and_what_stands_below_that() {
+fn a_reload_restarts_a_changed_service_and_those_after_it() {
     let mut node = Node::new(settings(&["fs", "db"], &["app"]));
     for line in ["serve", "start fs 0", "start db 0", "start app 0"] {
-        node.tell(line);
+        node.play(line);
     }
     let mut changed = settings(&["fs", "db"], &["app"]);
     Arc::make_mut(&mut changed.above[0]).stop_timeout = Duration::from_secs(1);
@@ -469,7 +461,7 @@ fn a_reload_restarts_what_it_changes_and_what_stands_below_that() {
     node.takeover.reconfigure(changed);
     node.trace.clear();
     for line in ["0", "probe db 7", "stop app 0", "stop db 0", "start db 0", "start app 0", "0"] {
-        node.tell(line);
+        node.play(line);
     }
     insta::assert_snapshot!(node.trace, @"
     0: probe db
@@ -486,14 +478,14 @@ fn a_reload_restarts_what_it_changes_and_what_stands_below_that() {
 fn a_changed_service_whose_probe_finds_the_former_process_is_probed_again() {
     let mut node = Node::new(settings(&["db"], &[]));
     for line in ["serve", "start db 0"] {
-        node.tell(line);
+        node.play(line);
     }
     let mut changed = settings(&["db"], &[]);
     Arc::make_mut(&mut changed.above[0]).params.push(("disk".to_owned(), "sdb".to_owned()));
     node.takeover.reconfigure(changed);
     node.trace.clear();
     for line in ["0", "probe db 0", "stop db 0", "probe db 7", "start db 0"] {
-        node.tell(line);
+        node.play(line);
     }
     insta::assert_snapshot!(node.trace, @"
     0: probe db
@@ -513,21 +505,20 @@ proptest! {
     /// Whatever the agents do, the VIP is assigned only while the services before it run, only one start or
     /// stop runs at a time, and a node that leaves eventually stops.
     #[test]
-    //=> service_order_holds_and_leaving_always_completes
-    fn the_order_holds_and_nobody_waits_for_ever(endings in endings()) {
+    fn service_order_holds_and_leaving_always_completes(endings in endings()) {
         let mut node = Node::new(settings(&["a", "b"], &["c"]));
         for (what, which) in endings {
             match what {
-                0 => node.aim = Aim::Serve,
-                1 => node.aim = Aim::Leave,
-                2 => node.aim = if which < 4 { Aim::Rest } else { Aim::Move },
+                0 => node.aim = Goal::Run,
+                1 => node.aim = Goal::Leave,
+                2 => node.aim = if which < 4 { Goal::Stop } else { Goal::Move },
                 3 => node.now += 1_000 * u64::from(which),
                 _ => {
                     let call = node.calls.keys().nth(usize::from(which)).cloned();
                     let id = call.and_then(|call| node.calls.remove(&call));
                     let status = i32::from(what % 4 == 0);
                     id.into_iter().for_each(|id| {
-                        node.takeover.ended(at(node.now), id, Outcome::Exited(status).into());
+                        node.takeover.handle_exit(at(node.now), id, Outcome::Exited(status).into());
                     });
                 }
             }
@@ -535,13 +526,13 @@ proptest! {
             check(&node);
         }
         // From here on no agent exits, so every call times out.
-        node.aim = Aim::Leave;
+        node.aim = Goal::Leave;
         for _ in 0..60 {
             node.now += 1_000;
             node.orders();
             check(&node);
         }
-        prop_assert!(node.takeover.is_at_rest(), "{:?}", node.takeover);
+        prop_assert!(node.takeover.is_stopped(), "{:?}", node.takeover);
     }
 }
 
@@ -554,7 +545,10 @@ fn check(node: &Node) {
         return;
     }
     let address = node.takeover.settings.above.len();
-    assert!(!node.takeover.is_open || services[..address].iter().all(Service::is_running), "{services:?}");
+    assert!(
+        !node.takeover.permits_vips || services[..address].iter().all(Service::is_running),
+        "{services:?}"
+    );
     let first = services.iter().position(|service| !service.is_running()).unwrap_or(services.len());
     assert!(!services[first..].iter().any(Service::is_running), "{services:?}");
 }

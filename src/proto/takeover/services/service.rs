@@ -9,7 +9,7 @@ use vrrpd_model::units::Instant;
 
 use super::backoff::Backoff;
 use super::call::{Call, Verdict};
-use super::{CallId, CallResult, Failure, Order, ServiceState, ServiceStatus, Task};
+use super::{CallId, CallResult, Failure, ServiceCommand, ServiceState, ServiceStatus, Task};
 
 /// What is known of a service on this node. Stored in the state file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -201,14 +201,20 @@ impl Service {
     }
 
     /// Calls the agent. A monitor in progress is cancelled instead, and the caller tries again when it has ended.
-    pub(super) fn begin(&mut self, now: Instant, task: Task, next_id: &mut u32, out: &mut Vec<Order>) {
+    pub(super) fn begin(
+        &mut self,
+        now: Instant,
+        task: Task,
+        next_id: &mut u32,
+        out: &mut Vec<ServiceCommand>,
+    ) {
         self.call.take_if(|call| call.is_postponed());
         if let Some(call) = &mut self.call {
             return call.cancel_monitor(now, out);
         }
-        let id = CallId::fresh(next_id);
+        let id = CallId::allocate(next_id);
         self.adopt(id, task, now);
-        out.push(Order::Call(id, self.settings.clone(), task));
+        out.push(ServiceCommand::Call(id, self.settings.clone(), task));
     }
 
     /// Waits for an agent that has been running since `since`.
@@ -217,7 +223,7 @@ impl Service {
         self.call = Some(Call::new(id, task, since, &self.settings));
     }
 
-    pub(super) fn monitor_if_due(&mut self, now: Instant, next_id: &mut u32, out: &mut Vec<Order>) {
+    pub(super) fn monitor_if_due(&mut self, now: Instant, next_id: &mut u32, out: &mut Vec<ServiceCommand>) {
         if !self.is_monitored() || self.call.is_some() {
             return;
         }
@@ -325,7 +331,12 @@ impl Service {
     }
 
     /// Enforces the timeout of the call in progress.
-    pub(super) fn poll(&mut self, now: Instant, context: Context<'_>, out: &mut Vec<Order>) -> Effect {
+    pub(super) fn poll(
+        &mut self,
+        now: Instant,
+        context: Context<'_>,
+        out: &mut Vec<ServiceCommand>,
+    ) -> Effect {
         let verdict =
             self.call.as_mut().and_then(|call| call.poll(now, &self.settings, context.is_active, out));
         verdict.map_or(Effect::None, |verdict| self.apply(now, context, verdict))

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 
-use super::How;
+use super::AgentSignal;
 
 /// Time from `SIGTERM` to `SIGKILL`, and from `SIGKILL` until a process in uninterruptible sleep is abandoned.
 const GRACE: Duration = Duration::from_secs(1);
@@ -12,49 +12,44 @@ const GRACE: Duration = Duration::from_secs(1);
 /// The timeout of one call.
 #[derive(Clone, Debug)]
 pub(crate) struct CallTimeout {
-    //=> deadline
-    until: Instant,
+    deadline: Instant,
     /// The last signal sent to the agent.
-    signal: Option<How>,
+    signal: Option<AgentSignal>,
 }
 
 impl CallTimeout {
     pub(crate) fn new(until: Instant) -> Self {
-        Self { until, signal: None }
+        Self { deadline: until, signal: None }
     }
 
     /// Returns when [`Self::enforce`] is due.
-    //=> deadline
-    pub(crate) fn until(&self) -> Instant {
-        self.until
+    pub(crate) fn deadline(&self) -> Instant {
+        self.deadline
     }
 
     /// Whether the agent was sent a signal, so that its exit status is meaningless.
-    //=> was_signalled
-    pub(crate) fn has_ended(&self) -> bool {
+    pub(crate) fn was_signalled(&self) -> bool {
         self.signal.is_some()
     }
 
     /// Signals the agent through `send`.
-    //=> signal
-    pub(crate) fn end(&mut self, now: Instant, how: How, send: impl FnOnce(How)) {
+    pub(crate) fn signal(&mut self, now: Instant, how: AgentSignal, send: impl FnOnce(AgentSignal)) {
         self.signal = Some(how);
-        self.until = now + GRACE;
+        self.deadline = now + GRACE;
         send(how);
     }
 
     /// Sends the next signal if it is due. Returns whether the call is to be abandoned.
-    //=> enforce
-    pub(crate) fn is_over(&mut self, now: Instant, send: impl FnOnce(How)) -> bool {
-        if now < self.until {
+    pub(crate) fn enforce(&mut self, now: Instant, send: impl FnOnce(AgentSignal)) -> bool {
+        if now < self.deadline {
             return false;
         }
         let how = match self.signal {
-            None => How::Politely,
-            Some(How::Politely) => How::ByForce,
-            Some(How::ByForce) => return true,
+            None => AgentSignal::Term,
+            Some(AgentSignal::Term) => AgentSignal::Kill,
+            Some(AgentSignal::Kill) => return true,
         };
-        self.end(now, how, send);
+        self.signal(now, how, send);
         false
     }
 }

@@ -11,15 +11,15 @@ use std::time::Duration;
 
 use vrrpd_model::config::Model;
 use vrrpd_model::units::{IfName, Instant, MacAddr};
-use vrrpd_proto::engine::{Engine, Event, Listen, Steer, Steered};
+use vrrpd_proto::engine::{Engine, Event, Listen, OperatorCommand, OperatorReply};
 use vrrpd_proto::takeover::services::Task;
 use vrrpd_proto::track::Link;
-use vrrpd_proto::vrrp::{Duty, Past, Routing, State};
+use vrrpd_proto::vrrp::{AdminState, ResumeState, Routing, State};
 
 use super::Lan;
-use crate::lan::host::Fact;
+use crate::lan::host::Input;
 use crate::lan::saved::SavedServices;
-use crate::lan::{Cause, Error, Habit, Host, Life, Packet, Witness};
+use crate::lan::{AgentBehavior, Cause, Error, Host, HostState, Observer, Packet};
 
 /// How long a worker waits before it replaces a store process that has died.
 const RESPAWN_DELAY: Duration = Duration::from_secs(1);
@@ -27,11 +27,11 @@ const RESPAWN_DELAY: Duration = Duration::from_secs(1);
 /// The result of an operation on a host.
 type Done = Result<(), Error>;
 
-impl<W: Witness> Lan<W> {
+impl<W: Observer> Lan<W> {
     /// Starts a new daemon on a host where none runs. It does not resume the state of an earlier daemon.
     pub fn start(&mut self, host: usize) -> Done {
-        self.expect(host, &[Life::Off, Life::Stopped, Life::WorkerDead])?;
-        self.hosts[host].past.clear();
+        self.require_state(host, &[HostState::Off, HostState::Stopped, HostState::WorkerDead])?;
+        self.hosts[host].resume_states.clear();
         self.hosts[host].saved.forget_conditions();
         self.hosts[host].is_stopping = false;
         self.hosts[host].leases.clear();
@@ -41,20 +41,19 @@ impl<W: Witness> Lan<W> {
 
     /// Stops the daemon in an orderly way, as SIGTERM does.
     pub fn stop(&mut self, host: usize) -> Done {
-        self.expect(host, &[Life::Running])?;
+        self.require_state(host, &[HostState::Running])?;
         self.changed = self.now;
         // The daemon exits as soon as its services have stopped.
         self.hosts[host].is_stopping = true;
-        self.tell(host, Cause::Stop, Event::Stop);
+        self.dispatch(host, Cause::Stop, Event::Stop);
         Ok(())
     }
 
-    //=> finish_stop
-    pub(super) fn has_stopped(&mut self, host: usize) {
+    pub(super) fn finish_stop(&mut self, host: usize) {
         self.hosts[host].is_stopping = false;
         self.hosts[host].saved = SavedServices::default();
-        self.fall_silent(host);
-        self.hosts[host].life = Life::Stopped;
+        self.stop_bfd(host);
+        self.hosts[host].state = HostState::Stopped;
         if self.hosts[host].restart_pending {
             // A stopped host can always be started.
             let _ = self.start(host);
@@ -63,7 +62,7 @@ impl<W: Witness> Lan<W> {
 
     /// Kills the supervisor. Its worker shuts down in order, and the daemon that the service manager starts waits for that.
     pub fn kill_supervisor(&mut self, host: usize) -> Done {
-        self.expect(host, &[Life::Running])?;
+        self.require_state(host, &[HostState::Running])?;
         self.hosts[host].restart_pending = true;
         self.stop(host)
     }
@@ -77,40 +76,50 @@ impl<W: Witness> Lan<W> {
     /// Cuts the host's power. It sends no final advert and loses its kernel state.
     pub fn crash(&mut self, host: usize) -> Done {
         let before = self.host_mut(host)?;
-        let ports = std::mem::take(&mut before.ports).into_iter().filter(|port| port.link.over.is_none());
-        let Host { worker, asleep, .. } = *before;
+        let ports = std::mem::take(&mut before.ports).into_iter().filter(|port| port.link.stacking.is_none());
+        let Host { worker, clock_lag: asleep, .. } = *before;
         let failing = std::mem::take(&mut before.failing);
         let files = std::mem::take(&mut before.files);
         let services = std::mem::take(&mut before.services).after_power_loss();
-        let pathless = std::mem::take(&mut before.pathless);
+        let pathless = std::mem::take(&mut before.broken_sessions);
         let mut duties = std::mem::take(&mut before.duties);
-        duties.retain(|(_, ordered)| ordered.duty == Duty::Maintenance);
+        duties.retain(|(_, ordered)| ordered.duty == AdminState::Maintenance);
         let unmanaged = std::mem::take(&mut before.unmanaged);
         let off = Host::off(std::mem::take(&mut before.model), ports.collect());
-        *before = Host { worker, asleep, failing, files, services, pathless, duties, unmanaged, ..off };
+        *before = Host {
+            worker,
+            clock_lag: asleep,
+            failing,
+            files,
+            services,
+            broken_sessions: pathless,
+            duties,
+            unmanaged,
+            ..off
+        };
         self.changed = self.now;
         Ok(())
     }
 
     /// Kills the VRRP process. Its addresses and routes stay in the kernel.
     pub fn kill_worker(&mut self, host: usize) -> Done {
-        self.expect(host, &[Life::Running, Life::Paused])?;
+        self.require_state(host, &[HostState::Running, HostState::Paused])?;
         let host = &mut self.hosts[host];
         let engine = host.engine.take();
         host.leases = engine.iter().flat_map(Engine::leases).collect();
-        let past = engine.map(|engine| engine.past()).unwrap_or_default();
+        let past = engine.map(|engine| engine.resume_states()).unwrap_or_default();
         // INIT is never reported, so the supervisor still has the preceding state.
-        let before = std::mem::take(&mut host.past);
-        let known = |past: Past| {
+        let before = std::mem::take(&mut host.resume_states);
+        let known = |past: ResumeState| {
             let earlier = before.iter().find(|known| known.key == past.key);
             earlier.filter(|_| past.state == State::Init).cloned().unwrap_or(past)
         };
-        host.past = past.into_iter().map(known).collect();
-        host.life = Life::WorkerDead;
+        host.resume_states = past.into_iter().map(known).collect();
+        host.state = HostState::WorkerDead;
         host.wake = None;
         host.listens.clear();
         host.packets.clear();
-        host.facts.clear();
+        host.queued_inputs.clear();
         self.changed = self.now;
         Ok(())
     }
@@ -124,26 +133,26 @@ impl<W: Witness> Lan<W> {
 
     /// Starts a new VRRP process, which resumes the state of the dead one, including a shutdown in progress.
     pub fn respawn_worker(&mut self, host: usize) -> Done {
-        self.expect(host, &[Life::WorkerDead])?;
+        self.require_state(host, &[HostState::WorkerDead])?;
         self.boot(host, Cause::Resume);
         if self.hosts[host].is_stopping {
-            self.tell(host, Cause::Stop, Event::Stop);
+            self.dispatch(host, Cause::Stop, Event::Stop);
         }
         Ok(())
     }
 
     /// Pauses the daemon, as SIGSTOP does.
     pub fn pause(&mut self, host: usize) -> Done {
-        self.expect(host, &[Life::Running])?;
-        self.hosts[host].life = Life::Paused;
+        self.require_state(host, &[HostState::Running])?;
+        self.hosts[host].state = HostState::Paused;
         self.changed = self.now;
         Ok(())
     }
 
     /// Suspends the machine. It receives nothing, and its monotonic clock stops.
     pub fn suspend(&mut self, host: usize) -> Done {
-        self.expect(host, &[Life::Running])?;
-        self.hosts[host].life = Life::Suspended;
+        self.require_state(host, &[HostState::Running])?;
+        self.hosts[host].state = HostState::Suspended;
         self.hosts[host].suspended_at = self.now;
         self.changed = self.now;
         Ok(())
@@ -151,56 +160,55 @@ impl<W: Witness> Lan<W> {
 
     /// Ends [`Self::suspend`] for a frozen virtual machine, which has no clock that reveals the pause.
     pub fn thaw(&mut self, host: usize) -> Done {
-        self.expect(host, &[Life::Suspended])?;
+        self.require_state(host, &[HostState::Suspended])?;
         let thawed = &mut self.hosts[host];
-        thawed.life = Life::Running;
-        thawed.asleep += self.now.since(thawed.suspended_at);
+        thawed.state = HostState::Running;
+        thawed.clock_lag += self.now.since(thawed.suspended_at);
         thawed.wake = None;
         self.changed = self.now;
-        self.plan(host);
+        self.schedule_wake(host);
         Ok(())
     }
 
     /// Ends [`Self::pause`] or [`Self::suspend`].
     pub fn wake(&mut self, host: usize) -> Done {
-        self.expect(host, &[Life::Paused, Life::Suspended])?;
-        let before = std::mem::replace(&mut self.hosts[host].life, Life::Running);
+        self.require_state(host, &[HostState::Paused, HostState::Suspended])?;
+        let before = std::mem::replace(&mut self.hosts[host].state, HostState::Running);
         self.changed = self.now;
-        if before == Life::Suspended {
+        if before == HostState::Suspended {
             let slept = self.now.since(self.hosts[host].suspended_at);
-            self.hosts[host].asleep += slept;
-            self.tell(host, Cause::Slept, Event::Slept(slept));
+            self.hosts[host].clock_lag += slept;
+            self.dispatch(host, Cause::Slept, Event::Suspended(slept));
         } else {
             self.catch_up(host);
         }
-        self.tell_sessions(host);
+        self.report_sessions(host);
         Ok(())
     }
 
     /// Reloads the daemon with a new configuration.
     pub fn reload(&mut self, host: usize, model: Model) -> Done {
-        self.expect(host, &[Life::Running])?;
+        self.require_state(host, &[HostState::Running])?;
         self.changed = self.now;
         self.prepare(host, &model);
         self.hosts[host].model = model.clone();
-        self.tell(host, Cause::Reload, Event::Reload(Box::new(model)));
+        self.dispatch(host, Cause::Reload, Event::Reload(Box::new(model)));
         self.match_sessions();
-        self.tell_sessions(host);
+        self.report_sessions(host);
         Ok(())
     }
 
     /// Sends an operator command. [`Self::answers`] returns its result.
-    //=> send_command
-    pub fn steer(&mut self, host: usize, order: Steer) -> Done {
-        self.expect(host, &[Life::Running])?;
+    pub fn send_command(&mut self, host: usize, order: OperatorCommand) -> Done {
+        self.require_state(host, &[HostState::Running])?;
         self.changed = self.now;
-        self.tell(host, Cause::Ordered, Event::Steer(order));
+        self.dispatch(host, Cause::Command, Event::Command(order));
         Ok(())
     }
 
     /// Removes and returns the results of finished commands, with their numbers. A command whose worker died
     /// has no result.
-    pub fn answers(&mut self, host: usize) -> Vec<(u32, Steered)> {
+    pub fn answers(&mut self, host: usize) -> Vec<(u32, OperatorReply)> {
         self.hosts.get_mut(host).map(|host| std::mem::take(&mut host.answers)).unwrap_or_default()
     }
 
@@ -245,31 +253,31 @@ impl<W: Witness> Lan<W> {
     pub fn set_file(&mut self, host: usize, path: &str, value: i32) -> Done {
         self.host_mut(host)?.files.insert(path.to_owned(), value);
         self.changed = self.now;
-        self.happen(host, Fact::File(path.to_owned(), value));
+        self.deliver(host, Input::File(path.to_owned(), value));
         Ok(())
     }
 
     /// Removes a VIP, as another program would. Does nothing if the host does not hold it.
-    //=> remove_address
-    pub fn take_address(&mut self, host: usize, address: IpAddr) -> Done {
+    pub fn remove_address(&mut self, host: usize, address: IpAddr) -> Done {
         let held = &mut self.host_mut(host)?.held;
         let there: Vec<_> = held.keys().filter(|(held, _)| *held == address).copied().collect();
-        let gone: Vec<_> =
-            there.into_iter().filter_map(|place| Some(held.remove(&place)?.told(place.0, place.1))).collect();
+        let gone: Vec<_> = there
+            .into_iter()
+            .filter_map(|place| Some(held.remove(&place)?.to_link_address(place.0, place.1)))
+            .collect();
         for gone in gone {
             self.changed = self.now;
-            self.happen(host, Fact::AddressGone(gone));
+            self.deliver(host, Input::AddressGone(gone));
         }
         Ok(())
     }
 
     /// Removes a route or a rule, as another program would. Does nothing if the host does not have it.
-    //=> remove_routing
-    pub fn take_routing(&mut self, host: usize, routing: &Routing) -> Done {
+    pub fn remove_routing(&mut self, host: usize, routing: &Routing) -> Done {
         let held = &mut self.host_mut(host)?.routing;
         if let Some(place) = held.iter().position(|held| held == routing) {
             let gone = held.remove(place);
-            self.happen(host, Fact::RoutingGone(Box::new(gone)));
+            self.deliver(host, Input::RoutingGone(Box::new(gone)));
         }
         Ok(())
     }
@@ -285,7 +293,7 @@ impl<W: Witness> Lan<W> {
     ///
     /// # Errors
     /// [`Error::NoHost`].
-    pub fn set_agent(&mut self, host: usize, service: &str, task: Task, habit: Habit) -> Done {
+    pub fn set_agent(&mut self, host: usize, service: &str, task: Task, habit: AgentBehavior) -> Done {
         self.host_mut(host)?.services.set_behavior(service, task, habit);
         Ok(())
     }
@@ -323,7 +331,7 @@ impl<W: Witness> Lan<W> {
     pub fn kill_store_process(&mut self, host: usize) -> Done {
         let now = self.now;
         let host = self.host_mut(host)?;
-        host.store_process_since = now - host.asleep + RESPAWN_DELAY;
+        host.store_process_since = now - host.clock_lag + RESPAWN_DELAY;
         Ok(())
     }
 
@@ -337,13 +345,13 @@ impl<W: Witness> Lan<W> {
             return Err(Error::NoSession(host, name.to_owned()));
         }
         if up {
-            known.pathless.remove(name);
+            known.broken_sessions.remove(name);
         } else {
-            known.pathless.insert(name.to_owned());
+            known.broken_sessions.insert(name.to_owned());
         }
         self.changed = self.now;
-        if self.hosts[host].life == Life::Running {
-            self.tell_sessions(host);
+        if self.hosts[host].state == HostState::Running {
+            self.report_sessions(host);
         }
         Ok(())
     }
@@ -352,10 +360,9 @@ impl<W: Witness> Lan<W> {
         self.hosts.get_mut(host).ok_or(Error::NoHost(host))
     }
 
-    //=> require_state
-    fn expect(&mut self, host: usize, lives: &[Life]) -> Done {
-        let life = self.host_mut(host)?.life;
-        if lives.contains(&life) { Ok(()) } else { Err(Error::NotNow(host, life)) }
+    fn require_state(&mut self, host: usize, lives: &[HostState]) -> Done {
+        let life = self.host_mut(host)?.state;
+        if lives.contains(&life) { Ok(()) } else { Err(Error::WrongState(host, life)) }
     }
 
     /// Applies `change` to an interface. Its VMACs and ipvlans follow its link state.
@@ -368,13 +375,13 @@ impl<W: Witness> Lan<W> {
         let (below, up) = (port.link.index, port.link.up);
         let mut changed = vec![port.link.clone()];
         for port in ports.iter_mut().filter(|port| port.link.up != up) {
-            if port.link.over.is_some_and(|over| over.parent == Some(below)) {
+            if port.link.stacking.is_some_and(|over| over.parent == Some(below)) {
                 port.link.up = up;
                 changed.push(port.link.clone());
             }
         }
         self.changed = self.now;
-        changed.into_iter().for_each(|link| self.happen(host, Fact::Link(link)));
+        changed.into_iter().for_each(|link| self.deliver(host, Input::Link(link)));
         Ok(())
     }
 
@@ -382,12 +389,12 @@ impl<W: Witness> Lan<W> {
     fn boot(&mut self, host: usize, cause: Cause<'_>) {
         self.changed = self.now;
         let booted = &mut self.hosts[host];
-        let facts = booted.facts_at_start();
-        let past = booted.past.clone();
+        let facts = booted.initial_inputs();
+        let past = booted.resume_states.clone();
         let model = booted.model.clone();
-        booted.engine = Some(Engine::new(model.clone(), self.now - booted.asleep));
+        booted.engine = Some(Engine::new(model.clone(), self.now - booted.clock_lag));
         booted.worker += 1;
-        booted.life = Life::Running;
+        booted.state = HostState::Running;
         booted.restart_pending = false;
         booted.store_process_since = Instant::ZERO;
         let Host { services, saved, worker, .. } = booted;
@@ -398,32 +405,32 @@ impl<W: Witness> Lan<W> {
         booted.blocked.clear();
         for fact in facts {
             match fact {
-                Fact::Link(link) => self.tell(host, Cause::Gathering, Event::Link(link)),
-                Fact::Address(address) => self.tell(host, Cause::Gathering, Event::Address(address)),
+                Input::Link(link) => self.dispatch(host, Cause::Setup, Event::Link(link)),
+                Input::Address(address) => self.dispatch(host, Cause::Setup, Event::Address(address)),
                 _ => {}
             }
         }
         self.prepare(host, &model);
         if self.hosts[host].sessions.is_none() {
-            self.speak(host);
+            self.configure_bfd(host);
         }
-        self.tell_sessions(host);
+        self.report_sessions(host);
         for (path, value) in self.hosts[host].files.clone() {
-            self.tell(host, Cause::Gathering, Event::File { path, value });
+            self.dispatch(host, Cause::Setup, Event::File { path, value });
         }
         let duties = self.hosts[host].duties.clone();
-        self.tell(host, Cause::Gathering, Event::Duties(duties));
+        self.dispatch(host, Cause::Setup, Event::AdminStates(duties));
         let unmanaged = self.hosts[host].unmanaged.clone();
-        self.tell(host, Cause::Gathering, Event::Unmanaged(unmanaged));
+        self.dispatch(host, Cause::Setup, Event::Unmanaged(unmanaged));
         for event in self.hosts[host].saved.events() {
-            self.tell(host, Cause::Gathering, event);
+            self.dispatch(host, Cause::Setup, event);
         }
         if self.hosts[host].is_stopping {
-            self.tell(host, Cause::Gathering, Event::ShuttingDown);
+            self.dispatch(host, Cause::Setup, Event::ShuttingDown);
         }
         let leases = std::mem::take(&mut self.hosts[host].leases);
-        self.tell(host, Cause::Gathering, Event::Leases(leases));
-        self.tell(host, cause, Event::Start(&past));
+        self.dispatch(host, Cause::Setup, Event::Leases(leases));
+        self.dispatch(host, cause, Event::Start(&past));
     }
 
     /// Does what a daemon does before it applies a configuration: counts tracked processes, which always meet
@@ -431,32 +438,32 @@ impl<W: Witness> Lan<W> {
     fn prepare(&mut self, host: usize, model: &Model) {
         for process in &model.track_processes {
             let of = Arc::new(process.clone());
-            self.tell(host, Cause::Gathering, Event::Processes { of, count: process.quorum });
+            self.dispatch(host, Cause::Setup, Event::Processes { of, count: process.quorum });
         }
         let wanted = model.own_interfaces();
         if !wanted.is_empty() {
-            self.tell(host, Cause::Gathering, Event::Prepare(&wanted));
+            self.dispatch(host, Cause::Setup, Event::Prepare(&wanted));
         }
     }
 
     /// Delivers the events that were queued during a pause, before any timer is handled.
     fn catch_up(&mut self, host: usize) {
         let woken = &mut self.hosts[host];
-        let (facts, packets) = (std::mem::take(&mut woken.facts), std::mem::take(&mut woken.packets));
+        let (facts, packets) = (std::mem::take(&mut woken.queued_inputs), std::mem::take(&mut woken.packets));
         let of_sessions = std::mem::take(&mut woken.session_packets);
-        of_sessions.iter().for_each(|carried| self.hear_session(host, carried));
+        of_sessions.iter().for_each(|carried| self.receive_bfd(host, carried));
         let mut facts = Some(facts);
         if self.random.chance(500) {
-            facts.take().into_iter().flatten().for_each(|fact| self.tell_fact(host, fact));
+            facts.take().into_iter().flatten().for_each(|fact| self.dispatch_input(host, fact));
         }
         for (came, listen, packet) in packets {
             // An earlier event may have closed the socket.
             if self.hosts[host].listens.contains(&listen) {
-                self.tell_packet(host, listen, &packet, self.now.since(came));
+                self.dispatch_packet(host, listen, &packet, self.now.since(came));
             }
         }
-        facts.into_iter().flatten().for_each(|fact| self.tell_fact(host, fact));
+        facts.into_iter().flatten().for_each(|fact| self.dispatch_input(host, fact));
         self.hosts[host].wake = None;
-        self.plan(host);
+        self.schedule_wake(host);
     }
 }

@@ -3,7 +3,7 @@
 use memchr::memmem;
 use vrrpd_model::config::virtual_server::Url;
 
-use crate::checker::error::{Fault, quoted};
+use crate::checker::error::{ProbeError, quoted};
 
 /// Accepted status codes when the configuration has no `status_code`.
 const SUCCESS: (u16, u16) = (200, 299);
@@ -28,7 +28,7 @@ pub(super) enum Framing {
 }
 
 /// Fails as soon as `bytes` cannot be the start of a response, so that a server with another protocol causes no timeout.
-pub(super) fn check_start(bytes: &[u8]) -> Result<(), Fault> {
+pub(super) fn check_start(bytes: &[u8]) -> Result<(), ProbeError> {
     if bytes.contains(&b'\r') { status(bytes).map(drop) } else { Ok(()) }
 }
 
@@ -55,7 +55,7 @@ pub(super) fn keepalived_length(head: &[u8]) -> Option<u64> {
 }
 
 impl Head {
-    pub(super) fn read(bytes: &[u8]) -> Result<Self, Fault> {
+    pub(super) fn read(bytes: &[u8]) -> Result<Self, ProbeError> {
         let status = status(bytes)?;
         let (mut length, mut encoding) = (None, None);
         for line in bytes.split(|byte| *byte == b'\n').skip(1) {
@@ -82,8 +82,7 @@ impl Head {
     }
 
     /// Checks the status against `status_code`.
-    //=> check_status
-    pub(super) fn judge(self, url: &Url) -> Result<(), Fault> {
+    pub(super) fn check_status(self, url: &Url) -> Result<(), ProbeError> {
         let expected = if url.status_codes.is_empty() { &[SUCCESS][..] } else { &url.status_codes };
         if expected.iter().any(|(first, last)| (*first..=*last).contains(&self.status)) {
             return Ok(());
@@ -93,18 +92,18 @@ impl Head {
             false => format!("{first} to {last}"),
         };
         let expected: Vec<String> = expected.iter().map(range).collect();
-        Err(Fault::Server(format!("status {}, expected {}", self.status, expected.join(", "))))
+        Err(ProbeError::Server(format!("status {}, expected {}", self.status, expected.join(", "))))
     }
 }
 
 /// The three digits after the first space. The protocol name is ignored, so `ICY`, `RTSP/1.0` and `SIP/2.0` work too.
-fn status(bytes: &[u8]) -> Result<u16, Fault> {
+fn status(bytes: &[u8]) -> Result<u16, ProbeError> {
     let line = bytes.split(|byte| *byte == b'\r').next().unwrap_or_default();
     let rest = line.splitn(2, |byte| *byte == b' ').nth(1).unwrap_or_default();
     let code = rest.trim_ascii_start().split(u8::is_ascii_whitespace).next().unwrap_or_default();
     let is_code = code.len() == 3 && code.iter().all(u8::is_ascii_digit);
     number(code).filter(|_| is_code).ok_or_else(|| {
-        Fault::Server(match line.starts_with(b"HTTP/") {
+        ProbeError::Server(match line.starts_with(b"HTTP/") {
             true => format!("no status in {}", quoted(line)),
             false => format!("the answer is not HTTP: {}", quoted(bytes)),
         })

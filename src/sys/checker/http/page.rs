@@ -8,7 +8,7 @@ use super::body::Body;
 use super::digest::{Digest, KeepalivedDigest};
 use super::head::Framing;
 use super::pattern::Matcher;
-use crate::checker::error::Fault;
+use crate::checker::error::ProbeError;
 
 /// A response whose status has been accepted.
 #[derive(Debug)]
@@ -54,7 +54,7 @@ impl<'u> Page<'u> {
     }
 
     /// Takes the next bytes after the header.
-    pub(super) async fn update(&mut self, bytes: &[u8]) -> Result<(), Fault> {
+    pub(super) async fn update(&mut self, bytes: &[u8]) -> Result<(), ProbeError> {
         let content = self.body.decode(bytes);
         if let Some((digest, keepalived)) = &mut self.digests {
             digest.update(bytes);
@@ -67,16 +67,17 @@ impl<'u> Page<'u> {
     }
 
     /// The result if the response ends here. As in keepalived, a body may be shorter than its header declares.
-    //=> evaluate
-    pub(super) async fn judge(&mut self) -> Result<(), Fault> {
+    pub(super) async fn evaluate(&mut self) -> Result<(), ProbeError> {
         if let (Some((digest, keepalived)), Some(expected)) = (&self.digests, &self.url.digest) {
             let (found, length) = (digest.hex(), digest.length());
             if !found.eq_ignore_ascii_case(expected) && !keepalived.matches(expected) {
-                return Err(Fault::Server(format!("MD5 {found} of {length} bytes, expected {expected}")));
+                return Err(ProbeError::Server(format!(
+                    "MD5 {found} of {length} bytes, expected {expected}"
+                )));
             }
         }
         match &mut self.matcher {
-            Some(matcher) => matcher.judge().await,
+            Some(matcher) => matcher.evaluate().await,
             None => Ok(()),
         }
     }

@@ -7,8 +7,8 @@ use vrrpd_model::config::virtual_server::Url;
 use vrrpd_model::units::any_bytes::bytes_of;
 
 use super::head::Framing;
-use crate::checker::error::Fault;
-use crate::checker::libraries::{NoResult, Search, are_patterns_known};
+use crate::checker::error::ProbeError;
+use crate::checker::libraries::{Search, SearchError, is_pcre2_available};
 
 /// Bytes that are buffered for one search. A longer response is searched in overlapping windows.
 const WINDOW: usize = 1024 * 1024;
@@ -93,7 +93,7 @@ impl<'u> Matcher<'u> {
     }
 
     /// Takes the next body bytes, as received and without their framing.
-    pub(super) async fn update(&mut self, raw: &[u8], content: &[u8]) -> Result<(), Fault> {
+    pub(super) async fn update(&mut self, raw: &[u8], content: &[u8]) -> Result<(), ProbeError> {
         for subject in &mut self.subjects {
             if self.found {
                 break;
@@ -110,22 +110,21 @@ impl<'u> Matcher<'u> {
     }
 
     /// The result if the response ends here.
-    //=> evaluate
-    pub(super) async fn judge(&mut self) -> Result<(), Fault> {
+    pub(super) async fn evaluate(&mut self) -> Result<(), ProbeError> {
         for subject in &self.subjects {
             self.found = self.found || subject.search(self.url, usize::MAX, self.timeout).await?;
         }
         match (self.found, self.url.regex_no_match) {
             (true, false) | (false, true) => Ok(()),
-            (true, true) => Err(Fault::server("the page has what the regex forbids")),
-            (false, false) => Err(Fault::server("the page has no match of the regex")),
+            (true, true) => Err(ProbeError::server("the page has what the regex forbids")),
+            (false, false) => Err(ProbeError::server("the page has no match of the regex")),
         }
     }
 }
 
 impl Subject {
     /// Whether a match starts in the window at `last` or before. Runs on another thread, because a pattern can be slow.
-    async fn search(&self, url: &Url, last: usize, timeout: Duration) -> Result<bool, Fault> {
+    async fn search(&self, url: &Url, last: usize, timeout: Duration) -> Result<bool, ProbeError> {
         let size = |offset: u32| usize::try_from(offset).unwrap_or(usize::MAX);
         let max_offset = url.regex_max_offset.map_or(usize::MAX, size);
         let Some(max_offset) = max_offset.checked_sub(self.offset) else { return Ok(false) };
@@ -141,37 +140,37 @@ impl Subject {
             kibibytes: url.regex_stack.map_or(0, |(_, most)| most / 1024).max(MEMORY),
             until: Instant::now() + timeout,
         };
-        let search = blocking::try_spawn(move || search.run()).map_err(|error| Fault::not_started(&error))?;
+        let search =
+            blocking::try_spawn(move || search.run()).map_err(|error| ProbeError::not_started(&error))?;
         search.await.map_err(|error| match error {
-            NoResult::Text(why) => Fault::Server(format!("the page cannot be searched: {why}")),
-            NoResult::Pattern(why) => Fault::Host(why),
+            SearchError::Text(why) => ProbeError::Server(format!("the page cannot be searched: {why}")),
+            SearchError::Pattern(why) => ProbeError::Host(why),
         })
     }
 }
 
 /// Why the `regex` of this URL does not compile. Returns `None` if it compiles, or if PCRE2 is not installed.
-//=> pattern_error
-pub fn fault_of_pattern(url: &Url) -> Option<String> {
-    let pattern = url.regex.as_deref().filter(|_| are_patterns_known())?;
+pub fn pattern_error(url: &Url) -> Option<String> {
+    let pattern = url.regex.as_deref().filter(|_| is_pcre2_available())?;
     let options = match options(&url.regex_options) {
         Ok(options) => options,
-        Err(Fault::Host(why) | Fault::Server(why) | Fault::NoSource(why)) => return Some(why),
+        Err(ProbeError::Host(why) | ProbeError::Server(why) | ProbeError::NoSource(why)) => return Some(why),
     };
     let (text, first, last, kibibytes) = (Vec::new(), 0, None, MEMORY);
     let until = Instant::now() + Duration::from_secs(1);
     let search =
         Search { pattern: bytes_of(pattern).into_owned(), options, text, first, last, kibibytes, until };
     match search.run() {
-        Err(NoResult::Pattern(why)) => Some(why),
-        Ok(_) | Err(NoResult::Text(_)) => None,
+        Err(SearchError::Pattern(why)) => Some(why),
+        Ok(_) | Err(SearchError::Text(_)) => None,
     }
 }
 
-fn options(names: &[String]) -> Result<u32, Fault> {
+fn options(names: &[String]) -> Result<u32, ProbeError> {
     let mut bits = 0;
     for name in names {
         let known = OPTIONS.iter().find(|(known, _)| known == name);
-        bits |= known.ok_or_else(|| Fault::Host(format!("`{name}` is no option of a regex")))?.1;
+        bits |= known.ok_or_else(|| ProbeError::Host(format!("`{name}` is no option of a regex")))?.1;
     }
     Ok(if bits & UTF == 0 { bits } else { bits | MATCH_INVALID_UTF })
 }

@@ -15,7 +15,7 @@ use vrrpd_proto::balancer::{Outcome, ProbeKind};
 
 use super::*;
 use crate::checker::genhash;
-use crate::checker::test_support::{PASSED, SHORT, failed, look_at, server, target};
+use crate::checker::test_support::{PASSED, SHORT, failed, run_probe_kind, server, target};
 
 /// The MD5 digest of "hello\n".
 const MD5: &str = "B1946AC92492D2347C6235B4D2611184";
@@ -37,9 +37,9 @@ async fn outcome_of(url: &Url, response: &[u8], size: usize) -> Outcome {
     let mut http = Http::new(&probe, &endpoint);
     http.begin().unwrap();
     for piece in response.chunks(size) {
-        match http.hear(piece).await {
-            Ok(Turn::Listen) => {}
-            Ok(Turn::Over(text)) if text.is_empty() => return PASSED,
+        match http.receive(piece).await {
+            Ok(Step::Read) => {}
+            Ok(Step::Done(text)) if text.is_empty() => return PASSED,
             Ok(turn) => panic!("{turn:?}"),
             Err(error) => return error.into(),
         }
@@ -84,8 +84,7 @@ fn the_request_is_keepalived_s() {
 }
 
 #[tokio::test]
-//=> result_is_independent_of_how_the_response_is_split
-async fn answers_are_judged_however_they_are_cut() {
+async fn result_is_independent_of_how_the_response_is_split() {
     let any = Url::default();
     let moved = Url { status_codes: vec![(200, 200), (301, 302)], ..Url::default() };
     let hello = Url { digest: Some(MD5.to_owned()), ..Url::default() };
@@ -157,12 +156,11 @@ async fn read_request(mut stream: TcpStream) -> TcpStream {
 }
 
 async fn check_url(endpoint: &Target, url: Url) -> Outcome {
-    look_at(endpoint, ProbeKind::Http(Box::new(probe(url)))).await
+    run_probe_kind(endpoint, ProbeKind::Http(Box::new(probe(url)))).await
 }
 
 #[tokio::test]
-//=> body_ends_at_close_or_at_its_content_length
-async fn a_page_passes_when_the_server_closes_and_when_it_is_whole() {
+async fn body_ends_at_close_or_at_its_content_length() {
     let url = Url { digest: Some(MD5.to_owned()), ..Url::default() };
     let (endpoint, _task) = server(|stream| async {
         read_request(stream).await.write_all(b"HTTP/1.0 200 OK\r\n\r\nhello\n").await.unwrap();
@@ -268,8 +266,7 @@ async fn digest_of(response: &'static str, verbose: bool) -> (String, String) {
 }
 
 #[tokio::test]
-//=> genhash_prints_the_digest_that_the_check_expects
-async fn a_digest_is_that_of_the_check() {
+async fn genhash_prints_the_digest_that_the_check_expects() {
     let digest = MD5.to_lowercase();
     for (response, out, err) in [
         ("HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\nhello\n", format!("{digest}\n"), ""),
@@ -293,8 +290,7 @@ async fn a_digest_is_that_of_the_check() {
 }
 
 #[tokio::test]
-//=> python_http_server_passes_and_fails_by_status
-async fn a_server_of_python_has_some_pages_and_not_others() {
+async fn python_http_server_passes_and_fails_by_status() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("x"), "hello\n").unwrap();
     let mut command = Command::new("python3");
@@ -352,8 +348,7 @@ async fn an_endless_header_fails() {
 }
 
 #[tokio::test]
-//=> dropped_probe_closes_its_connection
-async fn a_look_that_is_dropped_closes_its_connection() {
+async fn dropped_probe_closes_its_connection() {
     let (asked, was_asked) = oneshot::channel();
     let (endpoint, task) = server(|stream| async {
         let mut stream = read_request(stream).await;

@@ -11,12 +11,11 @@ use vrrpd_proto::vrrp::InterfaceAddress;
 
 use super::message;
 use crate::kernel::holders::Holder;
-use crate::kernel::netlink::{Refusal, Requests};
+use crate::kernel::netlink::{NetlinkError, Requests};
 
 /// Safety margin for address lifetimes: the kernel has been measured to remove expired addresses up to 1.07 s
 /// late.
-//=> KERNEL_DELAY
-const LATENESS: Duration = Duration::from_millis(1_200);
+const KERNEL_DELAY: Duration = Duration::from_millis(1_200);
 /// Number of addresses renewed in one step, so that adverts can be sent between steps.
 const SLICE: usize = 16;
 
@@ -25,11 +24,9 @@ const SLICE: usize = 16;
 struct Limit {
     /// `None` means that the addresses never expire.
     ends: Option<Instant>,
-    //=> addresses
-    placed: VecDeque<Placed>,
+    addresses: VecDeque<Placed>,
     /// Number of addresses at the front of `addresses` whose lifetime has yet to be updated.
-    //=> pending
-    waiting: usize,
+    pending: usize,
 }
 
 #[derive(Debug)]
@@ -41,9 +38,8 @@ struct Placed {
 
 impl Limit {
     /// The lifetime to give an address now, in whole seconds.
-    //=> lifetime
-    fn left(&self, now: Instant) -> Option<u32> {
-        let left = self.ends?.since(now).saturating_sub(LATENESS).as_secs();
+    fn lifetime(&self, now: Instant) -> Option<u32> {
+        let left = self.ends?.since(now).saturating_sub(KERNEL_DELAY).as_secs();
         // The kernel rejects a lifetime of 0. A running vrrpd removes the address in time anyway.
         Some(u32::try_from(left).unwrap_or(u32::MAX).max(1))
     }
@@ -55,57 +51,55 @@ pub(super) struct Expiries(HashMap<Holder, Limit>);
 
 impl Expiries {
     /// The lifetime in whole seconds for an address of `holder`; `None` means forever.
-    //=> lifetime
-    pub(super) fn left(&self, now: Instant, holder: Holder) -> Option<u32> {
-        self.0.get(&holder)?.left(now)
+    pub(super) fn lifetime(&self, now: Instant, holder: Holder) -> Option<u32> {
+        self.0.get(&holder)?.lifetime(now)
     }
 
     pub(super) fn added(&mut self, holder: Holder, placed: &[InterfaceAddress]) {
         let Some(limit) = self.0.get_mut(&holder) else { return };
         for new in placed {
-            if limit.placed.iter().all(|known| known.address != *new) {
-                limit.placed.push_back(Placed { address: new.clone(), is_refused: false });
+            if limit.addresses.iter().all(|known| known.address != *new) {
+                limit.addresses.push_back(Placed { address: new.clone(), is_refused: false });
             }
         }
     }
 
     pub(super) fn removed(&mut self, holder: Holder, gone: &[InterfaceAddress]) {
         let Some(limit) = self.0.get_mut(&holder) else { return };
-        limit.placed.retain(|placed| !gone.contains(&placed.address));
-        if limit.waiting > 0 {
+        limit.addresses.retain(|placed| !gone.contains(&placed.address));
+        if limit.pending > 0 {
             // It is unknown which of the remaining addresses were pending.
-            limit.waiting = limit.placed.len();
+            limit.pending = limit.addresses.len();
         }
     }
 
     /// Marks all addresses for renewal, because a retry may have added some without a lifetime.
-    //=> mark_all_pending
-    pub(super) fn give_all_again(&mut self) {
-        self.0.values_mut().for_each(|limit| limit.waiting = limit.placed.len());
+    pub(super) fn mark_all_pending(&mut self) {
+        self.0.values_mut().for_each(|limit| limit.pending = limit.addresses.len());
     }
 
     /// Sets when the addresses of `holder` expire, and marks them for renewal.
     pub(super) fn set(&mut self, holder: Holder, ends: Option<Instant>) {
         let limit = self.0.entry(holder).or_default();
         limit.ends = ends;
-        limit.waiting = limit.placed.len();
-        if ends.is_none() && limit.placed.is_empty() {
+        limit.pending = limit.addresses.len();
+        if ends.is_none() && limit.addresses.is_empty() {
             self.0.remove(&holder);
         }
     }
 
     pub(super) fn has_pending(&self) -> bool {
-        self.0.values().any(|limit| limit.waiting > 0)
+        self.0.values().any(|limit| limit.pending > 0)
     }
 
     /// Sends the lifetime of the next few pending addresses to the kernel. Returns the new errors.
-    pub(super) fn renew(&mut self, now: Instant, requests: &mut Requests) -> Vec<Refusal> {
-        let next = self.0.iter_mut().find(|(_, limit)| limit.waiting > 0);
+    pub(super) fn renew(&mut self, now: Instant, requests: &mut Requests) -> Vec<NetlinkError> {
+        let next = self.0.iter_mut().find(|(_, limit)| limit.pending > 0);
         let Some((holder, limit)) = next else { return Vec::new() };
-        let (holder, left, count) = (*holder, limit.left(now), limit.waiting.min(SLICE));
-        limit.waiting -= count;
-        let mut batch: Vec<Placed> = limit.placed.drain(..count).collect();
-        let messages = batch.iter().map(|placed| message::to_add_for(&placed.address, left));
+        let (holder, left, count) = (*holder, limit.lifetime(now), limit.pending.min(SLICE));
+        limit.pending -= count;
+        let mut batch: Vec<Placed> = limit.addresses.drain(..count).collect();
+        let messages = batch.iter().map(|placed| message::to_add_with_lifetime(&placed.address, left));
         let messages = messages.map(RouteNetlinkMessage::NewAddress);
         let results = requests.perform(messages, NLM_F_CREATE | NLM_F_REPLACE);
         let mut errors = Vec::new();
@@ -113,8 +107,8 @@ impl Expiries {
             let was_refused = std::mem::replace(&mut placed.is_refused, result.is_err());
             errors.extend(result.err().filter(|_| !was_refused));
         }
-        limit.placed.extend(batch);
-        if limit.ends.is_none() && limit.waiting == 0 {
+        limit.addresses.extend(batch);
+        if limit.ends.is_none() && limit.pending == 0 {
             self.0.remove(&holder);
         }
         errors
@@ -128,18 +122,17 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> address_expires_before_its_etcd_lease
-    fn an_address_is_gone_before_the_store_gives_it_to_others() {
+    fn address_expires_before_its_etcd_lease() {
         let at = |ms| Instant::ZERO + Duration::from_millis(ms);
         let holder = Some(InstanceId(1));
         let mut expiries = Expiries::default();
-        assert_eq!(expiries.left(at(0), holder), None);
+        assert_eq!(expiries.lifetime(at(0), holder), None);
         expiries.0.insert(holder, Limit { ends: Some(at(6_000)), ..Limit::default() });
         for (now, left) in [(0, 4), (800, 4), (801, 3), (3_800, 1), (4_000, 1)] {
-            assert_eq!(expiries.left(at(now), holder), Some(left), "{now}");
+            assert_eq!(expiries.lifetime(at(now), holder), Some(left), "{now}");
             // The kernel removes addresses up to 1.07 s late.
             assert!(now + u64::from(left) * 1_000 + 1_070 < 6_000 + 100, "{now}");
         }
-        assert_eq!(expiries.left(at(0), Some(InstanceId(2))), None);
+        assert_eq!(expiries.lifetime(at(0), Some(InstanceId(2))), None);
     }
 }

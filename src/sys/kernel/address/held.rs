@@ -12,25 +12,23 @@ use crate::kernel::holders::{Holder, Holders};
 
 /// The addresses that vrrpd has added, with the holders of each.
 #[derive(Debug, Default)]
-//=> HeldAddresses
-pub(super) struct Held(HashMap<Key, Standing>);
+pub(super) struct HeldAddresses(HashMap<Key, HeldAddress>);
 
 /// Identifies an address as the kernel does: the prefix length is part of the identity for IPv4 only.
 type Key = (IfIndex, IpAddr, Option<u8>);
 
 #[derive(Debug)]
-//=> HeldAddress
-struct Standing {
+struct HeldAddress {
     /// The prefix length of the first holder; later holders adopt the existing address.
     length: u8,
     holders: Holders,
 }
 
-impl Held {
+impl HeldAddresses {
     /// Records that `holder` has added or adopted the address.
     pub(super) fn insert(&mut self, holder: Holder, placed: &InterfaceAddress) {
         let length = placed.address.prefix.length();
-        let new = || Standing { length, holders: Holders::default() };
+        let new = || HeldAddress { length, holders: Holders::default() };
         self.0.entry(key(placed)).or_insert_with(new).holders.insert(holder);
     }
 

@@ -30,8 +30,7 @@ pub(super) fn to_add(placed: &InterfaceAddress) -> AddressMessage {
 }
 
 /// The message that adds an address which expires after `seconds`; `None` means never.
-//=> to_add_with_lifetime
-pub(super) fn to_add_for(placed: &InterfaceAddress, seconds: Option<u32>) -> AddressMessage {
+pub(super) fn to_add_with_lifetime(placed: &InterfaceAddress, seconds: Option<u32>) -> AddressMessage {
     let mut message = to_add(placed);
     message.attributes.retain(|attribute| !matches!(attribute, AddressAttribute::CacheInfo(_)));
     let valid = seconds.unwrap_or(VirtualAddress::FOREVER);
@@ -166,15 +165,14 @@ mod tests {
     }
 
     #[test]
-    //=> lifetime_is_set_and_can_be_reset_to_forever
-    fn an_address_with_an_end_says_when_and_one_that_has_none_any_more_says_that() {
+    fn lifetime_is_set_and_can_be_reset_to_forever() {
         for (ip, length, seconds, want) in [
             ("10.0.0.100", 24, Some(4), (4, 4)),
             ("10.0.0.100", 24, None, (u32::MAX, u32::MAX)),
             ("2001:db8::2", 128, Some(4), (0, 4)),
             ("2001:db8::2", 64, Some(4), (4, 4)),
         ] {
-            let message = to_add_for(&placed(ip, length, |_| {}), seconds);
+            let message = to_add_with_lifetime(&placed(ip, length, |_| {}), seconds);
             let lifetimes = message.attributes.iter().filter_map(|attribute| match attribute {
                 AddressAttribute::CacheInfo(times) => Some((times.ifa_preferred, times.ifa_valid)),
                 _ => None,

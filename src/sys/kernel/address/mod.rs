@@ -13,12 +13,12 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::ops::Range;
 
 use expiry::Expiries;
-use held::Held;
+use held::HeldAddresses;
 use netlink_packet_core::{NLM_F_CREATE, NLM_F_REPLACE};
 use nix::errno::Errno;
 pub use own_removals::OwnRemovals;
 pub(super) use own_removals::{AddressKey, key_of};
-use pending_removals::Departed;
+use pending_removals::PendingRemovals;
 use tracing::{debug, error, warn};
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::{Prefix, ReceiveBuffer, VirtualAddress};
@@ -27,31 +27,29 @@ use vrrpd_proto::track::LinkAddress;
 use vrrpd_proto::vrrp::InterfaceAddress;
 
 use super::holders::Holder;
-use super::netlink::{Refusal, Requests, address_of, request_addresses};
+use super::netlink::{NetlinkError, Requests, address_of, request_addresses};
 use super::network_manager::Remover;
 use super::promote_secondaries::Promotion;
-use super::retry_queue::Refused;
+use super::retry_queue::RetryQueue;
 
 /// Why an address could not be added or removed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
     /// The kernel rejected adding the address.
     #[error("adding: {0}")]
-    Add(#[source] Refusal),
+    Add(#[source] NetlinkError),
     /// The kernel rejected removing the address.
     #[error("removing: {0}")]
-    Remove(#[source] Refusal),
+    Remove(#[source] NetlinkError),
 }
 
 /// Adds and removes IP addresses, retries rejected ones, and verifies removals.
 pub struct Addresses {
     requests: Requests,
     own: OwnRemovals,
-    //=> pending_removals
-    departed: Departed,
-    held: Held,
-    //=> retries
-    refused: Refused<InterfaceAddress>,
+    pending_removals: PendingRemovals,
+    held: HeldAddresses,
+    retries: RetryQueue<InterfaceAddress>,
     expiries: Expiries,
     /// Wanted addresses that the kernel rejected or that another process removed.
     missing: HashSet<(IfIndex, IpAddr)>,
@@ -64,9 +62,9 @@ impl Addresses {
         Ok(Self {
             requests: Requests::new()?,
             own,
-            departed: Departed::default(),
-            held: Held::default(),
-            refused: Refused::default(),
+            pending_removals: PendingRemovals::default(),
+            held: HeldAddresses::default(),
+            retries: RetryQueue::default(),
             expiries: Expiries::default(),
             missing: HashSet::new(),
         })
@@ -96,17 +94,20 @@ impl Addresses {
     ///
     /// Returns the index and error of each address that the kernel rejected.
     pub fn add(&mut self, addresses: &[InterfaceAddress]) -> Vec<(usize, AddressError)> {
-        self.add_for(addresses, None)
+        self.add_with_lifetime(addresses, None)
     }
 
     /// Like [`Self::add`], but sets a lifetime in seconds if one is given, also on addresses that already
     /// exist.
-    //=> add_with_lifetime
-    fn add_for(&mut self, addresses: &[InterfaceAddress], left: Option<u32>) -> Vec<(usize, AddressError)> {
-        addresses.iter().for_each(|placed| self.departed.forget(placed));
+    fn add_with_lifetime(
+        &mut self,
+        addresses: &[InterfaceAddress],
+        left: Option<u32>,
+    ) -> Vec<(usize, AddressError)> {
+        addresses.iter().for_each(|placed| self.pending_removals.forget(placed));
         let message = |placed| match left {
             None => message::to_add(placed),
-            Some(_) => message::to_add_for(placed, left),
+            Some(_) => message::to_add_with_lifetime(placed, left),
         };
         let messages = addresses.iter().map(|placed| RouteNetlinkMessage::NewAddress(message(placed)));
         let replaces = if left.is_some() { NLM_F_REPLACE } else { 0 };
@@ -114,7 +115,7 @@ impl Addresses {
         let mut failed = Vec::new();
         for (index, (result, placed)) in results.into_iter().zip(addresses).enumerate() {
             match result {
-                Ok(()) => self.own.note_added(placed.interface, placed.address.prefix),
+                Ok(()) => self.own.record_addition(placed.interface, placed.address.prefix),
                 Err(refusal) if refusal.is(Errno::EEXIST) => {}
                 Err(refusal) => {
                     failed.push((index, AddressError::Add(refusal)));
@@ -128,8 +129,7 @@ impl Addresses {
 
     /// Adds addresses on behalf of `holder`, until [`Self::release`]. Rejected addresses are retried at
     /// [`Self::retry_at`].
-    //=> acquire
-    pub fn keep(
+    pub fn acquire(
         &mut self,
         now: Instant,
         holder: Holder,
@@ -137,11 +137,11 @@ impl Addresses {
     ) -> Vec<(usize, AddressError)> {
         addresses.iter().for_each(|placed| self.held.insert(holder, placed));
         self.expiries.added(holder, addresses);
-        let failed = self.add_for(addresses, self.expiries.left(now, holder));
+        let failed = self.add_with_lifetime(addresses, self.expiries.lifetime(now, holder));
         for (index, _) in &failed {
             let placed = &addresses[*index];
             self.mark_missing(placed.interface, placed.address.prefix.address());
-            self.refused.push(now, placed.clone());
+            self.retries.push(now, placed.clone());
         }
         failed
     }
@@ -163,7 +163,7 @@ impl Addresses {
 
     /// When to call [`Self::retry`].
     pub fn retry_at(&self) -> Option<Instant> {
-        self.refused.deadline()
+        self.retries.deadline()
     }
 
     /// Retries rejected addresses that are still wanted. Returns those that have now been added.
@@ -172,13 +172,13 @@ impl Addresses {
         now: Instant,
         is_wanted: impl Fn(&InterfaceAddress) -> bool,
     ) -> Vec<InterfaceAddress> {
-        let mut waiting = self.refused.take(now, is_wanted);
+        let mut waiting = self.retries.take(now, is_wanted);
         for (index, error) in self.add(&waiting).into_iter().rev() {
             let placed = waiting.remove(index);
             debug!(address = %placed.address.prefix, interface = placed.interface.get(), %error, "still refused");
-            self.refused.keep(placed);
+            self.retries.requeue(placed);
         }
-        self.expiries.give_all_again();
+        self.expiries.mark_all_pending();
         waiting
     }
 
@@ -192,21 +192,18 @@ impl Addresses {
     }
 
     /// Whether [`Self::renew_lifetimes`] has work to do.
-    //=> has_pending_lifetimes
-    pub fn owes_time(&self) -> bool {
+    pub fn has_pending_lifetimes(&self) -> bool {
         self.expiries.has_pending()
     }
 
     /// Updates the lifetime of the next few addresses. Returns the errors for addresses whose previous update
     /// did not fail.
-    //=> renew_lifetimes
-    pub fn give_time(&mut self, now: Instant) -> Vec<AddressError> {
+    pub fn renew_lifetimes(&mut self, now: Instant) -> Vec<AddressError> {
         self.expiries.renew(now, &mut self.requests).into_iter().map(AddressError::Add).collect()
     }
 
     /// Releases `addresses[part]` for `holder`, and removes those that have no other holder.
-    //=> release
-    pub fn give_up(
+    pub fn release(
         &mut self,
         holder: Holder,
         addresses: &[InterfaceAddress],
@@ -220,11 +217,11 @@ impl Addresses {
         if !refused.is_empty() {
             let own = addresses.iter().filter(|placed| !self.held.is_shared(holder, placed));
             let own: Vec<InterfaceAddress> = own.cloned().collect();
-            secondaries::remove_sparing_others(&mut self.requests, &self.own, &own, &refused);
+            secondaries::remove_preserving_secondaries(&mut self.requests, &self.own, &own, &refused);
         }
         let release = |index| Some((index, self.held.release(holder, &addresses[index])?));
         let (indices, gone): (Vec<usize>, Vec<InterfaceAddress>) = part.filter_map(release).unzip();
-        let failed = self.take_off(&gone);
+        let failed = self.delete(&gone);
         failed.into_iter().map(|(index, error)| (indices[index], error)).collect()
     }
 
@@ -242,17 +239,21 @@ impl Addresses {
     pub fn remove(&mut self, addresses: &[InterfaceAddress]) -> Vec<(usize, AddressError)> {
         let promotion = promotion(addresses);
         if !promotion.refused().is_empty() {
-            secondaries::remove_sparing_others(&mut self.requests, &self.own, addresses, promotion.refused());
+            secondaries::remove_preserving_secondaries(
+                &mut self.requests,
+                &self.own,
+                addresses,
+                promotion.refused(),
+            );
         }
-        self.take_off(addresses)
+        self.delete(addresses)
     }
 
-    //=> delete
-    fn take_off(&mut self, addresses: &[InterfaceAddress]) -> Vec<(usize, AddressError)> {
+    fn delete(&mut self, addresses: &[InterfaceAddress]) -> Vec<(usize, AddressError)> {
         for placed in addresses {
-            self.refused.forget(placed);
+            self.retries.forget(placed);
             self.clear_missing(placed.interface, placed.address.prefix.address());
-            self.departed.push(placed);
+            self.pending_removals.push(placed);
         }
         let messages =
             addresses.iter().map(|placed| RouteNetlinkMessage::DelAddress(message::to_remove(placed)));
@@ -260,7 +261,7 @@ impl Addresses {
         let mut failed = Vec::new();
         for (index, (result, placed)) in results.into_iter().zip(addresses).enumerate() {
             match result {
-                Ok(()) => self.own.note(placed.interface, placed.address.prefix),
+                Ok(()) => self.own.record_removal(placed.interface, placed.address.prefix),
                 Err(refusal) if refusal.is(Errno::EADDRNOTAVAIL) || refusal.is(Errno::ENODEV) => {}
                 Err(refusal) => failed.push((index, AddressError::Remove(refusal))),
             }
@@ -270,13 +271,13 @@ impl Addresses {
 
     /// When to call [`Self::verify`].
     pub fn deadline(&self) -> Option<Instant> {
-        self.departed.deadline()
+        self.pending_removals.deadline()
     }
 
     /// Checks that no removed address is among those `present` on the host, and removes any such address
     /// again.
     pub fn verify<'a>(&mut self, now: Instant, present: impl Iterator<Item = &'a LinkAddress>) {
-        let departed = self.departed.take();
+        let departed = self.pending_removals.take();
         let mut left = Vec::new();
         for found in present {
             let Some(placed) = departed.get(&(found.interface, found.address)) else { continue };
@@ -293,10 +294,10 @@ impl Addresses {
             }
         }
         if left.is_empty() {
-            return self.departed.rest();
+            return self.pending_removals.reset_backoff();
         }
         let refused = self.remove(&left);
-        if self.departed.put_off(now) {
+        if self.pending_removals.postpone(now) {
             for placed in &left {
                 let (prefix, interface) = (placed.address.prefix, placed.interface.get());
                 error!("{prefix} was still on interface {interface} after it was removed; removing it again");
@@ -307,7 +308,7 @@ impl Addresses {
 
     /// Identifies, as far as possible, the other process that last removed an address from `interface`.
     pub fn remover(&self, interface: IfIndex) -> Remover {
-        Remover::find(interface, self.own.other())
+        Remover::find(interface, self.own.foreign_port())
     }
 
     /// Reads all addresses of this host, in the kernel's order.
@@ -326,8 +327,7 @@ impl Addresses {
     ///
     /// # Errors
     /// The host's addresses cannot be read; nothing has been removed.
-    //=> remove_leftovers
-    pub fn remove_found(
+    pub fn remove_leftovers(
         &mut self,
         configured: &[InterfaceAddress],
     ) -> io::Result<Vec<(usize, AddressError)>> {

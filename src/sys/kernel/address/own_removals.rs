@@ -26,34 +26,29 @@ struct Pending {
     removed: HashMap<AddressKey, u32>,
     /// Addresses added but not yet notified. If notifications are lost, they may disappear without any trace.
     added: HashSet<AddressKey>,
-    //=> foreign_port
-    other: Option<u32>,
+    foreign_port: Option<u32>,
 }
 
 impl OwnRemovals {
     /// Records a removal, for which the kernel sends exactly one notification.
-    //=> record_removal
-    pub(super) fn note(&self, interface: IfIndex, prefix: Prefix) {
+    pub(super) fn record_removal(&self, interface: IfIndex, prefix: Prefix) {
         let (mut pending, key) = (self.0.borrow_mut(), (interface, prefix.address(), prefix.length()));
         *pending.removed.entry(key).or_default() += 1;
         pending.added.remove(&key);
     }
 
     /// Records that this process has added an address.
-    //=> record_addition
-    pub(crate) fn note_added(&self, interface: IfIndex, prefix: Prefix) {
+    pub(crate) fn record_addition(&self, interface: IfIndex, prefix: Prefix) {
         self.0.borrow_mut().added.insert((interface, prefix.address(), prefix.length()));
     }
 
     /// Records that the kernel has notified this address. Returns whether its addition was still unconfirmed.
-    //=> confirm_addition
-    pub(crate) fn told(&self, address: &LinkAddress) -> bool {
+    pub(crate) fn confirm_addition(&self, address: &LinkAddress) -> bool {
         self.0.borrow_mut().added.remove(&key_of(address))
     }
 
     /// Takes the added addresses whose notification has not arrived.
-    //=> take_unconfirmed
-    pub(crate) fn take_untold(&self) -> HashSet<AddressKey> {
+    pub(crate) fn take_unconfirmed(&self) -> HashSet<AddressKey> {
         std::mem::take(&mut self.0.borrow_mut().added)
     }
 
@@ -71,15 +66,13 @@ impl OwnRemovals {
 
     /// Records the netlink port of another process that removed an address. For IPv6 the kernel reports port
     /// 0.
-    //=> record_foreign_removal
-    pub(crate) fn note_other(&self, port: u32) {
-        self.0.borrow_mut().other = (port != 0).then_some(port);
+    pub(crate) fn record_foreign_removal(&self, port: u32) {
+        self.0.borrow_mut().foreign_port = (port != 0).then_some(port);
     }
 
     /// The netlink port of the last other process that removed an address.
-    //=> foreign_port
-    pub(super) fn other(&self) -> Option<u32> {
-        self.0.borrow().other
+    pub(super) fn foreign_port(&self) -> Option<u32> {
+        self.0.borrow().foreign_port
     }
 
     /// Forgets the pending removals, after their notifications were lost or discarded.
@@ -93,18 +86,17 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> each_removal_matches_one_notification
-    fn as_many_notices_are_ours_as_there_were_removals() {
+    fn each_removal_matches_one_notification() {
         let own = OwnRemovals::default();
         let (interface, address) = (IfIndex::new(3).unwrap(), IpAddr::from([192, 0, 2, 1]));
         let prefix = Prefix::new(address, 24).unwrap();
         let gone = LinkAddress { interface, address, prefix_len: 24, secondary: false, tentative: false };
         assert!(!own.take(&gone));
-        own.clone().note(interface, prefix);
-        own.note(interface, prefix);
+        own.clone().record_removal(interface, prefix);
+        own.record_removal(interface, prefix);
         assert!(!own.take(&LinkAddress { prefix_len: 32, ..gone }));
         assert_eq!([own.take(&gone), own.take(&gone), own.take(&gone)], [true, true, false]);
-        own.note(interface, prefix);
+        own.record_removal(interface, prefix);
         own.forget();
         assert!(!own.take(&gone));
     }

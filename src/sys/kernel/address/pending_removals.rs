@@ -10,15 +10,14 @@ use vrrpd_proto::vrrp::InterfaceAddress;
 /// The removed addresses that have yet to be verified, and when to verify them. Bounded by the configured
 /// addresses.
 #[derive(Debug, Default)]
-//=> PendingRemovals
-pub(super) struct Departed {
+pub(super) struct PendingRemovals {
     waiting: HashMap<(IfIndex, IpAddr), InterfaceAddress>,
     backoff: Backoff,
     /// Time of the next verification; `None` means immediately.
     at: Option<Instant>,
 }
 
-impl Departed {
+impl PendingRemovals {
     /// Records an address that has just been removed.
     pub(super) fn push(&mut self, placed: &InterfaceAddress) {
         self.waiting.insert(key(placed), placed.clone());
@@ -41,15 +40,13 @@ impl Departed {
     }
 
     /// Resets the backoff after all addresses were confirmed absent.
-    //=> reset_backoff
-    pub(super) fn rest(&mut self) {
+    pub(super) fn reset_backoff(&mut self) {
         self.backoff.reset();
     }
 
     /// Schedules another verification because some addresses remain. Returns whether this is the first such
     /// failure.
-    //=> postpone
-    pub(super) fn put_off(&mut self, now: Instant) -> bool {
+    pub(super) fn postpone(&mut self, now: Instant) -> bool {
         let is_first = self.backoff.is_fresh();
         self.at = Some(now + self.backoff.next_pause());
         is_first

@@ -23,8 +23,7 @@ type Dumped = (LinkAddress, AddressMessage);
 
 /// Removes those addresses in `gone` that are primary on one of `interfaces` and have secondaries that
 /// must stay.
-//=> remove_preserving_secondaries
-pub(super) fn remove_sparing_others(
+pub(super) fn remove_preserving_secondaries(
     requests: &mut Requests,
     own: &OwnRemovals,
     gone: &[InterfaceAddress],
@@ -48,15 +47,14 @@ pub(super) fn remove_sparing_others(
             secondaries.partition(|one| gone.contains(&key(one)));
         if !staying.is_empty() {
             debug!(first = %first.0.address, others = staying.len(), "others of its subnet are added again");
-            exchange_first(requests, own, first, &going, &staying, &present);
+            replace_primary(requests, own, first, &going, &staying, &present);
         }
     }
 }
 
 /// Removes a primary address and re-adds its secondaries, in one netlink batch. Meanwhile each secondary
 /// exists as a /32, so that routes that depend on it survive.
-//=> replace_primary
-fn exchange_first(
+fn replace_primary(
     requests: &mut Requests,
     own: &OwnRemovals,
     first: &Dumped,
@@ -77,10 +75,10 @@ fn exchange_first(
     let results = requests.perform_each(batch);
     // The kernel notifies every removal, including those of the addresses that were re-added.
     for one in [first].iter().chain(going).chain(staying) {
-        own.note(one.0.interface, prefix(one));
+        own.record_removal(one.0.interface, prefix(one));
     }
     for one in &placeholders {
-        own.note(one.0.interface, Prefix::host(one.0.address));
+        own.record_removal(one.0.interface, Prefix::host(one.0.address));
     }
     for refusal in results.into_iter().filter_map(Result::err) {
         warn!("an address may have gone with {}: {refusal}", first.0.address);

@@ -17,8 +17,7 @@ use crate::kernel::sys::{Message, receive};
 /// scheduled.
 const BUFFER: usize = 4 << 20;
 /// Packet buffer size, larger than any BFD Length field. The kernel discards padding beyond it.
-//=> MAX_PACKET
-const LONGEST: usize = 256;
+const MAX_PACKET: usize = 256;
 
 /// The port, address family and VRF that a BFD receiver listens on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -33,7 +32,7 @@ pub struct BfdEndpoint {
 pub struct BfdReceiver {
     socket: Socket,
     endpoint: BfdEndpoint,
-    buffer: [u8; LONGEST],
+    buffer: [u8; MAX_PACKET],
 }
 
 impl BfdReceiver {
@@ -78,15 +77,14 @@ impl BfdReceiver {
         let bound = socket.bind(&SocketAddr::new(any, port).into());
         set_reuse(false)?;
         bound?;
-        Ok(Self { socket, endpoint, buffer: [0; LONGEST] })
+        Ok(Self { socket, endpoint, buffer: [0; MAX_PACKET] })
     }
 
     /// Adopts a receiver of the previous BFD process.
     ///
     /// # Errors
     /// The socket is not a BFD receiver, or its VRF has been deleted.
-    //=> adopt
-    pub fn left(socket: OwnedFd) -> io::Result<Self> {
+    pub fn adopt(socket: OwnedFd) -> io::Result<Self> {
         let socket = Socket::from(socket);
         let address = socket.local_addr()?.as_socket();
         let address = address.filter(|address| [SINGLE_HOP_PORT, MULTIHOP_PORT].contains(&address.port()));
@@ -94,7 +92,7 @@ impl BfdReceiver {
         let process_vrf = device::process_vrf()?;
         let vrf = device::of(&socket)?.filter(|vrf| Some(*vrf) != process_vrf);
         let endpoint = BfdEndpoint { port: address.port(), family: Family::of(address.ip()), vrf };
-        Ok(Self { socket, endpoint, buffer: [0; LONGEST] })
+        Ok(Self { socket, endpoint, buffer: [0; MAX_PACKET] })
     }
 
     /// What this receiver listens on.

@@ -132,7 +132,7 @@ impl ScopeResolver {
         links.retain(|link| {
             // A VMAC has a copy of its parent's link-local address and is on the same link.
             let is_on_candidate =
-                link.over.and_then(|over| over.parent).is_some_and(|up| indexes.contains(&up));
+                link.stacking.and_then(|over| over.parent).is_some_and(|up| indexes.contains(&up));
             !is_on_candidate && self.process_vrf.is_none_or(|vrf| link.vrf == Some(vrf))
         });
         match &links[..] {

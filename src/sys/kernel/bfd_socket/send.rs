@@ -11,10 +11,8 @@ use vrrpd_proto::bfd::{MULTIHOP_PORT, SINGLE_HOP_PORT};
 use super::device;
 
 /// The range of allowed source ports (RFC 5881 §4).
-//=> FIRST_PORT
-const FIRST: u16 = 49_152;
-//=> PORT_COUNT
-const COUNT: u16 = u16::MAX - FIRST;
+const FIRST_PORT: u16 = 49_152;
+const PORT_COUNT: u16 = u16::MAX - FIRST_PORT;
 /// Number of source ports to try before giving up.
 const ATTEMPTS: u16 = 1024;
 
@@ -65,9 +63,9 @@ impl BfdSender {
 }
 
 fn bind(socket: &Socket, address: IpAddr, port: u16) -> io::Result<u16> {
-    let wanted = port.saturating_sub(FIRST);
+    let wanted = port.saturating_sub(FIRST_PORT);
     for attempt in 0..ATTEMPTS {
-        let port = FIRST + (wanted.wrapping_add(attempt)) % COUNT;
+        let port = FIRST_PORT + (wanted.wrapping_add(attempt)) % PORT_COUNT;
         match socket.bind(&SocketAddr::new(address, port).into()) {
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {}
             bound => return bound.map(|()| port),

@@ -4,7 +4,7 @@ use std::io;
 
 use nix::errno::Errno;
 
-use crate::kernel::netlink::Refusal;
+use crate::kernel::netlink::NetlinkError;
 
 /// Why a firewall table could not be changed.
 #[derive(Debug, thiserror::Error)]
@@ -17,14 +17,13 @@ pub(super) enum FirewallError {
     Refused {
         table: String,
         #[source]
-        why: Refusal,
+        why: NetlinkError,
     },
 }
 
 impl FirewallError {
     /// Whether the kernel lacks nftables, or a feature that the rules need.
-    //=> is_unsupported
-    pub(super) fn is_for_want_of_support(&self) -> bool {
+    pub(super) fn is_unsupported(&self) -> bool {
         match self {
             Self::Socket(_) => true,
             Self::Refused { why, .. } => why.is(Errno::ENOENT) || why.is(Errno::EOPNOTSUPP),

@@ -2,12 +2,12 @@
 
 use vrrpd_model::config::FirewallTable;
 
-use crate::kernel::nftables::{Expressions, Header, Meta, SetOf, Verdict};
+use crate::kernel::nftables::{DataType, Expressions, Header, Meta, Verdict};
 
 /// The ICMPv6 type of a neighbour advertisement (RFC 4861 §4.4).
 pub(super) const ADVERTISEMENT: u8 = 136;
 /// The key type of a set of ICMPv6 types.
-pub(super) const ICMPV6_TYPE: SetOf = SetOf { bytes: 1, printed_as: 29, native: false };
+pub(super) const ICMPV6_TYPE: DataType = DataType { bytes: 1, type_id: 29, native: false };
 
 /// Matches ICMPv6 packets and loads their type into the first register.
 pub(super) fn icmpv6_type() -> Expressions {

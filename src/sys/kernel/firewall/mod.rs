@@ -27,15 +27,14 @@ use vrrpd_proto::vrrp::InterfaceAddress;
 
 use self::entry::Entry;
 use self::tables::{FAMILIES, Tables};
-use self::thread::{Change, Keeper};
+use self::thread::{Change, FirewallThread};
 use super::nftables::may_have_tables;
-use super::{now, rest_until};
+use super::{now, sleep_until};
 
 /// Identifies a submitted firewall change, for waiting until it has been applied. Changes are applied in
 /// order, in batches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-//=> FirewallTicket
-pub struct Ordered(u64);
+pub struct FirewallTicket(u64);
 
 /// The VRRP process's handle to the firewall. Only the `async` methods and [`Self::sweep_now`] wait for the
 /// kernel.
@@ -44,22 +43,19 @@ pub struct Firewall {
     /// Changes for the next batch. An instance waits for its change, so there are at most two or three per
     /// instance.
     waiting: Vec<Change>,
-    //=> thread
-    keeper: Option<Keeper>,
+    thread: Option<FirewallThread>,
     /// Changes for which the thread could not be started, and when to retry. No instance waits for them.
     postponed: Option<(Instant, Vec<Change>)>,
     /// The socket that was used to look for leftover tables. It stays open because closing it would block on
     /// nftables.
-    //=> sweep_socket
-    looked_for: Option<Tables>,
+    sweep_socket: Option<Tables>,
     /// The set elements requested for each VMAC.
     guarded: HashMap<IfName, Vec<Entry>>,
     /// The number of batches submitted, and the number completed.
     begun: u64,
     done: u64,
     /// A batch was postponed and counts as completed, and [`Self::progress`] has not reported that yet.
-    //=> has_unreported_progress
-    untold: bool,
+    has_unreported_progress: bool,
 }
 
 impl Firewall {
@@ -68,40 +64,40 @@ impl Firewall {
         Self {
             settings,
             waiting: Vec::new(),
-            keeper: None,
+            thread: None,
             postponed: None,
-            looked_for: None,
+            sweep_socket: None,
             guarded: HashMap::new(),
             begun: 0,
             done: 0,
-            untold: false,
+            has_unreported_progress: false,
         }
     }
 
     /// Drops all packets to and from these addresses, on behalf of instance `id`.
-    pub fn block(&mut self, id: InstanceId, addresses: Arc<[InterfaceAddress]>) -> Ordered {
-        self.order(Change::Block(id, addresses))
+    pub fn block(&mut self, id: InstanceId, addresses: Arc<[InterfaceAddress]>) -> FirewallTicket {
+        self.enqueue(Change::Block(id, addresses))
     }
 
     /// Reverts [`Self::block`] for this instance.
-    pub fn unblock(&mut self, id: InstanceId, addresses: Arc<[InterfaceAddress]>) -> Ordered {
-        self.order(Change::Unblock(id, addresses))
+    pub fn unblock(&mut self, id: InstanceId, addresses: Arc<[InterfaceAddress]>) -> FirewallTicket {
+        self.enqueue(Change::Unblock(id, addresses))
     }
 
     /// Keeps the kernel's own packets from leaving through a VMAC. `link_local` is the parent's address, if
     /// the VMAC has a copy of it.
-    pub fn guard(&mut self, own: &OwnInterface, link_local: Option<Ipv6Addr>) -> Ordered {
-        let OwnKind::Vmac(_) = own.kind else { return Ordered::default() };
+    pub fn guard(&mut self, own: &OwnInterface, link_local: Option<Ipv6Addr>) -> FirewallTicket {
+        let OwnKind::Vmac(_) = own.kind else { return FirewallTicket::default() };
         let entries = vmac::entries(own, link_local);
         if self.guarded.get(&own.name) == Some(&entries) {
-            return Ordered::default();
+            return FirewallTicket::default();
         }
         self.guarded.insert(own.name.clone(), entries.clone());
-        self.order(Change::Vmac(own.name.clone(), entries))
+        self.enqueue(Change::Vmac(own.name.clone(), entries))
     }
 
     /// Calls [`Self::guard`] for each interface that is not guarded yet, whether or not it exists.
-    pub fn guard_all(&mut self, own: &[OwnInterface]) -> Ordered {
+    pub fn guard_all(&mut self, own: &[OwnInterface]) -> FirewallTicket {
         let is_new = |own: &&OwnInterface| !self.guarded.contains_key(&own.name);
         let new: Vec<&OwnInterface> = own.iter().filter(is_new).collect();
         let known = if new.iter().any(|own| own.copies_link_local) { link_locals() } else { HashMap::new() };
@@ -112,7 +108,7 @@ impl Firewall {
     /// Removes the rules for a VMAC that has been deleted.
     pub fn unguard(&mut self, own: &OwnInterface) {
         if self.guarded.remove(&own.name).is_some() {
-            self.order(Change::Vmac(own.name.clone(), Vec::new()));
+            self.enqueue(Change::Vmac(own.name.clone(), Vec::new()));
         }
     }
 
@@ -120,24 +116,24 @@ impl Firewall {
     pub fn reconfigure(&mut self, settings: &FirewallTable) {
         if self.settings != *settings {
             self.settings = settings.clone();
-            if self.keeper.is_some() {
-                self.order(Change::Reconfigure(settings.clone()));
+            if self.thread.is_some() {
+                self.enqueue(Change::Reconfigure(settings.clone()));
             }
         }
     }
 
     /// Deletes unneeded tables that an earlier vrrpd process left behind.
     pub fn sweep(&mut self) {
-        if self.keeper.is_none() && self.waiting.is_empty() {
+        if self.thread.is_none() && self.waiting.is_empty() {
             if !may_have_tables() {
                 return;
             }
-            let tables = self.looked_for.get_or_insert_with(|| Tables::new(self.settings.clone()));
-            if !FAMILIES.into_iter().any(|family| tables.is_there(family)) {
+            let tables = self.sweep_socket.get_or_insert_with(|| Tables::new(self.settings.clone()));
+            if !FAMILIES.into_iter().any(|family| tables.exists(family)) {
                 return;
             }
         }
-        self.order(Change::Sweep);
+        self.enqueue(Change::Sweep);
     }
 
     /// Like [`Self::sweep`], but blocking, for a process that has no other use for the firewall.
@@ -162,20 +158,19 @@ impl Firewall {
         let mut batch = self.postponed.take().map(|(_, changes)| changes).unwrap_or_default();
         batch.append(&mut self.waiting);
         self.begun += 1;
-        match self.keeper() {
-            Ok(keeper) => keeper.order(batch),
+        match self.thread() {
+            Ok(keeper) => keeper.submit(batch),
             Err(error) => {
                 shortage::report("Cannot install the firewall rules, retrying", &error);
                 self.postponed = Some((now() + shortage::RETRY_INTERVAL, batch));
                 self.done = self.begun;
-                self.untold = true;
+                self.has_unreported_progress = true;
             }
         }
     }
 
     /// Whether a change has been applied or rejected.
-    //=> is_applied
-    pub fn has_done(&self, ticket: Ordered) -> bool {
+    pub fn is_applied(&self, ticket: FirewallTicket) -> bool {
         ticket.0 <= self.done
     }
 
@@ -184,11 +179,11 @@ impl Firewall {
     /// # Errors
     /// The firewall thread has ended.
     pub async fn progress(&mut self) -> io::Result<()> {
-        match &mut self.keeper {
+        match &mut self.thread {
             Some(keeper) => self.done = keeper.progress().await?,
-            None if mem::take(&mut self.untold) => {}
+            None if mem::take(&mut self.has_unreported_progress) => {}
             None => match self.postponed {
-                Some((retry_at, _)) => rest_until(retry_at).await,
+                Some((retry_at, _)) => sleep_until(retry_at).await,
                 None => std::future::pending().await,
             },
         }
@@ -200,9 +195,9 @@ impl Firewall {
     ///
     /// # Errors
     /// The firewall thread has ended.
-    pub async fn wait_for(&mut self, ticket: Ordered) -> io::Result<()> {
+    pub async fn wait_for(&mut self, ticket: FirewallTicket) -> io::Result<()> {
         self.begin();
-        while !self.has_done(ticket) {
+        while !self.is_applied(ticket) {
             self.progress().await?;
         }
         Ok(())
@@ -213,24 +208,22 @@ impl Firewall {
     /// # Errors
     /// The firewall thread has ended.
     pub async fn remove(&mut self) -> io::Result<()> {
-        if self.keeper.is_none() && self.waiting.is_empty() {
+        if self.thread.is_none() && self.waiting.is_empty() {
             return Ok(());
         }
-        let ticket = self.order(Change::Remove);
+        let ticket = self.enqueue(Change::Remove);
         self.wait_for(ticket).await
     }
 
-    //=> enqueue
-    fn order(&mut self, change: Change) -> Ordered {
+    fn enqueue(&mut self, change: Change) -> FirewallTicket {
         self.waiting.push(change);
-        Ordered(self.begun + 1)
+        FirewallTicket(self.begun + 1)
     }
 
-    //=> thread
-    fn keeper(&mut self) -> io::Result<&mut Keeper> {
-        Ok(match &mut self.keeper {
+    fn thread(&mut self) -> io::Result<&mut FirewallThread> {
+        Ok(match &mut self.thread {
             Some(keeper) => keeper,
-            none => none.insert(Keeper::start(self.settings.clone())?),
+            none => none.insert(FirewallThread::start(self.settings.clone())?),
         })
     }
 }

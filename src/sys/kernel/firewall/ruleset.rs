@@ -11,7 +11,7 @@ use vrrpd_model::units::Family;
 use super::entry::{Entry, Part};
 use super::matchers::{ADVERTISEMENT, ICMPV6_TYPE, ending, icmpv6_type};
 use super::vmac;
-use crate::kernel::nftables::{Expressions, Header, Hook, Member, Message, Meta, SetOf, Table, Verdict};
+use crate::kernel::nftables::{DataType, Expressions, Header, Hook, Member, Message, Meta, Table, Verdict};
 
 /// Set names: virtual IPs, link-local virtual IPs, and the ICMPv6 types of neighbour discovery.
 const ADDRESSES: &str = "vips";
@@ -27,10 +27,10 @@ const OUT_LINK_LOCAL: &str = "out_link_local";
 const SOLICITATION: u8 = 135;
 
 /// Key types of the sets, with the type IDs that `nft` uses to print them.
-const IPV4_ADDRESS: SetOf = SetOf { bytes: 4, printed_as: 7, native: false };
-const IPV6_ADDRESS: SetOf = SetOf { bytes: 16, printed_as: 8, native: false };
+const IPV4_ADDRESS: DataType = DataType { bytes: 4, type_id: 7, native: false };
+const IPV6_ADDRESS: DataType = DataType { bytes: 16, type_id: 8, native: false };
 /// The concatenated key type `ipv6_addr . iface_index`.
-const IPV6_ADDRESS_AND_INTERFACE: SetOf = SetOf { bytes: 20, printed_as: 8 << 6 | 20, native: false };
+const IPV6_ADDRESS_AND_INTERFACE: DataType = DataType { bytes: 20, type_id: 8 << 6 | 20, native: false };
 
 /// The messages that replace the table of one family by one with these parts and entries.
 pub(super) fn replace<'a>(
@@ -119,8 +119,8 @@ fn ipv4(table: Table<'_>, settings: &FirewallTable, messages: &mut Vec<Message>)
     let address = |offset| Expressions::default().load(Header::Network, offset, 4).looked_up_in(ADDRESSES);
     messages.extend([
         table.set(1, ADDRESSES, IPV4_ADDRESS),
-        table.hooked_chain(IN, Hook::Input, settings.priority),
-        table.hooked_chain(OUT, Hook::Output, settings.priority),
+        table.base_chain(IN, Hook::Input, settings.priority),
+        table.base_chain(OUT, Hook::Output, settings.priority),
         table.rule(IN, &end(address(destination))),
         table.rule(OUT, &end(address(source))),
     ]);
@@ -144,7 +144,7 @@ fn ipv6(table: Table<'_>, settings: &FirewallTable, messages: &mut Vec<Message>)
         let is_link_local = address().mask(&prefix(&[0xff, 0xc0])).is(&prefix(&[0xfe, 0x80]));
         let everywhere = address().looked_up_in(ADDRESSES);
         messages.extend([
-            table.hooked_chain(chain, hook, settings.priority),
+            table.base_chain(chain, hook, settings.priority),
             table.chain(link_local),
             table.rule(chain, &ending(settings, discovery(), Verdict::Accept)),
             table.rule(chain, &ending(settings, is_link_local, Verdict::Goto(link_local))),

@@ -21,8 +21,7 @@ pub(super) struct Tables {
     kernel: Option<Transactions>,
     pub(super) wanted: Wanted,
     /// The families whose table exists, each with the parts that are known to be up to date.
-    //=> installed
-    standing: HashMap<Family, HashSet<Part>>,
+    installed: HashMap<Family, HashSet<Part>>,
     /// The kernel lacks the nftables `dup` expression, so the VMAC rules cannot be installed.
     cannot_duplicate: bool,
 }
@@ -34,7 +33,7 @@ impl Tables {
             settings,
             kernel: None,
             wanted: Wanted::default(),
-            standing: HashMap::new(),
+            installed: HashMap::new(),
             cannot_duplicate: false,
         }
     }
@@ -52,18 +51,16 @@ impl Tables {
     ///
     /// # Errors
     /// The first rejection by the kernel. The next call replaces that family's table.
-    //=> apply
-    pub(super) fn settle(&mut self) -> Result<(), FirewallError> {
+    pub(super) fn apply(&mut self) -> Result<(), FirewallError> {
         let changes = self.wanted.take_changes();
-        let outcomes = FAMILIES.map(|family| self.settle_one(family, &changes));
+        let outcomes = FAMILIES.map(|family| self.apply_family(family, &changes));
         outcomes.into_iter().collect()
     }
 
-    //=> apply_family
-    fn settle_one(&mut self, family: Family, changes: &Changes) -> Result<(), FirewallError> {
+    fn apply_family(&mut self, family: Family, changes: &Changes) -> Result<(), FirewallError> {
         let mut needed = self.wanted.parts(family);
         needed.retain(|part| *part != Part::Vmacs || !self.cannot_duplicate);
-        match self.standing.get(&family) {
+        match self.installed.get(&family) {
             Some(parts) if needed.is_subset(parts) => {}
             None if needed.is_empty() => return Ok(()),
             Some(_) | None => return self.replace(family, needed),
@@ -84,9 +81,8 @@ impl Tables {
     }
 
     /// Marks the tables as changed by another process, so that the next [`Self::apply`] replaces them.
-    //=> invalidate
-    pub(super) fn distrust(&mut self) {
-        self.standing.values_mut().for_each(HashSet::clear);
+    pub(super) fn invalidate(&mut self) {
+        self.installed.values_mut().for_each(HashSet::clear);
     }
 
     /// Switches to new table settings.
@@ -100,12 +96,12 @@ impl Tables {
         let before = mem::replace(&mut self.settings, settings);
         let mut outcome = Ok(());
         for family in FAMILIES {
-            let Some(parts) = self.standing.remove(&family) else { continue };
+            let Some(parts) = self.installed.remove(&family) else { continue };
             let mut messages = vec![ruleset::delete(&before, family)];
             messages.extend(self.all(family, &parts));
             // The transaction also fails if another process has deleted the old table.
             match self.commit(&messages) {
-                Ok(()) => drop(self.standing.insert(family, parts)),
+                Ok(()) => drop(self.installed.insert(family, parts)),
                 Err(_) => outcome = outcome.and(self.replace(family, parts)),
             }
         }
@@ -115,7 +111,7 @@ impl Tables {
     /// Deletes unneeded tables that an earlier vrrpd process left behind.
     pub(super) fn sweep(&mut self) {
         for family in FAMILIES {
-            if self.standing.contains_key(&family) || !self.is_there(family) {
+            if self.installed.contains_key(&family) || !self.exists(family) {
                 continue;
             }
             match self.commit(&[ruleset::delete(&self.settings, family)]) {
@@ -129,10 +125,9 @@ impl Tables {
 
     /// Whether the table exists. Usually it does not, and this query takes microseconds where a transaction
     /// takes milliseconds.
-    //=> exists
-    pub(super) fn is_there(&mut self, family: Family) -> bool {
+    pub(super) fn exists(&mut self, family: Family) -> bool {
         let query = ruleset::get(&self.settings, family);
-        let found = self.kernel().map(|kernel| kernel.ask(&query));
+        let found = self.kernel().map(|kernel| kernel.query(&query));
         found.is_ok_and(|answer| answer.is_ok())
     }
 
@@ -140,9 +135,9 @@ impl Tables {
     pub(super) fn remove(&mut self) -> Result<(), FirewallError> {
         self.wanted.clear();
         let mut outcome = Ok(());
-        for (family, _) in mem::take(&mut self.standing) {
+        for (family, _) in mem::take(&mut self.installed) {
             match self.commit(&[ruleset::delete(&self.settings, family)]) {
-                Err(error) if error.is_for_want_of_support() => {}
+                Err(error) if error.is_unsupported() => {}
                 other => outcome = outcome.and(other),
             }
         }
@@ -150,9 +145,9 @@ impl Tables {
     }
 
     fn replace(&mut self, family: Family, mut parts: HashSet<Part>) -> Result<(), FirewallError> {
-        let is_new = self.standing.insert(family, HashSet::new()).is_none();
+        let is_new = self.installed.insert(family, HashSet::new()).is_none();
         match self.commit(&self.all(family, &parts)) {
-            Err(error) if error.is_for_want_of_support() && parts.remove(&Part::Vmacs) => {
+            Err(error) if error.is_unsupported() && parts.remove(&Part::Vmacs) => {
                 warn!(
                     "this kernel does not duplicate packets for nftables; IGMP and MLD reports leave by VMACs"
                 );
@@ -164,7 +159,7 @@ impl Tables {
         if is_new && parts.contains(&Part::Addresses) {
             info!(table = %self.settings.name, "{family} packets to addresses that are not accepted are dropped by nftables");
         }
-        self.standing.insert(family, parts);
+        self.installed.insert(family, parts);
         Ok(())
     }
 

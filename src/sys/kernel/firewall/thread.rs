@@ -17,7 +17,7 @@ use super::entry::Entry;
 use super::error::FirewallError;
 use super::tables::Tables;
 use super::wanted::Owner;
-use crate::kernel::nftables::{Notices, Removal};
+use crate::kernel::nftables::{Removal, RemovalWatch};
 use crate::kernel::now;
 use crate::kernel::retry::Retry;
 
@@ -37,14 +37,13 @@ pub(super) enum Change {
 }
 
 /// The handle of the firewall thread. Dropping it ends the thread.
-//=> FirewallThread
-pub(super) struct Keeper {
+pub(super) struct FirewallThread {
     batches: mpsc::Sender<Vec<Change>>,
     /// The number of batches that have been processed.
     done: watch::Receiver<u64>,
 }
 
-impl Keeper {
+impl FirewallThread {
     /// Starts the thread.
     ///
     /// # Errors
@@ -66,8 +65,7 @@ impl Keeper {
     }
 
     /// Sends a batch to the thread. The previous batch must have completed.
-    //=> submit
-    pub(super) fn order(&self, batch: Vec<Change>) {
+    pub(super) fn submit(&self, batch: Vec<Change>) {
         if self.batches.try_send(batch).is_err() {
             error!("the firewall is not kept any more");
         }
@@ -86,8 +84,7 @@ impl Keeper {
 
 struct Thread {
     tables: Tables,
-    //=> removals
-    notices: Option<Notices>,
+    removals: Option<RemovalWatch>,
     retry: Retry,
     /// A failure has been logged, and no transaction has succeeded since.
     failed: bool,
@@ -96,13 +93,13 @@ struct Thread {
 
 impl Thread {
     fn new(settings: FirewallTable, progress: watch::Sender<u64>) -> Self {
-        let notices = Notices::new().inspect_err(|error| {
+        let notices = RemovalWatch::new().inspect_err(|error| {
             // A kernel without this subscription has no nftables either, which is logged when a table is
             // needed.
             trace!(%error, "what others remove from nftables will not be noticed");
         });
         let tables = Tables::new(settings);
-        Self { tables, notices: notices.ok(), retry: Retry::default(), failed: false, progress }
+        Self { tables, removals: notices.ok(), retry: Retry::default(), failed: false, progress }
     }
 
     async fn run(mut self, mut batches: mpsc::Receiver<Vec<Change>>) {
@@ -116,16 +113,16 @@ impl Thread {
                     // are unused.
                     let sweeps = batch.iter().any(|change| matches!(change, Change::Sweep));
                     batch.into_iter().for_each(|change| self.apply(change));
-                    self.settle();
+                    self.apply_tables();
                     if sweeps {
                         self.tables.sweep();
                     }
                     self.progress.send_modify(|done| *done += 1);
                 }
-                removal = removal(&mut self.notices, &self.tables) => self.lost(removal),
+                removal = removal(&mut self.removals, &self.tables) => self.handle_removal(removal),
                 () = at(deadline) => {
                     self.retry.begin(now());
-                    self.settle();
+                    self.apply_tables();
                     // No batch has completed, but the worker may have log lines to flush.
                     self.progress.send_modify(|_| {});
                 }
@@ -150,7 +147,7 @@ impl Thread {
             }
             Change::Reconfigure(settings) => {
                 let done = self.tables.reconfigure(settings);
-                self.note(done);
+                self.record_result(done);
             }
             Change::Sweep => {}
             Change::Remove => {
@@ -162,15 +159,13 @@ impl Thread {
         }
     }
 
-    //=> apply_tables
-    fn settle(&mut self) {
-        let done = self.tables.settle();
-        self.note(done);
+    fn apply_tables(&mut self) {
+        let done = self.tables.apply();
+        self.record_result(done);
     }
 
     /// Logs the first failure of a series and the recovery, and schedules a retry after a failure.
-    //=> record_result
-    fn note(&mut self, done: Result<(), FirewallError>) {
+    fn record_result(&mut self, done: Result<(), FirewallError>) {
         match done {
             Ok(()) if self.failed => info!("the firewall stands now"),
             Ok(()) => {}
@@ -186,11 +181,10 @@ impl Thread {
         self.failed = false;
     }
 
-    //=> handle_removal
-    fn lost(&mut self, removal: io::Result<Removal>) {
+    fn handle_removal(&mut self, removal: io::Result<Removal>) {
         match removal {
             Ok(removal) => {
-                self.tables.distrust();
+                self.tables.invalidate();
                 let is_first = self.retry.lost(now());
                 if let Removal::By(name) = removal
                     && is_first
@@ -203,13 +197,13 @@ impl Thread {
             }
             Err(error) => {
                 warn!("what others remove from nftables is not noticed any more: {error}");
-                self.notices = None;
+                self.removals = None;
             }
         }
     }
 }
 
-async fn removal(notices: &mut Option<Notices>, tables: &Tables) -> io::Result<Removal> {
+async fn removal(notices: &mut Option<RemovalWatch>, tables: &Tables) -> io::Result<Removal> {
     match notices {
         Some(notices) => notices.removal(tables.name(), tables.port()).await,
         None => std::future::pending().await,

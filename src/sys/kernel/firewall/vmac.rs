@@ -14,7 +14,7 @@ use vrrpd_model::units::Family;
 
 use super::entry::Entry;
 use super::matchers::{ADVERTISEMENT, ICMPV6_TYPE, ending, icmpv6_type};
-use crate::kernel::nftables::{Expressions, Header, Hook, Message, Meta, SetOf, Table, Verdict};
+use crate::kernel::nftables::{DataType, Expressions, Header, Hook, Message, Meta, Table, Verdict};
 
 /// The map from a VMAC's name to its parent's interface index.
 pub(super) const REPORTS: &str = "vmac_map";
@@ -35,13 +35,13 @@ const LISTENER_REPORTS: [u8; 3] = [131, 132, 143];
 const ROUTER_SOLICITATION: u8 = 133;
 
 /// Key and value types of the sets, with the type IDs that `nft` uses to print them.
-const NAME: SetOf = SetOf { bytes: 16, printed_as: 41, native: true };
-const INDEX: SetOf = SetOf { bytes: 4, printed_as: 20, native: true };
-const IPV6_ADDRESS_AND_NAME: SetOf = SetOf { bytes: 32, printed_as: 8 << 6 | 41, native: false };
+const NAME: DataType = DataType { bytes: 16, type_id: 41, native: true };
+const INDEX: DataType = DataType { bytes: 4, type_id: 20, native: true };
+const IPV6_ADDRESS_AND_NAME: DataType = DataType { bytes: 32, type_id: 8 << 6 | 41, native: false };
 
 /// The sets, chain and rules for one address family, without the elements for individual VMACs.
 pub(super) fn rules(table: Table<'_>, settings: &FirewallTable) -> Vec<Message> {
-    let chain = table.hooked_chain(CHAIN, Hook::Output, settings.priority);
+    let chain = table.base_chain(CHAIN, Hook::Output, settings.priority);
     let rule = |rule: Expressions| table.rule(CHAIN, &ending(settings, rule, Verdict::Drop));
     let map = table.map(11, REPORTS, NAME, INDEX);
     match table.family {

@@ -102,8 +102,7 @@ mod tests {
     }
 
     #[test]
-    //=> entry_is_removed_with_its_last_owner
-    fn an_entry_goes_with_the_last_who_wants_it() {
+    fn entry_is_removed_with_its_last_owner() {
         let mut wanted = Wanted::default();
         for owner in [&ONE, &TWO, &TWO] {
             wanted.want(address(1), owner);
@@ -117,8 +116,7 @@ mod tests {
     }
 
     #[test]
-    //=> changes_that_cancel_out_are_not_reported
-    fn what_came_and_went_between_two_looks_is_no_change() {
+    fn changes_that_cancel_out_are_not_reported() {
         let mut wanted = Wanted::default();
         wanted.want(address(1), &ONE);
         wanted.unwant(&address(1), &ONE);

@@ -4,7 +4,7 @@ use nix::errno::Errno;
 use vrrpd_model::config::virtual_server::Protocol;
 use vrrpd_proto::balancer::{Change, DestinationId, Selector, ServiceId};
 
-use crate::kernel::netlink::Refusal;
+use crate::kernel::netlink::NetlinkError;
 
 /// Why IPVS is unavailable, or why a command failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -16,7 +16,7 @@ pub enum IpvsError {
     #[error("{line}")]
     Refused {
         /// The kernel's error, for callers that depend on the errno.
-        refusal: Refusal,
+        refusal: NetlinkError,
         /// The log line in keepalived's wording.
         line: String,
     },
@@ -25,8 +25,7 @@ pub enum IpvsError {
 /// An IPVS command. keepalived logs commands by the names and numbers of the old socket options
 /// (`IP_VS_SO_SET_*`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> Operation
-pub(super) enum Order {
+pub(super) enum Operation {
     Add = 1154,
     Edit = 1155,
     Del = 1156,
@@ -39,7 +38,7 @@ pub(super) enum Order {
     StopDaemon = 1164,
 }
 
-impl Order {
+impl Operation {
     fn name(self) -> &'static str {
         match self {
             Self::Add => "ADD",
@@ -69,10 +68,10 @@ impl Order {
 }
 
 /// The error for a rejected command. `about` names the affected entry, and may be empty.
-pub(super) fn refused(operation: Order, about: &str, refusal: Refusal) -> IpvsError {
+pub(super) fn refused(operation: Operation, about: &str, refusal: NetlinkError) -> IpvsError {
     let why = match &refusal {
-        Refusal::NoAnswer => refusal.to_string(),
-        Refusal::Errno { errno, .. } => {
+        NetlinkError::NoAnswer => refusal.to_string(),
+        NetlinkError::Errno { errno, .. } => {
             // The kernel returns ESRCH for a missing service, but keepalived's library reports ENOENT.
             let errno = Some(Errno::from_raw(*errno)).filter(|errno| *errno != Errno::ESRCH);
             let errno = errno.unwrap_or(Errno::ENOENT);
@@ -86,15 +85,15 @@ pub(super) fn refused(operation: Order, about: &str, refusal: Refusal) -> IpvsEr
 }
 
 /// The error for a rejected change of the table.
-pub(super) fn refused_change(change: &Change, refusal: Refusal) -> IpvsError {
+pub(super) fn refused_change(change: &Change, refusal: NetlinkError) -> IpvsError {
     let (operation, about) = match change {
-        Change::AddService(id, _) => (Order::Add, service(id)),
-        Change::SetService(id, _) => (Order::Edit, service(id)),
-        Change::RemoveService(id) => (Order::Del, service(id)),
-        Change::AddDestination(of, id, _) => (Order::AddDest, destination(of, id)),
-        Change::SetDestination(of, id, _) => (Order::EditDest, destination(of, id)),
-        Change::RemoveDestination(of, id) => (Order::DelDest, destination(of, id)),
-        Change::Flush => (Order::Flush, String::new()),
+        Change::AddService(id, _) => (Operation::Add, service(id)),
+        Change::SetService(id, _) => (Operation::Edit, service(id)),
+        Change::RemoveService(id) => (Operation::Del, service(id)),
+        Change::AddDestination(of, id, _) => (Operation::AddDest, destination(of, id)),
+        Change::SetDestination(of, id, _) => (Operation::EditDest, destination(of, id)),
+        Change::RemoveDestination(of, id) => (Operation::DelDest, destination(of, id)),
+        Change::Flush => (Operation::Flush, String::new()),
     };
     refused(operation, &about, refusal)
 }
@@ -125,7 +124,7 @@ mod tests {
 
     #[test]
     fn refusals_read_as_in_the_log_of_keepalived() {
-        let refusal = |errno: Errno| Refusal::Errno { errno: errno as i32, text: None };
+        let refusal = |errno: Errno| NetlinkError::Errno { errno: errno as i32, text: None };
         let address = |address: &str, protocol, port| {
             let address = address.parse().unwrap();
             ServiceId { family: Family::of(address), selector: Selector::Address { protocol, address, port } }
@@ -151,11 +150,11 @@ mod tests {
                 "IPVS cmd IP_VS_SO_SET_DEL(1156) error: No such file or directory(2) (Fwm 5)",
             ),
             (
-                refused(Order::Add, "Fwm 5", refusal(Errno::ENOENT)),
+                refused(Operation::Add, "Fwm 5", refusal(Errno::ENOENT)),
                 "IPVS cmd IP_VS_SO_SET_ADD(1154) error: Scheduler or persistence engine not found(2) (Fwm 5)",
             ),
             (
-                refused(Order::StartDaemon, "", refusal(Errno::EEXIST)),
+                refused(Operation::StartDaemon, "", refusal(Errno::EEXIST)),
                 "IPVS cmd IP_VS_SO_SET_STARTDAEMON(1163) error: Daemon has already run(17)",
             ),
         ];

@@ -18,15 +18,17 @@ use std::time::Duration;
 use nix::errno::Errno;
 use tracing::{info, warn};
 use vrrpd_model::config::ReceiveBuffer;
-use vrrpd_proto::balancer::{Change, Counted, DestinationId, DestinationSettings, ServiceId, TableEntry};
+use vrrpd_proto::balancer::{
+    Change, DestinationId, DestinationSettings, ServiceId, TableEntry, TrafficCounters,
+};
 
 pub use self::error::IpvsError;
-use self::error::{Order, refused, refused_change};
+use self::error::{Operation, refused, refused_change};
 use self::generic::{GenericMessage, family_number};
 pub use self::sync_daemon::{SyncDaemon, SyncRole};
 pub use self::timeouts::Timeouts;
 use self::tunnel_support::TunnelSupport;
-use super::netlink::{Attributes, Refusal, Requests};
+use super::netlink::{Attributes, NetlinkError, Requests};
 
 /// The generic netlink family name of IPVS.
 const FAMILY: &str = "IPVS";
@@ -112,9 +114,9 @@ impl Ipvs {
     }
 
     /// Reads the counters of all services and destinations, including those of other programs.
-    pub fn traffic(&mut self) -> io::Result<Counted> {
+    pub fn traffic(&mut self) -> io::Result<TrafficCounters> {
         let everything = self.message(constants::CMD_GET_SERVICE, Attributes::default());
-        let mut counted = Counted::default();
+        let mut counted = TrafficCounters::default();
         for reply in self.requests.dump(&everything)? {
             let Some((service, _)) = decode::service(&reply.attributes) else { continue };
             counted.insert((service, None), decode::service_traffic(&reply.attributes));
@@ -155,8 +157,8 @@ impl Ipvs {
 
     /// Sets the connection timeouts.
     pub fn set_timeouts(&mut self, timeouts: &Timeouts) -> Result<(), IpvsError> {
-        let reply = self.order(constants::CMD_SET_CONFIG, encode::timeouts(timeouts));
-        reply.map_err(|refusal| refused(Order::Timeout, "", refusal))
+        let reply = self.execute(constants::CMD_SET_CONFIG, encode::timeouts(timeouts));
+        reply.map_err(|refusal| refused(Operation::Timeout, "", refusal))
     }
 
     /// Starts a connection sync daemon.
@@ -166,15 +168,15 @@ impl Ipvs {
     pub fn start_sync_daemon(&mut self, role: SyncRole, daemon: &SyncDaemon) -> Result<(), IpvsError> {
         let payload =
             Attributes::default().nested(constants::ABOUT_DAEMON, &sync_daemon::whole(role, daemon));
-        let reply = self.order(constants::CMD_NEW_DAEMON, payload);
-        reply.map_err(|refusal| refused(Order::StartDaemon, "", refusal))
+        let reply = self.execute(constants::CMD_NEW_DAEMON, payload);
+        reply.map_err(|refusal| refused(Operation::StartDaemon, "", refusal))
     }
 
     /// Stops a connection sync daemon. It is not an error if none is running.
     pub fn stop_sync_daemon(&mut self, role: SyncRole) -> Result<(), IpvsError> {
         let payload = Attributes::default().nested(constants::ABOUT_DAEMON, &sync_daemon::role(role));
-        match self.order(constants::CMD_DEL_DAEMON, payload) {
-            Err(refusal) if !refusal.is(Errno::ESRCH) => Err(refused(Order::StopDaemon, "", refusal)),
+        match self.execute(constants::CMD_DEL_DAEMON, payload) {
+            Err(refusal) if !refusal.is(Errno::ESRCH) => Err(refused(Operation::StopDaemon, "", refusal)),
             _ => Ok(()),
         }
     }
@@ -191,10 +193,9 @@ impl Ipvs {
         self.requests.set_receive_buffer(wanted);
     }
 
-    //=> execute
-    fn order(&mut self, command: u8, payload: Attributes) -> Result<(), Refusal> {
+    fn execute(&mut self, command: u8, payload: Attributes) -> Result<(), NetlinkError> {
         let message = self.message(command, payload);
-        self.requests.perform(std::iter::once(message), 0).pop().unwrap_or(Err(Refusal::NoAnswer))
+        self.requests.perform(std::iter::once(message), 0).pop().unwrap_or(Err(NetlinkError::NoAnswer))
     }
 
     fn message(&self, command: u8, payload: Attributes) -> GenericMessage {
@@ -234,9 +235,9 @@ fn messages(change: &Change) -> impl Iterator<Item = (u8, Attributes)> {
 /// The result of a change. Consumes one reply for each of its commands.
 fn outcome(
     change: &Change,
-    replies: &mut impl Iterator<Item = Result<(), Refusal>>,
+    replies: &mut impl Iterator<Item = Result<(), NetlinkError>>,
 ) -> Result<(), IpvsError> {
-    let mut next = || replies.next().unwrap_or(Err(Refusal::NoAnswer));
+    let mut next = || replies.next().unwrap_or(Err(NetlinkError::NoAnswer));
     let (reply, harmless): (_, &[Errno]) = match change {
         Change::AddService(..) | Change::AddDestination(..) => (next(), &[Errno::EEXIST]),
         // The kernel returns ENOENT for a missing destination and ESRCH for a missing service.

@@ -42,8 +42,7 @@ impl SyncDaemon {
 
     /// Whether these settings, read from the kernel, match a daemon started with `wanted`. If `wanted` sets
     /// no length, any length matches.
-    //=> matches
-    pub fn is_as(&self, wanted: &Self) -> bool {
+    pub fn matches(&self, wanted: &Self) -> bool {
         let settled = Self {
             interface: wanted.interface.clone(),
             id: wanted.id,

@@ -104,8 +104,7 @@ const STATISTICS: &str = "5c000a00 0800010000000000 0800020000000000 08000300000
     0c0009000000000000000000 0c000a000000000000000000";
 
 #[test]
-//=> services_match_captured_requests_and_replies
-fn services_are_sent_as_keepalived_does_and_read_as_the_kernel_tells_them() {
+fn services_match_captured_requests_and_replies() {
     for (id, settings, sent, reply) in services() {
         let change = Change::AddService(id, settings.clone());
         let messages: Vec<_> = messages(&change).collect();
@@ -175,8 +174,7 @@ fn destinations() -> Vec<((DestinationId, DestinationSettings), &'static str, &'
 }
 
 #[test]
-//=> destinations_match_captured_requests_and_replies
-fn real_servers_are_sent_as_keepalived_does_and_read_as_the_kernel_tells_them() {
+fn destinations_match_captured_requests_and_replies() {
     let of = service(Protocol::Tcp, "10.0.0.100", 80);
     // The service attribute as ipvsadm sends it when it lists destinations.
     let named = bytes(
@@ -221,8 +219,7 @@ fn timeouts_are_sent_as_keepalived_does() {
 }
 
 #[test]
-//=> truncated_replies_are_skipped_without_a_panic
-fn answers_that_are_cut_off_are_left_out_and_nothing_panics() {
+fn truncated_replies_are_skipped_without_a_panic() {
     let (_, _, _, service) = services().remove(0);
     let (_, _, destination) = destinations().remove(0);
     let whole = |reply: &str| bytes(&format!("{reply} {STATISTICS}"));

@@ -5,8 +5,7 @@ use vrrpd_proto::track::{Link, LinkAddress};
 
 /// A change of an interface or an address.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> LinkChange
-pub enum Fact {
+pub enum LinkChange {
     /// An interface was discovered or has changed.
     Link(Link),
     /// An interface was deleted.

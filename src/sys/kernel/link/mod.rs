@@ -8,8 +8,8 @@ mod table;
 use std::collections::VecDeque;
 use std::io;
 
-pub use change::Fact;
-use sweep::Removed;
+pub use change::LinkChange;
+use sweep::RecentRemovals;
 use table::Table;
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::NetlinkBuffers;
@@ -18,7 +18,7 @@ use vrrpd_proto::track::{Link, LinkAddress};
 
 use super::address::OwnRemovals;
 use super::netlink::{
-    Notice, Requests, Rereading, Subscription, address_of, link_of, messages, request_addresses,
+    Notification, Requests, Resync, Subscription, address_of, link_of, messages, request_addresses,
     request_link, request_links,
 };
 
@@ -26,40 +26,36 @@ use super::netlink::{
 const GROUPS: i32 = libc::RTMGRP_LINK | libc::RTMGRP_IPV4_IFADDR | libc::RTMGRP_IPV6_IFADDR;
 
 /// Maximum number of notifications read in one go, so that a flood cannot delay timers.
-//=> MAX_NOTIFICATIONS
-const NOTICES_AT_ONCE: usize = 1024;
+const MAX_NOTIFICATIONS: usize = 1024;
 
 /// Tracks the host's interfaces and addresses, and reports their changes.
-//=> LinkMonitor
-pub struct Monitor {
+pub struct LinkMonitor {
     subscription: Subscription,
     requests: Requests,
     table: Table,
     own: OwnRemovals,
-    removed: Removed,
-    //=> changes
-    facts: VecDeque<Fact>,
-    //=> resync
-    rereading: Rereading,
+    removed: RecentRemovals,
+    changes: VecDeque<LinkChange>,
+    resync: Resync,
 }
 
-impl Monitor {
+impl LinkMonitor {
     /// Subscribes to notifications, then returns the current state: all links, then all addresses, in the
     /// kernel's order.
     ///
     /// `own` must be shared with [`super::Addresses`]. Must be called within a tokio runtime.
-    pub async fn start(own: OwnRemovals) -> io::Result<(Self, Vec<Fact>)> {
+    pub async fn start(own: OwnRemovals) -> io::Result<(Self, Vec<LinkChange>)> {
         let mut monitor = Self {
             subscription: Subscription::new(GROUPS.cast_unsigned())?,
             requests: Requests::new()?,
             table: Table::default(),
             own,
-            removed: Removed::default(),
-            facts: VecDeque::new(),
-            rereading: Rereading::of("all links and addresses"),
+            removed: RecentRemovals::default(),
+            changes: VecDeque::new(),
+            resync: Resync::of("all links and addresses"),
         };
         monitor.resynchronise()?;
-        let initial = monitor.facts.drain(..).collect();
+        let initial = monitor.changes.drain(..).collect();
         Ok((monitor, initial))
     }
 
@@ -73,15 +69,15 @@ impl Monitor {
     ///
     /// # Errors
     /// The runtime is shutting down.
-    pub async fn next(&mut self) -> io::Result<Fact> {
+    pub async fn next(&mut self) -> io::Result<LinkChange> {
         loop {
-            if let Some(change) = self.facts.pop_front() {
+            if let Some(change) = self.changes.pop_front() {
                 return Ok(change);
             }
             // Read the socket only when it is ready, since the event loop calls this on every iteration.
             tokio::select! {
                 readable = self.subscription.readable() => readable?,
-                () = self.rereading.due() => {}
+                () = self.resync.due() => {}
             }
             if let Some(change) = self.try_next() {
                 return Ok(change);
@@ -90,66 +86,65 @@ impl Monitor {
     }
 
     /// The next change that is available without waiting.
-    pub fn try_next(&mut self) -> Option<Fact> {
-        while self.facts.is_empty() {
+    pub fn try_next(&mut self) -> Option<LinkChange> {
+        while self.changes.is_empty() {
             self.removed.forget();
             if !self.read() {
                 return None;
             }
-            self.sort_out();
+            self.classify_removals();
         }
-        self.facts.pop_front()
+        self.changes.pop_front()
     }
 
     /// Classifies removed secondary addresses. The notification for their primary address may still be on its
     /// way.
-    //=> classify_removals
-    fn sort_out(&mut self) {
+    fn classify_removals(&mut self) {
         let (mut settled, mut count) = (0, 0);
-        while let Some(interface) = self.facts.range(settled..).find_map(secondary_gone)
-            && count < NOTICES_AT_ONCE
+        while let Some(interface) = self.changes.range(settled..).find_map(secondary_gone)
+            && count < MAX_NOTIFICATIONS
         {
-            settled = self.facts.len();
+            settled = self.changes.len();
             // The kernel answers this request only after it has sent all notifications of the change in
             // progress. What is read next may begin another change.
             let _ = self.requests.get(request_link(interface));
-            while count < NOTICES_AT_ONCE && self.read() {
+            while count < MAX_NOTIFICATIONS && self.read() {
                 count += 1;
             }
         }
         if settled > 0 {
-            self.removed.sort_out(&mut self.facts);
+            self.removed.classify(&mut self.changes);
         }
     }
 
     /// All addresses that exist now. Changes found while reading are still reported by [`Self::next`].
     pub fn addresses(&mut self) -> impl Iterator<Item = &LinkAddress> {
         while self.read() {}
-        self.sort_out();
+        self.classify_removals();
         self.table.addresses()
     }
 
     /// Reads one datagram, or resynchronizes if that is due. Returns whether there may be more to read.
     fn read(&mut self) -> bool {
         match self.subscription.receive() {
-            Ok(Notice::Datagram(datagram)) => {
+            Ok(Notification::Datagram(datagram)) => {
                 for message in messages(datagram) {
-                    let (port, before) = (message.header.port_number, self.facts.len());
-                    self.removed.note(&message);
-                    self.table.apply(message.payload, &self.own, &mut self.facts);
-                    if let Some(Fact::AddressGone(_)) = self.facts.get(before) {
-                        self.own.note_other(port);
+                    let (port, before) = (message.header.port_number, self.changes.len());
+                    self.removed.record(&message);
+                    self.table.apply(message.payload, &self.own, &mut self.changes);
+                    if let Some(LinkChange::AddressGone(_)) = self.changes.get(before) {
+                        self.own.record_foreign_removal(port);
                     }
                 }
             }
-            Ok(Notice::Lost) => {
-                self.rereading.lost();
+            Ok(Notification::Lost) => {
+                self.resync.lost();
                 // Resynchronize first, which makes the queued notifications obsolete.
-                self.read_again();
+                self.resync_if_due();
             }
-            Ok(Notice::Nothing) => return self.read_again(),
+            Ok(Notification::Nothing) => return self.resync_if_due(),
             Err(error) => {
-                self.rereading.done(Err(error));
+                self.resync.done(Err(error));
                 return false;
             }
         }
@@ -157,12 +152,11 @@ impl Monitor {
     }
 
     /// Resynchronizes if that is due. Returns whether it was.
-    //=> resync_if_due
-    fn read_again(&mut self) -> bool {
-        let is_due = self.rereading.is_due();
+    fn resync_if_due(&mut self) -> bool {
+        let is_due = self.resync.is_due();
         if is_due {
             let outcome = self.resynchronise();
-            self.rereading.done(outcome);
+            self.resync.done(outcome);
         }
         is_due
     }
@@ -182,15 +176,15 @@ impl Monitor {
             RouteNetlinkMessage::NewAddress(message) => address_of(message),
             _ => None,
         });
-        self.table.replace(links, addresses.collect(), &self.own, &mut self.facts);
+        self.table.replace(links, addresses.collect(), &self.own, &mut self.changes);
         self.own.forget();
         Ok(())
     }
 }
 
-fn secondary_gone(change: &Fact) -> Option<IfIndex> {
+fn secondary_gone(change: &LinkChange) -> Option<IfIndex> {
     match change {
-        Fact::AddressGone(gone) if gone.secondary => Some(gone.interface),
+        LinkChange::AddressGone(gone) if gone.secondary => Some(gone.interface),
         _ => None,
     }
 }
@@ -200,14 +194,13 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    //=> failed_dump_is_retried
-    async fn a_kernel_that_refuses_to_tell_its_tables_is_asked_again() {
-        let (mut monitor, before) = Monitor::start(OwnRemovals::default()).await.unwrap();
+    async fn failed_dump_is_retried() {
+        let (mut monitor, before) = LinkMonitor::start(OwnRemovals::default()).await.unwrap();
         let working = std::mem::replace(&mut monitor.requests, Requests::refused().unwrap());
         monitor.table = Table::default();
-        monitor.rereading.lost();
+        monitor.resync.lost();
         assert_eq!(monitor.try_next(), None, "the cached state is kept");
-        assert!(!monitor.rereading.is_due(), "not at once");
+        assert!(!monitor.resync.is_due(), "not at once");
         monitor.requests = working;
         assert_eq!(monitor.next().await.ok().as_ref(), before.first());
     }

@@ -7,7 +7,7 @@ use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::track::{Link, LinkAddress};
 
-use super::Fact;
+use super::LinkChange;
 use crate::kernel::address::{AddressKey, OwnRemovals, key_of};
 use crate::kernel::netlink::{address_of, link_of};
 
@@ -24,7 +24,7 @@ impl Table {
         &mut self,
         message: NetlinkPayload<RouteNetlinkMessage>,
         own: &OwnRemovals,
-        changes: &mut VecDeque<Fact>,
+        changes: &mut VecDeque<LinkChange>,
     ) {
         let NetlinkPayload::InnerMessage(message) = message else { return };
         match message {
@@ -38,7 +38,7 @@ impl Table {
             }
             RouteNetlinkMessage::NewAddress(message) => {
                 if let Some(address) = address_of(&message) {
-                    own.told(&address);
+                    own.confirm_addition(&address);
                     changes.extend(self.put_address(address));
                 }
             }
@@ -61,12 +61,12 @@ impl Table {
         links: Vec<Link>,
         addresses: Vec<LinkAddress>,
         own: &OwnRemovals,
-        changes: &mut VecDeque<Fact>,
+        changes: &mut VecDeque<LinkChange>,
     ) {
         let present: HashSet<AddressKey> = addresses.iter().map(key_of).collect();
         // An address that we added and another process removed must be reported as gone, even if both
         // notifications were lost.
-        for key in own.take_untold().into_iter().filter(|key| !present.contains(key)) {
+        for key in own.take_unconfirmed().into_iter().filter(|key| !present.contains(key)) {
             let (interface, address, prefix_len) = key;
             let added = LinkAddress { interface, address, prefix_len, secondary: false, tentative: false };
             self.addresses.entry(key).or_insert(added);
@@ -86,32 +86,32 @@ impl Table {
         changes.extend(addresses.into_iter().filter_map(|address| self.put_address(address)));
     }
 
-    fn put_link(&mut self, link: Link) -> Option<Fact> {
+    fn put_link(&mut self, link: Link) -> Option<LinkChange> {
         let before = self.links.insert(link.index, link.clone());
-        (before.as_ref() != Some(&link)).then_some(Fact::Link(link))
+        (before.as_ref() != Some(&link)).then_some(LinkChange::Link(link))
     }
 
     /// Removes an interface, with any of its addresses whose removal the kernel has not notified.
-    fn drop_link(&mut self, index: IfIndex, own: &OwnRemovals, changes: &mut VecDeque<Fact>) {
+    fn drop_link(&mut self, index: IfIndex, own: &OwnRemovals, changes: &mut VecDeque<LinkChange>) {
         let left: Vec<LinkAddress> =
             self.addresses.values().filter(|address| address.interface == index).copied().collect();
         for address in left {
             changes.extend(self.drop_address(&address, own));
         }
-        changes.extend(self.links.remove(&index).map(|_| Fact::LinkGone(index)));
+        changes.extend(self.links.remove(&index).map(|_| LinkChange::LinkGone(index)));
     }
 
-    fn put_address(&mut self, address: LinkAddress) -> Option<Fact> {
+    fn put_address(&mut self, address: LinkAddress) -> Option<LinkChange> {
         let before = self.addresses.insert(key_of(&address), address);
-        (before != Some(address)).then_some(Fact::Address(address))
+        (before != Some(address)).then_some(LinkChange::Address(address))
     }
 
-    fn drop_address(&mut self, gone: &LinkAddress, own: &OwnRemovals) -> Option<Fact> {
+    fn drop_address(&mut self, gone: &LinkAddress, own: &OwnRemovals) -> Option<LinkChange> {
         let ours = own.take(gone);
         let known = self.addresses.remove(&key_of(gone)).is_some();
         // The kernel notifies a new IPv6 address from its DAD work queue. If another process removes one of ours
         // before that runs, only the removal is notified.
-        (!ours && (known || own.told(gone))).then_some(Fact::AddressGone(*gone))
+        (!ours && (known || own.confirm_addition(gone))).then_some(LinkChange::AddressGone(*gone))
     }
 }
 
@@ -137,14 +137,13 @@ mod tests {
     }
 
     #[test]
-    //=> dump_reports_only_differences
-    fn a_new_reading_tells_only_what_changed_or_vanished() {
+    fn dump_reports_only_differences() {
         let (mut table, own, mut changes) = (Table::default(), OwnRemovals::default(), VecDeque::new());
         let before = vec![link(1, true), link(2, true), link(3, true)];
         let addresses = vec![address(1, 1), address(2, 2), address(3, 3), address(1, 4)];
         table.replace(before.clone(), addresses.clone(), &own, &mut changes);
         assert_eq!(changes.len(), 7);
-        assert_eq!(changes.front(), Some(&Fact::Link(link(1, true))));
+        assert_eq!(changes.front(), Some(&LinkChange::Link(link(1, true))));
 
         changes.clear();
         table.replace(before, addresses, &own, &mut changes);
@@ -157,17 +156,20 @@ mod tests {
             &mut changes,
         );
         let gone: HashSet<_> = changes.drain(..2).map(|change| format!("{change:?}")).collect();
-        let want = [address(3, 3), address(1, 4)].map(|a| format!("{:?}", Fact::AddressGone(a)));
+        let want = [address(3, 3), address(1, 4)].map(|a| format!("{:?}", LinkChange::AddressGone(a)));
         assert_eq!(gone, HashSet::from(want));
-        assert_eq!(changes, [Fact::LinkGone(IfIndex::new(3).unwrap()), Fact::Link(link(1, false))]);
+        assert_eq!(
+            changes,
+            [LinkChange::LinkGone(IfIndex::new(3).unwrap()), LinkChange::Link(link(1, false))]
+        );
     }
 
     #[test]
     fn removal_is_reported_even_if_our_addition_was_never_notified() {
         let (mut table, own, added) = (Table::default(), OwnRemovals::default(), address(1, 1));
         assert_eq!(table.drop_address(&added, &own), None, "an address that was never seen or added");
-        own.note_added(added.interface, Prefix::new(added.address, added.prefix_len).unwrap());
-        assert_eq!(table.drop_address(&added, &own), Some(Fact::AddressGone(added)));
+        own.record_addition(added.interface, Prefix::new(added.address, added.prefix_len).unwrap());
+        assert_eq!(table.drop_address(&added, &own), Some(LinkChange::AddressGone(added)));
         assert_eq!(table.drop_address(&added, &own), None, "a removal is reported once");
     }
 }

@@ -22,14 +22,12 @@ use vrrpd_proto::packet::ReceivedClaim;
 
 use super::filter::{arp_filter, na_filter};
 use crate::kernel::sys::Watched;
-use crate::kernel::{now, rest_until};
+use crate::kernel::{now, sleep_until};
 
 /// Pause between two reads of the sockets. During a flood the kernel drops the excess.
-//=> READ_PAUSE
-const REST: Duration = Duration::from_millis(20);
+const READ_PAUSE: Duration = Duration::from_millis(20);
 /// Maximum number of messages per socket in one read.
-//=> MAX_MESSAGES
-const MOST: usize = 256;
+const MAX_MESSAGES: usize = 256;
 /// Receive buffer size for one message; only options can be truncated.
 const MESSAGE: usize = 512;
 
@@ -39,11 +37,9 @@ pub struct Claims {
     held: HashSet<(IfIndex, IpAddr)>,
     arp: Option<Watched<OwnedFd>>,
     na: Option<Watched<OwnedFd>>,
-    //=> received
-    heard: VecDeque<(IfIndex, ReceivedClaim)>,
+    received: VecDeque<(IfIndex, ReceivedClaim)>,
     /// The end of the pause after the last read.
-    //=> paused_until
-    rests_until: Option<Instant>,
+    paused_until: Option<Instant>,
 }
 
 impl Claims {
@@ -65,24 +61,23 @@ impl Claims {
     /// Waits for the next claim to a watched address. Cancel-safe.
     pub async fn next(&mut self) -> (IfIndex, ReceivedClaim) {
         loop {
-            if let Some(claim) = self.heard.pop_front() {
+            if let Some(claim) = self.received.pop_front() {
                 return claim;
             }
-            if let Some(until) = self.rests_until {
-                rest_until(until).await;
-                self.rests_until = None;
+            if let Some(until) = self.paused_until {
+                sleep_until(until).await;
+                self.paused_until = None;
             }
             tokio::select! {
                 () = readable(&self.arp) => {}
                 () = readable(&self.na) => {}
             }
-            self.look();
+            self.read_sockets();
         }
     }
 
-    //=> read_sockets
-    fn look(&mut self) {
-        let Self { held, arp, na, heard, rests_until } = self;
+    fn read_sockets(&mut self) {
+        let Self { held, arp, na, received: heard, paused_until: rests_until } = self;
         let mut on_claim = |interface, claim: Option<ReceivedClaim>| {
             let ours = |received: &ReceivedClaim| held.contains(&(interface, received.claim.address));
             let new = claim.filter(ours).map(|claim| (interface, claim));
@@ -90,7 +85,7 @@ impl Claims {
         };
         read(arp, (receive_arp, ReceivedClaim::from_arp), &mut on_claim);
         read(na, (receive_na, ReceivedClaim::from_na), &mut on_claim);
-        *rests_until = Some(now() + REST);
+        *rests_until = Some(now() + READ_PAUSE);
     }
 }
 
@@ -150,7 +145,7 @@ fn read(
 ) {
     let Some(socket) = socket else { return };
     let mut message = [0; MESSAGE];
-    for _ in 0..MOST {
+    for _ in 0..MAX_MESSAGES {
         match receive(socket.get().as_raw_fd(), &mut message) {
             Ok((Some(interface), length)) => {
                 on_claim(interface, message.get(..length).and_then(claim_of));

@@ -86,8 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> closest_numbers_share_a_range_beyond_the_limit
-    fn numbers_that_are_close_share_a_range_when_there_are_too_many() {
+    fn closest_numbers_share_a_range_beyond_the_limit() {
         type Case<'a> = (&'a [u32], usize, &'a [(u32, u32)]);
         let cases: &[Case<'_>] = &[
             (&[], 3, &[]),

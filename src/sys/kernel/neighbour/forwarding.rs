@@ -9,8 +9,7 @@ use vrrpd_model::units::{IfIndex, Instant};
 use crate::kernel::device;
 
 /// How long a `forwarding` sysctl value is cached, as in keepalived.
-//=> CACHE_TTL
-const FRESH: Duration = Duration::from_secs(5);
+const CACHE_TTL: Duration = Duration::from_secs(5);
 
 /// A cache of the IPv6 `forwarding` sysctl of each interface.
 #[derive(Default)]
@@ -22,14 +21,14 @@ impl Forwarding {
     /// Whether forwarding is enabled on the interface; `false` if the sysctl cannot be read.
     pub(super) fn is_on(&mut self, interface: IfIndex, now: Instant) -> bool {
         match self.read.get(&interface) {
-            Some((when, on)) if now.since(*when) < FRESH => *on,
+            Some((when, on)) if now.since(*when) < CACHE_TTL => *on,
             _ => self.read_again(interface, now),
         }
     }
 
     fn read_again(&mut self, interface: IfIndex, now: Instant) -> bool {
         // Evict expired entries, so that deleted interfaces do not accumulate.
-        self.read.retain(|_, (when, _)| now.since(*when) < FRESH);
+        self.read.retain(|_, (when, _)| now.since(*when) < CACHE_TTL);
         let on = setting(interface);
         self.read.insert(interface, (now, on));
         on

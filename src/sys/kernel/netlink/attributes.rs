@@ -7,12 +7,10 @@ const NESTED: u16 = 1 << 15;
 const HEAD: usize = 4;
 
 /// Initial buffer capacity, enough for most messages.
-//=> INITIAL_CAPACITY
-const ROOM: usize = 128;
+const INITIAL_CAPACITY: usize = 128;
 
 /// Maximum size of a fixed-length value: an IPv6 address.
-//=> MAX_FIXED_LEN
-const MOST_BYTES: usize = 16;
+const MAX_FIXED_LEN: usize = 16;
 
 /// A builder for a sequence of netlink attributes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,7 +23,7 @@ impl Attributes {
         let length = u16::try_from(whole).unwrap_or(u16::MAX);
         let padded = whole.next_multiple_of(HEAD);
         if self.0.is_empty() {
-            self.0.reserve(ROOM.max(padded));
+            self.0.reserve(INITIAL_CAPACITY.max(padded));
         }
         self.0.extend_from_slice(&head(length, kind));
         self.0.extend_from_slice(value);
@@ -36,7 +34,7 @@ impl Attributes {
     /// Appends an attribute of at most 16 bytes. A large IPVS table needs hundreds of thousands, and a
     /// fixed-size copy is several times faster.
     pub(crate) fn value<const BYTES: usize>(mut self, kind: u16, value: [u8; BYTES]) -> Self {
-        let mut whole = [0; HEAD + MOST_BYTES];
+        let mut whole = [0; HEAD + MAX_FIXED_LEN];
         whole[..HEAD].copy_from_slice(&head((HEAD + BYTES) as u16, kind));
         whole[HEAD..HEAD + BYTES].copy_from_slice(&value);
         self.0.extend_from_slice(&whole[..(HEAD + BYTES).next_multiple_of(HEAD)]);

@@ -7,8 +7,7 @@ use tracing::warn;
 use vrrpd_model::config::ReceiveBuffer;
 
 /// The largest size that can be requested: the kernel doubles it in a C `int`.
-//=> MAX_SIZE
-const MOST: u32 = i32::MAX.cast_unsigned() / 2;
+const MAX_SIZE: u32 = i32::MAX.cast_unsigned() / 2;
 
 /// Sets the receive buffer of `socket`, unless the `wanted` size is 0.
 ///
@@ -17,7 +16,7 @@ pub(crate) fn set_receive_buffer(socket: &impl AsFd, wanted: ReceiveBuffer) {
     if wanted.bytes == 0 {
         return;
     }
-    let bytes = wanted.bytes.min(MOST) as usize;
+    let bytes = wanted.bytes.min(MAX_SIZE) as usize;
     let forced = wanted.force && setsockopt(socket, sockopt::RcvBufForce, &bytes).is_ok();
     if !forced && let Err(error) = setsockopt(socket, sockopt::RcvBuf, &bytes) {
         warn!("a netlink socket keeps its receive buffer: {error}");
@@ -34,8 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> buffer_size_is_applied_and_0_keeps_the_default
-    fn a_socket_has_the_room_that_is_asked_for_and_keeps_its_own_for_0() {
+    fn buffer_size_is_applied_and_0_keeps_the_default() {
         let flags = SockFlag::SOCK_CLOEXEC;
         let netlink =
             socket(AddressFamily::Netlink, SockType::Raw, flags, SockProtocol::NetlinkRoute).unwrap();

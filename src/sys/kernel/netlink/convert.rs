@@ -5,9 +5,9 @@ use netlink_packet_route::address::{AddressAttribute, AddressFlags, AddressMessa
 use netlink_packet_route::link::{
     InfoPortKind, LinkAttribute, LinkFlags, LinkInfo, LinkLayerType, LinkMessage,
 };
-use vrrpd_host::netlink::{Kind, RouteNetlinkMessage, infos, name_of, own_address, parent_of};
+use vrrpd_host::netlink::{Kind, RouteNetlinkMessage, link_infos, local_address, name_of, parent_of};
 use vrrpd_model::units::{IfIndex, IfName, MacAddr};
-use vrrpd_proto::track::{Link, LinkAddress, Over, OverKind};
+use vrrpd_proto::track::{Link, LinkAddress, Stacking, StackingKind};
 
 /// The request for one link.
 pub(crate) fn request_link(index: IfIndex) -> RouteNetlinkMessage {
@@ -31,7 +31,7 @@ pub(crate) fn link_of(message: &LinkMessage) -> Option<Link> {
         noarp: flags.contains(LinkFlags::Noarp),
         mac: None,
         mtu: 0,
-        over: over(message),
+        stacking: over(message),
         vrf: vrf(message),
     };
     let ethernet = message.header.link_layer_type == LinkLayerType::Ether;
@@ -56,7 +56,7 @@ pub(crate) fn address_of(message: &AddressMessage) -> Option<LinkAddress> {
     let flags = all.unwrap_or(AddressFlags::from_bits_retain(message.header.flags.bits().into()));
     Some(LinkAddress {
         interface: IfIndex::new(message.header.index)?,
-        address: own_address(message)?,
+        address: local_address(message)?,
         prefix_len: message.header.prefix_len,
         secondary: flags.contains(AddressFlags::Secondary),
         tentative: flags.intersects(AddressFlags::Tentative | AddressFlags::Dadfailed),
@@ -64,20 +64,21 @@ pub(crate) fn address_of(message: &AddressMessage) -> Option<LinkAddress> {
 }
 
 /// The parent and mode of a macvlan or ipvlan interface.
-fn over(message: &LinkMessage) -> Option<Over> {
+fn over(message: &LinkMessage) -> Option<Stacking> {
     let kind = match Kind::of(message) {
-        Kind::PrivateMacvlan => OverKind::PrivateMacvlan,
-        Kind::Macvlan => OverKind::OtherMacvlan,
-        Kind::L2Ipvlan => OverKind::IpvlanL2,
-        Kind::Ipvlan => OverKind::OtherIpvlan,
+        Kind::PrivateMacvlan => StackingKind::PrivateMacvlan,
+        Kind::Macvlan => StackingKind::OtherMacvlan,
+        Kind::L2Ipvlan => StackingKind::IpvlanL2,
+        Kind::Ipvlan => StackingKind::OtherIpvlan,
         Kind::Vrf | Kind::Other => return None,
     };
-    Some(Over { parent: parent_of(message).and_then(IfIndex::new), kind })
+    Some(Stacking { parent: parent_of(message).and_then(IfIndex::new), kind })
 }
 
 /// The VRF that an interface belongs to.
 fn vrf(message: &LinkMessage) -> Option<IfIndex> {
-    let is_port = infos(message).iter().any(|info| matches!(info, LinkInfo::PortKind(InfoPortKind::Vrf)));
+    let is_port =
+        link_infos(message).iter().any(|info| matches!(info, LinkInfo::PortKind(InfoPortKind::Vrf)));
     message.attributes.iter().filter(|_| is_port).find_map(|attribute| match attribute {
         LinkAttribute::Controller(index) => IfIndex::new(*index),
         _ => None,
@@ -143,7 +144,7 @@ mod tests {
         let wanted = Link {
             mac: Some(MacAddr([2, 0, 0, 0, 0, 1])),
             mtu: 1400,
-            over: Some(Over { parent: IfIndex::new(3), kind: OverKind::PrivateMacvlan }),
+            stacking: Some(Stacking { parent: IfIndex::new(3), kind: StackingKind::PrivateMacvlan }),
             ..Link::plain(IfIndex::new(7).unwrap(), IfName::new("eth0").unwrap())
         };
         let cases = [
@@ -171,8 +172,7 @@ mod tests {
     }
 
     #[test]
-    //=> non_utf8_interface_name_gets_a_placeholder
-    fn an_interface_whose_name_is_no_text_is_known_by_another_one() {
+    fn non_utf8_interface_name_gets_a_placeholder() {
         let name = link(&[attribute(3, NOT_UTF8)]).map(|link| link.name);
         assert_eq!(name, IfName::new("?7"), "the previous name is replaced");
     }

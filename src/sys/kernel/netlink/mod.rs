@@ -11,10 +11,10 @@ mod subscription;
 pub(super) use attributes::Attributes;
 pub(super) use buffer::set_receive_buffer;
 pub(super) use convert::{address_of, link_of, request_link};
-pub use requests::Refusal;
-pub(super) use requests::{Requests, outcome, refusal};
-pub(super) use resync::Rereading;
-pub(super) use subscription::{Notice, Subscription};
+pub use requests::NetlinkError;
+pub(super) use requests::{Requests, ack_result, send_error};
+pub(super) use resync::Resync;
+pub(super) use subscription::{Notification, Subscription};
 pub(super) use vrrpd_host::netlink::{
     HEADER, messages, parse, raw_messages, request_addresses, request_links,
 };

@@ -18,8 +18,7 @@ const ERROR_TEXT: u16 = 1;
 
 /// Why a netlink request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-//=> NetlinkError
-pub enum Refusal {
+pub enum NetlinkError {
     /// The kernel rejected the request.
     #[error("{}{}", io::Error::from_raw_os_error(*errno), text.as_ref().map(|text| format!(": {text}")).unwrap_or_default())]
     Errno {
@@ -33,7 +32,7 @@ pub enum Refusal {
     NoAnswer,
 }
 
-impl Refusal {
+impl NetlinkError {
     /// Whether the kernel rejected the request with this errno.
     pub(crate) fn is(&self, expected: Errno) -> bool {
         matches!(self, Self::Errno { errno, .. } if *errno == expected as i32)
@@ -79,7 +78,7 @@ impl<M: Message> Requests<M> {
         &mut self,
         requests: impl Iterator<Item = M>,
         flags: u16,
-    ) -> Vec<Result<(), Refusal>> {
+    ) -> Vec<Result<(), NetlinkError>> {
         self.perform_each(requests.map(|request| (request, flags)))
     }
 
@@ -87,7 +86,7 @@ impl<M: Message> Requests<M> {
     pub(crate) fn perform_each(
         &mut self,
         requests: impl Iterator<Item = (M, u16)>,
-    ) -> Vec<Result<(), Refusal>> {
+    ) -> Vec<Result<(), NetlinkError>> {
         let (mut requests, mut results) = (requests.peekable(), Vec::new());
         loop {
             let (mut first, mut count) = (None, 0);
@@ -125,9 +124,9 @@ impl<M: Message> Requests<M> {
     }
 
     /// Sends the `count` buffered requests, numbered from `first`, and collects their results.
-    fn exchange(&mut self, first: u32, count: usize) -> Vec<Result<(), Refusal>> {
+    fn exchange(&mut self, first: u32, count: usize) -> Vec<Result<(), NetlinkError>> {
         if let Err(error) = self.0.send() {
-            return vec![Err(refusal(&error)); count];
+            return vec![Err(send_error(&error)); count];
         }
         let mut results = vec![None; count];
         while results.last().is_some_and(Option::is_none) {
@@ -137,28 +136,26 @@ impl<M: Message> Requests<M> {
                 if let (NetlinkPayload::Error(error), Some(result)) =
                     (message.payload, results.get_mut(index))
                 {
-                    *result = Some(outcome(&error));
+                    *result = Some(ack_result(&error));
                 }
             }
         }
         let is_whole = !self.0.has_lost() && results.last().is_some_and(Option::is_some);
-        let unacknowledged = if is_whole { Ok(()) } else { Err(Refusal::NoAnswer) };
+        let unacknowledged = if is_whole { Ok(()) } else { Err(NetlinkError::NoAnswer) };
         results.into_iter().map(|result| result.unwrap_or_else(|| unacknowledged.clone())).collect()
     }
 }
 
 /// Converts the error of a failed send.
-//=> send_error
-pub(crate) fn refusal(error: &io::Error) -> Refusal {
-    error.raw_os_error().map_or(Refusal::NoAnswer, |errno| Refusal::Errno { errno, text: None })
+pub(crate) fn send_error(error: &io::Error) -> NetlinkError {
+    error.raw_os_error().map_or(NetlinkError::NoAnswer, |errno| NetlinkError::Errno { errno, text: None })
 }
 
 /// Converts a netlink acknowledgement to a result.
-//=> ack_result
-pub(crate) fn outcome(message: &ErrorMessage) -> Result<(), Refusal> {
+pub(crate) fn ack_result(message: &ErrorMessage) -> Result<(), NetlinkError> {
     match message.raw_code() {
         0 => Ok(()),
-        code => Err(Refusal::Errno { errno: code.saturating_abs(), text: error_text(&message.header) }),
+        code => Err(NetlinkError::Errno { errno: code.saturating_abs(), text: error_text(&message.header) }),
     }
 }
 
@@ -175,13 +172,15 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> error_message_includes_the_kernel_text
-    fn a_refusal_reads_as_the_kernel_said_it() {
+    fn error_message_includes_the_kernel_text() {
         let text = Some("ipv4: Invalid scope value".to_owned());
         let cases = [
-            (Refusal::Errno { errno: 22, text }, "Invalid argument (os error 22): ipv4: Invalid scope value"),
-            (Refusal::Errno { errno: 1, text: None }, "Operation not permitted (os error 1)"),
-            (Refusal::NoAnswer, "the kernel gave no answer"),
+            (
+                NetlinkError::Errno { errno: 22, text },
+                "Invalid argument (os error 22): ipv4: Invalid scope value",
+            ),
+            (NetlinkError::Errno { errno: 1, text: None }, "Operation not permitted (os error 1)"),
+            (NetlinkError::NoAnswer, "the kernel gave no answer"),
         ];
         for (refusal, want) in cases {
             assert_eq!(refusal.to_string(), want);

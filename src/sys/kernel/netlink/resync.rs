@@ -7,34 +7,30 @@ use std::time::Duration;
 use tracing::{info, warn};
 use vrrpd_model::units::{Backoff, Instant, LogLimit};
 
-use crate::kernel::{now, rest_until};
+use crate::kernel::{now, sleep_until};
 
 /// Minimum interval between log lines about lost notifications.
-//=> LOG_INTERVAL
-const SAID_EVERY: Duration = Duration::from_secs(60);
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Tracks whether and when a kernel table must be dumped again.
-//=> Resync
-pub(crate) struct Rereading {
+pub(crate) struct Resync {
     /// The name of the table in log messages.
     what: &'static str,
     at: Option<Instant>,
-    //=> backoff
-    pauses: Backoff,
-    //=> log_limit
-    said: LogLimit<()>,
+    backoff: Backoff,
+    log_limit: LogLimit<()>,
 }
 
-impl Rereading {
+impl Resync {
     pub(crate) fn of(what: &'static str) -> Self {
-        Self { what, at: None, pauses: Backoff::RETRY, said: LogLimit::new(SAID_EVERY) }
+        Self { what, at: None, backoff: Backoff::RETRY, log_limit: LogLimit::new(LOG_INTERVAL) }
     }
 
     /// Records that the socket buffer overflowed and notifications were lost.
     pub(crate) fn lost(&mut self) {
         let (now, what) = (now(), self.what);
         self.at = Some(self.at.unwrap_or(now));
-        if let Some(left_out) = self.said.admit(now, &()) {
+        if let Some(left_out) = self.log_limit.admit(now, &()) {
             warn!("netlink notices were lost, reading {what} again{left_out}");
         }
     }
@@ -43,15 +39,15 @@ impl Rereading {
     pub(crate) fn done(&mut self, outcome: io::Result<()>) {
         let Err(error) = outcome else {
             self.at = None;
-            if !self.pauses.is_fresh() {
+            if !self.backoff.is_fresh() {
                 info!("{} have been read again", self.what);
             }
-            return self.pauses.reset();
+            return self.backoff.reset();
         };
-        if self.pauses.is_fresh() {
+        if self.backoff.is_fresh() {
             warn!("cannot read {}, trying again: {error}", self.what);
         }
-        self.at = Some(now() + self.pauses.next_pause());
+        self.at = Some(now() + self.backoff.next_pause());
     }
 
     /// Whether the dump is due now.
@@ -62,7 +58,7 @@ impl Rereading {
     /// Waits until a dump is due; forever if none is needed. Cancel-safe.
     pub(crate) async fn due(&self) {
         match self.at {
-            Some(at) => rest_until(at).await,
+            Some(at) => sleep_until(at).await,
             None => std::future::pending().await,
         }
     }

@@ -17,12 +17,10 @@ const RECEIVE_BUFFER: usize = 4 << 20;
 /// Size of the read buffer, far larger than any notification.
 const DATAGRAM: usize = 64 * 1024;
 /// Maximum number of datagrams to discard: enough to drain a full buffer, but finite during a flood.
-//=> MAX_DISCARD
-const DISCARD_MOST: usize = 100_000;
+const MAX_DISCARD: usize = 100_000;
 
 /// The result of one read from a subscription.
-//=> Notification
-pub(crate) enum Notice<'a> {
+pub(crate) enum Notification<'a> {
     /// A datagram with messages from the kernel.
     Datagram(&'a [u8]),
     /// The socket buffer overflowed, and notifications were lost.
@@ -69,18 +67,18 @@ impl Subscription {
     }
 
     /// Reads one datagram without blocking.
-    pub(crate) fn receive(&mut self) -> io::Result<Notice<'_>> {
+    pub(crate) fn receive(&mut self) -> io::Result<Notification<'_>> {
         loop {
             match recvfrom::<NetlinkAddr>(self.socket.get().as_raw_fd(), &mut self.buffer) {
                 // Accept only messages from the kernel, which has port 0.
                 Ok((length, Some(sender))) if sender.pid() == 0 => {
-                    return Ok(Notice::Datagram(self.buffer.get(..length).unwrap_or_default()));
+                    return Ok(Notification::Datagram(self.buffer.get(..length).unwrap_or_default()));
                 }
                 Ok(_) | Err(Errno::EINTR) => {}
-                Err(Errno::ENOBUFS) => return Ok(Notice::Lost),
+                Err(Errno::ENOBUFS) => return Ok(Notification::Lost),
                 Err(Errno::EAGAIN) => {
                     self.socket.drained();
-                    return Ok(Notice::Nothing);
+                    return Ok(Notification::Nothing);
                 }
                 Err(error) => {
                     // Clear the readiness, or the caller would spin on a persistent error.
@@ -93,8 +91,8 @@ impl Subscription {
 
     /// Discards all queued notifications.
     pub(crate) fn discard(&mut self) -> io::Result<()> {
-        for _ in 0..DISCARD_MOST {
-            if let Notice::Nothing = self.receive()? {
+        for _ in 0..MAX_DISCARD {
+            if let Notification::Nothing = self.receive()? {
                 break;
             }
         }

@@ -52,11 +52,9 @@ pub(crate) enum Hook {
 /// The data type of set keys or map values: its length in bytes, the type ID that `nft` uses to print it, and
 /// whether it is in host byte order.
 #[derive(Clone, Copy, Debug)]
-//=> DataType
-pub(crate) struct SetOf {
+pub(crate) struct DataType {
     pub(crate) bytes: u32,
-    //=> type_id
-    pub(crate) printed_as: u32,
+    pub(crate) type_id: u32,
     pub(crate) native: bool,
 }
 
@@ -117,8 +115,7 @@ impl Table<'_> {
     }
 
     /// Creates a base chain, which is attached to a netfilter hook.
-    //=> base_chain
-    pub(crate) fn hooked_chain(self, name: &str, hook: Hook, priority: i32) -> Message {
+    pub(crate) fn base_chain(self, name: &str, hook: Hook, priority: i32) -> Message {
         let hook = Attributes::default()
             .number(nfta::HOOK_HOOKNUM, hook as u32)
             .number(nfta::HOOK_PRIORITY, priority.cast_unsigned());
@@ -132,35 +129,36 @@ impl Table<'_> {
     }
 
     /// Creates an empty set. `id` must be unique within the transaction.
-    pub(crate) fn set(self, id: u32, name: &str, of: SetOf) -> Message {
+    pub(crate) fn set(self, id: u32, name: &str, of: DataType) -> Message {
         let attributes = self.set_attributes(id, name, of, 0).bytes(nfta::SET_USERDATA, &byte_order(0, of));
         self.message(NEW_SET, NLM_F_CREATE, attributes)
     }
 
     /// Creates an empty map with values of type `to`.
-    pub(crate) fn map(self, id: u32, name: &str, of: SetOf, to: SetOf) -> Message {
+    pub(crate) fn map(self, id: u32, name: &str, of: DataType, to: DataType) -> Message {
         let attributes = self
             .set_attributes(id, name, of, MAP)
-            .number(nfta::SET_DATA_TYPE, to.printed_as)
+            .number(nfta::SET_DATA_TYPE, to.type_id)
             .number(nfta::SET_DATA_LEN, to.bytes);
         let user_data = [byte_order(0, of), byte_order(1, to)].concat();
         self.message(NEW_SET, NLM_F_CREATE, attributes.bytes(nfta::SET_USERDATA, &user_data))
     }
 
     /// Creates an empty map from ranges of the concatenated `parts` to values of type `to`.
-    pub(crate) fn interval_map(self, id: u32, name: &str, parts: [SetOf; 2], to: SetOf) -> Message {
+    pub(crate) fn interval_map(self, id: u32, name: &str, parts: [DataType; 2], to: DataType) -> Message {
         // Type IDs have six bits, and each field is padded to a 4-byte register.
-        let of = parts.iter().fold(SetOf { bytes: 0, printed_as: 0, native: false }, |whole, part| SetOf {
-            bytes: whole.bytes + part.bytes.next_multiple_of(4),
-            printed_as: whole.printed_as << 6 | part.printed_as,
-            native: false,
-        });
+        let of =
+            parts.iter().fold(DataType { bytes: 0, type_id: 0, native: false }, |whole, part| DataType {
+                bytes: whole.bytes + part.bytes.next_multiple_of(4),
+                type_id: whole.type_id << 6 | part.type_id,
+                native: false,
+            });
         let fields = parts.iter().fold(Attributes::default(), |fields, part| {
             fields.nested(MEMBER, &Attributes::default().number(nfta::SET_FIELD_LEN, part.bytes))
         });
         let attributes = self
             .set_attributes(id, name, of, INTERVAL | MAP | CONCATENATED)
-            .number(nfta::SET_DATA_TYPE, to.printed_as)
+            .number(nfta::SET_DATA_TYPE, to.type_id)
             .number(nfta::SET_DATA_LEN, to.bytes)
             .nested(nfta::SET_DESC, &Attributes::default().nested(nfta::SET_DESC_CONCAT, &fields));
         let user_data = [byte_order(0, of), byte_order(1, to)].concat();
@@ -168,14 +166,14 @@ impl Table<'_> {
     }
 
     /// Creates an immutable set, whose elements must be added in the same transaction.
-    pub(crate) fn constant_set(self, id: u32, name: &str, of: SetOf) -> Message {
+    pub(crate) fn constant_set(self, id: u32, name: &str, of: DataType) -> Message {
         self.message(NEW_SET, NLM_F_CREATE, self.set_attributes(id, name, of, CONSTANT))
     }
 
-    fn set_attributes(self, id: u32, name: &str, of: SetOf, flags: u32) -> Attributes {
+    fn set_attributes(self, id: u32, name: &str, of: DataType, flags: u32) -> Attributes {
         let named = self.named().text(nfta::SET_NAME, name).number(nfta::SET_FLAGS, flags);
         named
-            .number(nfta::SET_KEY_TYPE, of.printed_as)
+            .number(nfta::SET_KEY_TYPE, of.type_id)
             .number(nfta::SET_KEY_LEN, of.bytes)
             .number(nfta::SET_ID, id)
     }
@@ -210,7 +208,7 @@ impl Table<'_> {
 }
 
 /// The user data in which `nft` records the byte order of a set's keys (0) or values (1).
-fn byte_order(tag: u8, of: SetOf) -> Vec<u8> {
+fn byte_order(tag: u8, of: DataType) -> Vec<u8> {
     const NATIVE: u32 = 1;
     const NETWORK: u32 = 2;
     let order: u32 = if of.native { NATIVE } else { NETWORK };

@@ -9,7 +9,7 @@ mod notifications;
 mod transaction;
 
 pub(super) use expression::{Expressions, Header, Meta, Verdict};
-pub(super) use message::{Hook, Member, Message, SetOf, Table};
+pub(super) use message::{DataType, Hook, Member, Message, Table};
 pub(super) use module::may_have_tables;
-pub(super) use notifications::{Notices, Removal};
+pub(super) use notifications::{Removal, RemovalWatch};
 pub(super) use transaction::Transactions;

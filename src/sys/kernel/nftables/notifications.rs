@@ -4,7 +4,7 @@
 use std::io;
 
 use super::transaction::{FAMILY_HEADER, NFTABLES};
-use crate::kernel::netlink::{HEADER, Notice, Subscription, raw_messages};
+use crate::kernel::netlink::{HEADER, Notification, Subscription, raw_messages};
 
 /// The bit of the multicast group `NFNLGRP_NFTABLES`.
 const GROUPS: u32 = 1 << (7 - 1);
@@ -26,14 +26,13 @@ pub(crate) enum Removal {
 }
 
 /// Watches for removals from one nftables table.
-//=> RemovalWatch
-pub(crate) struct Notices {
+pub(crate) struct RemovalWatch {
     subscription: Subscription,
     /// The current transaction has removed something, and its end has not been notified yet.
     removed: bool,
 }
 
-impl Notices {
+impl RemovalWatch {
     /// Subscribes to nftables notifications. Must be called within a tokio runtime.
     pub(crate) fn new() -> io::Result<Self> {
         Ok(Self { subscription: Subscription::of_netfilter(GROUPS)?, removed: false })
@@ -43,7 +42,7 @@ impl Notices {
     pub(crate) async fn removal(&mut self, table: &str, own_port: Option<u32>) -> io::Result<Removal> {
         loop {
             match self.subscription.receive()? {
-                Notice::Datagram(datagram) => {
+                Notification::Datagram(datagram) => {
                     for message in raw_messages(datagram).filter(|message| port(message) != own_port) {
                         let Some(kind) = kind(message) else { continue };
                         self.removed |= REMOVALS.contains(&kind) && text(message, TABLE) == Some(table);
@@ -52,8 +51,8 @@ impl Notices {
                         }
                     }
                 }
-                Notice::Lost => return Ok(Removal::Unknown),
-                Notice::Nothing => self.subscription.readable().await?,
+                Notification::Lost => return Ok(Removal::Unknown),
+                Notification::Nothing => self.subscription.readable().await?,
             }
         }
     }
@@ -89,8 +88,7 @@ mod tests {
     use crate::kernel::netlink::Attributes;
 
     #[test]
-    //=> string_attribute_is_found_and_malformed_messages_have_none
-    fn texts_are_found_behind_other_attributes_and_nonsense_has_none() {
+    fn string_attribute_is_found_and_malformed_messages_have_none() {
         let attributes = Attributes::default().number(1, 7).number(2, 8).text(PROCESS, "nft");
         let message = [&[0; HEADER + FAMILY_HEADER], attributes.as_bytes()].concat();
         assert_eq!(text(&message, PROCESS), Some("nft"));

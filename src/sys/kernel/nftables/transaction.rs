@@ -9,7 +9,7 @@ use nix::sys::socket::{setsockopt, sockopt::SndBufForce};
 use tracing::debug;
 
 use super::message::Message;
-use crate::kernel::netlink::{HEADER, Refusal, messages, outcome, refusal};
+use crate::kernel::netlink::{HEADER, NetlinkError, ack_result, messages, send_error};
 
 /// `NFNL_SUBSYS_NFTABLES`: the netfilter subsystem ID of nftables.
 pub(crate) const NFTABLES: u16 = 10;
@@ -56,7 +56,7 @@ impl Transactions {
     ///
     /// # Errors
     /// The first error that the kernel reports.
-    pub(crate) fn commit(&mut self, changes: &[Message]) -> Result<(), Refusal> {
+    pub(crate) fn commit(&mut self, changes: &[Message]) -> Result<(), NetlinkError> {
         let Some((last, others)) = changes.split_last() else { return Ok(()) };
         self.outgoing.clear();
         self.append(BEGIN, 0, 0, NFTABLES, &[]);
@@ -65,20 +65,19 @@ impl Transactions {
         self.change(last, NLM_F_ACK);
         let acknowledged = self.sequence;
         self.append(END, 0, 0, NFTABLES, &[]);
-        self.socket.send(&self.outgoing, 0).map_err(|error| refusal(&error))?;
-        self.answer(acknowledged)
+        self.socket.send(&self.outgoing, 0).map_err(|error| send_error(&error))?;
+        self.read_result(acknowledged)
     }
 
     /// Sends a query, which takes microseconds where a transaction takes milliseconds.
     ///
     /// # Errors
     /// The queried object does not exist.
-    //=> query
-    pub(crate) fn ask(&mut self, request: &Message) -> Result<(), Refusal> {
+    pub(crate) fn query(&mut self, request: &Message) -> Result<(), NetlinkError> {
         self.outgoing.clear();
         self.change(request, NLM_F_ACK);
-        self.socket.send(&self.outgoing, 0).map_err(|error| refusal(&error))?;
-        self.answer(self.sequence)
+        self.socket.send(&self.outgoing, 0).map_err(|error| send_error(&error))?;
+        self.read_result(self.sequence)
     }
 
     fn change(&mut self, change: &Message, flags: u16) {
@@ -102,18 +101,17 @@ impl Transactions {
     }
 
     /// Reads the replies that the kernel queued while it processed the request. The first error wins.
-    //=> read_result
-    fn answer(&mut self, acknowledged: u32) -> Result<(), Refusal> {
-        let mut answer = Err(Refusal::NoAnswer);
+    fn read_result(&mut self, acknowledged: u32) -> Result<(), NetlinkError> {
+        let mut answer = Err(NetlinkError::NoAnswer);
         while let Some(received) = self.receive() {
             for message in messages(&self.incoming[..received]) {
                 let NetlinkPayload::Error(error) = message.payload else { continue };
-                match outcome(&error) {
-                    Err(why) if matches!(answer, Ok(()) | Err(Refusal::NoAnswer)) => answer = Err(why),
+                match ack_result(&error) {
+                    Err(why) if matches!(answer, Ok(()) | Err(NetlinkError::NoAnswer)) => answer = Err(why),
                     Err(_) => {}
                     Ok(()) if message.header.sequence_number == acknowledged => {
-                        answer =
-                            answer.or_else(|why| if why == Refusal::NoAnswer { Ok(()) } else { Err(why) });
+                        answer = answer
+                            .or_else(|why| if why == NetlinkError::NoAnswer { Ok(()) } else { Err(why) });
                     }
                     Ok(()) => {}
                 }

@@ -7,24 +7,22 @@ use netlink_packet_route::link::{
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::{IpvlanMode, OwnInterface, OwnKind};
 use vrrpd_model::units::{IfIndex, IfName, MacAddr};
-use vrrpd_proto::engine::Make;
+use vrrpd_proto::engine::InterfaceRequest;
 
 /// Queries an interface by name.
-//=> get_by_name
-pub(super) fn ask_by_name(name: &IfName) -> RouteNetlinkMessage {
+pub(super) fn get_by_name(name: &IfName) -> RouteNetlinkMessage {
     let mut message = LinkMessage::default();
     message.attributes.push(LinkAttribute::IfName(name.as_str().to_owned()));
     RouteNetlinkMessage::GetLink(message)
 }
 
 /// Queries an interface by index.
-//=> get_by_index
-pub(super) fn ask_by_index(index: IfIndex) -> RouteNetlinkMessage {
-    RouteNetlinkMessage::GetLink(about(index))
+pub(super) fn get_by_index(index: IfIndex) -> RouteNetlinkMessage {
+    RouteNetlinkMessage::GetLink(link_message(index))
 }
 
 /// Creates the interface in the down state.
-pub(super) fn create(make: &Make, group: u32) -> RouteNetlinkMessage {
+pub(super) fn create(make: &InterfaceRequest, group: u32) -> RouteNetlinkMessage {
     let own = &make.interface;
     let mut message = LinkMessage::default();
     let attributes = &mut message.attributes;
@@ -41,14 +39,14 @@ pub(super) fn create(make: &Make, group: u32) -> RouteNetlinkMessage {
 
 /// Moves an interface into a VRF, or out of any with `None`.
 pub(super) fn set_vrf(index: IfIndex, vrf: Option<IfIndex>) -> RouteNetlinkMessage {
-    let mut message = about(index);
+    let mut message = link_message(index);
     message.attributes.push(LinkAttribute::Controller(vrf.map_or(0, IfIndex::get)));
     RouteNetlinkMessage::SetLink(message)
 }
 
 /// Sets an interface up or down.
 pub(super) fn set_up(index: IfIndex, up: bool) -> RouteNetlinkMessage {
-    let mut message = about(index);
+    let mut message = link_message(index);
     message.header.flags = if up { LinkFlags::Up } else { LinkFlags::empty() };
     message.header.change_mask = LinkFlags::Up;
     RouteNetlinkMessage::SetLink(message)
@@ -56,25 +54,24 @@ pub(super) fn set_up(index: IfIndex, up: bool) -> RouteNetlinkMessage {
 
 /// Changes the MAC address of an interface.
 pub(super) fn set_mac(index: IfIndex, mac: MacAddr) -> RouteNetlinkMessage {
-    let mut message = about(index);
+    let mut message = link_message(index);
     message.attributes.push(LinkAttribute::Address(mac.0.to_vec()));
     RouteNetlinkMessage::SetLink(message)
 }
 
 /// Renames an interface.
 pub(super) fn rename(index: IfIndex, name: &IfName) -> RouteNetlinkMessage {
-    let mut message = about(index);
+    let mut message = link_message(index);
     message.attributes.push(LinkAttribute::IfName(name.as_str().to_owned()));
     RouteNetlinkMessage::SetLink(message)
 }
 
 /// Deletes an interface.
 pub(super) fn remove(index: IfIndex) -> RouteNetlinkMessage {
-    RouteNetlinkMessage::DelLink(about(index))
+    RouteNetlinkMessage::DelLink(link_message(index))
 }
 
-//=> link_message
-fn about(index: IfIndex) -> LinkMessage {
+fn link_message(index: IfIndex) -> LinkMessage {
     let mut message = LinkMessage::default();
     message.header.index = index.get();
     message

@@ -18,24 +18,24 @@ use tracing::{debug, info};
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::{OwnInterface, OwnKind, Prefix, ReceiveBuffer, VirtualAddress};
 use vrrpd_model::units::{IfName, Instant};
-use vrrpd_proto::engine::Make;
-use vrrpd_proto::track::{Link, Over, OverKind};
+use vrrpd_proto::engine::InterfaceRequest;
+use vrrpd_proto::track::{Link, Stacking, StackingKind};
 use vrrpd_proto::vrrp::InterfaceAddress;
 
 use super::address::{AddressError, Addresses};
-use super::netlink::{Refusal, Requests, link_of, request_links};
+use super::netlink::{NetlinkError, Requests, link_of, request_links};
 use super::promote_secondaries;
-use super::sysctl::{ChangedSetting, FilterNotices, Settings};
+use super::sysctl::{ChangedSetting, RpFilterWatch, Settings};
 
 /// Why a VMAC or ipvlan could not be set up or deleted.
 #[derive(Debug, thiserror::Error)]
 pub enum OwnInterfaceError {
     /// The kernel rejected creating the interface.
     #[error("making it: {0}")]
-    Make(#[source] Refusal),
+    Make(#[source] NetlinkError),
     /// The kernel rejected changing the interface.
     #[error("changing it: {0}")]
-    Change(#[source] Refusal),
+    Change(#[source] NetlinkError),
     /// An interface of another type has the same name.
     #[error("its name is that of another interface")]
     NameTaken,
@@ -52,8 +52,7 @@ pub enum OwnInterfaceError {
 
 impl OwnInterfaceError {
     /// Whether the parent interface was deleted before its notification arrived.
-    //=> is_parent_missing
-    pub fn is_for_want_of_a_parent(&self) -> bool {
+    pub fn is_parent_missing(&self) -> bool {
         matches!(self, Self::Make(refusal) if refusal.is(Errno::ENODEV))
     }
 }
@@ -62,8 +61,7 @@ impl OwnInterfaceError {
 pub struct OwnInterfaces {
     requests: Requests,
     settings: Settings,
-    //=> rp_filter_watch
-    filter_notices: FilterNotices,
+    rp_filter_watch: RpFilterWatch,
 }
 
 /// The result of deleting a VMAC or ipvlan.
@@ -79,8 +77,8 @@ impl OwnInterfaces {
     /// Opens the netlink socket. `changed` lists the sysctls that an earlier process changed and has not
     /// restored.
     pub fn new(changed: Vec<ChangedSetting>) -> io::Result<Self> {
-        let (settings, filter_notices) = (Settings::new(changed), FilterNotices::default());
-        Ok(Self { requests: Requests::new()?, settings, filter_notices })
+        let (settings, filter_notices) = (Settings::new(changed), RpFilterWatch::default());
+        Ok(Self { requests: Requests::new()?, settings, rp_filter_watch: filter_notices })
     }
 
     /// Sets the receive buffer size of the netlink socket.
@@ -91,17 +89,17 @@ impl OwnInterfaces {
     /// The changed sysctls, if the list differs from the last call. A successor process needs it to restore
     /// them.
     pub fn changed_settings(&mut self) -> Option<Vec<ChangedSetting>> {
-        self.settings.news()
+        self.settings.take_update()
     }
 
     /// Waits until the kernel notifies that another process changed a required sysctl, which moves
     /// [`Self::deadline`]. Needs a tokio runtime. Cancel-safe.
     pub async fn settings_changed(&mut self) {
-        if !self.settings.needs_upkeep() || self.filter_notices.next().await.is_err() {
+        if !self.settings.needs_upkeep() || self.rp_filter_watch.next().await.is_err() {
             // The periodic check finds the change a little later.
             std::future::pending::<()>().await;
         }
-        self.settings.others_changed();
+        self.settings.schedule_check();
     }
 
     /// When to call [`Self::enforce_settings`].
@@ -110,9 +108,8 @@ impl OwnInterfaces {
     }
 
     /// Restores required sysctls that other processes have changed.
-    //=> enforce_settings
-    pub fn look_after_settings(&mut self, now: Instant) {
-        settings::look_again(now, &mut self.settings);
+    pub fn enforce_settings(&mut self, now: Instant) {
+        settings::enforce(now, &mut self.settings);
     }
 
     /// Enables `promote_secondaries` on the interface, if it exists, until [`Self::demote_secondaries`].
@@ -130,7 +127,11 @@ impl OwnInterfaces {
     ///
     /// # Errors
     /// The step that failed. A later call continues from the state that it finds.
-    pub fn make(&mut self, make: &Make, addresses: &mut Addresses) -> Result<(), OwnInterfaceError> {
+    pub fn make(
+        &mut self,
+        make: &InterfaceRequest,
+        addresses: &mut Addresses,
+    ) -> Result<(), OwnInterfaceError> {
         let own = &make.interface;
         let found = match self.usable(make)? {
             Some(link) => Some(link),
@@ -172,8 +173,8 @@ impl OwnInterfaces {
 
     fn remove_link(&mut self, own: &OwnInterface) -> Result<Removal, OwnInterfaceError> {
         let Some(link) = self.named(own)? else { return Ok(Removal::Done) };
-        let over = link.over.and_then(|over| over.parent);
-        let parent = self.get(over.map(message::ask_by_index))?.and_then(|found| link_of(&found));
+        let over = link.stacking.and_then(|over| over.parent);
+        let parent = self.get(over.map(message::get_by_index))?.and_then(|found| link_of(&found));
         let of_parent = parent.is_none_or(|parent| parent.name == own.parent);
         if !(is_kind(own, &link) && of_parent) {
             return Ok(Removal::Replaced);
@@ -184,18 +185,18 @@ impl OwnInterfaces {
     }
 
     /// The existing interface with the configured name, if it can be used.
-    fn usable(&mut self, make: &Make) -> Result<Option<Link>, OwnInterfaceError> {
+    fn usable(&mut self, make: &InterfaceRequest) -> Result<Option<Link>, OwnInterfaceError> {
         let own = &make.interface;
         let fits = |link: &Link| {
-            is_kind(own, link) && link.over.is_some_and(|over| over.parent == Some(make.parent))
+            is_kind(own, link) && link.stacking.is_some_and(|over| over.parent == Some(make.parent))
         };
         let Some(link) = self.named(own)? else { return Ok(None) };
         if fits(&link) {
             return Ok(Some(link));
         }
-        let Some(over) = link.over else { return Err(OwnInterfaceError::NameTaken) };
+        let Some(over) = link.stacking else { return Err(OwnInterfaceError::NameTaken) };
         if let OwnKind::Vmac(mac) = own.kind
-            && over == (Over { parent: Some(make.parent), kind: OverKind::PrivateMacvlan })
+            && over == (Stacking { parent: Some(make.parent), kind: StackingKind::PrivateMacvlan })
             && self.settings.has_user(own.name.as_str())
         {
             info!("Interface {} was given another MAC address; giving it its own back", own.name);
@@ -207,34 +208,34 @@ impl OwnInterfaces {
         Ok(None)
     }
 
-    fn create(&mut self, make: &Make) -> Result<Link, OwnInterfaceError> {
+    fn create(&mut self, make: &InterfaceRequest) -> Result<Link, OwnInterfaceError> {
         let group = self.group(make)?;
         let message = message::create(make, group);
         let result = self.requests.perform(std::iter::once(message), NLM_F_CREATE | NLM_F_EXCL).pop();
-        result.unwrap_or(Err(Refusal::NoAnswer)).map_err(OwnInterfaceError::Make)?;
+        result.unwrap_or(Err(NetlinkError::NoAnswer)).map_err(OwnInterfaceError::Make)?;
         info!("Created interface {} over {}", make.interface.name, make.interface.parent);
         self.named(&make.interface)?.ok_or(OwnInterfaceError::Gone)
     }
 
     /// The configured interface group, or else that of the parent.
-    fn group(&mut self, make: &Make) -> io::Result<u32> {
+    fn group(&mut self, make: &InterfaceRequest) -> io::Result<u32> {
         if let Some(group) = make.interface.group {
             return Ok(group);
         }
-        let parent = self.get(message::ask_by_index(make.parent))?;
+        let parent = self.get(message::get_by_index(make.parent))?;
         let attributes = parent.into_iter().flat_map(|message| message.attributes);
         Ok(attributes.into_iter().find_map(group_of).unwrap_or(0))
     }
 
     /// Finds an interface that we created and that has been renamed since, and restores its name.
-    fn renamed(&mut self, make: &Make) -> Result<Option<Link>, OwnInterfaceError> {
+    fn renamed(&mut self, make: &InterfaceRequest) -> Result<Option<Link>, OwnInterfaceError> {
         let own = &make.interface;
         if !self.settings.has_user(own.name.as_str()) {
             return Ok(None);
         }
-        let over = Over { parent: Some(make.parent), kind: OverKind::PrivateMacvlan };
-        let mut links = all(&mut self.requests)?.into_iter();
-        let Some(link) = links.find(|link| link.over == Some(over) && is_kind(own, link)) else {
+        let over = Stacking { parent: Some(make.parent), kind: StackingKind::PrivateMacvlan };
+        let mut links = all_links(&mut self.requests)?.into_iter();
+        let Some(link) = links.find(|link| link.stacking == Some(over) && is_kind(own, link)) else {
             return Ok(None);
         };
         info!("Interface {} was renamed to {}; giving it its name back", own.name, link.name);
@@ -246,11 +247,11 @@ impl OwnInterfaces {
 
     fn change(&mut self, message: RouteNetlinkMessage) -> Result<(), OwnInterfaceError> {
         let result = self.requests.perform(std::iter::once(message), 0).pop();
-        result.unwrap_or(Err(Refusal::NoAnswer)).map_err(OwnInterfaceError::Change)
+        result.unwrap_or(Err(NetlinkError::NoAnswer)).map_err(OwnInterfaceError::Change)
     }
 
     fn named(&mut self, own: &OwnInterface) -> io::Result<Option<Link>> {
-        Ok(self.get(message::ask_by_name(&own.name))?.and_then(|found| link_of(&found)))
+        Ok(self.get(message::get_by_name(&own.name))?.and_then(|found| link_of(&found)))
     }
 
     fn get(&mut self, query: impl Into<Option<RouteNetlinkMessage>>) -> io::Result<Option<LinkMessage>> {
@@ -265,8 +266,7 @@ impl OwnInterfaces {
 }
 
 /// All interfaces in this network namespace.
-//=> all_links
-fn all(requests: &mut Requests) -> io::Result<Vec<Link>> {
+fn all_links(requests: &mut Requests) -> io::Result<Vec<Link>> {
     let links = requests.dump(&request_links())?;
     let links = links.iter().filter_map(|entry| match entry {
         RouteNetlinkMessage::NewLink(message) => link_of(message),
@@ -277,10 +277,10 @@ fn all(requests: &mut Requests) -> io::Result<Vec<Link>> {
 
 /// Whether `link` has the configured type and MAC address, regardless of its parent.
 fn is_kind(own: &OwnInterface, link: &Link) -> bool {
-    let kind = link.over.map(|over| over.kind);
+    let kind = link.stacking.map(|over| over.kind);
     match own.kind {
-        OwnKind::Vmac(mac) => kind == Some(OverKind::PrivateMacvlan) && link.mac == Some(mac),
-        OwnKind::Ipvlan { .. } => kind == Some(OverKind::IpvlanL2),
+        OwnKind::Vmac(mac) => kind == Some(StackingKind::PrivateMacvlan) && link.mac == Some(mac),
+        OwnKind::Ipvlan { .. } => kind == Some(StackingKind::IpvlanL2),
     }
 }
 
@@ -293,7 +293,7 @@ fn group_of(attribute: LinkAttribute) -> Option<u32> {
 
 /// The addresses that the interface needs: an ipvlan's own address, and a copy of the parent's link-local
 /// address, deprecated so that it is not selected as a source.
-fn needed_addresses(make: &Make) -> impl Iterator<Item = VirtualAddress> {
+fn needed_addresses(make: &InterfaceRequest) -> impl Iterator<Item = VirtualAddress> {
     /// The prefix length of the parent's link-local address.
     const LINK_LOCAL_LENGTH: u8 = 64;
     const LINK_SCOPE: u8 = 253;

@@ -9,7 +9,7 @@ use vrrpd_model::config::{Model, OwnInterface, OwnKind};
 use vrrpd_model::units::IfName;
 use vrrpd_proto::track::Link;
 
-use super::{all, is_kind};
+use super::{all_links, is_kind};
 use crate::kernel::netlink::Requests;
 
 /// Assigns the final names to the VMAC and ipvlan interfaces in `model`.
@@ -24,7 +24,7 @@ pub fn choose_names(model: &mut Model) -> io::Result<()> {
     if model.own_interfaces().is_empty() {
         return Ok(());
     }
-    let links = all(&mut Requests::new()?)?;
+    let links = all_links(&mut Requests::new()?)?;
     let mut chosen: Vec<OwnInterface> = Vec::new();
     for instance in &mut model.instances {
         let instance_name = instance.name.clone();
@@ -42,7 +42,7 @@ pub fn choose_names(model: &mut Model) -> io::Result<()> {
 fn choose(own: &OwnInterface, links: &[Link], taken: &HashSet<&IfName>, instance: &str) -> Option<IfName> {
     let parent = links.iter().find(|link| link.name == own.parent);
     let over_parent = |link: &&Link| {
-        parent.is_some_and(|parent| link.over.is_some_and(|over| over.parent == Some(parent.index)))
+        parent.is_some_and(|parent| link.stacking.is_some_and(|over| over.parent == Some(parent.index)))
     };
     let found =
         links.iter().filter(over_parent).find(|link| is_kind(own, link) && !taken.contains(&link.name));

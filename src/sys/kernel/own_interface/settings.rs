@@ -15,11 +15,11 @@ use crate::kernel::sysctl::{self, SettingError, Settings};
 pub(super) fn apply(own: &OwnInterface, settings: &mut Settings) {
     let wanted = of_interface(own).into_iter().chain(of_parent(own));
     for (path, value) in wanted {
-        complain(settings.need(&path, value, own.name.as_str()));
+        log_failure(settings.require(&path, value, own.name.as_str()));
     }
     if is_vmac(own, Family::V4) {
         loosen_reverse_path_filter(own.name.as_str(), settings);
-        complain(settings.need(&ipv4(&own.name, "rp_filter"), "0", own.name.as_str()));
+        log_failure(settings.require(&ipv4(&own.name, "rp_filter"), "0", own.name.as_str()));
     }
 }
 
@@ -78,25 +78,24 @@ fn loosen_reverse_path_filter(user: &str, settings: &mut Settings) {
         spread_reverse_path_filter(&all, user, settings);
         info!("moving net.ipv4.conf.all.rp_filter = {all} to each interface");
     }
-    complain(settings.need(FILTER_OF_ALL, "0", user));
+    log_failure(settings.require(FILTER_OF_ALL, "0", user));
 }
 
 /// Raises each interface's `rp_filter` to at least the former global value `all`.
 fn spread_reverse_path_filter(all: &str, user: &str, settings: &mut Settings) {
     let level = |text: &str| text.parse::<u8>().unwrap_or(0);
-    for name in &others() {
+    for name in &interface_names() {
         let path = ipv4(name, "rp_filter");
         let is_looser = sysctl::read(&path).is_ok_and(|own| level(&own) < level(all));
         if is_looser && settings.users_of(&path).next().is_none() {
-            complain(settings.set(&path, all, user));
+            log_failure(settings.set(&path, all, user));
         }
     }
 }
 
 /// Checks the next few sysctls that VMACs need, and restores those that another process changed.
-//=> enforce
-pub(super) fn look_again(now: Instant, settings: &mut Settings) {
-    let put_back = settings.look_again(now);
+pub(super) fn enforce(now: Instant, settings: &mut Settings) {
+    let put_back = settings.enforce(now);
     if let Some((_, all)) = put_back.iter().find(|(path, _)| path == FILTER_OF_ALL) {
         let users: Vec<String> = settings.users_of(FILTER_OF_ALL).map(str::to_owned).collect();
         if let Some(user) = users.first() {
@@ -111,8 +110,7 @@ fn is_filter_of_others(path: &str) -> bool {
 }
 
 /// The names of all interfaces, and `default` for future ones.
-//=> interface_names
-fn others() -> Vec<String> {
+fn interface_names() -> Vec<String> {
     let directory = fs::read_dir("/proc/sys/net/ipv4/conf").into_iter().flatten().flatten();
     directory.filter_map(|entry| entry.file_name().into_string().ok()).filter(|name| name != "all").collect()
 }
@@ -121,8 +119,7 @@ fn ipv4(name: impl Display, key: &str) -> String {
     format!("net/ipv4/conf/{name}/{key}")
 }
 
-//=> log_failure
-fn complain(outcome: Result<(), SettingError>) {
+fn log_failure(outcome: Result<(), SettingError>) {
     match outcome {
         Ok(()) => {}
         // A kernel without IPv6 lacks these sysctls and does not need them.

@@ -28,19 +28,16 @@ const RECEIVE_BUFFER: usize = 1 << 20;
 
 /// A notification from the process connector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> ProcessEvent
-pub(super) enum Notice {
+pub(super) enum ProcessEvent {
     Forked {
         parent: u32,
         child: u32,
     },
     /// The process has called `exec` or changed its name.
     Changed(u32),
-    //=> Exited
-    Ended(u32),
+    Exited(u32),
     /// The kernel's reply to the subscription with this number; `error` is 0 if it was accepted.
-    //=> Acknowledged
-    Answered {
+    Acknowledged {
         number: u32,
         error: i32,
     },
@@ -81,12 +78,11 @@ impl Connector {
     ///
     /// # Errors
     /// The kernel's error, or [`io::ErrorKind::TimedOut`] if no reply arrives within `timeout`.
-    //=> await_ack
-    pub(super) fn await_answer(&self, timeout: Duration) -> io::Result<()> {
+    pub(super) fn await_ack(&self, timeout: Duration) -> io::Result<()> {
         let until = clock::now() + timeout;
         loop {
             match self.receive() {
-                Some(Notice::Answered { number, error }) if number == self.number => {
+                Some(ProcessEvent::Acknowledged { number, error }) if number == self.number => {
                     return if error == 0 { Ok(()) } else { Err(io::Error::from_raw_os_error(error)) };
                 }
                 Some(_) => {}
@@ -108,11 +104,11 @@ impl Connector {
     }
 
     /// Reads the next notification without blocking.
-    pub(super) fn receive(&self) -> Option<Notice> {
+    pub(super) fn receive(&self) -> Option<ProcessEvent> {
         let mut buffer = [0; 4096];
         match recv(self.socket.as_raw_fd(), &mut buffer, MsgFlags::empty()) {
-            Ok(length) => Some(notice(buffer.get(..length)?)),
-            Err(Errno::ENOBUFS) => Some(Notice::Lost),
+            Ok(length) => Some(parse_event(buffer.get(..length)?)),
+            Err(Errno::ENOBUFS) => Some(ProcessEvent::Lost),
             Err(_) => None,
         }
     }
@@ -136,8 +132,7 @@ fn subscription(number: u32) -> Vec<u8> {
 }
 
 /// Parses a datagram, which contains exactly one notification.
-//=> parse_event
-fn notice(datagram: &[u8]) -> Notice {
+fn parse_event(datagram: &[u8]) -> ProcessEvent {
     const ACK: u32 = 0;
     const FORK: u32 = 0x1;
     const EXEC: u32 = 0x2;
@@ -152,16 +147,16 @@ fn notice(datagram: &[u8]) -> Notice {
     let (thread, process) = (data(0), data(1));
     match word(0) {
         // The kernel increments the number in its reply.
-        Some(ACK) => Notice::Answered {
+        Some(ACK) => ProcessEvent::Acknowledged {
             number: ack.map_or(0, u32::from_ne_bytes).wrapping_sub(1),
             error: data(0).cast_signed(),
         },
         // A fork event has the parent's thread ID and PID, then the child's.
-        Some(FORK) if data(2) == data(3) => Notice::Forked { parent: process, child: data(3) },
-        Some(EXEC) => Notice::Changed(process),
-        Some(COMM) if thread == process => Notice::Changed(process),
-        Some(EXIT) if thread == process => Notice::Ended(process),
-        Some(_) | None => Notice::Other,
+        Some(FORK) if data(2) == data(3) => ProcessEvent::Forked { parent: process, child: data(3) },
+        Some(EXEC) => ProcessEvent::Changed(process),
+        Some(COMM) if thread == process => ProcessEvent::Changed(process),
+        Some(EXIT) if thread == process => ProcessEvent::Exited(process),
+        Some(_) | None => ProcessEvent::Other,
     }
 }
 
@@ -170,8 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> process_events_are_distinguished_from_thread_events
-    fn notices_of_processes_are_told_from_those_of_threads() {
+    fn process_events_are_distinguished_from_thread_events() {
         let datagram = |words: [u32; 5]| {
             let [what, data @ ..] = words;
             let head = [0_u8; HEADERS].to_vec();
@@ -179,22 +173,22 @@ mod tests {
             head.into_iter().chain(event).collect::<Vec<u8>>()
         };
         let cases = [
-            ([1, 7, 7, 8, 8], Notice::Forked { parent: 7, child: 8 }),
-            ([1, 9, 7, 8, 7], Notice::Other),
-            ([2, 9, 9, 0, 0], Notice::Changed(9)),
-            ([0x200, 9, 9, 0, 0], Notice::Changed(9)),
-            ([0x200, 10, 9, 0, 0], Notice::Other),
-            ([0x8000_0000, 9, 9, 0, 0], Notice::Ended(9)),
-            ([0x8000_0000, 10, 9, 0, 0], Notice::Other),
-            ([0, 0, 0, 0, 0], Notice::Answered { number: u32::MAX, error: 0 }),
-            ([0, 1, 0, 0, 0], Notice::Answered { number: u32::MAX, error: 1 }),
-            ([4, 0, 0, 0, 0], Notice::Other),
+            ([1, 7, 7, 8, 8], ProcessEvent::Forked { parent: 7, child: 8 }),
+            ([1, 9, 7, 8, 7], ProcessEvent::Other),
+            ([2, 9, 9, 0, 0], ProcessEvent::Changed(9)),
+            ([0x200, 9, 9, 0, 0], ProcessEvent::Changed(9)),
+            ([0x200, 10, 9, 0, 0], ProcessEvent::Other),
+            ([0x8000_0000, 9, 9, 0, 0], ProcessEvent::Exited(9)),
+            ([0x8000_0000, 10, 9, 0, 0], ProcessEvent::Other),
+            ([0, 0, 0, 0, 0], ProcessEvent::Acknowledged { number: u32::MAX, error: 0 }),
+            ([0, 1, 0, 0, 0], ProcessEvent::Acknowledged { number: u32::MAX, error: 1 }),
+            ([4, 0, 0, 0, 0], ProcessEvent::Other),
         ];
         for (words, wanted) in cases {
-            assert_eq!(notice(&datagram(words)), wanted, "{words:?}");
+            assert_eq!(parse_event(&datagram(words)), wanted, "{words:?}");
         }
         for length in 0..HEADERS + EVENT {
-            assert_eq!(notice(&vec![0xff; length]), Notice::Other, "{length} bytes");
+            assert_eq!(parse_event(&vec![0xff; length]), ProcessEvent::Other, "{length} bytes");
         }
     }
 }

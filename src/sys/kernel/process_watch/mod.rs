@@ -12,8 +12,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use connector::{Connector, Notice};
-pub use table::ProcessFact;
+use connector::{Connector, ProcessEvent};
+pub use table::ProcessCount;
 use table::Table;
 use tokio::sync::mpsc;
 use tracing::{info, warn};
@@ -21,24 +21,21 @@ use vrrpd_host::resources::{blocking, shortage};
 use vrrpd_model::config::{ReceiveBuffer, TrackProcess};
 use vrrpd_model::units::Instant;
 
-use crate::kernel::{now, rest_until};
+use crate::kernel::{now, sleep_until};
 
 /// Interval for scanning `/proc` without the process connector, and for checking whether the thread should
 /// end.
-//=> SCAN_INTERVAL
-const PERIOD: Duration = Duration::from_secs(1);
+const SCAN_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for the kernel's acknowledgement of the subscription, which normally arrives at once.
 const ACK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Capacity of the channel that carries counts to the VRRP event loop.
-//=> CHANNEL_CAPACITY
-const WAITING: usize = 256;
+const CHANNEL_CAPACITY: usize = 256;
 /// Stack size of the thread, which only reads small files.
 const STACK: usize = 256 * 1024;
 
 /// Tracks the process counts for one configuration. Dropping it ends the thread.
 pub struct ProcessWatch {
-    //=> counts
-    facts: mpsc::Receiver<ProcessFact>,
+    counts: mpsc::Receiver<ProcessCount>,
     ended: Arc<AtomicBool>,
     /// The work of a thread that could not be created yet, and when to retry.
     postponed: Option<(Instant, Job)>,
@@ -51,19 +48,19 @@ impl ProcessWatch {
     /// which works only in the initial namespaces, `/proc` is scanned each second.
     ///
     /// While the thread cannot be created, the counts stay as they are returned here.
-    pub fn start(blocks: &[TrackProcess], buffer_size: ReceiveBuffer) -> (Self, Vec<ProcessFact>) {
-        let (sender, facts) = mpsc::channel(WAITING);
+    pub fn start(blocks: &[TrackProcess], buffer_size: ReceiveBuffer) -> (Self, Vec<ProcessCount>) {
+        let (sender, facts) = mpsc::channel(CHANNEL_CAPACITY);
         let ended = Arc::new(AtomicBool::new(false));
         if blocks.is_empty() {
-            return (Self { facts, ended, postponed: None }, Vec::new());
+            return (Self { counts: facts, ended, postponed: None }, Vec::new());
         }
-        let connector = Connector::open(buffer_size).inspect_err(count_instead);
+        let connector = Connector::open(buffer_size).inspect_err(log_fallback);
         let mut table = Table::new(blocks);
         table.scan();
         let counts = if table.is_stale() { Vec::new() } else { table.counts().collect() };
         table.changed().clear();
         let (over, connector) = (Arc::clone(&ended), connector.ok());
-        let mut watch = Self { facts, ended, postponed: None };
+        let mut watch = Self { counts: facts, ended, postponed: None };
         watch.spawn(Box::new(move || follow(connector, table, &sender, &over)));
         (watch, counts)
     }
@@ -77,14 +74,14 @@ impl ProcessWatch {
     }
 
     /// Waits for the next change of a count; forever if nothing is tracked. Cancel-safe.
-    pub async fn next(&mut self) -> ProcessFact {
+    pub async fn next(&mut self) -> ProcessCount {
         while let Some((retry_at, _)) = self.postponed {
-            rest_until(retry_at).await;
+            sleep_until(retry_at).await;
             if let Some((_, job)) = self.postponed.take() {
                 self.spawn(job);
             }
         }
-        match self.facts.recv().await {
+        match self.counts.recv().await {
             Some(update) => update,
             None => std::future::pending().await,
         }
@@ -98,26 +95,25 @@ impl Drop for ProcessWatch {
 }
 
 /// Logs the fallback to polling, which explains why an exit is detected up to a second late.
-//=> log_fallback
-fn count_instead(error: &io::Error) {
+fn log_fallback(error: &io::Error) {
     info!("track_process: the kernel does not tell of processes here ({error}); counting them each second");
 }
 
 fn follow(
     connector: Option<Connector>,
     mut table: Table,
-    sender: &mpsc::Sender<ProcessFact>,
+    sender: &mpsc::Sender<ProcessCount>,
     ended: &AtomicBool,
 ) {
     let is_acknowledged =
-        |connector: &Connector| connector.await_answer(ACK_TIMEOUT).inspect_err(count_instead).is_ok();
+        |connector: &Connector| connector.await_ack(ACK_TIMEOUT).inspect_err(log_fallback).is_ok();
     let mut connector = connector.filter(is_acknowledged);
     // Events since the first scan may have been discarded while waiting for the acknowledgement.
     table.scan();
     while !ended.load(Ordering::Relaxed) {
-        match connector.as_ref().map(|connector| connector.wait(PERIOD)) {
+        match connector.as_ref().map(|connector| connector.wait(SCAN_INTERVAL)) {
             None => {
-                thread::sleep(PERIOD);
+                thread::sleep(SCAN_INTERVAL);
                 table.scan();
             }
             Some(Ok(())) if table.is_stale() => table.scan(),
@@ -128,7 +124,7 @@ fn follow(
             }
         }
         while let Some(event) = connector.as_ref().and_then(Connector::receive) {
-            take(&mut table, event);
+            apply_event(&mut table, event);
         }
         for update in table.changed().drain(..) {
             if sender.blocking_send(update).is_err() {
@@ -138,14 +134,13 @@ fn follow(
     }
 }
 
-//=> apply_event
-fn take(table: &mut Table, event: Notice) {
+fn apply_event(table: &mut Table, event: ProcessEvent) {
     match event {
-        Notice::Forked { parent, child } => table.copy(parent, child),
-        Notice::Changed(pid) => table.look_at(pid),
-        Notice::Ended(pid) => table.forget(pid),
-        Notice::Lost => table.scan(),
-        Notice::Answered { .. } | Notice::Other => {}
+        ProcessEvent::Forked { parent, child } => table.copy(parent, child),
+        ProcessEvent::Changed(pid) => table.refresh(pid),
+        ProcessEvent::Exited(pid) => table.forget(pid),
+        ProcessEvent::Lost => table.scan(),
+        ProcessEvent::Acknowledged { .. } | ProcessEvent::Other => {}
     }
 }
 
@@ -224,9 +219,9 @@ mod tests {
     #[tokio::test]
     async fn without_the_connector_processes_are_counted_each_second() {
         let sleeper = Sleeper::new("tkb");
-        let (sender, facts) = mpsc::channel(WAITING);
+        let (sender, facts) = mpsc::channel(CHANNEL_CAPACITY);
         let ended = Arc::new(AtomicBool::new(false));
-        let mut watch = ProcessWatch { facts, ended: ended.clone(), postponed: None };
+        let mut watch = ProcessWatch { counts: facts, ended: ended.clone(), postponed: None };
         let mut table = Table::new(&[block(&sleeper.name)]);
         table.scan();
         table.changed().clear();

@@ -7,14 +7,12 @@ use std::sync::Arc;
 
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::TrackProcess;
-use vrrpd_proto::track::{is_process, looks_at_command_line};
+use vrrpd_proto::track::{matches_process, needs_command_line};
 
 /// The number of running processes that match a `vrrp_track_process` block.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> ProcessCount
-pub struct ProcessFact {
-    //=> block
-    pub of: Arc<TrackProcess>,
+pub struct ProcessCount {
+    pub block: Arc<TrackProcess>,
     pub count: u32,
 }
 
@@ -23,9 +21,8 @@ pub struct ProcessFact {
 pub(super) struct Table {
     blocks: Vec<(Arc<TrackProcess>, u32)>,
     /// The indices of the matching blocks, by PID. Processes without a match have no entry.
-    //=> matches
-    wanted_by: HashMap<u32, Vec<usize>>,
-    changed: Vec<ProcessFact>,
+    matches: HashMap<u32, Vec<usize>>,
+    changed: Vec<ProcessCount>,
     /// A resource shortage has prevented an update, so the next scan must report every count.
     is_stale: bool,
 }
@@ -33,16 +30,16 @@ pub(super) struct Table {
 impl Table {
     pub(super) fn new(blocks: &[TrackProcess]) -> Self {
         let blocks = blocks.iter().map(|block| (Arc::new(block.clone()), 0)).collect();
-        Self { blocks, wanted_by: HashMap::new(), changed: Vec::new(), is_stale: false }
+        Self { blocks, matches: HashMap::new(), changed: Vec::new(), is_stale: false }
     }
 
     /// The current count of each block.
-    pub(super) fn counts(&self) -> impl Iterator<Item = ProcessFact> {
-        self.blocks.iter().map(|(of, count)| ProcessFact { of: of.clone(), count: *count })
+    pub(super) fn counts(&self) -> impl Iterator<Item = ProcessCount> {
+        self.blocks.iter().map(|(of, count)| ProcessCount { block: of.clone(), count: *count })
     }
 
     /// The counts that have changed since the caller last cleared this list.
-    pub(super) fn changed(&mut self) -> &mut Vec<ProcessFact> {
+    pub(super) fn changed(&mut self) -> &mut Vec<ProcessCount> {
         &mut self.changed
     }
 
@@ -70,14 +67,14 @@ impl Table {
         let mut wanted_by = HashMap::new();
         for entry in entries.flatten() {
             let Some(pid) = entry.file_name().to_str().and_then(|name| name.parse().ok()) else { continue };
-            let blocks = self.blocks_that_want(pid)?;
+            let blocks = self.matching_blocks(pid)?;
             if !blocks.is_empty() {
                 wanted_by.insert(pid, blocks);
             }
         }
-        self.wanted_by = wanted_by;
+        self.matches = wanted_by;
         let mut counts = vec![0; self.blocks.len()];
-        for block in self.wanted_by.values().flatten() {
+        for block in self.matches.values().flatten() {
             counts[*block] += 1;
         }
         for (block, count) in counts.into_iter().enumerate() {
@@ -87,9 +84,8 @@ impl Table {
     }
 
     /// Matches one process again, after an `exec` or a rename.
-    //=> refresh
-    pub(super) fn look_at(&mut self, pid: u32) {
-        match self.blocks_that_want(pid) {
+    pub(super) fn refresh(&mut self, pid: u32) {
+        match self.matching_blocks(pid) {
             Ok(blocks) => self.put(pid, blocks),
             Err(error) => self.mark_stale(&error),
         }
@@ -97,7 +93,7 @@ impl Table {
 
     /// Records a fork: the child matches the same blocks as its parent.
     pub(super) fn copy(&mut self, parent: u32, child: u32) {
-        if let Some(blocks) = self.wanted_by.get(&parent).cloned() {
+        if let Some(blocks) = self.matches.get(&parent).cloned() {
             self.put(child, blocks);
         }
     }
@@ -108,7 +104,7 @@ impl Table {
     }
 
     fn put(&mut self, pid: u32, blocks: Vec<usize>) {
-        let before = self.wanted_by.remove(&pid).unwrap_or_default();
+        let before = self.matches.remove(&pid).unwrap_or_default();
         for block in before.iter().filter(|block| !blocks.contains(block)) {
             self.set(*block, self.blocks[*block].1.saturating_sub(1));
         }
@@ -116,7 +112,7 @@ impl Table {
             self.set(*block, self.blocks[*block].1 + 1);
         }
         if !blocks.is_empty() {
-            self.wanted_by.insert(pid, blocks);
+            self.matches.insert(pid, blocks);
         }
     }
 
@@ -124,22 +120,21 @@ impl Table {
         let (of, known) = &mut self.blocks[block];
         if *known != count {
             *known = count;
-            self.changed.push(ProcessFact { of: of.clone(), count });
+            self.changed.push(ProcessCount { block: of.clone(), count });
         }
     }
 
-    //=> matching_blocks
-    fn blocks_that_want(&self, pid: u32) -> io::Result<Vec<usize>> {
+    fn matching_blocks(&self, pid: u32) -> io::Result<Vec<usize>> {
         let stat = unless_gone(fs::read(format!("/proc/{pid}/stat")))?;
         let Some(name) = stat.as_deref().and_then(name_in) else { return Ok(Vec::new()) };
-        let reads = self.blocks.iter().any(|(block, _)| looks_at_command_line(block));
+        let reads = self.blocks.iter().any(|(block, _)| needs_command_line(block));
         let line = if reads {
             unless_gone(fs::read(format!("/proc/{pid}/cmdline")))?.unwrap_or_default()
         } else {
             Vec::new()
         };
         let wants = |(at, (block, _)): (usize, &(Arc<TrackProcess>, u32))| {
-            is_process(block, &name, &line).then_some(at)
+            matches_process(block, &name, &line).then_some(at)
         };
         Ok(self.blocks.iter().enumerate().filter_map(wants).collect())
     }

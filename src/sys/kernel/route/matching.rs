@@ -10,8 +10,7 @@ use vrrpd_proto::vrrp::InterfaceRoute;
 use super::{RouteKey, known_metric};
 
 /// The key of a route in a message from the kernel.
-//=> key_of
-pub(crate) fn told_key(message: &RouteMessage) -> Option<RouteKey> {
+pub(crate) fn key_of(message: &RouteMessage) -> Option<RouteKey> {
     let family = family(message)?;
     let mut key = RouteKey {
         destination: (family.unspecified(), message.header.destination_prefix_length),
@@ -32,17 +31,15 @@ pub(crate) fn told_key(message: &RouteMessage) -> Option<RouteKey> {
 }
 
 /// Whether a kernel message with the same key describes this configured route.
-//=> describes
-pub(crate) fn is_about(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
+pub(crate) fn describes(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
     let route = &placed.route;
     let protocol = u8::from(message.header.protocol) == route.protocol;
     let kind = u8::from(message.header.kind) == route.kind.0;
-    protocol && kind && has_source(message, placed) && leads_there(message, placed)
+    protocol && kind && has_source(message, placed) && has_next_hops(message, placed)
 }
 
 /// Splits a message into single routes. The kernel merges IPv6 routes that differ only in their next hop.
-//=> split_multipath
-pub(crate) fn one_by_one(message: &RouteMessage) -> Vec<RouteMessage> {
+pub(crate) fn split_multipath(message: &RouteMessage) -> Vec<RouteMessage> {
     let hops = next_hops(message);
     if hops.is_empty() || family(message) != Some(Family::V6) {
         return vec![message.clone()];
@@ -58,8 +55,7 @@ pub(crate) fn one_by_one(message: &RouteMessage) -> Vec<RouteMessage> {
 }
 
 /// The message that removes exactly the route that the kernel reported.
-//=> to_remove_exact
-pub(crate) fn to_remove_told(reported: &RouteMessage) -> RouteMessage {
+pub(crate) fn to_remove_exact(reported: &RouteMessage) -> RouteMessage {
     let mut message = reported.clone();
     message.header.flags = Default::default();
     message.attributes.retain(|attribute| {
@@ -81,7 +77,7 @@ pub(crate) fn to_remove_told(reported: &RouteMessage) -> RouteMessage {
 /// Whether a request to remove `asked` would also match `reported`. Attributes that the request omits, such
 /// as a gateway, match anything.
 pub(crate) fn has_all_of(reported: &RouteMessage, asked: &RouteMessage) -> bool {
-    let (reported, asked) = (to_remove_told(reported), to_remove_told(asked));
+    let (reported, asked) = (to_remove_exact(reported), to_remove_exact(asked));
     reported.header == asked.header
         && asked.attributes.iter().all(|named| reported.attributes.contains(named))
 }
@@ -103,8 +99,7 @@ fn has_source(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
     }
 }
 
-//=> has_next_hops
-fn leads_there(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
+fn has_next_hops(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
     let reported = next_hops(message);
     let own_hop = [(placed.route.gateway, placed.interface)];
     let hops = placed.route.next_hops.iter().map(|hop| hop.gateway).zip(placed.hops.iter().copied());

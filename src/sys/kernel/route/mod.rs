@@ -7,7 +7,7 @@ mod metrics;
 
 use std::net::IpAddr;
 
-pub(super) use matching::{has_all_of, is_about, one_by_one, source, to_remove_told, told_key};
+pub(super) use matching::{describes, has_all_of, key_of, source, split_multipath, to_remove_exact};
 use netlink_packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_EXCL};
 use netlink_packet_route::AddressFamily;
 use netlink_packet_route::route::{

@@ -92,9 +92,9 @@ impl Installed {
 
     /// Removes and returns all entries that match a deletion notified by the kernel.
     pub(super) fn take(&mut self, message: &RouteNetlinkMessage) -> Vec<Routing> {
-        let Some(key) = told_key(message) else { return Vec::new() };
+        let Some(key) = key_of(message) else { return Vec::new() };
         let Some(entries) = self.by_key.get_mut(&key) else { return Vec::new() };
-        let is_gone = |entry: &mut Entry| is_about(message, &entry.routing);
+        let is_gone = |entry: &mut Entry| describes(message, &entry.routing);
         let gone = entries.extract_if(.., is_gone).map(|entry| entry.routing).collect();
         if entries.is_empty() {
             self.by_key.remove(&key);
@@ -103,28 +103,25 @@ impl Installed {
     }
 
     /// Marks the entries that match a dumped route or rule as seen.
-    //=> mark_seen
-    pub(super) fn see(&mut self, message: &RouteNetlinkMessage) {
-        self.see_if(message, |_| true);
+    pub(super) fn mark_seen(&mut self, message: &RouteNetlinkMessage) {
+        self.mark_seen_if(message, |_| true);
     }
 
     /// Like [`Self::mark_seen`], but skips a route that has lost its preferred source address.
-    //=> mark_seen_if_intact
-    pub(super) fn see_whole(&mut self, message: &RouteNetlinkMessage) {
+    pub(super) fn mark_seen_if_intact(&mut self, message: &RouteNetlinkMessage) {
         let source = match message {
             RouteNetlinkMessage::NewRoute(message) => route::source(message),
             _ => None,
         };
-        self.see_if(message, |routing| match routing {
+        self.mark_seen_if(message, |routing| match routing {
             Routing::Route(placed) => placed.route.source == source,
             Routing::Rule(_) => true,
         });
     }
 
-    //=> mark_seen_if
-    fn see_if(&mut self, message: &RouteNetlinkMessage, is_intact: impl Fn(&Routing) -> bool) {
-        let Some(entries) = told_key(message).and_then(|key| self.by_key.get_mut(&key)) else { return };
-        for entry in entries.iter_mut().filter(|entry| is_about(message, &entry.routing)) {
+    fn mark_seen_if(&mut self, message: &RouteNetlinkMessage, is_intact: impl Fn(&Routing) -> bool) {
+        let Some(entries) = key_of(message).and_then(|key| self.by_key.get_mut(&key)) else { return };
+        for entry in entries.iter_mut().filter(|entry| describes(message, &entry.routing)) {
             entry.seen |= is_intact(&entry.routing);
         }
     }
@@ -165,30 +162,28 @@ impl Installed {
     }
 }
 
-//=> key_of
-fn told_key(message: &RouteNetlinkMessage) -> Option<Key> {
+fn key_of(message: &RouteNetlinkMessage) -> Option<Key> {
     match message {
         RouteNetlinkMessage::NewRoute(message) | RouteNetlinkMessage::DelRoute(message) => {
-            route::told_key(message).map(Key::Route)
+            route::key_of(message).map(Key::Route)
         }
         RouteNetlinkMessage::NewRule(message) | RouteNetlinkMessage::DelRule(message) => {
-            rule::told_key(message).map(Key::Rule)
+            rule::key_of(message).map(Key::Rule)
         }
         _ => None,
     }
 }
 
-//=> describes
-fn is_about(message: &RouteNetlinkMessage, routing: &Routing) -> bool {
+fn describes(message: &RouteNetlinkMessage, routing: &Routing) -> bool {
     match (message, routing) {
         (
             RouteNetlinkMessage::NewRoute(message) | RouteNetlinkMessage::DelRoute(message),
             Routing::Route(placed),
-        ) => route::is_about(message, placed),
+        ) => route::describes(message, placed),
         (
             RouteNetlinkMessage::NewRule(message) | RouteNetlinkMessage::DelRule(message),
             Routing::Rule(rule),
-        ) => rule::is_about(message, rule),
+        ) => rule::describes(message, rule),
         _ => false,
     }
 }

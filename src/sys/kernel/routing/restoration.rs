@@ -20,11 +20,9 @@ const LOG_INTERVAL: Duration = Duration::from_secs(60);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddressChange {
     /// An address was removed, and the kernel may have dropped routes with it.
-    //=> Removed
-    Gone,
+    Removed,
     /// An address was added, so a gateway may have become reachable.
-    //=> Added
-    Came,
+    Added,
 }
 
 /// A route or rule that should be installed but is not.
@@ -38,8 +36,7 @@ pub(super) struct Missing {
 
 /// The pending work of restoring routes after address changes.
 #[derive(Debug)]
-//=> Restoration
-pub(super) struct Upkeep {
+pub(super) struct Restoration {
     /// When to check the routes next.
     at: Option<Instant>,
     /// An address was removed, so routes may be missing.
@@ -51,21 +48,21 @@ pub(super) struct Upkeep {
     log: LogLimit<()>,
 }
 
-impl Default for Upkeep {
+impl Default for Restoration {
     fn default() -> Self {
         let log = LogLimit::new(LOG_INTERVAL);
         Self { at: None, may_have_lost_routes: false, backoff: Backoff::RETRY, missing: VecDeque::new(), log }
     }
 }
 
-impl Upkeep {
+impl Restoration {
     /// Delay before routes are checked after address changes by other processes, so that a series of changes
     /// causes one check.
     pub(super) const CHECK_DELAY: Duration = Duration::from_millis(20);
 
     /// Schedules a check of the routes no later than `at`.
     pub(super) fn schedule(&mut self, at: Instant, change: AddressChange) {
-        self.may_have_lost_routes |= change == AddressChange::Gone;
+        self.may_have_lost_routes |= change == AddressChange::Removed;
         self.at = Some(self.at.map_or(at, |earlier| earlier.min(at)));
     }
 
@@ -78,7 +75,7 @@ impl Upkeep {
     pub(super) fn take_due(&mut self, now: Instant) -> Option<AddressChange> {
         self.at.take_if(|at| *at <= now)?;
         let has_removal = std::mem::take(&mut self.may_have_lost_routes);
-        Some(if has_removal { AddressChange::Gone } else { AddressChange::Came })
+        Some(if has_removal { AddressChange::Removed } else { AddressChange::Added })
     }
 
     /// Logs and queues the routes that a check has found to be missing.
@@ -100,7 +97,7 @@ impl Upkeep {
             warn!("cannot look for routes that went with an address, trying again: {error}");
         }
         let later = now + self.backoff.next_pause();
-        self.schedule(later, AddressChange::Gone);
+        self.schedule(later, AddressChange::Removed);
     }
 
     pub(super) fn enqueue(&mut self, routes: Vec<(Holder, Routing)>, was_installed: bool) {

@@ -19,11 +19,11 @@ use vrrpd_model::units::{Family, IfName, Instant};
 use vrrpd_proto::vrrp::{InterfaceRoute, Routing};
 
 use super::installed::{Installed, Key, Released};
-use super::restoration::{AddressChange, Missing, Upkeep};
+use super::restoration::{AddressChange, Missing, Restoration};
 use super::watch::Watch;
 use crate::kernel::holders::Holder;
-use crate::kernel::netlink::{Refusal, Requests, request_links};
-use crate::kernel::retry_queue::Refused;
+use crate::kernel::netlink::{NetlinkError, Requests, request_links};
+use crate::kernel::retry_queue::RetryQueue;
 use crate::kernel::{route, rule};
 
 /// A netlink request with its flags.
@@ -34,10 +34,10 @@ type Request = (RouteNetlinkMessage, u16);
 pub enum RoutingError {
     /// The kernel rejected adding the route or rule.
     #[error("adding: {0}")]
-    Add(#[source] Refusal),
+    Add(#[source] NetlinkError),
     /// The kernel rejected removing the route or rule.
     #[error("removing: {0}")]
-    Remove(#[source] Refusal),
+    Remove(#[source] NetlinkError),
     /// The interface named by `vrf` is not a VRF.
     #[error("{0} is no VRF")]
     NoVrf(IfName),
@@ -48,12 +48,10 @@ pub struct RoutingTables {
     requests: Requests,
     watch: Watch,
     installed: Installed,
-    //=> retries
-    refused: Refused<(Holder, Routing)>,
-    upkeep: Upkeep,
+    retries: RetryQueue<(Holder, Routing)>,
+    upkeep: Restoration,
     /// Released routes that stay in the kernel until a new route to the same destination replaces them.
-    //=> to_replace
-    giving_way: HashMap<Key, Routing>,
+    to_replace: HashMap<Key, Routing>,
 }
 
 impl RoutingTables {
@@ -65,9 +63,9 @@ impl RoutingTables {
             watch: Watch::new(requests.port()),
             requests,
             installed: Installed::default(),
-            refused: Refused::default(),
-            upkeep: Upkeep::default(),
-            giving_way: HashMap::new(),
+            retries: RetryQueue::default(),
+            upkeep: Restoration::default(),
+            to_replace: HashMap::new(),
         })
     }
 
@@ -89,7 +87,7 @@ impl RoutingTables {
     pub fn add(&mut self, now: Instant, holder: Holder, wanted: &[Routing]) -> Vec<(usize, RoutingError)> {
         let failed = self.try_add(wanted, |_| holder);
         for (index, _) in &failed {
-            self.refused.push(now, (holder, wanted[*index].clone()));
+            self.retries.push(now, (holder, wanted[*index].clone()));
         }
         failed
     }
@@ -106,7 +104,7 @@ impl RoutingTables {
             let released = self.installed.release(key, routing, holder);
             if released == Released::Unknown {
                 // The route was released before it could replace its predecessor.
-                stale.extend(self.giving_way.remove(&key));
+                stale.extend(self.to_replace.remove(&key));
             }
             if released != Released::Stays {
                 let removal = self.removal(key, routing);
@@ -131,8 +129,7 @@ impl RoutingTables {
 
     /// Like [`Self::remove`], but a route with a successor in `to_come` stays until [`Self::add`] replaces it
     /// atomically, so that no packet is lost.
-    //=> remove_or_replace
-    pub fn give_way<'a>(
+    pub fn remove_or_replace<'a>(
         &mut self,
         holder: Holder,
         unwanted: &[Routing],
@@ -153,7 +150,7 @@ impl RoutingTables {
                         && self.installed.is_alone(key, routing, holder) =>
                 {
                     self.installed.release(key, routing, holder);
-                    self.giving_way.insert(key, routing.clone());
+                    self.to_replace.insert(key, routing.clone());
                 }
                 _ => {
                     indices.push(index);
@@ -166,37 +163,35 @@ impl RoutingTables {
     }
 
     /// Records an address change by this process. Routes are checked at the next [`Self::retry`].
-    //=> record_own_address_change
-    pub fn changed_addresses(&mut self, change: AddressChange) {
+    pub fn record_own_address_change(&mut self, change: AddressChange) {
         self.upkeep.schedule(Instant::ZERO, change);
     }
 
     /// Records an address or interface change by another process. Routes are checked after a short delay.
-    //=> record_foreign_address_change
-    pub fn addresses_changed(&mut self, now: Instant, change: AddressChange) {
-        self.upkeep.schedule(now + Upkeep::CHECK_DELAY, change);
+    pub fn record_foreign_address_change(&mut self, now: Instant, change: AddressChange) {
+        self.upkeep.schedule(now + Restoration::CHECK_DELAY, change);
     }
 
     /// When to call [`Self::retry`].
     pub fn deadline(&self) -> Option<Instant> {
-        [self.refused.deadline(), self.upkeep.deadline()].into_iter().flatten().min()
+        [self.retries.deadline(), self.upkeep.deadline()].into_iter().flatten().min()
     }
 
     /// Retries rejected routes and rules that are still wanted, since a gateway may have become reachable.
     /// Also restores routes that the kernel dropped with an address.
     pub fn retry(&mut self, now: Instant, is_wanted: impl Fn(&Routing) -> bool) {
         self.restore_missing(now, &is_wanted);
-        if self.refused.deadline().is_none_or(|at| now < at) {
+        if self.retries.deadline().is_none_or(|at| now < at) {
             return;
         }
-        let waiting = self.refused.take(now, |(_, routing)| is_wanted(routing));
+        let waiting = self.retries.take(now, |(_, routing)| is_wanted(routing));
         let (holders, waiting): (Vec<Holder>, Vec<Routing>) = waiting.into_iter().unzip();
         let failed = self.try_add(&waiting, |index| holders[index]);
         for (index, (holder, routing)) in holders.into_iter().zip(waiting).enumerate() {
             match failed.iter().find(|(of, _)| *of == index) {
                 Some((_, error)) => {
                     debug!(%routing, %error, "still refused");
-                    self.refused.keep((holder, routing));
+                    self.retries.requeue((holder, routing));
                 }
                 None => info!("{routing} is in place now"),
             }
@@ -209,7 +204,7 @@ impl RoutingTables {
     /// The runtime is shutting down.
     pub async fn next(&mut self) -> io::Result<Routing> {
         loop {
-            if let Some(gone) = self.watch.known() {
+            if let Some(gone) = self.watch.pop_removed() {
                 return Ok(gone);
             }
             // Read the socket only when it is ready, since the event loop calls this on every iteration.
@@ -225,7 +220,7 @@ impl RoutingTables {
         wanted: &[Routing],
         holder: impl Fn(usize) -> Holder,
     ) -> Vec<(usize, RoutingError)> {
-        let replaced: Vec<_> = wanted.iter().map(|routing| self.take_giving_way(routing)).collect();
+        let replaced: Vec<_> = wanted.iter().map(|routing| self.take_replaced(routing)).collect();
         let messages: Vec<_> = wanted.iter().map(|routing| self.addition(routing)).collect();
         let messages: Vec<_> = messages
             .into_iter()
@@ -247,7 +242,7 @@ impl RoutingTables {
                 Some(Err(refusal)) if !self.is_adopted(routing, &refusal) => {
                     failed.push((index, RoutingError::Add(refusal)));
                 }
-                _ => self.note(routing, holder(index)),
+                _ => self.record_installed(routing, holder(index)),
             }
         }
         // An old route must go even if its replacement was rejected.
@@ -256,17 +251,15 @@ impl RoutingTables {
         failed
     }
 
-    //=> take_replaced
-    fn take_giving_way(&mut self, routing: &Routing) -> Option<Routing> {
-        if self.giving_way.is_empty() {
+    fn take_replaced(&mut self, routing: &Routing) -> Option<Routing> {
+        if self.to_replace.is_empty() {
             return None;
         }
         let key = self.key(routing)?;
-        self.giving_way.remove(&key)
+        self.to_replace.remove(&key)
     }
 
-    //=> record_installed
-    fn note(&mut self, routing: &Routing, holder: Holder) {
+    fn record_installed(&mut self, routing: &Routing, holder: Holder) {
         if let Some(key) = self.key(routing) {
             self.installed.insert(key, routing, holder);
         }
@@ -274,7 +267,7 @@ impl RoutingTables {
 
     /// Whether a rejection means that the route or rule already exists. With `add`, any other route to the
     /// same destination also causes EEXIST.
-    fn is_adopted(&mut self, routing: &Routing, refusal: &Refusal) -> bool {
+    fn is_adopted(&mut self, routing: &Routing, refusal: &NetlinkError) -> bool {
         if !refusal.is(Errno::EEXIST) {
             return false;
         }
@@ -290,8 +283,8 @@ impl RoutingTables {
 
     fn exists(&mut self, placed: &InterfaceRoute) -> bool {
         let Ok(table) = self.table(placed) else { return false };
-        let found = self.told_of(Key::Route(route::key(&placed.route, table)), placed);
-        found.unwrap_or_default().iter().any(|found| route::is_about(found, placed))
+        let found = self.dump_by_key(Key::Route(route::key(&placed.route, table)), placed);
+        found.unwrap_or_default().iter().any(|found| route::describes(found, placed))
     }
 
     fn addition(&mut self, routing: &Routing) -> Result<(RouteNetlinkMessage, u16), RoutingError> {
@@ -354,11 +347,11 @@ impl RoutingTables {
 
     /// The requests that remove the kernel routes matching `placed`, except those that `others` also need.
     fn removal_beside(&mut self, key: Key, placed: &InterfaceRoute, others: &[Routing]) -> Vec<Request> {
-        let Ok(found) = self.told_of(key, placed) else {
+        let Ok(found) = self.dump_by_key(key, placed) else {
             return self.plain_removal(placed).into_iter().collect();
         };
         let (ours, rest): (Vec<_>, Vec<_>) =
-            found.into_iter().partition(|found| route::is_about(found, placed));
+            found.into_iter().partition(|found| route::describes(found, placed));
         // A kernel route that also matches another entry is removed only if that entry has a route of its
         // own.
         let others = others.iter().filter_map(|other| match other {
@@ -366,15 +359,15 @@ impl RoutingTables {
             Routing::Rule(_) => None,
         });
         let (with_own, without_own): (Vec<_>, Vec<_>) =
-            others.partition(|other| rest.iter().any(|found| route::is_about(found, other)));
-        let is_free = |found: &&RouteMessage| !without_own.iter().any(|other| route::is_about(found, other));
-        let remove = |found| (RouteNetlinkMessage::DelRoute(route::to_remove_told(found)), 0);
+            others.partition(|other| rest.iter().any(|found| route::describes(found, other)));
+        let is_free = |found: &&RouteMessage| !without_own.iter().any(|other| route::describes(found, other));
+        let remove = |found| (RouteNetlinkMessage::DelRoute(route::to_remove_exact(found)), 0);
         let mut requests = Vec::new();
         for free in ours.iter().filter(is_free) {
             // The kernel removes the first route that matches the request, so move other matching routes
             // behind ours.
             for found in rest.iter().filter(|found| route::has_all_of(found, free)) {
-                let Some(wanted) = with_own.iter().find(|other| route::is_about(found, other)) else {
+                let Some(wanted) = with_own.iter().find(|other| route::describes(found, other)) else {
                     continue;
                 };
                 let Ok(table) = self.table(wanted) else { continue };
@@ -389,8 +382,8 @@ impl RoutingTables {
     /// Stops retrying a route or rule that `holder` has released.
     fn forget_missing(&mut self, holder: Holder, routing: &Routing) {
         self.upkeep.forget(holder, routing);
-        if self.refused.deadline().is_some() {
-            self.refused.forget(&(holder, routing.clone()));
+        if self.retries.deadline().is_some() {
+            self.retries.forget(&(holder, routing.clone()));
         }
     }
 
@@ -407,7 +400,7 @@ impl RoutingTables {
             match failed.iter().find(|(of, _)| *of == index) {
                 Some((_, error)) => {
                     debug!(%routing, %error, "not yet");
-                    self.refused.push(now, (holder, routing));
+                    self.retries.push(now, (holder, routing));
                 }
                 None if was_installed => debug!(%routing, "put back"),
                 None => info!("{routing} is in place now"),
@@ -418,13 +411,13 @@ impl RoutingTables {
     fn find_missing(&mut self, now: Instant, change: AddressChange, is_wanted: impl Fn(&Routing) -> bool) {
         // Rejected routes may succeed now.
         loop {
-            let rejected = self.refused.take(now, |_| true);
+            let rejected = self.retries.take(now, |_| true);
             if rejected.is_empty() {
                 break;
             }
             self.upkeep.enqueue(rejected, false);
         }
-        if change == AddressChange::Came {
+        if change == AddressChange::Added {
             return;
         }
         if let Err(error) = self.read_routes() {
@@ -448,7 +441,7 @@ impl RoutingTables {
             let request = RouteNetlinkMessage::GetRoute(route::request(family, protocol));
             found.push(self.requests.dump(&request)?);
         }
-        found.iter().flatten().for_each(|entry| self.installed.see_whole(entry));
+        found.iter().flatten().for_each(|entry| self.installed.mark_seen_if_intact(entry));
         Ok(())
     }
 
@@ -457,10 +450,10 @@ impl RoutingTables {
     fn complete_source(&mut self, placed: &InterfaceRoute) {
         let Some(IpAddr::V6(_)) = placed.route.source else { return };
         let Ok(table) = self.table(placed) else { return };
-        let dumped = self.told_of(Key::Route(route::key(&placed.route, table)), placed);
+        let dumped = self.dump_by_key(Key::Route(route::key(&placed.route, table)), placed);
         // If several routes share the key, the kernel would replace all of them.
         let Some([dumped]) = dumped.as_deref().ok() else { return };
-        if route::source(dumped).is_some() || !route::is_about(dumped, placed) {
+        if route::source(dumped).is_some() || !route::describes(dumped, placed) {
             return;
         }
         let message = RouteNetlinkMessage::NewRoute(route::to_add(placed, table));
@@ -471,15 +464,14 @@ impl RoutingTables {
     }
 
     /// Dumps the kernel's routes that have this key and the protocol of `placed`.
-    //=> dump_by_key
-    fn told_of(&mut self, key: Key, placed: &InterfaceRoute) -> io::Result<Vec<RouteMessage>> {
+    fn dump_by_key(&mut self, key: Key, placed: &InterfaceRoute) -> io::Result<Vec<RouteMessage>> {
         let request = route::request(placed.route.family(), placed.route.protocol);
         let entries = self.requests.dump(&RouteNetlinkMessage::GetRoute(request))?;
         let dumped = entries.iter().flat_map(|entry| match entry {
-            RouteNetlinkMessage::NewRoute(dumped) => route::one_by_one(dumped),
+            RouteNetlinkMessage::NewRoute(dumped) => route::split_multipath(dumped),
             _ => Vec::new(),
         });
-        Ok(dumped.filter(|dumped| route::told_key(dumped).map(Key::Route) == Some(key)).collect())
+        Ok(dumped.filter(|dumped| route::key_of(dumped).map(Key::Route) == Some(key)).collect())
     }
 }
 
@@ -513,7 +505,7 @@ fn vrf_table(link: &LinkMessage, name: &IfName) -> Option<u32> {
 }
 
 /// Whether the error means that the route, rule or interface does not exist.
-fn is_absence(refusal: &Refusal) -> bool {
+fn is_absence(refusal: &NetlinkError) -> bool {
     [Errno::ESRCH, Errno::ENOENT, Errno::ENODEV].iter().any(|errno| refusal.is(*errno))
 }
 
@@ -542,14 +534,13 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> failed_route_dump_is_retried
-    fn a_kernel_that_does_not_tell_its_routes_is_asked_again() {
+    fn failed_route_dump_is_retried() {
         let route = Route::plain(Prefix::host([192, 0, 2, 1].into()));
         let routing = Routing::Route(Box::new(InterfaceRoute { interface: None, hops: Vec::new(), route }));
         let mut tables = RoutingTables::new().unwrap();
-        tables.note(&routing, None);
+        tables.record_installed(&routing, None);
         let working = std::mem::replace(&mut tables.requests, Requests::refused().unwrap());
-        tables.changed_addresses(AddressChange::Gone);
+        tables.record_own_address_change(AddressChange::Removed);
         tables.retry(Instant::ZERO, |_| true);
         let again = tables.deadline().expect("a retry");
         assert!(again > Instant::ZERO, "not at once");

@@ -11,7 +11,7 @@ use vrrpd_model::units::Family;
 use vrrpd_proto::vrrp::Routing;
 
 use super::installed::Installed;
-use crate::kernel::netlink::{HEADER, Notice, Requests, Rereading, Subscription, parse, raw_messages};
+use crate::kernel::netlink::{HEADER, Notification, Requests, Resync, Subscription, parse, raw_messages};
 use crate::kernel::{route, rule};
 
 /// The netlink multicast groups for IPv4 and IPv6 routes and rules. libc has no `RTMGRP_*` constant for IPv6
@@ -31,11 +31,9 @@ pub(super) struct Watch {
     subscription: Option<Subscription>,
     /// The netlink port of our own requests, whose removals are ignored.
     own_port: u32,
-    //=> buffer_size
-    room: ReceiveBuffer,
+    buffer_size: ReceiveBuffer,
     gone: VecDeque<Routing>,
-    //=> resync
-    rereading: Rereading,
+    resync: Resync,
 }
 
 impl Watch {
@@ -43,9 +41,9 @@ impl Watch {
         Self {
             subscription: None,
             own_port,
-            room: ReceiveBuffer::default(),
+            buffer_size: ReceiveBuffer::default(),
             gone: VecDeque::new(),
-            rereading: Rereading::of("routes and rules"),
+            resync: Resync::of("routes and rules"),
         }
     }
 
@@ -53,7 +51,7 @@ impl Watch {
         match (on, &self.subscription) {
             (true, None) => {
                 self.subscription = Some(Subscription::new(GROUPS)?);
-                self.set_receive_buffer(self.room);
+                self.set_receive_buffer(self.buffer_size);
             }
             (false, Some(_)) => self.subscription = None,
             (true, Some(_)) | (false, None) => {}
@@ -63,7 +61,7 @@ impl Watch {
 
     /// Sets the receive buffer size of the current and any later subscription.
     pub(super) fn set_receive_buffer(&mut self, wanted: ReceiveBuffer) {
-        self.room = wanted;
+        self.buffer_size = wanted;
         if let Some(subscription) = &self.subscription {
             subscription.set_receive_buffer(wanted);
         }
@@ -74,13 +72,12 @@ impl Watch {
         let Some(subscription) = &self.subscription else { return std::future::pending().await };
         tokio::select! {
             readable = subscription.readable() => readable,
-            () = self.rereading.due() => Ok(()),
+            () = self.resync.due() => Ok(()),
         }
     }
 
     /// The next removal that has already been read.
-    //=> pop_removed
-    pub(super) fn known(&mut self) -> Option<Routing> {
+    pub(super) fn pop_removed(&mut self) -> Option<Routing> {
         self.gone.pop_front()
     }
 
@@ -88,30 +85,30 @@ impl Watch {
     pub(super) fn next(&mut self, requests: &mut Requests, installed: &mut Installed) -> Option<Routing> {
         while self.gone.is_empty() {
             match self.subscription.as_mut()?.receive() {
-                Ok(Notice::Datagram(datagram)) => {
+                Ok(Notification::Datagram(datagram)) => {
                     let relevant =
                         raw_messages(datagram).filter(|message| may_concern(message, self.own_port));
                     for message in relevant.filter_map(parse) {
                         let by_the_kernel = message.header.port_number == 0;
                         if let NetlinkPayload::InnerMessage(payload) = message.payload
-                            && !(by_the_kernel && went_along(&payload))
+                            && !(by_the_kernel && is_side_effect(&payload))
                         {
                             self.gone
                                 .extend(installed.take(&payload).into_iter().filter(Routing::is_tracked));
                         }
                     }
                 }
-                Ok(Notice::Lost) => {
-                    self.rereading.lost();
-                    self.read_again(requests, installed);
+                Ok(Notification::Lost) => {
+                    self.resync.lost();
+                    self.resync_if_due(requests, installed);
                 }
-                Ok(Notice::Nothing) => {
-                    if !self.read_again(requests, installed) {
+                Ok(Notification::Nothing) => {
+                    if !self.resync_if_due(requests, installed) {
                         return None;
                     }
                 }
                 Err(error) => {
-                    self.rereading.done(Err(error));
+                    self.resync.done(Err(error));
                     return None;
                 }
             }
@@ -120,14 +117,13 @@ impl Watch {
     }
 
     /// Resynchronizes with a dump if that is due. Returns whether it was.
-    //=> resync_if_due
-    fn read_again(&mut self, requests: &mut Requests, installed: &mut Installed) -> bool {
-        let is_due = self.rereading.is_due();
+    fn resync_if_due(&mut self, requests: &mut Requests, installed: &mut Installed) -> bool {
+        let is_due = self.resync.is_due();
         if is_due {
             let discarded = self.subscription.as_mut().map_or(Ok(()), Subscription::discard);
             let gone = discarded.and_then(|()| read_again(requests, installed));
             let tracked = gone.map(|gone| gone.into_iter().filter(Routing::is_tracked));
-            self.rereading.done(tracked.map(|tracked| self.gone.extend(tracked)));
+            self.resync.done(tracked.map(|tracked| self.gone.extend(tracked)));
         }
         is_due
     }
@@ -135,8 +131,7 @@ impl Watch {
 
 /// Whether the kernel may have dropped a route because of an address or interface change, which `upkeep`
 /// handles. Port 0 alone does not show that, since `route del` uses an ioctl and has no port either.
-//=> is_side_effect
-fn went_along(payload: &RouteNetlinkMessage) -> bool {
+fn is_side_effect(payload: &RouteNetlinkMessage) -> bool {
     let RouteNetlinkMessage::DelRoute(payload) = payload else { return false };
     payload.header.address_family == AddressFamily::Inet6 || route::source(payload).is_some()
 }
@@ -156,7 +151,7 @@ fn read_again(requests: &mut Requests, installed: &mut Installed) -> io::Result<
             found.push(requests.dump(&request)?);
         }
     }
-    found.iter().flatten().for_each(|entry| installed.see(entry));
+    found.iter().flatten().for_each(|entry| installed.mark_seen(entry));
     Ok(installed.take_unseen())
 }
 

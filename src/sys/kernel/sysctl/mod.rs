@@ -9,7 +9,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-pub(super) use notifications::FilterNotices;
+pub(super) use notifications::RpFilterWatch;
 use schedule::Upkeep;
 use serde::{Deserialize, Serialize};
 use tracing::{debug, warn};
@@ -18,8 +18,7 @@ use vrrpd_model::units::{Instant, LogLimit};
 use crate::kernel::now;
 
 /// Minimum interval between warnings that another process changed a required sysctl.
-//=> LOG_INTERVAL
-const SAID_EVERY: Duration = Duration::from_secs(3600);
+const LOG_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// A sysctl that vrrpd has changed, with its original value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,18 +63,20 @@ pub(super) enum SettingError {
 pub(super) struct Settings {
     changed: Vec<ChangedSetting>,
     /// The list has changed since the last [`Self::take_update`].
-    //=> is_modified
-    untold: bool,
+    is_modified: bool,
     upkeep: Upkeep,
-    //=> log_limit
-    said: LogLimit<()>,
+    log_limit: LogLimit<()>,
 }
 
 impl Settings {
     /// Continues with the sysctls that an earlier process has changed.
     pub(super) fn new(changed: Vec<ChangedSetting>) -> Self {
-        let mut settings =
-            Self { changed, untold: false, upkeep: Upkeep::default(), said: LogLimit::new(SAID_EVERY) };
+        let mut settings = Self {
+            changed,
+            is_modified: false,
+            upkeep: Upkeep::default(),
+            log_limit: LogLimit::new(LOG_INTERVAL),
+        };
         if settings.needs_upkeep() {
             settings.upkeep.begin(now());
         }
@@ -83,9 +84,8 @@ impl Settings {
     }
 
     /// The changed sysctls, if the list differs from the last call.
-    //=> take_update
-    pub(super) fn news(&mut self) -> Option<Vec<ChangedSetting>> {
-        std::mem::take(&mut self.untold).then(|| self.changed.clone())
+    pub(super) fn take_update(&mut self) -> Option<Vec<ChangedSetting>> {
+        std::mem::take(&mut self.is_modified).then(|| self.changed.clone())
     }
 
     /// Whether any sysctl is changed on behalf of `user`.
@@ -94,10 +94,9 @@ impl Settings {
     }
 
     /// Sets a sysctl to the value that `user` requires; [`Self::enforce`] keeps it there.
-    //=> require
-    pub(super) fn need(&mut self, path: &str, value: &str, user: &str) -> Result<(), SettingError> {
+    pub(super) fn require(&mut self, path: &str, value: &str, user: &str) -> Result<(), SettingError> {
         let before = change(path, value)?;
-        self.note(path, before, value, user, true);
+        self.record(path, before, value, user, true);
         self.upkeep.begin(now());
         Ok(())
     }
@@ -105,7 +104,7 @@ impl Settings {
     /// Sets a sysctl on behalf of `user`, without enforcing the value.
     pub(super) fn set(&mut self, path: &str, value: &str, user: &str) -> Result<(), SettingError> {
         let before = change(path, value)?;
-        self.note(path, before, value, user, false);
+        self.record(path, before, value, user, false);
         Ok(())
     }
 
@@ -121,8 +120,7 @@ impl Settings {
     }
 
     /// Schedules a check, because the kernel notified a sysctl change.
-    //=> schedule_check
-    pub(super) fn others_changed(&mut self) {
+    pub(super) fn schedule_check(&mut self) {
         self.upkeep.hint(now());
     }
 
@@ -133,8 +131,7 @@ impl Settings {
 
     /// Checks the next few required sysctls, and resets those that another process changed. Returns their
     /// paths and the values found.
-    //=> enforce
-    pub(super) fn look_again(&mut self, now: Instant) -> Vec<(String, String)> {
+    pub(super) fn enforce(&mut self, now: Instant) -> Vec<(String, String)> {
         let slice = self.upkeep.slice(now, self.changed.len());
         let mut found = Vec::new();
         for setting in self.changed.get_mut(slice).unwrap_or_default().iter_mut().filter(|found| found.needed)
@@ -147,15 +144,15 @@ impl Settings {
                     }
                     // Restore the other process's value once the sysctl is no longer required.
                     setting.before = is;
-                    self.untold = true;
+                    self.is_modified = true;
                 }
                 // The value is correct, or the interface has been deleted.
                 Ok(_) | Err(_) => {}
             }
         }
-        self.upkeep.looked(now, !found.is_empty());
+        self.upkeep.record_step(now, !found.is_empty());
         if let Some((path, wanted)) = found.last()
-            && let Some(left_out) = self.said.admit(now, &())
+            && let Some(left_out) = self.log_limit.admit(now, &())
         {
             let ours = self.changed.iter().find(|setting| setting.path == *path);
             let is = ours.map_or("as it was", |setting| &setting.ours);
@@ -169,7 +166,7 @@ impl Settings {
     /// Adds `user` to the changed but not enforced sysctls whose path satisfies `which`.
     pub(super) fn share(&mut self, user: &str, which: impl Fn(&str) -> bool) {
         for setting in self.changed.iter_mut().filter(|setting| !setting.needed && which(&setting.path)) {
-            self.untold |= setting.users.insert(user.to_owned());
+            self.is_modified |= setting.users.insert(user.to_owned());
         }
     }
 
@@ -179,16 +176,15 @@ impl Settings {
         let mut failed = Vec::new();
         for index in (0..self.changed.len()).rev() {
             let setting = &mut self.changed[index];
-            self.untold |= setting.users.remove(user);
+            self.is_modified |= setting.users.remove(user);
             if setting.users.is_empty() {
-                failed.extend(put_back(&self.changed.remove(index)).err());
+                failed.extend(restore(&self.changed.remove(index)).err());
             }
         }
         failed
     }
 
-    //=> record
-    fn note(&mut self, path: &str, before: String, ours: &str, user: &str, needed: bool) {
+    fn record(&mut self, path: &str, before: String, ours: &str, user: &str, needed: bool) {
         let known = self.changed.iter_mut().find(|setting| setting.path == path);
         match known {
             Some(setting) => {
@@ -198,13 +194,13 @@ impl Settings {
                 }
                 setting.ours = ours.to_owned();
                 setting.needed |= needed;
-                self.untold |= setting.users.insert(user.to_owned());
+                self.is_modified |= setting.users.insert(user.to_owned());
             }
             None if needed || before != ours => {
                 let users = BTreeSet::from([user.to_owned()]);
                 let (path, ours) = (path.to_owned(), ours.to_owned());
                 self.changed.push(ChangedSetting { path, before, ours, users, needed });
-                self.untold = true;
+                self.is_modified = true;
             }
             None => {}
         }
@@ -224,8 +220,7 @@ fn change(path: &str, value: &str) -> Result<String, SettingError> {
     Ok(before)
 }
 
-//=> restore
-fn put_back(setting: &ChangedSetting) -> Result<(), SettingError> {
+fn restore(setting: &ChangedSetting) -> Result<(), SettingError> {
     match read(&setting.path) {
         Ok(now) if now == setting.ours && now != setting.before => write(&setting.path, &setting.before),
         Ok(_) => Ok(()),

@@ -3,7 +3,7 @@
 
 use std::io;
 
-use crate::kernel::netlink::{HEADER, Notice, Subscription, raw_messages};
+use crate::kernel::netlink::{HEADER, Notification, Subscription, raw_messages};
 
 /// The bit of the multicast group `RTNLGRP_IPV4_NETCONF`.
 const GROUP: u32 = 1 << (24 - 1);
@@ -16,10 +16,9 @@ const RP_FILTER: u16 = 3;
 /// A subscription to `rp_filter` changes, opened on first use. A failed open is not retried, because the
 /// event loop waits on it in every iteration.
 #[derive(Default)]
-//=> RpFilterWatch
-pub(crate) struct FilterNotices(Option<io::Result<Subscription>>);
+pub(crate) struct RpFilterWatch(Option<io::Result<Subscription>>);
 
-impl FilterNotices {
+impl RpFilterWatch {
     /// Waits until `rp_filter` may have been enabled on some interface; forever if notifications are
     /// unavailable. Needs a tokio runtime. Cancel-safe.
     pub(crate) async fn next(&mut self) -> io::Result<()> {
@@ -29,9 +28,11 @@ impl FilterNotices {
         loop {
             subscription.readable().await?;
             match subscription.receive()? {
-                Notice::Datagram(datagram) if raw_messages(datagram).any(turns_filter_on) => return Ok(()),
-                Notice::Lost => return Ok(()),
-                Notice::Datagram(_) | Notice::Nothing => {}
+                Notification::Datagram(datagram) if raw_messages(datagram).any(turns_filter_on) => {
+                    return Ok(());
+                }
+                Notification::Lost => return Ok(()),
+                Notification::Datagram(_) | Notification::Nothing => {}
             }
         }
     }
@@ -57,8 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> only_an_enabled_rp_filter_is_reported
-    fn only_a_filter_that_is_on_is_news() {
+    fn only_an_enabled_rp_filter_is_reported() {
         let message = |kind: u16, attribute: u8, value: u8| {
             let head = [&36_u32.to_ne_bytes()[..], &kind.to_ne_bytes(), &[0; 10], &[2, 0, 0, 0]].concat();
             [&head[..], &[8, 0, 1, 0, 7, 0, 0, 0], &[8, 0, attribute, 0, value, 0, 0, 0]].concat()

@@ -8,14 +8,12 @@ use vrrpd_model::units::{Backoff, Instant};
 use crate::kernel::retry::Retry;
 
 /// The check interval: short after our own change, growing to one minute.
-//=> CHECK_INTERVALS
-const LOOKS: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(60));
+const CHECK_INTERVALS: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(60));
 
 /// The time of the next sysctl check, and the progress of the current one.
 #[derive(Debug)]
 pub(super) struct Upkeep {
-    //=> intervals
-    looks: Backoff,
+    intervals: Backoff,
     at: Option<Instant>,
     /// Schedules checks after kernel notifications, with backoff if another process keeps changing the value.
     retry: Retry,
@@ -27,15 +25,15 @@ pub(super) struct Upkeep {
 
 impl Default for Upkeep {
     fn default() -> Self {
-        Self { looks: LOOKS, at: None, retry: Retry::default(), seen: 0, changed: false }
+        Self { intervals: CHECK_INTERVALS, at: None, retry: Retry::default(), seen: 0, changed: false }
     }
 }
 
 impl Upkeep {
     /// Restarts the schedule after our own change, which other processes such as udev may react to.
     pub(super) fn begin(&mut self, now: Instant) {
-        self.looks.reset();
-        self.at = Some(now + self.looks.next_pause());
+        self.intervals.reset();
+        self.at = Some(now + self.intervals.next_pause());
     }
 
     /// Schedules a check, because the kernel notified a change.
@@ -56,14 +54,13 @@ impl Upkeep {
         self.seen = to;
         if to == count {
             self.seen = 0;
-            self.at = Some(now + self.looks.next_pause());
+            self.at = Some(now + self.intervals.next_pause());
         }
         from..to
     }
 
     /// Records whether the last step reset a value.
-    //=> record_step
-    pub(super) fn looked(&mut self, now: Instant, changed: bool) {
+    pub(super) fn record_step(&mut self, now: Instant, changed: bool) {
         self.changed |= changed;
         if self.seen > 0 {
             return;
@@ -71,7 +68,7 @@ impl Upkeep {
         if std::mem::take(&mut self.changed) {
             self.retry.begin(now);
         } else {
-            self.retry.calm();
+            self.retry.cancel();
         }
     }
 }
@@ -80,22 +77,20 @@ impl Upkeep {
 mod tests {
     use super::*;
 
-    //=> check
-    fn look(upkeep: &mut Upkeep, now: Instant, changed: bool) {
+    fn check(upkeep: &mut Upkeep, now: Instant, changed: bool) {
         assert!(upkeep.deadline().is_some_and(|at| at <= now));
         assert_eq!(upkeep.slice(now, 3), 0..3);
-        upkeep.looked(now, changed);
+        upkeep.record_step(now, changed);
     }
 
     #[test]
-    //=> check_interval_grows_to_one_minute
-    fn a_look_comes_soon_then_each_minute() {
+    fn check_interval_grows_to_one_minute() {
         let mut upkeep = Upkeep::default();
         assert_eq!(upkeep.deadline(), None);
         upkeep.begin(Instant::ZERO);
         let looks = (0..12).map(|_| {
             let at = upkeep.deadline().unwrap();
-            look(&mut upkeep, at, false);
+            check(&mut upkeep, at, false);
             at.as_nanos() / 1_000_000
         });
         let looks: Vec<u64> = looks.collect();
@@ -104,27 +99,25 @@ mod tests {
     }
 
     #[test]
-    //=> repeated_changes_are_corrected_with_backoff
-    fn who_changes_it_again_and_again_waits_ever_longer_for_the_answer() {
+    fn repeated_changes_are_corrected_with_backoff() {
         let (mut upkeep, mut now) = (Upkeep::default(), Instant::ZERO);
         for pause in [0, 1, 2, 4, 8, 16, 32] {
             upkeep.hint(now);
             now = now + Duration::from_secs(pause);
             assert_eq!(upkeep.retry.deadline(), Some(now));
-            look(&mut upkeep, now, true);
+            check(&mut upkeep, now, true);
         }
     }
 
     #[test]
-    //=> many_sysctls_are_checked_in_slices
-    fn many_settings_are_looked_at_a_few_at_a_time() {
+    fn many_sysctls_are_checked_in_slices() {
         let mut upkeep = Upkeep::default();
         upkeep.begin(Instant::ZERO);
         let at = upkeep.deadline().unwrap();
         for slice in [0..64, 64..128, 128..150] {
             assert_eq!(upkeep.deadline(), Some(at));
             assert_eq!(upkeep.slice(at, 150), slice);
-            upkeep.looked(at, false);
+            upkeep.record_step(at, false);
         }
         assert!(upkeep.deadline() > Some(at));
     }

@@ -3,25 +3,24 @@
 /// Size of `struct cmsghdr`: a word-sized length, the level and the type.
 const HEADER: usize = size_of::<usize>() + 2 * size_of::<i32>();
 /// Buffer size, enough for an `in6_pktinfo` and one integer.
-//=> CAPACITY
-const ROOM: usize = 2 * HEADER + 24 + 8;
+const CAPACITY: usize = 2 * HEADER + 24 + 8;
 
 /// The control messages of one outgoing packet.
 pub(super) struct Control {
-    bytes: [u8; ROOM],
+    bytes: [u8; CAPACITY],
     used: usize,
 }
 
 impl Control {
     pub(super) const fn new() -> Self {
-        Self { bytes: [0; ROOM], used: 0 }
+        Self { bytes: [0; CAPACITY], used: 0 }
     }
 
     /// Appends a control message. One that does not fit is a bug in the caller, and is omitted.
     pub(super) fn push(&mut self, level: i32, kind: i32, data: &[u8]) {
         let length = HEADER + data.len();
         let space = length.next_multiple_of(size_of::<usize>());
-        debug_assert!(self.used + space <= ROOM, "control messages exceed the buffer");
+        debug_assert!(self.used + space <= CAPACITY, "control messages exceed the buffer");
         let Some(message) = self.bytes.get_mut(self.used..self.used + space) else { return };
         let (header, body) = message.split_at_mut(HEADER);
         let (size, rest) = header.split_at_mut(size_of::<usize>());
@@ -42,8 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> the_layout_matches_the_cmsg_macros
-    fn messages_lie_as_the_c_macros_lay_them() {
+    fn the_layout_matches_the_cmsg_macros() {
         let mut control = Control::new();
         control.push(libc::IPPROTO_IPV6, libc::IPV6_PKTINFO, &[7; 20]);
         control.push(libc::IPPROTO_IPV6, libc::IPV6_HOPLIMIT, &64i32.to_ne_bytes());

@@ -5,36 +5,26 @@ use vrrpd_model::units::Family;
 use vrrpd_proto::engine::{Listen, ListenTo};
 
 use super::options::VRRP;
-use super::unwanted::{Wanted, judges_checksums};
+use super::unwanted::{Wanted, verifies_checksums};
 
 const RETURN: u16 = (libc::BPF_RET | libc::BPF_K) as u16;
 const LOAD_BYTE: u16 = (libc::BPF_LD | libc::BPF_B | libc::BPF_ABS) as u16;
-//=> LOAD_BYTE_INDEXED
-const LOAD_BEHIND: u16 = (libc::BPF_LD | libc::BPF_B | libc::BPF_IND) as u16;
-//=> LOAD_HEADER_LENGTH
-const LENGTH_OF_HEADER: u16 = (libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH) as u16;
-//=> JUMP_EQ
-const SKIP_UNLESS: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K) as u16;
+const LOAD_BYTE_INDEXED: u16 = (libc::BPF_LD | libc::BPF_B | libc::BPF_IND) as u16;
+const LOAD_HEADER_LENGTH: u16 = (libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH) as u16;
+const JUMP_EQ: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K) as u16;
 const LOAD_HALF: u16 = (libc::BPF_LD | libc::BPF_H | libc::BPF_ABS) as u16;
 const LOAD_LENGTH: u16 = (libc::BPF_LD | libc::BPF_W | libc::BPF_LEN) as u16;
 const ADD: u16 = (libc::BPF_ALU | libc::BPF_ADD | libc::BPF_K) as u16;
-//=> MULTIPLY
-const TIMES: u16 = (libc::BPF_ALU | libc::BPF_MUL | libc::BPF_K) as u16;
+const MULTIPLY: u16 = (libc::BPF_ALU | libc::BPF_MUL | libc::BPF_K) as u16;
 const SHIFT_RIGHT: u16 = (libc::BPF_ALU | libc::BPF_RSH | libc::BPF_K) as u16;
 const MODULO: u16 = (libc::BPF_ALU | libc::BPF_MOD | libc::BPF_K) as u16;
-//=> JUMP
-const SKIP: u16 = (libc::BPF_JMP | libc::BPF_JA) as u16;
+const JUMP: u16 = (libc::BPF_JMP | libc::BPF_JA) as u16;
 // Instructions that use the index register X.
-//=> COPY_TO_X
-const KEEP: u16 = (libc::BPF_MISC | libc::BPF_TAX) as u16;
-//=> LOAD_X
-const KEEP_NUMBER: u16 = (libc::BPF_LDX | libc::BPF_IMM) as u16;
-//=> COPY_FROM_X
-const LOAD_KEPT: u16 = (libc::BPF_MISC | libc::BPF_TXA) as u16;
-//=> ADD_X
-const ADD_KEPT: u16 = (libc::BPF_ALU | libc::BPF_ADD | libc::BPF_X) as u16;
-//=> JUMP_EQ_X
-const SKIP_UNLESS_KEPT: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_X) as u16;
+const COPY_TO_X: u16 = (libc::BPF_MISC | libc::BPF_TAX) as u16;
+const LOAD_X: u16 = (libc::BPF_LDX | libc::BPF_IMM) as u16;
+const COPY_FROM_X: u16 = (libc::BPF_MISC | libc::BPF_TXA) as u16;
+const ADD_X: u16 = (libc::BPF_ALU | libc::BPF_ADD | libc::BPF_X) as u16;
+const JUMP_EQ_X: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_X) as u16;
 const PASS: SockFilter = SockFilter::new(RETURN, 0, 0, u32::MAX);
 const DROP: SockFilter = SockFilter::new(RETURN, 0, 0, 0);
 
@@ -43,18 +33,20 @@ const DROP: SockFilter = SockFilter::new(RETURN, 0, 0, 0);
 pub(super) fn filter(listen: Listen, only: Option<&Wanted>) -> Vec<SockFilter> {
     let mut program = Vec::new();
     if (listen.to, listen.family) == (ListenTo::Unicast, Family::V6) {
-        program.extend(no_group());
+        program.extend(drop_multicast());
     }
     if let Some(only) = only {
-        if judges_checksums(listen) {
-            program.extend(not_garbled());
+        if verifies_checksums(listen) {
+            program.extend(drop_wrong_checksum());
         }
         match listen.family {
-            Family::V4 => program
-                .extend([SockFilter::new(LENGTH_OF_HEADER, 0, 0, 0), SockFilter::new(LOAD_BEHIND, 0, 0, 1)]),
+            Family::V4 => program.extend([
+                SockFilter::new(LOAD_HEADER_LENGTH, 0, 0, 0),
+                SockFilter::new(LOAD_BYTE_INDEXED, 0, 0, 1),
+            ]),
             Family::V6 => program.push(SockFilter::new(LOAD_BYTE, 0, 0, 1)),
         }
-        let pass = |vrid: u8| [SockFilter::new(SKIP_UNLESS, 0, 1, vrid.into()), PASS];
+        let pass = |vrid: u8| [SockFilter::new(JUMP_EQ, 0, 1, vrid.into()), PASS];
         program.extend((1..=u8::MAX).filter(|vrid| only.has(*vrid)).flat_map(pass));
     }
     program.push(if only.is_some() { DROP } else { PASS });
@@ -63,21 +55,19 @@ pub(super) fn filter(listen: Listen, only: Option<&Wanted>) -> Vec<SockFilter> {
 
 /// Drops multicast packets. An unbound raw IPv6 socket receives every group that any socket on the host has
 /// joined.
-//=> drop_multicast
-fn no_group() -> [SockFilter; 3] {
+fn drop_multicast() -> [SockFilter; 3] {
     /// Offset of the destination address in the IPv6 header.
     const DESTINATION: u32 = (libc::SKF_NET_OFF + 24).cast_unsigned();
     /// First byte of every IPv6 multicast address (RFC 4291 §2.7).
     const FIRST_BYTE: u32 = 0xff;
-    [SockFilter::new(LOAD_BYTE, 0, 0, DESTINATION), SockFilter::new(SKIP_UNLESS, 0, 1, FIRST_BYTE), DROP]
+    [SockFilter::new(LOAD_BYTE, 0, 0, DESTINATION), SockFilter::new(JUMP_EQ, 0, 1, FIRST_BYTE), DROP]
 }
 
 /// Drops an IPv4 packet with a wrong VRRP checksum, and falls through for all others. It also falls through
 /// for packets that it cannot verify: those with IP options, padding, a trailer or too many addresses.
 ///
 /// The program is built from its end, because each jump needs the distance to its target.
-//=> drop_wrong_checksum
-fn not_garbled() -> Vec<SockFilter> {
+fn drop_wrong_checksum() -> Vec<SockFilter> {
     /// Length of an IPv4 header without options.
     const HEADER: u32 = 20;
     /// Length of an advert with 20 addresses. Classic BPF has no loops, and a conditional jump spans at most
@@ -87,47 +77,47 @@ fn not_garbled() -> Vec<SockFilter> {
     const ONES: u32 = 0xffff;
     let step = |code, value| SockFilter::new(code, 0, 0, value);
     let add_word = |at| {
-        [at, at + 2].into_iter().flat_map(move |at| [step(LOAD_HALF, at), step(ADD_KEPT, 0), step(KEEP, 0)])
+        [at, at + 2].into_iter().flat_map(move |at| [step(LOAD_HALF, at), step(ADD_X, 0), step(COPY_TO_X, 0)])
     };
     let over = |steps: &[SockFilter]| u8::try_from(steps.len()).expect("`LONGEST` is short enough");
-    let is_right = |skipped| [step(MODULO, ONES), SockFilter::new(SKIP_UNLESS, skipped, 0, 0)];
+    let is_right = |skipped| [step(MODULO, ONES), SockFilter::new(JUMP_EQ, skipped, 0, 0)];
 
     // The pseudo-header: source, destination, length and protocol.
     let mut with_pseudo_header: Vec<_> = add_word(12).chain(add_word(16)).collect();
     with_pseudo_header.extend([
         step(LOAD_LENGTH, 0),
         step(ADD, VRRP.cast_unsigned() - HEADER),
-        step(ADD_KEPT, 0),
+        step(ADD_X, 0),
     ]);
     with_pseudo_header.extend(is_right(1).into_iter().chain([DROP]));
-    let alone = [step(LOAD_KEPT, 0)].into_iter().chain(is_right(over(&with_pseudo_header)));
+    let alone = [step(COPY_FROM_X, 0)].into_iter().chain(is_right(over(&with_pseudo_header)));
     let verdict: Vec<_> = alone.chain(with_pseudo_header).collect();
 
-    let mut program = vec![step(SKIP, over(&verdict).into())];
+    let mut program = vec![step(JUMP, over(&verdict).into())];
     for at in (HEADER..HEADER + LONGEST).step_by(4).rev() {
-        let ends_here = [step(LOAD_LENGTH, 0), SockFilter::new(SKIP_UNLESS, over(&program), 0, at + 4)];
+        let ends_here = [step(LOAD_LENGTH, 0), SockFilter::new(JUMP_EQ, over(&program), 0, at + 4)];
         program.splice(..0, add_word(at).chain(ends_here));
     }
-    program.insert(0, step(KEEP_NUMBER, 0));
+    program.insert(0, step(LOAD_X, 0));
     program.extend(verdict);
 
     let length_matches = [
-        step(KEEP_NUMBER, HEADER + 8),
+        step(LOAD_X, HEADER + 8),
         // A VRRPv2 advert has 8 trailing bytes of authentication data.
         step(LOAD_BYTE, HEADER),
         step(SHIFT_RIGHT, 4),
-        SockFilter::new(SKIP_UNLESS, 0, 1, 2),
-        step(KEEP_NUMBER, HEADER + 16),
+        SockFilter::new(JUMP_EQ, 0, 1, 2),
+        step(LOAD_X, HEADER + 16),
         // Add 4 bytes per address.
         step(LOAD_BYTE, HEADER + 3),
-        step(TIMES, 4),
-        step(ADD_KEPT, 0),
-        step(KEEP, 0),
+        step(MULTIPLY, 4),
+        step(ADD_X, 0),
+        step(COPY_TO_X, 0),
         step(LOAD_LENGTH, 0),
-        SockFilter::new(SKIP_UNLESS_KEPT, 0, over(&program), 0),
+        SockFilter::new(JUMP_EQ_X, 0, over(&program), 0),
     ];
     program.splice(..0, length_matches);
-    let has_no_options = [step(LOAD_BYTE, 0), SockFilter::new(SKIP_UNLESS, 0, over(&program), 0x45)];
+    let has_no_options = [step(LOAD_BYTE, 0), SockFilter::new(JUMP_EQ, 0, over(&program), 0x45)];
     program.splice(..0, has_no_options);
     program
 }

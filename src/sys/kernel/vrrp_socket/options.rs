@@ -18,12 +18,11 @@ pub(super) const INTERNETWORK_CONTROL: u8 = 0xc0;
 /// Attaches a filter that drops everything, so that the receive buffer of a send socket does not fill up.
 pub(super) fn receive_nothing(socket: &Socket) -> io::Result<()> {
     const RETURN: u16 = (libc::BPF_RET | libc::BPF_K) as u16;
-    if_known("SO_ATTACH_FILTER", socket.attach_filter(&[SockFilter::new(RETURN, 0, 0, 0)]))
+    ignore_unsupported("SO_ATTACH_FILTER", socket.attach_filter(&[SockFilter::new(RETURN, 0, 0, 0)]))
 }
 
 /// Ignores the error from an optional socket option that this kernel does not support.
-//=> ignore_unsupported
-pub(super) fn if_known(option: &str, set: io::Result<()>) -> io::Result<()> {
+pub(super) fn ignore_unsupported(option: &str, set: io::Result<()>) -> io::Result<()> {
     match set {
         Err(error) if matches!(error.raw_os_error(), Some(libc::ENOPROTOOPT | libc::EOPNOTSUPP)) => {
             debug!("this kernel has no {option}");

@@ -98,7 +98,7 @@ impl ReceiveSet {
 
     fn remove_flood_filters(&mut self) {
         if self.filtered_until.take().is_some() {
-            self.sockets.values_mut().for_each(ReceiveSocket::open_up);
+            self.sockets.values_mut().for_each(ReceiveSocket::remove_flood_filter);
         }
     }
 
@@ -116,7 +116,7 @@ impl ReceiveSet {
 
     pub(super) fn try_receive(&mut self) -> Option<Received<'_>> {
         let (listen, arrival) = self.receive_next()?;
-        Some(arrival.of(listen, self.buffer.get(..arrival.length)?))
+        Some(arrival.with_bytes(listen, self.buffer.get(..arrival.length)?))
     }
 
     /// Reads one packet into the buffer. Every ready socket is read once before any is read again.
@@ -160,7 +160,7 @@ impl ReceiveSet {
             Ok(arrival) => {
                 socket.errors = 0;
                 if let Some(wanted) = &self.wanted
-                    && socket.guard(&self.buffer[..arrival.length], &arrival, wanted)
+                    && socket.detect_flood(&self.buffer[..arrival.length], &arrival, wanted)
                 {
                     self.filtered_until = Some(clock::now() + WINDOW);
                 }

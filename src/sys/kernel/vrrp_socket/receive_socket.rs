@@ -14,16 +14,15 @@ use vrrpd_proto::engine::{Listen, ListenTo};
 use vrrpd_proto::packet::Datagram;
 
 use super::filter::filter;
-use super::options::{AUTHENTICATION_HEADER, VRRP, if_known};
+use super::options::{AUTHENTICATION_HEADER, VRRP, ignore_unsupported};
 use super::received::{Contents, Received};
 use super::send_ipv6::scope;
-use super::unwanted::{self, Unwanted, Wanted};
+use super::unwanted::{self, FloodDetector, Wanted};
 use crate::kernel::sys::{Message, receive};
 use crate::kernel::{clock, device};
 
 /// Maximum number of packets to discard that a new socket received before it was bound.
-//=> MAX_STRAYS
-const STRAYS_MOST: usize = 1000;
+const MAX_STRAYS: usize = 1000;
 
 /// A raw socket that receives the packets described by one [`Listen`].
 pub(super) struct ReceiveSocket {
@@ -31,11 +30,9 @@ pub(super) struct ReceiveSocket {
     pub(super) listen: Listen,
     /// Number of consecutive receive errors. The socket is closed after too many.
     pub(super) errors: u32,
-    //=> flood
-    unwanted: Unwanted,
+    flood: FloodDetector,
     /// The flood filter is attached.
-    //=> is_filtered
-    is_guarded: bool,
+    is_filtered: bool,
 }
 
 /// The metadata of a received packet.
@@ -60,8 +57,7 @@ pub(super) enum Header {
 impl Arrival {
     /// Combines the metadata with the packet's bytes.
     #[inline]
-    //=> with_bytes
-    pub(super) fn of(self, listen: Listen, bytes: &[u8]) -> Received<'_> {
+    pub(super) fn with_bytes(self, listen: Listen, bytes: &[u8]) -> Received<'_> {
         let contents = match self.header {
             Header::Ipv4 => Contents::Ipv4(bytes),
             Header::Ipv6 { source, destination, hop_limit } => Contents::Ipv6(Datagram {
@@ -95,9 +91,9 @@ impl ReceiveSocket {
         }
         // Without kernel timestamps, a packet counts as having arrived when it is read.
         let stamped = setsockopt(&socket, sockopt::ReceiveTimestampns, &true);
-        if_known("SO_TIMESTAMPNS", stamped.map_err(io::Error::from))?;
+        ignore_unsupported("SO_TIMESTAMPNS", stamped.map_err(io::Error::from))?;
         bind(&socket, address, listen.interface)?;
-        let socket = Self { socket, listen, errors: 0, unwanted: Unwanted::NONE, is_guarded: false };
+        let socket = Self { socket, listen, errors: 0, flood: FloodDetector::NONE, is_filtered: false };
         socket.discard_strays();
         socket.join()?;
         Ok(socket)
@@ -122,28 +118,27 @@ impl ReceiveSocket {
     /// Counts a received packet if it is unwanted, and attaches the flood filter if there are too many.
     /// Returns whether it has just been attached.
     #[inline]
-    //=> detect_flood
-    pub(super) fn guard(&mut self, packet: &[u8], arrival: &Arrival, wanted: &Wanted) -> bool {
-        let Some(vrid) = unwanted::vrid(self.listen, packet).filter(|_| !self.is_guarded) else {
+    pub(super) fn detect_flood(&mut self, packet: &[u8], arrival: &Arrival, wanted: &Wanted) -> bool {
+        let Some(vrid) = unwanted::vrid(self.listen, packet).filter(|_| !self.is_filtered) else {
             return false;
         };
-        let more =
-            if wanted.has(vrid) { self.unwanted.garbled(|| arrival.of(self.listen, packet)) } else { 1 };
-        self.is_guarded =
-            more > 0 && self.unwanted.is_flood(clock::now(), more) && self.let_through(Some(wanted));
-        self.is_guarded
+        let more = if wanted.has(vrid) {
+            self.flood.sample_checksum(|| arrival.with_bytes(self.listen, packet))
+        } else {
+            1
+        };
+        self.is_filtered = more > 0 && self.flood.record(clock::now(), more) && self.set_filter(Some(wanted));
+        self.is_filtered
     }
 
     /// Removes the flood filter.
-    //=> remove_flood_filter
-    pub(super) fn open_up(&mut self) {
-        if self.is_guarded {
-            self.is_guarded = !self.let_through(None);
+    pub(super) fn remove_flood_filter(&mut self) {
+        if self.is_filtered {
+            self.is_filtered = !self.set_filter(None);
         }
     }
 
-    //=> set_filter
-    fn let_through(&self, only: Option<&Wanted>) -> bool {
+    fn set_filter(&self, only: Option<&Wanted>) -> bool {
         let set = self.socket.attach_filter(&filter(self.listen, only));
         set.inspect_err(|error| debug!(listen = ?self.listen, %error, "cannot change what is heard")).is_ok()
     }
@@ -155,7 +150,7 @@ impl ReceiveSocket {
 
     /// Discards the packets that arrived before the socket was bound, which may be from any interface.
     fn discard_strays(&self) {
-        for _ in 0..STRAYS_MOST {
+        for _ in 0..MAX_STRAYS {
             if recv(self.socket.as_raw_fd(), &mut [0; 1], MsgFlags::MSG_DONTWAIT) == Err(Errno::EAGAIN) {
                 break;
             }
@@ -182,14 +177,14 @@ impl AsFd for ReceiveSocket {
 
 fn prepare_v4(socket: &Socket) -> io::Result<()> {
     // Otherwise an unbound socket would receive the groups that other sockets have joined.
-    if_known("IP_MULTICAST_ALL", socket.set_multicast_all_v4(false))?;
-    if_known("IP_FREEBIND", socket.set_freebind_v4(true))
+    ignore_unsupported("IP_MULTICAST_ALL", socket.set_multicast_all_v4(false))?;
+    ignore_unsupported("IP_FREEBIND", socket.set_freebind_v4(true))
 }
 
 fn prepare_v6(socket: &Socket) -> io::Result<()> {
     // These options need Linux 4.20 and 4.15.
-    if_known("IPV6_MULTICAST_ALL", socket.set_multicast_all_v6(false))?;
-    if_known("IPV6_FREEBIND", socket.set_freebind_v6(true))?;
+    ignore_unsupported("IPV6_MULTICAST_ALL", socket.set_multicast_all_v6(false))?;
+    ignore_unsupported("IPV6_FREEBIND", socket.set_freebind_v6(true))?;
     // The hop limit and the destination address are needed to validate adverts.
     socket.set_recv_hoplimit_v6(true)?;
     setsockopt(socket, sockopt::Ipv6RecvPacketInfo, &true)?;

@@ -21,8 +21,7 @@ const TTL: u8 = 255;
 pub(super) struct SendIpv4 {
     socket: Socket,
     /// The socket's current `IP_MULTICAST_IF`. Consecutive adverts usually leave by the same interface.
-    //=> multicast_interface
-    multicast_by: Option<IfIndex>,
+    multicast_interface: Option<IfIndex>,
     /// The last destination, with its cached socket address.
     to: (Ipv4Addr, SockAddr),
     packet: Vec<u8>,
@@ -35,7 +34,7 @@ impl SendIpv4 {
         socket.set_header_included_v4(true)?;
         socket.set_multicast_loop_v4(false)?;
         receive_nothing(&socket)?;
-        Ok(Self { socket, multicast_by: None, to: address(Ipv4Addr::UNSPECIFIED), packet: Vec::new() })
+        Ok(Self { socket, multicast_interface: None, to: address(Ipv4Addr::UNSPECIFIED), packet: Vec::new() })
     }
 
     pub(super) fn send(
@@ -50,7 +49,7 @@ impl SendIpv4 {
         }
         // A multicast bypasses the routing table, but a unicast peer may be behind a router.
         let flags = if destination.is_multicast() { libc::MSG_DONTROUTE } else { 0 };
-        if destination.is_multicast() && self.multicasts_leave_by(transmission.interface) {
+        if destination.is_multicast() && self.select_multicast_interface(transmission.interface) {
             return self.socket.send_to_with_flags(&self.packet, &self.to.1, flags).map(|_| ());
         }
         let mut control = Control::new();
@@ -63,12 +62,11 @@ impl SendIpv4 {
     }
 
     /// Sets `IP_MULTICAST_IF` to `interface` if necessary. Returns whether the socket now has that setting.
-    //=> select_multicast_interface
-    fn multicasts_leave_by(&mut self, interface: Option<IfIndex>) -> bool {
-        if self.multicast_by != interface && set_multicast_interface(&self.socket, interface).is_ok() {
-            self.multicast_by = interface;
+    fn select_multicast_interface(&mut self, interface: Option<IfIndex>) -> bool {
+        if self.multicast_interface != interface && set_multicast_interface(&self.socket, interface).is_ok() {
+            self.multicast_interface = interface;
         }
-        self.multicast_by == interface
+        self.multicast_interface == interface
     }
 
     /// Builds the IP header and the VRRP message in `self.packet`.
@@ -145,8 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    //=> the_header_matches_keepalived_except_for_the_checksum
-    fn the_header_is_keepalived_s_but_for_the_checksum() {
+    fn the_header_matches_keepalived_except_for_the_checksum() {
         let got = header(40, 1, TTL, VRRP as u8, Ipv4Addr::new(10, 0, 0, 1), Ipv4Addr::new(224, 0, 0, 18));
         let captured =
             [0x45, 0xc0, 0, 0x28, 0, 1, 0, 0, 0xff, 0x70, 0xd0, 0x91, 10, 0, 0, 1, 0xe0, 0, 0, 0x12];

@@ -8,7 +8,7 @@ use vrrpd_model::units::IfIndex;
 use vrrpd_proto::vrrp::Transmission;
 
 use super::control::Control;
-use super::options::{INTERNETWORK_CONTROL, VRRP, if_known, receive_nothing};
+use super::options::{INTERNETWORK_CONTROL, VRRP, ignore_unsupported, receive_nothing};
 
 /// Default hop limit of multicast adverts (RFC 9568 §5.1.2.3).
 const MULTICAST_HOPS: u32 = 255;
@@ -24,11 +24,11 @@ impl SendIpv6 {
         let socket = Socket::new(Domain::IPV6, Type::RAW, Some(Protocol::from(VRRP)))?;
         socket.set_nonblocking(true)?;
         receive_nothing(&socket)?;
-        if_known("IPV6_TCLASS", socket.set_tclass_v6(INTERNETWORK_CONTROL.into()))?;
+        ignore_unsupported("IPV6_TCLASS", socket.set_tclass_v6(INTERNETWORK_CONTROL.into()))?;
         socket.set_multicast_hops_v6(MULTICAST_HOPS)?;
         socket.set_multicast_loop_v6(false)?;
         // Allow a source that is not a local address, as for IPv4. Needs Linux 4.15.
-        if_known("IPV6_FREEBIND", socket.set_freebind_v6(true))?;
+        ignore_unsupported("IPV6_FREEBIND", socket.set_freebind_v6(true))?;
         Ok(Self { socket, message: Vec::new() })
     }
 

@@ -54,8 +54,7 @@ impl VrrpSockets {
 
     /// Sets the local VRIDs, so that a flood for any other VRID can be filtered. `None` disables filtering,
     /// as during a reload.
-    //=> set_local_vrids
-    pub fn want(&mut self, vrids: Option<BTreeSet<Vrid>>) {
+    pub fn set_local_vrids(&mut self, vrids: Option<BTreeSet<Vrid>>) {
         self.receive.set_local_vrids(vrids.map(Wanted::of));
     }
 

@@ -13,8 +13,7 @@ use super::received::Received;
 
 /// Number of unwanted packets per [`WINDOW`] that counts as a flood: more than all 255 virtual routers of a
 /// link send at the default interval.
-//=> FLOOD_THRESHOLD
-const MOST: u32 = 1_000;
+const FLOOD_THRESHOLD: u32 = 1_000;
 /// The period over which unwanted packets are counted, and for which the flood filter then stays attached.
 pub(super) const WINDOW: Duration = Duration::from_secs(1);
 /// The checksum is verified for one packet in this many. Nearly all are correct, and a flood shows in a
@@ -38,49 +37,44 @@ impl Wanted {
 
 /// Counts the unwanted packets of one socket.
 #[derive(Debug)]
-//=> FloodDetector
-pub(super) struct Unwanted {
+pub(super) struct FloodDetector {
     since: Instant,
     count: u32,
     /// Number of packets since the last checksum sample.
-    //=> unsampled
-    unseen: u32,
+    unsampled: u32,
 }
 
-impl Unwanted {
-    pub(super) const NONE: Self = Self { since: Instant::ZERO, count: 0, unseen: 0 };
+impl FloodDetector {
+    pub(super) const NONE: Self = Self { since: Instant::ZERO, count: 0, unsampled: 0 };
 
     /// Samples the checksum. Returns the estimated number of packets with a wrong checksum that this packet
     /// represents.
     #[inline]
-    //=> sample_checksum
-    pub(super) fn garbled<'a>(&mut self, packet: impl FnOnce() -> Received<'a>) -> u32 {
-        self.unseen = (self.unseen + 1) % SAMPLE;
+    pub(super) fn sample_checksum<'a>(&mut self, packet: impl FnOnce() -> Received<'a>) -> u32 {
+        self.unsampled = (self.unsampled + 1) % SAMPLE;
         let is_one = |packet: Received<'_>| {
-            judges_checksums(packet.listen) && packet.datagram().is_ok_and(|datagram| is_garbled(&datagram))
+            verifies_checksums(packet.listen) && packet.datagram().is_ok_and(|datagram| is_garbled(&datagram))
         };
-        if self.unseen == 0 && is_one(packet()) { SAMPLE } else { 0 }
+        if self.unsampled == 0 && is_one(packet()) { SAMPLE } else { 0 }
     }
 
     /// Counts `more` unwanted packets. Returns whether they amount to a flood.
-    //=> record
-    pub(super) fn is_flood(&mut self, now: Instant, more: u32) -> bool {
+    pub(super) fn record(&mut self, now: Instant, more: u32) -> bool {
         if now.since(self.since) >= WINDOW {
             self.since = now;
             self.count = 0;
         }
         self.count += more;
-        let is_flood = self.count >= MOST;
+        let is_flood = self.count >= FLOOD_THRESHOLD;
         // Restart the count, so that a filter that the kernel rejects is not retried for every packet.
-        self.count %= MOST;
+        self.count %= FLOOD_THRESHOLD;
         is_flood
     }
 }
 
 /// Whether the flood filter of this socket can verify checksums. A unicast advert may have a checksum over a
 /// multicast group that only its instance knows, and IPv6 addresses are too long to sum without a loop.
-//=> verifies_checksums
-pub(super) fn judges_checksums(listen: Listen) -> bool {
+pub(super) fn verifies_checksums(listen: Listen) -> bool {
     listen.family == Family::V4 && listen.to != ListenTo::Unicast
 }
 

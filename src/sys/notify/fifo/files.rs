@@ -70,8 +70,7 @@ impl FifoFiles {
     const MODE: u32 = 0o644;
     /// How long a reader script may take to read the remaining lines and exit, after the last writer has
     /// closed.
-    //=> DRAIN_TIMEOUT
-    const LAST_WORDS: Duration = Duration::from_secs(1);
+    const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
     /// Creates an empty set. `umask` is the configured one, if any.
     pub fn new(umask: Option<u16>) -> Self {
@@ -85,8 +84,7 @@ impl FifoFiles {
     }
 
     /// Adopts a FIFO from the previous binary after an upgrade. `made` is whether vrrpd created it.
-    //=> adopt
-    pub fn hold_on(&mut self, fifo: Fifo, file: File, made: bool) {
+    pub fn adopt(&mut self, fifo: Fifo, file: File, made: bool) {
         self.held.push(Held { fifo, file, made, reader: None, wanted: false });
     }
 
@@ -117,7 +115,8 @@ impl FifoFiles {
         let same = |held: &&mut Held| held.fifo.path == fifo.path && held.is_in_place();
         if let Some(held) = self.held.iter_mut().find(same) {
             if held.made {
-                give(&held.file, &owner).map_err(|error| FifoError::NotOpened(fifo.path.clone(), error))?;
+                set_owner(&held.file, &owner)
+                    .map_err(|error| FifoError::NotOpened(fifo.path.clone(), error))?;
             }
             held.fifo = fifo.clone();
             held.wanted = true;
@@ -147,7 +146,7 @@ impl FifoFiles {
             return Err(FifoError::NotOurs(path.clone()));
         }
         if made {
-            give(&file, owner).map_err(not_opened)?;
+            set_owner(&file, owner).map_err(not_opened)?;
             let mode = Mode::from_bits_truncate(Self::MODE & !self.umask);
             fchmod(file.as_fd(), mode).map_err(|error| not_opened(error.into()))?;
         }
@@ -163,8 +162,7 @@ impl FifoFiles {
     }
 
     /// Waits until the terminated reader scripts have exited. Cancel-safe.
-    //=> wait_for_readers
-    pub async fn readers_have_ended(&mut self) {
+    pub async fn wait_for_readers(&mut self) {
         while let Some(reader) = self.ending.last_mut() {
             // A task that failed has ended too.
             let _ = reader.await;
@@ -174,8 +172,7 @@ impl FifoFiles {
 
     /// Activates the configuration of the last [`Self::prepare`]: removes obsolete FIFOs and starts the
     /// reader scripts. Needs a tokio runtime.
-    //=> commit
-    pub fn settle(&mut self, permissions: &mut ScriptPermissions) {
+    pub fn commit(&mut self, permissions: &mut ScriptPermissions) {
         for mut gone in self.held.extract_if(.., |held| !held.wanted) {
             gone.remove();
         }
@@ -195,8 +192,8 @@ impl FifoFiles {
             readers.extend(held.reader.take());
         }
         // With all writers closed, the readers get end of file after the last line.
-        self.ending.extend(readers.into_iter().map(|reader| reader.end_after(Self::LAST_WORDS)));
-        self.readers_have_ended().await;
+        self.ending.extend(readers.into_iter().map(|reader| reader.end_after(Self::DRAIN_TIMEOUT)));
+        self.wait_for_readers().await;
     }
 }
 
@@ -226,8 +223,7 @@ impl Held {
     }
 }
 
-//=> set_owner
-fn give(file: &File, owner: &Identity) -> io::Result<()> {
+fn set_owner(file: &File, owner: &Identity) -> io::Result<()> {
     Ok(fchown(file, Some(Uid::from_raw(owner.uid)), Some(Gid::from_raw(owner.gid)))?)
 }
 

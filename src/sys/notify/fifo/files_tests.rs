@@ -19,14 +19,13 @@ fn account(user: &str) -> Option<Account> {
 }
 
 /// A temporary directory with FIFOs in it.
-//=> Fixture
-struct Lab {
+struct Fixture {
     directory: TempDir,
     files: FifoFiles,
     permissions: ScriptPermissions,
 }
 
-impl Lab {
+impl Fixture {
     fn new() -> Self {
         let directory = tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o755)).tempdir();
         Self {
@@ -63,7 +62,7 @@ impl Lab {
     }
 
     fn settle(&mut self) {
-        self.files.settle(&mut self.permissions);
+        self.files.commit(&mut self.permissions);
     }
 
     fn log(&self) -> String {
@@ -80,39 +79,35 @@ impl Lab {
     }
 }
 
-//=> stat
-fn look(path: &std::path::Path) -> (bool, u32, u32) {
+fn stat(path: &std::path::Path) -> (bool, u32, u32) {
     let found = fs::symlink_metadata(path).unwrap();
     (found.file_type().is_fifo(), found.mode() & 0o777, found.uid())
 }
 
 #[tokio::test]
-//=> fifo_is_created_for_its_owner_and_removed_at_shutdown
-async fn a_fifo_is_made_for_its_account_and_goes_with_us() {
-    let mut lab = Lab::new();
+async fn fifo_is_created_for_its_owner_and_removed_at_shutdown() {
+    let mut lab = Fixture::new();
     let fifos = [lab.fifo("a", account("root")), lab.fifo("b", account("daemon"))];
     assert_eq!(lab.prepare(&fifos), [fifos[0].path.clone(), fifos[1].path.clone()]);
     lab.settle();
-    assert_eq!(look(&lab.path("a")), (true, 0o600, 0));
-    assert_eq!(look(&lab.path("b")), (true, 0o600, DAEMON));
+    assert_eq!(stat(&lab.path("a")), (true, 0o600, 0));
+    assert_eq!(stat(&lab.path("b")), (true, 0o600, DAEMON));
     lab.files.finish().await;
     assert!(!lab.path("a").exists() && !lab.path("b").exists());
 }
 
 #[tokio::test]
-//=> configured_umask_is_applied
-async fn the_umask_of_the_operator_counts() {
-    let mut lab = Lab::new();
+async fn configured_umask_is_applied() {
+    let mut lab = Fixture::new();
     lab.files = FifoFiles::new(Some(0o027));
     let fifo = lab.fifo("a", account("root"));
     lab.prepare(&[fifo]);
-    assert_eq!(look(&lab.path("a")), (true, 0o640, 0));
+    assert_eq!(stat(&lab.path("a")), (true, 0o640, 0));
 }
 
 #[tokio::test]
-//=> existing_path_is_used_only_if_it_is_our_fifo_and_is_not_removed
-async fn what_was_there_is_used_only_if_it_is_our_fifo_and_stays() {
-    let mut lab = Lab::new();
+async fn existing_path_is_used_only_if_it_is_our_fifo_and_is_not_removed() {
+    let mut lab = Fixture::new();
     let made = |name: &str, uid: u32| {
         mkfifo(&lab.path(name), Mode::S_IRUSR | Mode::S_IWUSR).unwrap();
         chown(lab.path(name), Some(uid), None).unwrap();
@@ -130,14 +125,14 @@ async fn what_was_there_is_used_only_if_it_is_our_fifo_and_stays() {
     assert_eq!(lab.prepare(&daemon), [daemon[0].path.clone(), daemon[1].path.clone()]);
     lab.settle();
     lab.files.finish().await;
-    assert_eq!(look(&lab.path("ours")), (true, 0o600, 0));
-    assert_eq!(look(&lab.path("theirs")), (true, 0o600, DAEMON));
+    assert_eq!(stat(&lab.path("ours")), (true, 0o600, 0));
+    assert_eq!(stat(&lab.path("theirs")), (true, 0o600, DAEMON));
     assert_eq!(fs::read_to_string(lab.path("file")).unwrap(), "kept");
 }
 
 #[tokio::test]
 async fn a_reload_keeps_the_fifos_that_stay_and_removes_the_others() {
-    let mut lab = Lab::new();
+    let mut lab = Fixture::new();
     let fifos = [lab.fifo("a", account("root")), lab.fifo("b", account("root"))];
     lab.prepare(&fifos);
     lab.settle();
@@ -147,15 +142,14 @@ async fn a_reload_keeps_the_fifos_that_stay_and_removes_the_others() {
     lab.settle();
     assert!(!lab.path("b").exists());
     assert_eq!(fs::metadata(lab.path("a")).unwrap().ino(), inode);
-    assert_eq!(look(&lab.path("a")), (true, 0o600, DAEMON));
+    assert_eq!(stat(&lab.path("a")), (true, 0o600, DAEMON));
     drop(lab.files);
     assert!(!lab.directory.path().join("a").exists());
 }
 
 #[tokio::test]
-//=> reader_gets_the_last_line_before_it_is_terminated
-async fn a_reader_hears_the_last_line_before_it_is_ended() {
-    let mut lab = Lab::new();
+async fn reader_gets_the_last_line_before_it_is_terminated() {
+    let mut lab = Fixture::new();
     let fifo = lab
         .read_by("a", "while read line; do sleep 0.1; echo \"$# $1: $line\" >>$L; done <$F; echo end >>$L");
     let paths = lab.prepare(std::slice::from_ref(&fifo));
@@ -175,14 +169,14 @@ async fn a_reader_hears_the_last_line_before_it_is_ended() {
 
 #[tokio::test]
 async fn a_reader_that_ignores_sigterm_is_killed_and_replaced_at_a_reload() {
-    let mut lab = Lab::new();
+    let mut lab = Fixture::new();
     let fifo =
         lab.read_by("a", "trap '' TERM; echo \"started $$\" >>$L; exec 3<>$F; while :; do sleep 600; done");
     lab.prepare(std::slice::from_ref(&fifo));
     lab.settle();
     lab.wait_for_log("started").await;
     lab.files.end_readers();
-    lab.files.readers_have_ended().await;
+    lab.files.wait_for_readers().await;
     lab.prepare(std::slice::from_ref(&fifo));
     lab.settle();
     let began = Instant::now();

@@ -37,7 +37,7 @@ impl Reader {
         let permission = permissions.get(command).ok()?.clone();
         let configured = command.argv.iter().skip(1).cloned();
         let script = Script {
-            words: command.argv.join(" "),
+            command_line: command.argv.join(" "),
             permission,
             stops,
             arguments: configured.chain([path.to_owned()]).collect(),
@@ -57,8 +57,7 @@ impl Reader {
 }
 
 struct Script {
-    //=> command_line
-    words: String,
+    command_line: String,
     permission: ScriptPermission,
     stops: Arc<AtomicBool>,
     arguments: Vec<String>,
@@ -75,12 +74,12 @@ impl Script {
             biased;
             started = Leader::start(&self.permission, &self.arguments) => started,
             _ = cancelled => {
-                return warn!("FIFO script {} could not be started before the reload or shutdown", self.words);
+                return warn!("FIFO script {} could not be started before the reload or shutdown", self.command_line);
             }
         };
         let mut leader = match started {
             Ok(leader) => leader,
-            Err(error) => return warn!("FIFO script {} cannot be started: {error}", self.words),
+            Err(error) => return warn!("FIFO script {} cannot be started: {error}", self.command_line),
         };
         let group = leader.group();
         let exit_timeout = tokio::select! {
@@ -90,7 +89,7 @@ impl Script {
                     return;
                 }
                 let how = ended.map_or_else(|error| error.to_string(), |status| status.to_string());
-                return warn!("FIFO script {} ended by itself ({how}); the FIFO has no reader until the next reload", self.words);
+                return warn!("FIFO script {} ended by itself ({how}); the FIFO has no reader until the next reload", self.command_line);
             }
             exit_timeout = stop_request => exit_timeout.unwrap_or_default(),
         };
@@ -99,7 +98,7 @@ impl Script {
         }
         group.end(Signal::SIGTERM);
         if timeout(Reader::GRACE, leader.ended()).await.is_err() {
-            info!("FIFO script {} ignores SIGTERM; killing it", self.words);
+            info!("FIFO script {} ignores SIGTERM; killing it", self.command_line);
             group.end(Signal::SIGKILL);
             drop(leader.ended().await);
         }

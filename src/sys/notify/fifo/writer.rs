@@ -47,8 +47,7 @@ impl FifoWriters {
     }
 
     /// Whether any lines are queued.
-    //=> has_pending
-    pub fn wait(&self) -> bool {
+    pub fn has_pending(&self) -> bool {
         self.writers.iter().any(|writer| !writer.pending.is_empty())
     }
 
@@ -66,7 +65,7 @@ impl FifoWriters {
     /// Flushes the queued lines for at most `limit`, then logs how many were not read.
     pub async fn finish(&mut self, limit: Duration) {
         let read = async {
-            while self.wait() {
+            while self.has_pending() {
                 self.writable().await;
                 self.flush();
             }

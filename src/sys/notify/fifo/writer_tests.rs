@@ -33,7 +33,7 @@ fn read(file: &mut File) -> String {
 
 /// Flushes as the worker's event loop does.
 async fn drain(writers: &mut FifoWriters) {
-    while writers.wait() {
+    while writers.has_pending() {
         timeout(LIMIT, writers.writable()).await.expect("there is room");
         writers.flush();
     }
@@ -51,7 +51,7 @@ async fn every_fifo_gets_every_line_with_or_without_a_reader() {
     drain(&mut writers).await;
     let mut late = reader(&paths[1]);
     assert_eq!((read(&mut early), read(&mut late)), ("one\ntwo\n".to_owned(), "one\ntwo\n".to_owned()));
-    assert!(!writers.wait());
+    assert!(!writers.has_pending());
 }
 
 #[tokio::test]
@@ -67,11 +67,11 @@ async fn a_reader_that_stalls_makes_lines_wait_and_gets_them_all_later() {
     for n in 1..5000 {
         writers.write(&line(n));
     }
-    assert!(writers.wait(), "more than a pipe takes");
+    assert!(writers.has_pending(), "more than a pipe takes");
     // Reopening on a reload loses no lines either.
     writers.reopen(std::slice::from_ref(&path));
     let mut output = String::new();
-    while writers.wait() {
+    while writers.has_pending() {
         output.push_str(&read(&mut file));
         timeout(LIMIT, writers.writable()).await.expect("there is room again");
         writers.flush();
@@ -81,8 +81,7 @@ async fn a_reader_that_stalls_makes_lines_wait_and_gets_them_all_later() {
 }
 
 #[tokio::test]
-//=> path_that_is_not_a_fifo_is_skipped
-async fn what_is_no_fifo_is_left_out() {
+async fn path_that_is_not_a_fifo_is_skipped() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("file").to_str().unwrap().to_owned();
     std::fs::write(&file, "kept").unwrap();

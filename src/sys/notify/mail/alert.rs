@@ -1,7 +1,7 @@
 //! The subject and body of email alerts, in keepalived's wording.
 
 use serde::{Deserialize, Serialize};
-use vrrpd_proto::notify::of_state;
+use vrrpd_proto::notify::state_name;
 use vrrpd_proto::vrrp::{Notice, NoticeKind, State, Subject};
 
 /// An email alert, without the sender and recipients.
@@ -48,7 +48,7 @@ impl Alert {
 }
 
 fn entered(subject: Subject, state: State) -> Option<(String, String)> {
-    let state_name = of_state(state)?;
+    let state_name = state_name(state)?;
     let body = match (subject, state) {
         (Subject::Group, _) => format!("All VRRP group instances are now in {state_name} state"),
         (Subject::Instance(_), State::Master) => "VRRP Instance is now owning VRRP VIPs".to_owned(),
@@ -83,8 +83,7 @@ mod tests {
     }
 
     #[test]
-    //=> alerts_use_the_wording_of_keepalived
-    fn instances_and_groups_are_told_of_in_keepalived_s_words() {
+    fn alerts_use_the_wording_of_keepalived() {
         let (instance, group) = (Subject::Instance(Priority::DEFAULT), Subject::Group);
         let (stopped, deleted) = (NoticeKind::Stopped, NoticeKind::Deleted);
         let (master, backup, fault) = (

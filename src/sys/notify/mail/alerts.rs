@@ -11,8 +11,7 @@ use super::Alert;
 #[derive(Debug)]
 pub struct Alerts {
     /// The last state reported by email for each instance.
-    //=> reported
-    told: HashMap<InstanceId, State>,
+    reported: HashMap<InstanceId, State>,
     /// Whether FAULT is reported; `no_email_faults` turns that off.
     faults: bool,
 }
@@ -20,7 +19,7 @@ pub struct Alerts {
 impl Alerts {
     /// Creates the filter. `faults` is whether FAULT is reported.
     pub fn new(faults: bool) -> Self {
-        Self { told: HashMap::new(), faults }
+        Self { reported: HashMap::new(), faults }
     }
 
     /// Applies the `no_email_faults` setting of a new configuration.
@@ -30,18 +29,17 @@ impl Alerts {
 
     /// The alert for a change of instance `id`, if one is due.
     pub fn alert(&mut self, id: InstanceId, notice: &Notice) -> Option<Alert> {
-        let wanted = notice.scripts.smtp_alert && self.is_news(id, notice);
+        let wanted = notice.scripts.smtp_alert && self.record(id, notice);
         wanted.then(|| Alert::of(notice)).flatten()
     }
 
-    //=> record
-    fn is_news(&mut self, id: InstanceId, notice: &Notice) -> bool {
+    fn record(&mut self, id: InstanceId, notice: &Notice) -> bool {
         match notice.kind {
             NoticeKind::Entered(State::Init) => false,
             NoticeKind::Entered(State::Fault) if !self.faults => false,
-            NoticeKind::Entered(state) => self.told.insert(id, state) != Some(state),
+            NoticeKind::Entered(state) => self.reported.insert(id, state) != Some(state),
             NoticeKind::Deleted => {
-                let told = self.told.remove(&id);
+                let told = self.reported.remove(&id);
                 notice.scripts.reports_deleted || (self.faults && told != Some(State::Fault))
             }
             NoticeKind::Stopped | NoticeKind::Conflict { .. } | NoticeKind::Trouble { .. } => true,
@@ -60,8 +58,7 @@ mod tests {
 
     use super::*;
 
-    //=> alerts_sent
-    fn told(alerts: &mut Alerts, smtp_alert: bool, kinds: &[NoticeKind]) -> Vec<bool> {
+    fn alerts_sent(alerts: &mut Alerts, smtp_alert: bool, kinds: &[NoticeKind]) -> Vec<bool> {
         let scripts = Arc::new(NotifyScripts { smtp_alert, ..NotifyScripts::default() });
         let notice = |kind| Notice {
             name: "VI_1".into(),
@@ -74,8 +71,7 @@ mod tests {
     }
 
     #[test]
-    //=> state_is_reported_only_if_it_differs_from_the_last_report
-    fn a_state_is_told_when_it_is_not_the_one_told_last() {
+    fn state_is_reported_only_if_it_differs_from_the_last_report() {
         let entered = NoticeKind::Entered;
         let kinds =
             [State::Backup, State::Fault, State::Backup, State::Master].map(entered).into_iter().chain([
@@ -86,10 +82,10 @@ mod tests {
             ]);
         let kinds: Vec<NoticeKind> = kinds.collect();
         let all = [true, true, true, true, false, false, false, true];
-        assert_eq!(told(&mut Alerts::new(true), true, &kinds), all);
+        assert_eq!(alerts_sent(&mut Alerts::new(true), true, &kinds), all);
         // As observed in keepalived: after an unreported FAULT, a return to BACKUP is not reported either.
         let no_faults = [true, false, false, true, false, false, false, true];
-        assert_eq!(told(&mut Alerts::new(false), true, &kinds), no_faults);
-        assert_eq!(told(&mut Alerts::new(true), false, &kinds), [false; 8]);
+        assert_eq!(alerts_sent(&mut Alerts::new(false), true, &kinds), no_faults);
+        assert_eq!(alerts_sent(&mut Alerts::new(true), false, &kinds), [false; 8]);
     }
 }

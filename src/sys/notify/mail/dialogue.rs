@@ -66,11 +66,9 @@ pub(super) struct Dialogue<'m> {
     /// Number of recipients that the server has accepted.
     accepted: usize,
     /// Recipients that were rejected temporarily.
-    //=> deferred
-    later: Vec<String>,
+    deferred: Vec<String>,
     /// The first temporary rejection of a recipient.
-    //=> deferral
-    not_now: Option<Rejection>,
+    deferral: Option<Rejection>,
     /// Recipients that were rejected permanently.
     refused: Vec<String>,
 }
@@ -81,8 +79,8 @@ impl<'m> Dialogue<'m> {
             mail,
             step: Step::Greeting,
             accepted: 0,
-            later: Vec::new(),
-            not_now: None,
+            deferred: Vec::new(),
+            deferral: None,
             refused: Vec::new(),
         }
     }
@@ -105,30 +103,29 @@ impl<'m> Dialogue<'m> {
     /// The recipients for the next attempt. `taken` is whether the server accepted the mail.
     pub(super) fn left_over(self, taken: bool) -> Vec<String> {
         if taken {
-            return self.later;
+            return self.deferred;
         }
         self.mail.recipients.iter().filter(|address| !self.refused.contains(address)).cloned().collect()
     }
 
     /// The first temporary rejection of a recipient, if any.
-    //=> deferral
-    pub(super) fn not_now(&self) -> Option<Rejection> {
-        self.not_now
+    pub(super) fn deferral(&self) -> Option<Rejection> {
+        self.deferral
     }
 
     fn recipient(&mut self, number: usize, ok: bool, rejection: Rejection) -> Next {
         self.accepted += usize::from(ok);
         let address = self.mail.recipients.get(number).cloned();
         if !ok && rejection.is_temporary() {
-            self.later.extend(address);
-            self.not_now.get_or_insert(rejection);
+            self.deferred.extend(address);
+            self.deferral.get_or_insert(rejection);
         } else if !ok {
             self.refused.extend(address);
         }
         let last = number + 1 >= self.mail.recipients.len();
         if last && self.accepted == 0 {
             // Prefer a temporary rejection, so that the mail is retried.
-            return Next::Failed(self.not_now.unwrap_or(rejection));
+            return Next::Failed(self.deferral.unwrap_or(rejection));
         }
         match self.advance() {
             Next::Write(line) if !ok && !rejection.is_temporary() => Next::Without(line, rejection),

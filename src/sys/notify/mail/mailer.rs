@@ -40,20 +40,18 @@ impl Mailer {
     /// Capacity of the queue; further alerts are dropped.
     const MAX_WAITING: usize = 1024;
     /// Minimum interval between warnings that the queue is full.
-    //=> FULL_LOG_INTERVAL
-    const FULL: Duration = Duration::from_secs(60);
+    const FULL_LOG_INTERVAL: Duration = Duration::from_secs(60);
     /// How long the delivery of one alert is retried.
     const MAX_AGE: Duration = Duration::from_secs(3600);
     /// How long the shutdown waits for queued alerts, including those about the shutdown.
-    //=> STOP_TIMEOUT
-    pub const AT_STOP: Duration = Duration::from_secs(5);
+    pub const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
     /// Starts the task, which runs on the current tokio runtime until [`Self::finish`].
     pub fn start(envelope: Envelope) -> Self {
         let (queue, waiting) = mpsc::channel(Self::MAX_WAITING);
         let (stopping, stops) = watch::channel(false);
-        let task = tokio::spawn(Postman { waiting, stops }.run());
-        let (full, started) = (LogLimit::new(Self::FULL), Instant::now());
+        let task = tokio::spawn(Delivery { waiting, stops }.run());
+        let (full, started) = (LogLimit::new(Self::FULL_LOG_INTERVAL), Instant::now());
         Self { envelope: Arc::new(envelope), queue, stopping, task, full, started }
     }
 
@@ -80,20 +78,22 @@ impl Mailer {
         drop(queue);
         // An error means that the task has ended.
         let _ = stopping.send(true);
-        if timeout(Self::AT_STOP, &mut task).await.is_err() {
+        if timeout(Self::STOP_TIMEOUT, &mut task).await.is_err() {
             task.abort();
-            warn!("SMTP alerts were not taken within {} s of the stop and are lost", Self::AT_STOP.as_secs());
+            warn!(
+                "SMTP alerts were not taken within {} s of the stop and are lost",
+                Self::STOP_TIMEOUT.as_secs()
+            );
         }
     }
 }
 
-//=> Delivery
-struct Postman {
+struct Delivery {
     waiting: mpsc::Receiver<Waiting>,
     stops: watch::Receiver<bool>,
 }
 
-impl Postman {
+impl Delivery {
     async fn run(mut self) {
         while let Some(waiting) = self.waiting.recv().await {
             if !self.deliver(waiting).await {
@@ -130,13 +130,12 @@ impl Postman {
             if backoff.is_fresh() {
                 warn!("SMTP alert waits for [{host}]:{port}: {error}");
             }
-            self.rest(backoff.next_pause()).await;
+            self.back_off(backoff.next_pause()).await;
         }
     }
 
     /// Sleeps for `pause`, or until the shutdown begins.
-    //=> back_off
-    async fn rest(&mut self, pause: Duration) {
+    async fn back_off(&mut self, pause: Duration) {
         tokio::select! {
             () = sleep(pause) => {}
             // An error means that the mailer has been dropped, which also ends the wait.

@@ -167,13 +167,12 @@ async fn a_relay_that_stalls_holds_the_end_up_for_five_seconds_only() {
     let began = Instant::now();
     mailer.finish().await;
     let took = began.elapsed();
-    assert!(took >= Mailer::AT_STOP && took < Mailer::AT_STOP * 2, "{took:?}");
+    assert!(took >= Mailer::STOP_TIMEOUT && took < Mailer::STOP_TIMEOUT * 2, "{took:?}");
     drop(held);
 }
 
 #[tokio::test]
-//=> shutdown_is_immediate_if_the_server_is_down
-async fn without_a_relay_the_end_comes_at_once() {
+async fn shutdown_is_immediate_if_the_server_is_down() {
     let (listener, port) = relay().await;
     drop(listener);
     let mut mailer = Mailer::start(envelope(port));
@@ -185,8 +184,7 @@ async fn without_a_relay_the_end_comes_at_once() {
 }
 
 #[tokio::test]
-//=> alerts_beyond_the_queue_capacity_are_dropped
-async fn what_is_too_much_is_left_out() {
+async fn alerts_beyond_the_queue_capacity_are_dropped() {
     let (listener, port) = relay().await;
     let mut mailer = Mailer::start(envelope(port));
     let _held = async {

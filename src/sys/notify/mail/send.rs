@@ -74,7 +74,7 @@ pub(super) async fn send(
             }
             Next::Done => {
                 taken = true;
-                break dialogue.not_now().map_or(Ok(()), |rejection| Err(rejection.into()));
+                break dialogue.deferral().map_or(Ok(()), |rejection| Err(rejection.into()));
             }
             Next::Failed(rejection) => break Err(rejection.into()),
         };

@@ -7,7 +7,7 @@ use std::time::Duration;
 use vrrpd_test_support::lan::Host;
 use vrrpd_test_support::lan::observer::Tap;
 
-use super::load::{GROUP, Load, WINDOW, during, every, micros};
+use super::load::{GROUP, Load, WINDOW, cpu_time_during, every, micros};
 use super::{IDLE, masters};
 use crate::contestant::{Contestant, advert_frame};
 
@@ -38,19 +38,18 @@ impl Peer {
 }
 
 /// Returns the CPU microseconds that a BACKUP spends per received advert.
-//=> receive_cost
-pub(crate) fn heard(contestant: &Contestant, load: Load) -> io::Result<f64> {
+pub(crate) fn receive_cost(contestant: &Contestant, load: Load) -> io::Result<f64> {
     let peer = Peer::new(&contestant.hosts, load)?;
     let mut daemon = contestant.start(&load.configuration(100))?;
     peer.advertise(STARTUP_TIME)?;
     let host = &contestant.hosts[1];
     let before = dropped(host)?;
-    let used = during(host, || peer.advertise(WINDOW))?;
+    let used = cpu_time_during(host, || peer.advertise(WINDOW))?;
     let (log, lost) = (daemon.log(), dropped(host)? - before);
     daemon.stop()?;
     let received_all =
         lost <= load.adverts() / 100 && log.contains("BACKUP STATE") && !log.contains("MASTER STATE");
-    Ok(if received_all { load.each(used) } else { f64::NAN })
+    Ok(if received_all { load.per_advert(used) } else { f64::NAN })
 }
 
 /// Counts the packets dropped by raw sockets that are bound to the VRRP multicast group.
@@ -70,8 +69,7 @@ pub(crate) enum Junk {
 /// Returns the CPU microseconds that the daemon spends per packet of a flood of 50,000 per second.
 ///
 /// The kernel's work before a packet is queued on a socket or dropped is not counted.
-//=> junk_cost
-pub(crate) fn junk(contestant: &Contestant, junk: Junk) -> io::Result<f64> {
+pub(crate) fn junk_cost(contestant: &Contestant, junk: Junk) -> io::Result<f64> {
     const PACKETS: u32 = 50_000;
     const AT_ONCE: u32 = 10;
     const TIME: Duration = Duration::from_secs(1);
@@ -86,5 +84,6 @@ pub(crate) fn junk(contestant: &Contestant, junk: Junk) -> io::Result<f64> {
     }
     let link = Tap::on(other, "eth0")?;
     let flood = || every(TIME * AT_ONCE / PACKETS, TIME, || (0..AT_ONCE).try_for_each(|_| link.send(&frame)));
-    Ok(micros(masters::serving(contestant, IDLE, |_| during(host, flood))?) / f64::from(PACKETS))
+    Ok(micros(masters::with_masters(contestant, IDLE, |_| cpu_time_during(host, flood))?)
+        / f64::from(PACKETS))
 }

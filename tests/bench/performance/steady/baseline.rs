@@ -40,7 +40,7 @@ pub(crate) fn send(host: &Host, load: Load) -> io::Result<f64> {
         Ok(())
     };
     every(load.interval(), Duration::from_secs(2), &mut round)?;
-    Ok(load.each(own(|| every(load.interval(), WINDOW, round))?))
+    Ok(load.per_advert(thread_cpu_time(|| every(load.interval(), WINDOW, round))?))
 }
 
 /// Returns the CPU microseconds per advert of a loop that reads packets without parsing them.
@@ -54,14 +54,14 @@ pub(crate) fn receive(hosts: &[Host; 2], load: Load) -> io::Result<f64> {
             sent
         });
         let (mut buffer, mut received) = ([0; 1500], 0);
-        let used = own(|| {
+        let used = thread_cpu_time(|| {
             while received < load.adverts() && (&socket).read(&mut buffer)? > 0 {
                 received += 1;
             }
             Ok(())
         })?;
         sending.join().map_err(|_| io::Error::other("the sender thread panicked"))??;
-        Ok(if received == load.adverts() { load.each(used) } else { f64::NAN })
+        Ok(if received == load.adverts() { load.per_advert(used) } else { f64::NAN })
     })
 }
 
@@ -97,8 +97,7 @@ pub(crate) fn add(host: &Host, count: u16) -> io::Result<f64> {
 }
 
 /// Returns the CPU time that this thread spends in `work`.
-//=> thread_cpu_time
-fn own(work: impl FnOnce() -> io::Result<()>) -> io::Result<Duration> {
+fn thread_cpu_time(work: impl FnOnce() -> io::Result<()>) -> io::Result<Duration> {
     let used = || clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).map(Duration::from);
     let before = used()?;
     work()?;

@@ -41,8 +41,7 @@ impl Load {
     }
 
     /// Converts the CPU time of one [`WINDOW`] to microseconds per advert.
-    //=> per_advert
-    pub(crate) fn each(self, all: Duration) -> f64 {
+    pub(crate) fn per_advert(self, all: Duration) -> f64 {
         micros(all) / f64::from(self.adverts())
     }
 
@@ -92,11 +91,10 @@ pub(crate) fn every(
 }
 
 /// Returns the CPU time that the processes on `host` use while `work` runs.
-//=> cpu_time_during
-pub(crate) fn during(host: &Host, work: impl FnOnce() -> io::Result<()>) -> io::Result<Duration> {
-    let (processes, before) = (host.processes(), host.processor_time());
+pub(crate) fn cpu_time_during(host: &Host, work: impl FnOnce() -> io::Result<()>) -> io::Result<Duration> {
+    let (processes, before) = (host.processes(), host.cpu_time());
     work()?;
-    let (after, left) = (host.processor_time(), host.processes());
+    let (after, left) = (host.cpu_time(), host.processes());
     if processes.is_empty() || !processes.iter().all(|process| left.contains(process)) {
         // The CPU time of a process that exited is lost, which would make the result look too good.
         return Err(io::Error::other("a process of the daemon ended while it was measured"));

@@ -8,10 +8,12 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use vrrpd_test_support::lan::Daemon;
-use vrrpd_test_support::lan::observer::{Seen, Tap, What};
+use vrrpd_test_support::lan::observer::{NetworkEvent, Observation, Tap};
 
 use super::ONE;
-use super::load::{Load, METRICS, TIMEOUT, VRIDS_PER_LINK, WINDOW, addresses, during, every, micros, millis};
+use super::load::{
+    Load, METRICS, TIMEOUT, VRIDS_PER_LINK, WINDOW, addresses, cpu_time_during, every, micros, millis,
+};
 use crate::contestant::Contestant;
 
 pub(crate) const PRIORITY: u8 = 200;
@@ -31,8 +33,7 @@ pub(crate) struct Cost {
 }
 
 /// Starts the daemon, waits until all instances have settled as MASTER, and calls `measure`.
-//=> with_masters
-pub(crate) fn serving<T>(
+pub(crate) fn with_masters<T>(
     contestant: &Contestant,
     load: Load,
     measure: impl FnOnce(&Daemon<'_>) -> io::Result<T>,
@@ -61,11 +62,11 @@ fn until(daemon: &Daemon<'_>, mut condition: impl FnMut() -> io::Result<bool>) -
 pub(crate) fn cost(contestant: &Contestant, load: Load) -> io::Result<Cost> {
     let host = &contestant.hosts[1];
     let ([_, packets], sleeps) = (host.packets()?, host.sleeps());
-    let used = during(host, || every(WINDOW, WINDOW, || Ok(())))?;
+    let used = cpu_time_during(host, || every(WINDOW, WINDOW, || Ok(())))?;
     let (packets, sleeps) = (host.packets()?[1] - packets, host.sleeps() - sleeps);
     let enough = packets >= u64::from(load.adverts()) * 9 / 10;
     Ok(Cost {
-        advert: if enough { load.each(used) } else { f64::NAN },
+        advert: if enough { load.per_advert(used) } else { f64::NAN },
         wake_ups: sleeps / WINDOW.as_secs_f64(),
         memory: host.memory("Pss:"),
     })
@@ -74,24 +75,23 @@ pub(crate) fn cost(contestant: &Contestant, load: Load) -> io::Result<Cost> {
 /// Returns the 99th percentile of the advert jitter in microseconds.
 ///
 /// It is measured on the last full interface, whose adverts are sent after most others.
-//=> jitter
-pub(crate) fn off_time(contestant: &Contestant, load: Load) -> io::Result<f64> {
+pub(crate) fn jitter(contestant: &Contestant, load: Load) -> io::Result<f64> {
     let tap = Tap::on(&contestant.hosts[1], &format!("eth{}", load.routers / VRIDS_PER_LINK - 1))?;
     // The kernel enables timestamps with a delay.
     sleep(load.interval());
-    tap.seen();
+    tap.drain();
     sleep(WINDOW);
-    let mut off: Vec<Duration> = gaps(&tap.seen()).map(|gap| gap.abs_diff(load.interval())).collect();
+    let mut off: Vec<Duration> = gaps(&tap.drain()).map(|gap| gap.abs_diff(load.interval())).collect();
     off.sort();
     let enough = off.len() >= Load { routers: VRIDS_PER_LINK, ..load }.adverts() as usize * 8 / 10;
     Ok(if enough { micros(off[off.len() * 99 / 100]) } else { f64::NAN })
 }
 
 /// Returns the gaps between consecutive adverts of each virtual router.
-pub(crate) fn gaps(seen: &[Seen]) -> impl Iterator<Item = Duration> {
+pub(crate) fn gaps(seen: &[Observation]) -> impl Iterator<Item = Duration> {
     let mut last = HashMap::new();
-    seen.iter().filter_map(move |seen| match seen.what {
-        What::Advert { vrid, .. } => Some(seen.at.saturating_sub(last.insert(vrid, seen.at)?)),
+    seen.iter().filter_map(move |seen| match seen.event {
+        NetworkEvent::Advert { vrid, .. } => Some(seen.at.saturating_sub(last.insert(vrid, seen.at)?)),
         _ => None,
     })
 }
@@ -116,8 +116,8 @@ pub(crate) fn scrape(contestant: &Contestant, daemon: &Daemon<'_>) -> io::Result
         if answer.contains("VI_0") { Ok(()) } else { Err(io::Error::other(format!("no metrics: {answer}"))) }
     };
     every(PERIOD, PERIOD, request)?;
-    let scraping = during(host, || every(PERIOD, PERIOD, request))?;
-    let idle = during(host, || every(PERIOD, PERIOD, || Ok(())))?;
+    let scraping = cpu_time_during(host, || every(PERIOD, PERIOD, request))?;
+    let idle = cpu_time_during(host, || every(PERIOD, PERIOD, || Ok(())))?;
     if contestant.name == "keepalived" {
         // This fails if keepalived has not written the dump.
         std::fs::remove_file(contestant.directory.path().join("keepalived.stats"))?;
@@ -135,10 +135,10 @@ pub(crate) fn takeover(contestant: &Contestant, count: u16) -> io::Result<f64> {
     let mut left: HashSet<_> = addresses(count).collect();
     let (mut first, mut last) = (Duration::MAX, Duration::ZERO);
     until(&daemon, || {
-        for seen in tap.seen() {
-            match seen.what {
-                What::Advert { .. } => first = first.min(seen.at),
-                What::Announced(address) if left.remove(&address) => last = seen.at,
+        for seen in tap.drain() {
+            match seen.event {
+                NetworkEvent::Advert { .. } => first = first.min(seen.at),
+                NetworkEvent::GratuitousArp(address) if left.remove(&address) => last = seen.at,
                 _ => {}
             }
         }

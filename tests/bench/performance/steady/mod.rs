@@ -13,11 +13,12 @@ mod reload;
 use std::io;
 use std::time::Duration;
 
-use crate::contestant::{Contestant, contestants, median};
-use crate::guest;
-use crate::table::{self, above_floor, compare};
 use backups::Junk;
 use load::Load;
+
+use crate::contestant::{Contestant, contestants, median};
+use crate::guest;
+use crate::table::{self, compare, compare_with_baseline};
 
 /// Time limit for the whole run in the guest.
 const GUEST_TIMEOUT: Duration = Duration::from_secs(1_800);
@@ -45,12 +46,12 @@ pub(crate) fn run(quick: bool, here: bool) -> io::Result<()> {
 fn measure(quick: bool, here: bool) -> io::Result<()> {
     let mut contestants = contestants()?;
     for contestant in &mut contestants {
-        contestant.keep_to_itself()?;
+        contestant.use_private_copies()?;
         (1..BUSIEST.links()).try_for_each(|link| contestant.hosts[1].add_empty_link(link))?;
     }
     let pair = Pair { contestants, rounds: if here && !quick { ROUNDS } else { 1 } };
     let hosts = &pair.contestants[0].hosts;
-    table::head()?;
+    table::print_header()?;
     let at_first = pair.one_instance()?;
     for (routers, memory) in SIZES.into_iter().take(if quick { 1 } else { SIZES.len() }) {
         pair.many_instances(Load { routers, ..IDLE }, memory)?;
@@ -58,24 +59,33 @@ fn measure(quick: bool, here: bool) -> io::Result<()> {
     // A single emulated CPU cannot both run and observe this load.
     if here && !quick {
         let both =
-            pair.both(|it| masters::serving(it, BUSIEST, |daemon| reload::cost(it, daemon, BUSIEST)))?;
-        compare("4000 at 100 ms: longest gap in a reload, ms", both.map(|cost| cost.silence), None)?;
+            pair.both(|it| masters::with_masters(it, BUSIEST, |daemon| reload::cost(it, daemon, BUSIEST)))?;
+        compare("4000 at 100 ms: longest gap in a reload, ms", both.map(|cost| cost.longest_gap), None)?;
         compare("4000 at 100 ms: adverts of 255 missed in it", both.map(|cost| cost.missed), None)?;
     }
     for (name, junk) in
         [("an unknown virtual router", Junk::UnknownVrid), ("a wrong checksum", Junk::BadChecksum)]
     {
-        compare(&format!("junk: {name}, own CPU us"), pair.both(|it| backups::junk(it, junk))?, Some(0.3))?;
+        compare(
+            &format!("junk: {name}, own CPU us"),
+            pair.both(|it| backups::junk_cost(it, junk))?,
+            Some(0.3),
+        )?;
     }
     let addresses = if here && !quick { 5_000 } else { 500 };
     let (both, baseline) =
         (pair.both(|it| masters::takeover(it, addresses))?, baseline::add(&hosts[1], addresses)?);
-    above_floor(&format!("{addresses} addresses: until all are announced, ms"), both, None, Some(baseline))?;
+    compare_with_baseline(
+        &format!("{addresses} addresses: until all are announced, ms"),
+        both,
+        None,
+        Some(baseline),
+    )?;
     let at_last = baseline::send(&hosts[1], ONE)?;
     if (at_last / at_first - 1.0).abs() > 0.1 {
         guest::row(&format!("a noisy machine: at the end the loop of the first row took {at_last:.2} us"))?;
     }
-    table::end()
+    table::finish()
 }
 
 struct Pair {
@@ -101,7 +111,7 @@ impl Pair {
         let column = |nth: usize| rounds.iter().map(move |round| round[nth]);
         let [ours, theirs, baseline] =
             [0, 1, 2].map(|nth| if column(nth).any(f64::is_nan) { f64::NAN } else { median(column(nth)) });
-        above_floor(name, [ours, theirs], Some(bound), Some(baseline))?;
+        compare_with_baseline(name, [ours, theirs], Some(bound), Some(baseline))?;
         let (least, most) = (column(2).fold(baseline, f64::min), column(2).fold(baseline, f64::max));
         if most > least * NOISE {
             guest::row(&format!("    a noisy machine: the loop took {least:.2} to {most:.2}"))?;
@@ -112,11 +122,11 @@ impl Pair {
     /// Measures a single instance and returns the baseline cost of sending an advert.
     fn one_instance(&self) -> io::Result<f64> {
         let host = &self.contestants[0].hosts[1];
-        let master = |load| self.both(|it| masters::serving(it, load, |_| masters::cost(it, load)));
+        let master = |load| self.both(|it| masters::with_masters(it, load, |_| masters::cost(it, load)));
         let busy = || Ok(master(ONE)?.map(|cost| cost.advert));
         let baseline =
             self.in_turns(("1 at 100 ms: an advert sent, CPU us", 0.9), busy, || baseline::send(host, ONE))?;
-        self.heard("1 at 100 ms", ONE)?;
+        self.receiving("1 at 100 ms", ONE)?;
         let mut last = None;
         let idle = || Ok(last.insert(master(IDLE)?).map(|cost| cost.advert));
         self.in_turns(("1, idle: CPU us a second", 0.8), idle, || baseline::send(host, IDLE))?;
@@ -130,32 +140,31 @@ impl Pair {
     fn many_instances(&self, load: Load, memory: f64) -> io::Result<()> {
         let name = |what| format!("{}: {what}", load.routers);
         let both = self.both(|it| {
-            masters::serving(it, load, |daemon| {
-                let (steady, off_time) = (masters::cost(it, load)?, masters::off_time(it, load)?);
+            masters::with_masters(it, load, |daemon| {
+                let (steady, off_time) = (masters::cost(it, load)?, masters::jitter(it, load)?);
                 // Scrape last, because the control process stays alive afterwards.
                 Ok((steady, off_time, reload::cost(it, daemon, load)?, masters::scrape(it, daemon)?))
             })
         })?;
         let (steady, reload) = (both.map(|all| all.0), both.map(|all| all.2));
         let baseline = baseline::send(&self.contestants[0].hosts[1], load)?;
-        above_floor(
+        compare_with_baseline(
             &name("an advert sent, CPU us"),
             steady.map(|cost| cost.advert),
             Some(0.5),
             Some(baseline),
         )?;
-        self.heard(&load.routers.to_string(), load)?;
+        self.receiving(&load.routers.to_string(), load)?;
         compare(&name("adverts off their time, p99, us"), both.map(|all| all.1), Some(1.0))?;
         compare(&name("PSS, MB"), steady.map(|cost| cost.memory), Some(memory))?;
-        compare(&name("reload until an address came, ms"), reload.map(|cost| cost.takes), Some(0.8))?;
-        compare(&name("longest gap in a reload, ms"), reload.map(|cost| cost.silence), None)?;
+        compare(&name("reload until an address came, ms"), reload.map(|cost| cost.duration), Some(0.8))?;
+        compare(&name("longest gap in a reload, ms"), reload.map(|cost| cost.longest_gap), None)?;
         compare(&name("PSS in a reload, at most, MB"), reload.map(|cost| cost.peak), Some(1.0))?;
         compare(&name("a scrape, CPU ms"), both.map(|all| all.3), None)
     }
 
-    //=> receiving
-    fn heard(&self, name: &str, load: Load) -> io::Result<()> {
-        let (both, hosts) = (|| self.both(|it| backups::heard(it, load)), &self.contestants[0].hosts);
+    fn receiving(&self, name: &str, load: Load) -> io::Result<()> {
+        let (both, hosts) = (|| self.both(|it| backups::receive_cost(it, load)), &self.contestants[0].hosts);
         self.in_turns((&format!("{name}: an advert heard, CPU us"), 0.9), both, || {
             baseline::receive(hosts, load)
         })

@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use vrrpd_test_support::lan::observer::{Tap, What};
+use vrrpd_test_support::lan::observer::{NetworkEvent, Tap};
 use vrrpd_test_support::lan::{Daemon, now};
 
 use super::load::{Load, TIMEOUT, millis};
@@ -23,11 +23,9 @@ const WRITE_DELAY: Duration = Duration::from_millis(330);
 #[derive(Clone, Copy)]
 pub(crate) struct Cost {
     /// Milliseconds until the new VIP is announced.
-    //=> duration
-    pub(crate) takes: f64,
+    pub(crate) duration: f64,
     /// Longest gap between two adverts on the first interface, in milliseconds.
-    //=> longest_gap
-    pub(crate) silence: f64,
+    pub(crate) longest_gap: f64,
     /// Adverts on the first interface that were late by half an interval or more.
     pub(crate) missed: f64,
     /// Peak PSS in megabytes.
@@ -44,7 +42,7 @@ pub(crate) fn cost(contestant: &Contestant, daemon: &Daemon<'_>, load: Load) -> 
         sleep(WRITE_DELAY);
         let began = now();
         daemon.reload()?;
-        Ok((What::Announced(new), began))
+        Ok((NetworkEvent::GratuitousArp(new), began))
     };
     let (tap, tapped) = (Tap::on(host, "eth0")?, now());
     let (mut seen, mut times, mut ended) = (Vec::new(), Vec::new(), tapped);
@@ -56,15 +54,15 @@ pub(crate) fn cost(contestant: &Contestant, daemon: &Daemon<'_>, load: Load) -> 
             }
             sleep(AFTERMATH);
             ended = now();
-            seen.extend(tap.seen());
-            let there = seen.iter().find(|seen| seen.what == announced);
+            seen.extend(tap.drain());
+            let there = seen.iter().find(|seen| seen.event == announced);
             times.extend(there.map(|there| millis(there.at.saturating_sub(began))));
         }
     }
     // An instance that stopped advertising altogether also counts as a gap.
     let mut gaps: Vec<Duration> = gaps(&seen).collect();
-    let adverts = seen.iter().filter_map(|seen| match seen.what {
-        What::Advert { vrid, .. } => Some((vrid, seen.at)),
+    let adverts = seen.iter().filter_map(|seen| match seen.event {
+        NetworkEvent::Advert { vrid, .. } => Some((vrid, seen.at)),
         _ => None,
     });
     let last: HashMap<u8, Duration> = adverts.collect();
@@ -78,8 +76,8 @@ pub(crate) fn cost(contestant: &Contestant, daemon: &Daemon<'_>, load: Load) -> 
     }
     let missed = |gap: Duration| (gap.div_duration_f64(load.interval()).round() - 1.0).max(0.0);
     Ok(Cost {
-        takes: median(times.into_iter()),
-        silence: gaps.iter().copied().max().map_or(f64::NAN, millis),
+        duration: median(times.into_iter()),
+        longest_gap: gaps.iter().copied().max().map_or(f64::NAN, millis),
         missed: gaps.into_iter().map(missed).sum(),
         peak,
     })

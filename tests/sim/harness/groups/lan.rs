@@ -9,27 +9,25 @@ use vrrpd::config::model::{Preemption, Prefix};
 use vrrpd::units::{IfName, Instant, Priority};
 use vrrpd_proto::engine::{Action, Engine};
 use vrrpd_proto::vrrp::{self, State};
-use vrrpd_simulate::lan::{self, Host, Interface, Life, Machine, Witness};
+use vrrpd_simulate::lan::{self, Host, HostState, Interface, Machine, Observer};
 
 use super::referee::{Cause, Record, Step};
-use super::{GROUPS, LINKS, is_on, own_address, place_of};
+use super::{GROUPS, LINKS, is_on, number_in, own_address};
 use crate::harness::conf::{pick, us};
 
 /// Maximum random addition to a packet's transit time.
-//=> JITTER
-const JOURNEY: Duration = Duration::from_millis(2);
+const JITTER: Duration = Duration::from_millis(2);
 /// Number of recent steps that a failure prints.
 const TRACE: usize = 60;
 
 pub(super) struct Lan {
-    pub(super) sim: lan::Lan<Book>,
+    pub(super) sim: lan::Lan<Monitor>,
     /// For each node, whether the track script of each group succeeds.
     script_good: Vec<[bool; GROUPS]>,
 }
 
 /// The observer: the referee's record of each host, and a trace of recent steps.
-//=> Monitor
-pub(super) struct Book {
+pub(super) struct Monitor {
     pub(super) events: u64,
     records: Vec<Record>,
     seed: u64,
@@ -41,27 +39,27 @@ impl Lan {
         let machines: Vec<Machine> = models.enumerate().map(machine).collect();
         let nodes = machines.len();
         let records = (0..nodes).map(|_| Record::default()).collect();
-        let book = Book { events: 0, records, seed, trace: VecDeque::new() };
+        let book = Monitor { events: 0, records, seed, trace: VecDeque::new() };
         let mut sim = lan::Lan::new(machines, seed, book).unwrap();
         sim.lateness = pick(&mut sim.random, &[Duration::ZERO, us(300), us(3_000)]);
-        sim.network.jitter = JOURNEY;
+        sim.network.jitter = JITTER;
         let mut lan = Self { sim, script_good: vec![[true; GROUPS]; nodes] };
         (0..nodes).for_each(|node| lan.start(node));
         lan
     }
 
-    pub(super) fn life(&self, node: usize) -> Life {
-        self.sim.hosts()[node].life()
+    pub(super) fn life(&self, node: usize) -> HostState {
+        self.sim.hosts()[node].state()
     }
 
     pub(super) fn start(&mut self, node: usize) {
-        self.say(node, "starts");
-        self.sim.witness.records[node].forget();
+        self.trace(node, "starts");
+        self.sim.observer.records[node].reset();
         self.sim.start(node).unwrap();
     }
 
     pub(super) fn crash(&mut self, node: usize) {
-        self.say(node, "crashes");
+        self.trace(node, "crashes");
         self.sim.crash(node).unwrap();
     }
 
@@ -70,40 +68,39 @@ impl Lan {
     }
 
     pub(super) fn pause(&mut self, node: usize) {
-        self.say(node, "is paused");
+        self.trace(node, "is paused");
         self.sim.pause(node).unwrap();
     }
 
     pub(super) fn wake(&mut self, node: usize) {
-        self.say(node, "goes on");
+        self.trace(node, "goes on");
         self.sim.wake(node).unwrap();
     }
 
     pub(super) fn kill_worker(&mut self, node: usize) {
-        self.say(node, "its worker dies");
+        self.trace(node, "its worker dies");
         self.sim.kill_worker(node).unwrap();
     }
 
     pub(super) fn respawn_worker(&mut self, node: usize) {
-        self.say(node, "has a new worker");
+        self.trace(node, "has a new worker");
         self.sim.respawn_worker(node).unwrap();
     }
 
     pub(super) fn toggle_link(&mut self, node: usize, link: usize) {
         let up = !is_up(&self.sim.hosts()[node], link);
-        self.say(node, &format!("eth{link} is {}", if up { "up" } else { "down" }));
+        self.trace(node, &format!("eth{link} is {}", if up { "up" } else { "down" }));
         self.sim.set_link(node, &interface(link), up).unwrap();
     }
 
-    //=> remove_address
-    pub(super) fn take_away(&mut self, node: usize, address: IpAddr) {
-        self.sim.take_address(node, address).unwrap();
+    pub(super) fn remove_address(&mut self, node: usize, address: IpAddr) {
+        self.sim.remove_address(node, address).unwrap();
     }
 
     pub(super) fn take_routing(&mut self, node: usize, link: usize) {
         let held = self.sim.hosts()[node].routing();
         if let Some(lost) = held.iter().rfind(|held| is_on(held, link)).cloned() {
-            self.sim.take_routing(node, &lost).unwrap();
+            self.sim.remove_routing(node, &lost).unwrap();
         }
     }
 
@@ -145,10 +142,10 @@ impl Lan {
                 }
             }
             match self.life(node) {
-                Life::Off | Life::Stopped => self.start(node),
-                Life::Paused | Life::Suspended => self.wake(node),
-                Life::WorkerDead => self.respawn_worker(node),
-                Life::Running => {}
+                HostState::Off | HostState::Stopped => self.start(node),
+                HostState::Paused | HostState::Suspended => self.wake(node),
+                HostState::WorkerDead => self.respawn_worker(node),
+                HostState::Running => {}
             }
         }
     }
@@ -167,7 +164,8 @@ impl Lan {
                 if state(node, link) != State::Backup {
                     self.fail(&format!("node {node} is no backup on link {link}"));
                 }
-                let settings = host.model().instances.iter().find(|one| place_of(&one.name) == link).unwrap();
+                let settings =
+                    host.model().instances.iter().find(|one| number_in(&one.name) == link).unwrap();
                 if priorities(host)[link] > serving && settings.preemption != Preemption::Never {
                     self.fail(&format!("node {node} should have preempted on link {link}"));
                 }
@@ -175,35 +173,32 @@ impl Lan {
         }
     }
 
-    //=> trace
-    fn say(&mut self, node: usize, what: &str) {
+    fn trace(&mut self, node: usize, what: &str) {
         let now = self.sim.now();
-        self.sim.witness.keep(format!("{now} node {node} {what}"));
+        self.sim.observer.push_line(format!("{now} node {node} {what}"));
     }
 
     fn fail(&self, why: &str) -> ! {
-        self.sim.witness.fail(self.sim.now(), why)
+        self.sim.observer.fail(self.sim.now(), why)
     }
 }
 
-impl Book {
-    //=> push_line
-    fn keep(&mut self, line: String) {
+impl Monitor {
+    fn push_line(&mut self, line: String) {
         if self.trace.len() == TRACE {
             self.trace.pop_front();
         }
         self.trace.push_back(line);
     }
 
-    //=> trace_step
-    fn note(&mut self, seen: &lan::Step<'_>, cause: Cause) {
-        if seen.actions.is_empty() && matches!(cause, Cause::Heard { .. } | Cause::Address) {
+    fn trace_step(&mut self, seen: &lan::Step<'_>, cause: Cause) {
+        if seen.actions.is_empty() && matches!(cause, Cause::Received { .. } | Cause::Address) {
             return;
         }
         let record = &self.records[seen.host];
-        let words: Vec<String> = seen.actions.iter().map(|action| word(action, record)).collect();
+        let words: Vec<String> = seen.actions.iter().map(|action| describe(action, record)).collect();
         let states = states(&seen.hosts[seen.host]);
-        self.keep(format!("{} node {} {cause:?}: {words:?} -> {states:?}", seen.at, seen.host));
+        self.push_line(format!("{} node {} {cause:?}: {words:?} -> {states:?}", seen.at, seen.host));
     }
 
     fn fail(&self, now: Instant, why: &str) -> ! {
@@ -212,8 +207,8 @@ impl Book {
     }
 }
 
-impl Witness for Book {
-    fn saw(&mut self, seen: &lan::Step<'_>) {
+impl Observer for Monitor {
+    fn observe(&mut self, seen: &lan::Step<'_>) {
         let host = &seen.hosts[seen.host];
         let Some(cause) = Cause::of(&seen.cause) else {
             assert!(seen.actions.is_empty(), "acted before the start");
@@ -225,15 +220,15 @@ impl Witness for Book {
         if matches!(cause, Cause::Start | Cause::Resume) {
             record.begin(host.engine().unwrap());
         }
-        self.note(seen, cause);
-        if host.life() == Life::Stopped {
+        self.trace_step(seen, cause);
+        if host.state() == HostState::Stopped {
             if !seen.actions.is_empty() {
                 self.fail(seen.at, "a stopped engine acted");
             }
             return;
         }
         let step = Step { now: seen.at, cause, after: states(host), actions: seen.actions, host };
-        if let Err(why) = self.records[seen.host].judge(&step) {
+        if let Err(why) = self.records[seen.host].check_and_update(&step) {
             self.fail(seen.at, &format!("node {}: {why}", seen.host));
         }
     }
@@ -260,7 +255,7 @@ fn is_up(host: &Host, link: usize) -> bool {
 fn states(host: &Host) -> [State; LINKS] {
     let mut states = [State::Init; LINKS];
     for instance in host.engine().into_iter().flat_map(Engine::instances) {
-        states[place_of(&instance.settings().name)] = instance.state();
+        states[number_in(&instance.settings().name)] = instance.state();
     }
     states
 }
@@ -268,15 +263,14 @@ fn states(host: &Host) -> [State; LINKS] {
 fn priorities(host: &Host) -> [u8; LINKS] {
     let mut priorities = [0; LINKS];
     for instance in host.engine().into_iter().flat_map(Engine::instances) {
-        priorities[place_of(&instance.settings().name)] = instance.priority().get();
+        priorities[number_in(&instance.settings().name)] = instance.priority().get();
     }
     priorities
 }
 
-//=> describe
-fn word(action: &Action, record: &Record) -> String {
+fn describe(action: &Action, record: &Record) -> String {
     let Action::Vrrp(id, order) = action else { return "-".to_owned() };
-    let who = record.place(*id).map_or("G".to_owned(), |place| format!("V{place}"));
+    let who = record.link_of_instance(*id).map_or("G".to_owned(), |place| format!("V{place}"));
     match order {
         vrrp::Action::Send(sent) => format!("{who} sends {}", sent.advert.priority.byte()),
         vrrp::Action::BlockPackets(_) => format!("{who} blocks"),
@@ -286,7 +280,7 @@ fn word(action: &Action, record: &Record) -> String {
         vrrp::Action::AddRouting(_) => format!("{who} routes"),
         vrrp::Action::RemoveRouting(_) => format!("{who} stops to route"),
         vrrp::Action::Announce { .. } => format!("{who} announces"),
-        vrrp::Action::Remember(..) => format!("{who} remembers"),
+        vrrp::Action::SaveReplayState(..) => format!("{who} remembers"),
         vrrp::Action::Reject(_) => format!("{who} rejects"),
         vrrp::Action::Notify(notice) => format!("{} {:?}", notice.name, notice.kind),
     }

@@ -7,12 +7,12 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use self::lan::Lan;
 use vrrpd::config::model::{HmacMode, Model, Preemption, Prefix, SyncGroup, VirtualAddress, VrrpInstance};
 use vrrpd::units::{IfIndex, IfName, Priority, Vrid};
 use vrrpd_proto::vrrp::Routing;
-use vrrpd_simulate::lan::{Life, Random};
+use vrrpd_simulate::lan::{HostState, Random};
 
+use self::lan::Lan;
 use crate::harness::conf::{Conf, pick, prio, secs, us};
 
 /// Number of links. Each has one virtual router, and the instance on link `n` is named `Vn`.
@@ -37,7 +37,7 @@ pub(crate) fn run(default_seeds: u64) {
             let (faults, events) = (&faults, &events);
             scope.spawn(move || {
                 for seed in (thread..seeds).step_by(THREADS as usize) {
-                    let run = live(seed);
+                    let run = run_seed(seed);
                     faults.fetch_add(run.0, Ordering::Relaxed);
                     events.fetch_add(run.1, Ordering::Relaxed);
                 }
@@ -50,14 +50,13 @@ pub(crate) fn run(default_seeds: u64) {
 }
 
 /// Runs one LAN. Returns the number of faults injected and of events handled.
-//=> run_seed
-fn live(seed: u64) -> (u64, u64) {
+fn run_seed(seed: u64) -> (u64, u64) {
     let mut rng = Random::new(seed ^ 0x5eed);
     let nodes = 2 + rng.below(3);
     // For each group, either all nodes use `auth_hmac` or none does.
     let signs = [rng.chance(300), rng.chance(300)];
-    let settings: Vec<[Habit; GROUPS]> =
-        (0..nodes).map(|_| signs.map(|signs| Habit::any(&mut rng, signs))).collect();
+    let settings: Vec<[GroupSettings; GROUPS]> =
+        (0..nodes).map(|_| signs.map(|signs| GroupSettings::random(&mut rng, signs))).collect();
     let delays = settings.iter().flatten().map(|setting| match setting.conf.preemption {
         Preemption::Delayed(delay) => delay,
         Preemption::Immediate | Preemption::Never => Duration::ZERO,
@@ -80,21 +79,19 @@ fn live(seed: u64) -> (u64, u64) {
         lan.sim.run_for(settle_time);
         lan.expect_one_master_per_group();
     }
-    (faults, lan.sim.witness.events)
+    (faults, lan.sim.observer.events)
 }
 
 /// The settings of one sync group on one node, which all its members share.
-//=> GroupSettings
-struct Habit {
+struct GroupSettings {
     conf: Conf,
     /// Whether `timer_expired_backup` is set.
     gives_up: bool,
     accepts: bool,
 }
 
-impl Habit {
-    //=> random
-    fn any(rng: &mut Random, signs: bool) -> Self {
+impl GroupSettings {
+    fn random(rng: &mut Random, signs: bool) -> Self {
         let conf = prio(u8::try_from(1 + rng.below(254)).unwrap());
         let conf = if signs { conf.hmac(HmacMode::Enforce) } else { conf };
         let conf = match rng.below(8) {
@@ -114,7 +111,7 @@ impl Habit {
     }
 }
 
-fn model(node: usize, settings: [Habit; GROUPS]) -> Model {
+fn model(node: usize, settings: [GroupSettings; GROUPS]) -> Model {
     let mut model = Model::default();
     for (group, setting) in settings.into_iter().enumerate() {
         let mut made = setting.conf.model(node, 0);
@@ -156,14 +153,14 @@ fn one_fault(lan: &mut Lan) {
     let rng = &mut lan.sim.random;
     let (node, link, kind) = (rng.below(nodes), rng.below(LINKS), rng.below(17));
     match (kind, lan.life(node)) {
-        (0, Life::Off | Life::Stopped) => lan.start(node),
+        (0, HostState::Off | HostState::Stopped) => lan.start(node),
         (0, _) => lan.crash(node),
-        (1, Life::Running) => lan.stop(node),
-        (2 | 3, Life::Running) => lan.pause(node),
-        (2 | 3, Life::Paused) => lan.wake(node),
-        (4, Life::Running) => lan.kill_worker(node),
-        (4 | 5, Life::WorkerDead) => lan.respawn_worker(node),
-        (5, Life::Running) => {
+        (1, HostState::Running) => lan.stop(node),
+        (2 | 3, HostState::Running) => lan.pause(node),
+        (2 | 3, HostState::Paused) => lan.wake(node),
+        (4, HostState::Running) => lan.kill_worker(node),
+        (4 | 5, HostState::WorkerDead) => lan.respawn_worker(node),
+        (5, HostState::Running) => {
             lan.kill_worker(node);
             lan.respawn_worker(node);
         }
@@ -178,14 +175,14 @@ fn one_fault(lan: &mut Lan) {
             }
         }
         (11, _) => lan.sim.network.loss = pick(&mut lan.sim.random, &[50, 300, 700]),
-        (12, Life::Running) => lan.take_away(node, virtual_address(link)),
-        (13, Life::Running) => lan.reload(node, None),
-        (14, Life::Running) => {
+        (12, HostState::Running) => lan.remove_address(node, virtual_address(link)),
+        (13, HostState::Running) => lan.reload(node, None),
+        (14, HostState::Running) => {
             let priority = u8::try_from(1 + lan.sim.random.below(254)).unwrap();
             lan.reload(node, Some((link % GROUPS, priority)));
         }
         (15, _) => lan.toggle_script(node, link % GROUPS),
-        (16, Life::Running) => lan.take_routing(node, link),
+        (16, HostState::Running) => lan.take_routing(node, link),
         _ => {
             lan.sim.network.heal();
             lan.sim.network.loss = 0;
@@ -194,8 +191,7 @@ fn one_fault(lan: &mut Lan) {
 }
 
 /// Returns the number in an instance or group name, such as 3 for `V3`.
-//=> number_in
-fn place_of(name: &str) -> usize {
+fn number_in(name: &str) -> usize {
     name[1..].parse().unwrap()
 }
 

@@ -9,7 +9,7 @@ use vrrpd_proto::engine::{Action, Engine, InstanceId};
 use vrrpd_proto::vrrp::{self, NoticeKind, State, Subject};
 use vrrpd_simulate::lan::{self, Host};
 
-use super::{GROUPS, LINKS, is_on, link_of, place_of, virtual_address};
+use super::{GROUPS, LINKS, is_on, link_of, number_in, virtual_address};
 
 /// The kind of event that a host handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,8 +17,7 @@ pub(super) enum Cause {
     Start,
     Resume,
     Due,
-    //=> Received
-    Heard {
+    Received {
         link: usize,
         priority: u8,
         sent: Instant,
@@ -29,8 +28,7 @@ pub(super) enum Cause {
     /// An address was added.
     Address,
     /// Another program removed one of the host's addresses, routes or rules.
-    //=> Removed
-    Robbed,
+    Removed,
     Script,
     Reload,
     Stop,
@@ -40,11 +38,11 @@ impl Cause {
     /// Classifies a simulator event. Returns `None` while the host reads its initial state.
     pub(super) fn of(cause: &lan::Cause<'_>) -> Option<Self> {
         Some(match cause {
-            lan::Cause::Gathering => return None,
+            lan::Cause::Setup => return None,
             lan::Cause::Start => Self::Start,
             lan::Cause::Resume => Self::Resume,
             lan::Cause::Due => Self::Due,
-            lan::Cause::Packet { listen, packet, waited } => Self::Heard {
+            lan::Cause::Packet { listen, packet, waited } => Self::Received {
                 link: link_of(listen.interface.unwrap()),
                 priority: packet.advert.priority.byte(),
                 sent: packet.sent,
@@ -52,14 +50,14 @@ impl Cause {
             },
             lan::Cause::Link(_) | lan::Cause::LinkGone | lan::Cause::Slept => Self::Link,
             lan::Cause::Address(_) => Self::Address,
-            lan::Cause::AddressGone(_) | lan::Cause::RoutingGone => Self::Robbed,
+            lan::Cause::AddressGone(_) | lan::Cause::RoutingGone => Self::Removed,
             lan::Cause::Check { .. }
             | lan::Cause::Session { .. }
             | lan::Cause::File
             | lan::Cause::Service
             | lan::Cause::Announcement
             | lan::Cause::Store => Self::Script,
-            lan::Cause::Reload | lan::Cause::Ordered => Self::Reload,
+            lan::Cause::Reload | lan::Cause::Command => Self::Reload,
             lan::Cause::Stop => Self::Stop,
         })
     }
@@ -78,8 +76,7 @@ pub(super) struct Step<'a> {
 /// The `time_window` of `auth_hmac`. An advert that is older than this is discarded.
 const STALE: Duration = Duration::from_secs(5);
 
-//=> CheckResult
-type Ruling = Result<(), String>;
+type CheckResult = Result<(), String>;
 
 /// What the referee remembers about one host.
 #[derive(Debug)]
@@ -91,21 +88,16 @@ pub(super) struct Record {
     /// Whether each link is up, as far as the engine has been informed.
     links: [bool; LINKS],
     /// The link of each instance, by its ID in the engine.
-    //=> links_by_id
-    places: HashMap<InstanceId, usize>,
+    links_by_id: HashMap<InstanceId, usize>,
     /// The last state notified for each instance. The next field has the same for each group.
-    //=> notified
-    told: [Option<State>; LINKS],
-    //=> notified_groups
-    told_groups: [Option<State>; GROUPS],
+    notified: [Option<State>; LINKS],
+    notified_groups: [Option<State>; GROUPS],
     /// When each backup last received an advert from a master.
-    //=> last_received
-    heard: [Option<Instant>; LINKS],
+    last_received: [Option<Instant>; LINKS],
     /// The send time of the latest advert received on each link.
     sent: [Option<Instant>; LINKS],
     /// When each master last sent an advert.
-    //=> last_advertised
-    spoke: [Option<Instant>; LINKS],
+    last_advertised: [Option<Instant>; LINKS],
 }
 
 impl Default for Record {
@@ -114,28 +106,27 @@ impl Default for Record {
             before: [State::Init; LINKS],
             reported: [State::Init; LINKS],
             links: [true; LINKS],
-            places: HashMap::new(),
-            told: [None; LINKS],
-            told_groups: [None; GROUPS],
-            heard: [None; LINKS],
+            links_by_id: HashMap::new(),
+            notified: [None; LINKS],
+            notified_groups: [None; GROUPS],
+            last_received: [None; LINKS],
             sent: [None; LINKS],
-            spoke: [None; LINKS],
+            last_advertised: [None; LINKS],
         }
     }
 }
 
 impl Record {
     /// Resets the record for a new daemon, which notifies every state again.
-    //=> reset
-    pub(super) fn forget(&mut self) {
+    pub(super) fn reset(&mut self) {
         *self = Self::default();
     }
 
     /// Starts tracking a new worker, which inherits the last reported states.
     pub(super) fn begin(&mut self, engine: &Engine) {
         self.before = self.reported;
-        let names = engine.instances().map(|instance| place_of(&instance.settings().name));
-        self.places = engine.ids().zip(names).collect();
+        let names = engine.instances().map(|instance| number_in(&instance.settings().name));
+        self.links_by_id = engine.ids().zip(names).collect();
     }
 
     /// Tracks the link states that the worker knows: it reads all of them at its start, and then receives
@@ -150,14 +141,12 @@ impl Record {
         }
     }
 
-    //=> link_of_instance
-    pub(super) fn place(&self, id: InstanceId) -> Option<usize> {
-        self.places.get(&id).copied()
+    pub(super) fn link_of_instance(&self, id: InstanceId) -> Option<usize> {
+        self.links_by_id.get(&id).copied()
     }
 
     /// Checks one step against the invariants and updates the record.
-    //=> check_and_update
-    pub(super) fn judge(&mut self, step: &Step<'_>) -> Ruling {
+    pub(super) fn check_and_update(&mut self, step: &Step<'_>) -> CheckResult {
         self.check(step)?;
         self.before = step.after;
         for (reported, after) in self.reported.iter_mut().zip(step.after) {
@@ -168,10 +157,10 @@ impl Record {
         Ok(())
     }
 
-    fn check(&mut self, step: &Step<'_>) -> Ruling {
+    fn check(&mut self, step: &Step<'_>) -> CheckResult {
         let model = step.host.model();
         if step.cause == Cause::Resume {
-            self.heard = [None; LINKS];
+            self.last_received = [None; LINKS];
         }
         self.members_agree(step)?;
         self.hooks_follow_states(step)?;
@@ -179,13 +168,13 @@ impl Record {
         for link in 0..LINKS {
             let settings = settings_of(model, link);
             what_is_held_follows_the_state(step, link, settings)?;
-            let orders = self.orders_of(step, link);
+            let orders = self.actions_of(step, link);
             self.masters_begin_in_order(step, link, &orders, settings)?;
             let group_gives_up = (link % GROUPS..LINKS).step_by(GROUPS).any(|member| gives_up[member]);
             self.masters_end_in_order(step, link, &orders, group_gives_up)?;
-            self.nobody_is_displaced(step, link, settings)?;
+            self.nopreempt_does_not_preempt(step, link, settings)?;
             if orders.iter().any(|order| priority_of(order).is_some()) {
-                self.spoke[link] = Some(step.now);
+                self.last_advertised[link] = Some(step.now);
             }
         }
         match step.host.deadline() {
@@ -197,7 +186,7 @@ impl Record {
     }
 
     /// Checks that all members of each group are in the same state.
-    fn members_agree(&self, step: &Step<'_>) -> Ruling {
+    fn members_agree(&self, step: &Step<'_>) -> CheckResult {
         for group in 0..GROUPS {
             let states: Vec<State> = (group..LINKS).step_by(GROUPS).map(|link| step.after[link]).collect();
             rule(states.windows(2).all(|pair| pair[0] == pair[1]), || {
@@ -209,13 +198,13 @@ impl Record {
 
     /// Checks that each state change is notified exactly once, and that the last notification matches the
     /// current state.
-    fn hooks_follow_states(&mut self, step: &Step<'_>) -> Ruling {
+    fn hooks_follow_states(&mut self, step: &Step<'_>) -> CheckResult {
         for action in step.actions {
             let Action::Vrrp(_, vrrp::Action::Notify(notice)) = action else { continue };
             let NoticeKind::Entered(state) = notice.kind else { continue };
             let told = match notice.subject {
-                Subject::Instance(_) => &mut self.told[place_of(&notice.name)],
-                Subject::Group => &mut self.told_groups[place_of(&notice.name)],
+                Subject::Instance(_) => &mut self.notified[number_in(&notice.name)],
+                Subject::Group => &mut self.notified_groups[number_in(&notice.name)],
             };
             rule(told.replace(state) != Some(state), || format!("{} notified {state} twice", notice.name))?;
         }
@@ -223,11 +212,11 @@ impl Record {
             return Ok(());
         }
         for link in 0..LINKS {
-            let (told, is) = (self.told[link], step.after[link]);
+            let (told, is) = (self.notified[link], step.after[link]);
             // An instance stays in INIT, without a notification, until its script has a first result.
             let right = told == Some(is) || is == State::Init;
             rule(right, || format!("V{link} is {is}, but its hooks know of {told:?}"))?;
-            let told = self.told_groups[link % GROUPS];
+            let told = self.notified_groups[link % GROUPS];
             let right = told == Some(is) || is == State::Init;
             rule(right, || format!("V{link} is {is}, but the hooks of its group know of {told:?}"))?;
         }
@@ -237,26 +226,30 @@ impl Record {
     /// Whether `timer_expired_backup` applies, because the master has been silent for longer than its peers
     /// wait.
     fn gives_up(&self, step: &Step<'_>, link: usize, model: &Model) -> bool {
-        let silent = self.spoke[link].map(|at| step.now.since(at));
+        let silent = self.last_advertised[link].map(|at| step.now.since(at));
         settings_of(model, link).timer_expired_backup.is_some()
             && self.before[link] == State::Master
             && silent.is_none_or(|silent| silent >= Duration::from_secs(3))
     }
 
     /// Checks that an instance with `nopreempt` never becomes MASTER while its master is still advertising.
-    //=> nopreempt_does_not_preempt
-    fn nobody_is_displaced(&mut self, step: &Step<'_>, link: usize, settings: &VrrpInstance) -> Ruling {
+    fn nopreempt_does_not_preempt(
+        &mut self,
+        step: &Step<'_>,
+        link: usize,
+        settings: &VrrpInstance,
+    ) -> CheckResult {
         let never = settings.preemption == Preemption::Never;
         let claims = self.before[link] == State::Backup && step.after[link] == State::Master;
-        let heard = self.heard[link].map(|at| step.now.since(at));
+        let heard = self.last_received[link].map(|at| step.now.since(at));
         let alive = heard.is_some_and(|ago| ago < Duration::from_secs(3));
         rule(!(never && claims && alive), || {
             format!("V{link} preempts a master that advertised {heard:?} ago")
         })?;
         if step.after[link] != State::Backup || self.before[link] != State::Backup {
-            self.heard[link] = None;
+            self.last_received[link] = None;
         }
-        if let Cause::Heard { link: on, priority, sent, waited } = step.cause
+        if let Cause::Received { link: on, priority, sent, waited } = step.cause
             && on == link
         {
             // A signed advert that arrives after a later one from the same sender is discarded. A priority 0
@@ -264,7 +257,7 @@ impl Record {
             let signs = settings.authentication != Authentication::None;
             let overtaken = signs && priority > 0 && self.sent[link].is_some_and(|last| sent <= last);
             if step.after[link] == State::Backup && waited < STALE && !overtaken {
-                self.heard[link] = (priority > 0).then(|| step.now - waited);
+                self.last_received[link] = (priority > 0).then(|| step.now - waited);
             }
             self.sent[link] = self.sent[link].max(Some(sent));
         }
@@ -279,7 +272,7 @@ impl Record {
         link: usize,
         orders: &[&vrrp::Action],
         settings: &VrrpInstance,
-    ) -> Ruling {
+    ) -> CheckResult {
         let enters = step.after[link] == State::Master && self.before[link] != State::Master;
         if !enters {
             return Ok(());
@@ -312,17 +305,17 @@ impl Record {
         link: usize,
         orders: &[&vrrp::Action],
         group_gives_up: bool,
-    ) -> Ruling {
+    ) -> CheckResult {
         if group_gives_up && step.cause != Cause::Stop {
             return Ok(());
         }
         let releases = orders.iter().filter(|order| priority_of(order) == Some(0)).count();
         let left = self.before[link] == State::Master && step.after[link] != State::Master;
         let wanted = match (left, step.cause) {
-            (false, _) | (true, Cause::Heard { .. } | Cause::Due) => 0,
+            (false, _) | (true, Cause::Received { .. } | Cause::Due) => 0,
             (
                 true,
-                Cause::Stop | Cause::Resume | Cause::Link | Cause::Script | Cause::Reload | Cause::Robbed,
+                Cause::Stop | Cause::Resume | Cause::Link | Cause::Script | Cause::Reload | Cause::Removed,
             ) => usize::from(self.links[link]),
             (true, Cause::Start) => 0,
             (true, Cause::Address) => return Err(format!("V{link} left MASTER because of a new address")),
@@ -334,10 +327,9 @@ impl Record {
         })
     }
 
-    //=> actions_of
-    fn orders_of<'a>(&self, step: &Step<'a>, link: usize) -> Vec<&'a vrrp::Action> {
+    fn actions_of<'a>(&self, step: &Step<'a>, link: usize) -> Vec<&'a vrrp::Action> {
         let of_link = |action: &'a Action| match action {
-            Action::Vrrp(id, order) if self.places.get(id) == Some(&link) => Some(order),
+            Action::Vrrp(id, order) if self.links_by_id.get(id) == Some(&link) => Some(order),
             _ => None,
         };
         step.actions.iter().filter_map(of_link).collect()
@@ -345,7 +337,7 @@ impl Record {
 }
 
 /// Checks that the VIP, routes, rules and firewall rules of an instance exist exactly while it is MASTER.
-fn what_is_held_follows_the_state(step: &Step<'_>, link: usize, settings: &VrrpInstance) -> Ruling {
+fn what_is_held_follows_the_state(step: &Step<'_>, link: usize, settings: &VrrpInstance) -> CheckResult {
     let (address, is) = (virtual_address(link), step.after[link]);
     let serves = is == State::Master;
     let held = step.host.addresses().any(|held| held == address);
@@ -360,7 +352,7 @@ fn what_is_held_follows_the_state(step: &Step<'_>, link: usize, settings: &VrrpI
 }
 
 fn settings_of(model: &Model, link: usize) -> &VrrpInstance {
-    model.instances.iter().find(|one| place_of(&one.name) == link).unwrap()
+    model.instances.iter().find(|one| number_in(&one.name) == link).unwrap()
 }
 
 fn priority_of(order: &vrrp::Action) -> Option<u8> {
@@ -370,6 +362,6 @@ fn priority_of(order: &vrrp::Action) -> Option<u8> {
     }
 }
 
-fn rule(holds: bool, why: impl FnOnce() -> String) -> Ruling {
+fn rule(holds: bool, why: impl FnOnce() -> String) -> CheckResult {
     if holds { Ok(()) } else { Err(why()) }
 }

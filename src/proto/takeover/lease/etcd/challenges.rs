@@ -8,7 +8,7 @@ use super::api::{Api, Compare, Op, Range, RangeResponse, Txn};
 use super::error::{Error, Kind};
 use super::holder;
 use super::subject::Subject;
-use crate::takeover::lease::{Asker, Claim, Finding, LeaseId};
+use crate::takeover::lease::{Challenge, Challenger, LeaseId, Response};
 
 /// Ends the value of a challenge for which an operator command is waiting.
 const MANUAL_SUFFIX: &str = " ordered";
@@ -20,15 +20,15 @@ pub(super) fn write(
     api: &mut Api<'_>,
     subject: Subject<'_>,
     id: LeaseId,
-    challenge: Claim,
-) -> Result<Finding, Error> {
+    challenge: Challenge,
+) -> Result<Response, Error> {
     match api.grant(id, CHALLENGE_TTL) {
         // The lease exists if an earlier attempt timed out but took effect.
         Err(error) if !error.is(Kind::LeaseExists) => return Err(error),
         _ => {}
     }
     let holder_key = subject.holder_key();
-    let suffix = if challenge.is_ordered { MANUAL_SUFFIX } else { "" };
+    let suffix = if challenge.is_manual { MANUAL_SUFFIX } else { "" };
     let value = format!("{} {}{suffix}", challenge.priority, subject.node);
     let put = Op::put(&(subject.challenge_prefix() + subject.node), &value, Some(id));
     let txn = api.txn(&Txn {
@@ -36,30 +36,31 @@ pub(super) fn write(
         success: vec![put, Op::Get(Range::key(&holder_key))],
         failure: Vec::new(),
     })?;
-    Ok(if txn.succeeded { holder::response(&txn.into_range()?, subject) } else { Finding::Free })
+    Ok(if txn.succeeded { holder::response(&txn.into_range()?, subject) } else { Response::Free })
 }
 
 /// Returns the challenger in `range` that would win a VRRP election.
-pub(super) fn strongest(range: &RangeResponse, subject: Subject<'_>) -> Option<Asker> {
-    parse(range, subject).max_by_key(|challenger| (challenger.claim.priority, challenger.address))
+pub(super) fn strongest(range: &RangeResponse, subject: Subject<'_>) -> Option<Challenger> {
+    parse(range, subject).max_by_key(|challenger| (challenger.challenge.priority, challenger.address))
 }
 
 /// Returns the challenger for which a free lease is reserved, unless this node is a challenger too. Without the reservation a
 /// `nopreempt` backup could acquire the lease first when the holder steps down. Challengers compete by priority.
-pub(super) fn reservation(range: &RangeResponse, subject: Subject<'_>) -> Option<Asker> {
+pub(super) fn reservation(range: &RangeResponse, subject: Subject<'_>) -> Option<Challenger> {
     let is_challenger =
         parse(range, subject).any(|challenger| challenger.address.to_string() == subject.node);
     strongest(range, subject).filter(|_| !is_challenger)
 }
 
 /// Returns the challengers in `range`, ignoring malformed values.
-fn parse(range: &RangeResponse, subject: Subject<'_>) -> impl Iterator<Item = Asker> {
+fn parse(range: &RangeResponse, subject: Subject<'_>) -> impl Iterator<Item = Challenger> {
     range.kvs.iter().filter(move |entry| holder::is_challenge(entry, subject)).filter_map(|entry| {
         let value = entry.value.decode()?;
         let (priority, address) = value.split_once(' ')?;
         let manual = address.strip_suffix(MANUAL_SUFFIX);
-        let claim = Claim { priority: Priority::new(priority.parse().ok()?)?, is_ordered: manual.is_some() };
-        Some(Asker { address: manual.unwrap_or(address).parse().ok()?, claim })
+        let claim =
+            Challenge { priority: Priority::new(priority.parse().ok()?)?, is_manual: manual.is_some() };
+        Some(Challenger { address: manual.unwrap_or(address).parse().ok()?, challenge: claim })
     })
 }
 
@@ -69,14 +70,13 @@ mod tests {
     use base64::prelude::BASE64_STANDARD;
 
     use super::*;
-    use crate::takeover::lease::{Question, etcd};
+    use crate::takeover::lease::{Query, etcd};
 
     const TTL: Duration = Duration::from_secs(6);
 
     /// Runs a query against canned responses. Returns its result and the body of the last request.
-    //=> run_with
-    fn come_of(question: Question, answers: &[(u16, String)]) -> (Finding, String) {
-        let subject = Subject { takeover: "web", node: "10.0.0.2", ttl: TTL, mark: None };
+    fn run_with(question: Query, answers: &[(u16, String)]) -> (Response, String) {
+        let subject = Subject { takeover: "web", node: "10.0.0.2", ttl: TTL, fence_name: None };
         let (mut answers, mut last) = (answers.iter(), String::new());
         let (finding, _) = etcd::run(question, subject, &mut |_, body| {
             last = body;
@@ -95,38 +95,37 @@ mod tests {
         format!(r#"{{"key":"{}","value":"{}","lease":"{lease}"}}"#, base64(key), base64(value))
     }
 
-    fn asker(last: u8, priority: u8, is_ordered: bool) -> Asker {
-        let claim = Claim { priority: Priority::clamped(priority.into()), is_ordered };
-        Asker { address: [10, 0, 0, last].into(), claim }
+    fn asker(last: u8, priority: u8, is_ordered: bool) -> Challenger {
+        let claim = Challenge { priority: Priority::clamped(priority.into()), is_manual: is_ordered };
+        Challenger { address: [10, 0, 0, last].into(), challenge: claim }
     }
 
     #[test]
-    //=> a_challenge_is_reported_only_to_the_holder
-    fn a_request_is_found_by_who_has_the_lease_and_by_nobody_else() {
+    fn a_challenge_is_reported_only_to_the_holder() {
         let holder = found("/vrrpd/web/holder", "10.0.0.1", 77);
         let request = |words: &str| found("/vrrpd/web/holder/10.0.0.2", words, 78);
         let other = found("/vrrpd/web/holder/10.0.0.3", "150 10.0.0.3", 80);
         let (asker, ordered) = (asker(2, 200, false), asker(2, 200, true));
-        let held_by = Finding::HeldBy("10.0.0.1".to_owned());
+        let held_by = Response::HeldBy("10.0.0.1".to_owned());
         for (lease, kvs, want) in [
-            (77, format!("{holder},{}", request("200 10.0.0.2")), Finding::Wanted(TTL, asker)),
-            (77, format!("{holder},{other},{}", request("200 10.0.0.2")), Finding::Wanted(TTL, asker)),
-            (77, format!("{holder},{}", request("200 10.0.0.2 ordered")), Finding::Wanted(TTL, ordered)),
-            (77, holder.clone(), Finding::Ours(TTL)),
-            (77, request("200 10.0.0.2"), Finding::Free),
+            (77, format!("{holder},{}", request("200 10.0.0.2")), Response::Challenged(TTL, asker)),
+            (77, format!("{holder},{other},{}", request("200 10.0.0.2")), Response::Challenged(TTL, asker)),
+            (77, format!("{holder},{}", request("200 10.0.0.2 ordered")), Response::Challenged(TTL, ordered)),
+            (77, holder.clone(), Response::Granted(TTL)),
+            (77, request("200 10.0.0.2"), Response::Free),
             (79, format!("{holder},{}", request("200 10.0.0.2")), held_by.clone()),
             // Malformed challenges are ignored.
-            (77, format!("{holder},{}", request("0 10.0.0.2")), Finding::Ours(TTL)),
-            (77, format!("{holder},{}", request("256 10.0.0.2")), Finding::Ours(TTL)),
-            (77, format!("{holder},{}", request("200")), Finding::Ours(TTL)),
-            (77, format!("{holder},{}", request("200 \u{1b}")), Finding::Ours(TTL)),
+            (77, format!("{holder},{}", request("0 10.0.0.2")), Response::Granted(TTL)),
+            (77, format!("{holder},{}", request("256 10.0.0.2")), Response::Granted(TTL)),
+            (77, format!("{holder},{}", request("200")), Response::Granted(TTL)),
+            (77, format!("{holder},{}", request("200 \u{1b}")), Response::Granted(TTL)),
         ] {
             let alive = r#"{"result":{"header":{},"TTL":"6"}}"#.to_owned();
             let range = format!(r#"{{"header":{{}},"kvs":[{kvs}]}}"#);
-            let renewed = come_of(Question::Renew(LeaseId(lease)), &[(200, alive), (200, range)]);
+            let renewed = run_with(Query::Renew(LeaseId(lease)), &[(200, alive), (200, range)]);
             assert_eq!(renewed.0, want, "{kvs}");
         }
-        let request = Question::Request(LeaseId(78), asker.claim);
+        let request = Query::Challenge(LeaseId(78), asker.challenge);
         let granted = (200, r#"{"header":{},"ID":"78","TTL":"5"}"#.to_owned());
         let there = (412, r#"{"error":"etcdserver: lease already exists"}"#.to_owned());
         let range = format!(r#"{{"response_range":{{"header":{{}},"kvs":[{holder}]}}}}"#);
@@ -135,9 +134,9 @@ mod tests {
         for (answers, want) in [
             ([granted.clone(), held.clone()], held_by.clone()),
             ([there, held], held_by),
-            ([granted, free], Finding::Free),
+            ([granted, free], Response::Free),
         ] {
-            let (finding, asked) = come_of(request, &answers);
+            let (finding, asked) = run_with(request, &answers);
             assert_eq!(finding, want);
             assert!(asked.contains(&base64("200 10.0.0.2")) && asked.contains(r#""lease":"78""#), "{asked}");
         }
@@ -145,36 +144,34 @@ mod tests {
 
     /// The queries are those of node 10.0.0.2.
     #[test]
-    //=> a_free_lease_is_reserved_for_challengers
-    fn a_free_lease_is_for_who_has_asked_for_it() {
+    fn a_free_lease_is_reserved_for_challengers() {
         let request =
             |last: u8| found(&format!("/vrrpd/web/holder/10.0.0.{last}"), &format!("200 10.0.0.{last}"), 78);
         for (kvs, want) in [
-            (String::new(), Finding::Free),
-            (request(3), Finding::HeldBy("10.0.0.3".to_owned())),
-            (format!("{},{}", request(2), request(3)), Finding::Free),
+            (String::new(), Response::Free),
+            (request(3), Response::HeldBy("10.0.0.3".to_owned())),
+            (format!("{},{}", request(2), request(3)), Response::Free),
         ] {
             let range = format!(r#"{{"header":{{}},"kvs":[{kvs}]}}"#);
-            assert_eq!(come_of(Question::Look, &[(200, range)]).0, want, "{kvs}");
+            assert_eq!(run_with(Query::ReadHolder, &[(200, range)]).0, want, "{kvs}");
         }
     }
 
     /// A role for only `/vrrpd/web/holder` was sufficient before challenges existed, and must keep working.
     #[test]
-    //=> a_role_for_the_holder_key_is_enough_to_hold_the_lease
-    fn a_role_for_one_key_is_enough_to_serve() {
+    fn a_role_for_the_holder_key_is_enough_to_hold_the_lease() {
         let denied = || (403, r#"{"error":"etcdserver: permission denied","code":7}"#.to_owned());
         let range = format!(r#"{{"header":{{}},"kvs":[{}]}}"#, found("/vrrpd/web/holder", "10.0.0.2", 77));
-        let (finding, last) = come_of(Question::Look, &[denied(), (200, range.clone())]);
-        assert_eq!(finding, Finding::HeldBy("10.0.0.2".to_owned()));
+        let (finding, last) = run_with(Query::ReadHolder, &[denied(), (200, range.clone())]);
+        assert_eq!(finding, Response::HeldBy("10.0.0.2".to_owned()));
         assert!(!last.contains("range_end"), "{last}");
         let alive = (200, r#"{"result":{"header":{},"TTL":"6"}}"#.to_owned());
-        let (finding, _) = come_of(Question::Renew(LeaseId(77)), &[alive, denied(), (200, range)]);
-        assert_eq!(finding, Finding::Ours(TTL));
+        let (finding, _) = run_with(Query::Renew(LeaseId(77)), &[alive, denied(), (200, range)]);
+        assert_eq!(finding, Response::Granted(TTL));
         let granted = (200, r#"{"header":{},"ID":"77","TTL":"6"}"#.to_owned());
         let taken = (200, r#"{"succeeded":true}"#.to_owned());
-        let (finding, last) = come_of(Question::Take(LeaseId(77)), &[granted, denied(), taken]);
-        assert_eq!(finding, Finding::Ours(TTL));
+        let (finding, last) = run_with(Query::Acquire(LeaseId(77)), &[granted, denied(), taken]);
+        assert_eq!(finding, Response::Granted(TTL));
         assert!(!last.contains("delete"), "{last}");
     }
 }

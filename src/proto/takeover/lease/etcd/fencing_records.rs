@@ -6,31 +6,39 @@
 use super::api::{Api, Compare, KeyValue, Op, Range, RangeResponse, Relation, Txn};
 use super::error::Error;
 use super::subject::Subject;
-use crate::takeover::lease::{LeaseId, Mark};
+use crate::takeover::lease::{FencingRecord, LeaseId};
 
-pub(super) fn list(api: &mut Api<'_>, subject: Subject<'_>) -> Result<Vec<Mark>, Error> {
+pub(super) fn list(api: &mut Api<'_>, subject: Subject<'_>) -> Result<Vec<FencingRecord>, Error> {
     parse(&api.range(&Range::prefix(&subject.record_prefix()))?, subject)
 }
 
 /// Returns the operation that writes this node's fencing record, if the takeover has fencing.
 pub(super) fn put_own(subject: Subject<'_>, id: LeaseId) -> Option<Op> {
-    subject.mark.map(|node| Op::put(&(subject.record_prefix() + node), &id.0.to_string(), None))
+    subject.fence_name.map(|node| Op::put(&(subject.record_prefix() + node), &id.0.to_string(), None))
 }
 
 /// Writes this node's fencing record if the node holds lease `id`. Returns all records.
-pub(super) fn write(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Vec<Mark>, Error> {
+pub(super) fn write(
+    api: &mut Api<'_>,
+    subject: Subject<'_>,
+    id: LeaseId,
+) -> Result<Vec<FencingRecord>, Error> {
     let Some(put) = put_own(subject, id) else { return list(api, subject) };
     let is_holder = Compare::lease(&subject.holder_key(), Relation::Equal, id);
     parse(&api.txn(&change(subject, vec![is_holder], put))?.into_range()?, subject)
 }
 
 /// Deletes the fencing record that was written under lease `id`. Returns the remaining records.
-pub(super) fn delete(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Vec<Mark>, Error> {
+pub(super) fn delete(
+    api: &mut Api<'_>,
+    subject: Subject<'_>,
+    id: LeaseId,
+) -> Result<Vec<FencingRecord>, Error> {
     let records = list(api, subject)?;
     let Some(record) = records.iter().find(|record| record.lease == id) else { return Ok(records) };
     let mut txn = deletion(subject, &record.node, id);
     // Another node that still holds the lease is running services. This node's own lease may be left over from a crash.
-    if subject.mark != Some(&record.node) {
+    if subject.fence_name != Some(&record.node) {
         txn.compare.push(Compare::lease(&subject.holder_key(), Relation::NotEqual, id));
     }
     parse(&api.txn(&txn)?.into_range()?, subject)
@@ -38,7 +46,7 @@ pub(super) fn delete(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Re
 
 /// Deletes this node's fencing record before lease `id` is released. Its services have stopped by then.
 pub(super) fn delete_own(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<(), Error> {
-    subject.mark.map_or(Ok(()), |node| api.txn(&deletion(subject, node, id)).map(drop))
+    subject.fence_name.map_or(Ok(()), |node| api.txn(&deletion(subject, node, id)).map(drop))
 }
 
 fn deletion(subject: Subject<'_>, node: &str, id: LeaseId) -> Txn {
@@ -53,13 +61,13 @@ fn change(subject: Subject<'_>, compare: Vec<Compare>, op: Op) -> Txn {
 }
 
 /// Parses fencing records. A malformed one is an error rather than ignored, because its node may need fencing.
-fn parse(range: &RangeResponse, subject: Subject<'_>) -> Result<Vec<Mark>, Error> {
+fn parse(range: &RangeResponse, subject: Subject<'_>) -> Result<Vec<FencingRecord>, Error> {
     let prefix = subject.record_prefix();
     let record = |entry: &KeyValue| {
         let node = entry.key.decode()?.strip_prefix(&prefix)?.to_owned();
-        Some(Mark { node, lease: LeaseId(entry.value.decode()?.parse().ok()?) })
+        Some(FencingRecord { node, lease: LeaseId(entry.value.decode()?.parse().ok()?) })
     };
-    let records: Option<Vec<Mark>> = range.kvs.iter().map(record).collect();
+    let records: Option<Vec<FencingRecord>> = range.kvs.iter().map(record).collect();
     records.ok_or(Error::ForeignKey { prefix })
 }
 
@@ -72,10 +80,10 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::takeover::lease::{Finding, Question, etcd};
+    use crate::takeover::lease::{Query, Response, etcd};
 
     const SUBJECT: Subject<'_> =
-        Subject { takeover: "web", node: "10.0.0.1", ttl: Duration::from_secs(6), mark: Some("node1") };
+        Subject { takeover: "web", node: "10.0.0.1", ttl: Duration::from_secs(6), fence_name: Some("node1") };
 
     fn base64(text: &str) -> String {
         BASE64_STANDARD.encode(text)
@@ -91,8 +99,7 @@ mod tests {
         format!(r#"{{"header":{{}},"kvs":[{}]}}"#, kvs.join(","))
     }
 
-    //=> run_with
-    fn ask_of(question: Question, answers: &[(&str, String)]) -> (Finding, Vec<String>) {
+    fn run_with(question: Query, answers: &[(&str, String)]) -> (Response, Vec<String>) {
         let (mut answers, mut requests) = (answers.iter(), Vec::new());
         let (found, _) = etcd::run(question, SUBJECT, &mut |path, body| {
             let (asked, text) = answers.next().unwrap_or_else(|| panic!("{path} is asked"));
@@ -106,42 +113,48 @@ mod tests {
     }
 
     #[test]
-    //=> records_are_read_with_their_lease_ids
-    fn marks_are_read_with_the_lease_that_they_came_with() {
+    fn records_are_read_with_their_lease_ids() {
         let long = "n".repeat(63);
-        let (found, _) = ask_of(Question::Marks, &[("/v3/kv/range", range(&[("node1", "7"), (&long, "8")]))]);
-        let marks =
-            [("node1", 7), (&*long, 8)].map(|(node, id)| Mark { node: node.into(), lease: LeaseId(id) });
-        assert_eq!(found, Finding::Marked(marks.into()));
-        assert_eq!(ask_of(Question::Marks, &[("/v3/kv/range", range(&[]))]).0, Finding::Marked(Vec::new()));
+        let (found, _) =
+            run_with(Query::ListRecords, &[("/v3/kv/range", range(&[("node1", "7"), (&long, "8")]))]);
+        let marks = [("node1", 7), (&*long, 8)]
+            .map(|(node, id)| FencingRecord { node: node.into(), lease: LeaseId(id) });
+        assert_eq!(found, Response::Records(marks.into()));
+        assert_eq!(
+            run_with(Query::ListRecords, &[("/v3/kv/range", range(&[]))]).0,
+            Response::Records(Vec::new())
+        );
         for odd in [range(&[("node1", "x")]), "{}".to_owned()] {
-            let (found, _) = ask_of(Question::Marks, &[("/v3/kv/range", odd.clone())]);
-            assert!(matches!(found, Finding::Unknown(_)), "{odd}");
+            let (found, _) = run_with(Query::ListRecords, &[("/v3/kv/range", odd.clone())]);
+            assert!(matches!(found, Response::Failed(_)), "{odd}");
         }
     }
 
     #[test]
-    //=> a_record_is_deleted_only_if_its_lease_id_matches
-    fn a_mark_is_deleted_only_while_it_is_the_one_that_was_meant() {
+    fn a_record_is_deleted_only_if_its_lease_id_matches() {
         let both = range(&[("node1", "7"), ("node2", "8")]);
         let left = format!(r#"{{"responses":[{{}},{{"response_range":{}}}]}}"#, range(&[("node1", "7")]));
-        let (found, requests) =
-            ask_of(Question::Unmark(LeaseId(8)), &[("/v3/kv/range", both.clone()), ("/v3/kv/txn", left)]);
-        assert_eq!(found, Finding::Marked(vec![Mark { node: "node1".into(), lease: LeaseId(7) }]));
+        let (found, requests) = run_with(
+            Query::DeleteRecord(LeaseId(8)),
+            &[("/v3/kv/range", both.clone()), ("/v3/kv/txn", left)],
+        );
+        assert_eq!(found, Response::Records(vec![FencingRecord { node: "node1".into(), lease: LeaseId(7) }]));
         assert!(
             requests[1].contains(&base64("/vrrpd/web/mark/node2")) && requests[1].contains("NOT_EQUAL"),
             "{requests:?}"
         );
         let left = format!(r#"{{"responses":[{{}},{{"response_range":{}}}]}}"#, range(&[("node2", "8")]));
-        let (_, requests) =
-            ask_of(Question::Unmark(LeaseId(7)), &[("/v3/kv/range", both.clone()), ("/v3/kv/txn", left)]);
+        let (_, requests) = run_with(
+            Query::DeleteRecord(LeaseId(7)),
+            &[("/v3/kv/range", both.clone()), ("/v3/kv/txn", left)],
+        );
         assert!(
             !requests[1].contains("NOT_EQUAL"),
             "nothing runs here, whatever became of the lease: {requests:?}"
         );
-        let (found, _) = ask_of(Question::Unmark(LeaseId(9)), &[("/v3/kv/range", both)]);
+        let (found, _) = run_with(Query::DeleteRecord(LeaseId(9)), &[("/v3/kv/range", both)]);
         assert!(
-            matches!(found, Finding::Marked(marks) if marks.len() == 2),
+            matches!(found, Response::Records(marks) if marks.len() == 2),
             "nothing is asked to be deleted"
         );
     }

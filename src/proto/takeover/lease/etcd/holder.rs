@@ -3,7 +3,7 @@
 use super::api::{Api, KeyValue, Range, RangeResponse};
 use super::error::{Error, Kind, sanitize};
 use super::subject::Subject;
-use crate::takeover::lease::Finding;
+use crate::takeover::lease::Response;
 
 /// Limit on the characters of a holder's name. Any etcd client may have written it.
 const MAX_NAME_LENGTH: usize = 64;
@@ -27,10 +27,10 @@ pub(super) fn entry<'r>(range: &'r RangeResponse, subject: Subject<'_>) -> Optio
 }
 
 /// Returns which node holds the lease according to `range`, or that it is free.
-pub(super) fn response(range: &RangeResponse, subject: Subject<'_>) -> Finding {
-    entry(range, subject).map_or(Finding::Free, |entry| {
+pub(super) fn response(range: &RangeResponse, subject: Subject<'_>) -> Response {
+    entry(range, subject).map_or(Response::Free, |entry| {
         let name = entry.value.decode().filter(|name| !name.is_empty());
-        Finding::HeldBy(
+        Response::HeldBy(
             name.map_or_else(|| "an unknown node".to_owned(), |name| sanitize(&name, MAX_NAME_LENGTH)),
         )
     })

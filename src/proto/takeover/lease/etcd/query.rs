@@ -6,41 +6,41 @@ use super::api::{Api, Compare, Op, Post, Range, RangeResponse, Relation, Txn};
 use super::error::{Error, Kind};
 use super::subject::Subject;
 use super::{challenges, fencing_records, holder};
-use crate::takeover::lease::{Finding, LeaseId, Question};
+use crate::takeover::lease::{LeaseId, Query, Response};
 
 /// A query's response, with the fencing token if this node holds the lease.
-type Outcome = (Finding, Option<u64>);
+type Outcome = (Response, Option<u64>);
 
 /// Runs a query, using `post` to send each HTTP request. If this node holds the lease, also returns the fencing token: the
 /// revision that created the holder key, which increases with every change of holder.
-pub fn run(query: Question, subject: Subject<'_>, post: Post<'_>) -> Outcome {
+pub fn run(query: Query, subject: Subject<'_>, post: Post<'_>) -> Outcome {
     try_run(query, subject, &mut Api(post))
-        .unwrap_or_else(|error| (Finding::Unknown(error.to_string()), None))
+        .unwrap_or_else(|error| (Response::Failed(error.to_string()), None))
 }
 
-fn try_run(query: Question, subject: Subject<'_>, api: &mut Api<'_>) -> Result<Outcome, Error> {
+fn try_run(query: Query, subject: Subject<'_>, api: &mut Api<'_>) -> Result<Outcome, Error> {
     let response = match query {
-        Question::Take(id) => return acquire(api, subject, id),
-        Question::Renew(id) => return renew(api, subject, id),
-        Question::Look => read_holder(api, subject)?,
-        Question::Request(id, challenge) => challenges::write(api, subject, id, challenge)?,
-        Question::Marks => Finding::Marked(fencing_records::list(api, subject)?),
-        Question::Mark(id) => Finding::Marked(fencing_records::write(api, subject, id)?),
-        Question::Unmark(id) => Finding::Marked(fencing_records::delete(api, subject, id)?),
-        Question::Probe(id) => probe(api, subject, id)?,
-        Question::Return(id) => {
+        Query::Acquire(id) => return acquire(api, subject, id),
+        Query::Renew(id) => return renew(api, subject, id),
+        Query::ReadHolder => read_holder(api, subject)?,
+        Query::Challenge(id, challenge) => challenges::write(api, subject, id, challenge)?,
+        Query::ListRecords => Response::Records(fencing_records::list(api, subject)?),
+        Query::WriteRecord(id) => Response::Records(fencing_records::write(api, subject, id)?),
+        Query::DeleteRecord(id) => Response::Records(fencing_records::delete(api, subject, id)?),
+        Query::Probe(id) => probe(api, subject, id)?,
+        Query::Release(id) => {
             fencing_records::delete_own(api, subject, id)?;
             api.revoke(id)?;
-            Finding::Free
+            Response::Free
         }
     };
     Ok((response, None))
 }
 
-fn read_holder(api: &mut Api<'_>, subject: Subject<'_>) -> Result<Finding, Error> {
+fn read_holder(api: &mut Api<'_>, subject: Subject<'_>) -> Result<Response, Error> {
     let range = holder::read(api, subject)?;
     Ok(match (holder::response(&range, subject), challenges::reservation(&range, subject)) {
-        (Finding::Free, Some(challenger)) => Finding::HeldBy(challenger.address.to_string()),
+        (Response::Free, Some(challenger)) => Response::HeldBy(challenger.address.to_string()),
         (response, _) => response,
     })
 }
@@ -63,7 +63,7 @@ fn acquire(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Outco
         result => result?,
     };
     if result.succeeded {
-        return Ok((Finding::Ours(ttl), result.header.revision.get()));
+        return Ok((Response::Granted(ttl), result.header.revision.get()));
     }
     // A transaction that is repeated after a lost response finds its own key.
     Ok(confirm(&result.into_range()?, subject, id, Some(ttl)))
@@ -74,7 +74,7 @@ fn renew(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Outcome
     // The key can be gone while the lease lives, and only a read, which needs a quorum, shows that.
     let range = holder::read(api, subject)?;
     Ok(match (confirm(&range, subject, id, ttl), challenges::strongest(&range, subject)) {
-        ((Finding::Ours(ttl), token), Some(challenger)) => (Finding::Wanted(ttl, challenger), token),
+        ((Response::Granted(ttl), token), Some(challenger)) => (Response::Challenged(ttl, challenger), token),
         (outcome, _) => outcome,
     })
 }
@@ -83,14 +83,14 @@ fn renew(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Outcome
 fn confirm(range: &RangeResponse, subject: Subject<'_>, id: LeaseId, ttl: Option<Duration>) -> Outcome {
     match (holder::entry(range, subject), ttl) {
         (Some(entry), Some(ttl)) if entry.lease.get() == Some(id.0) => {
-            (Finding::Ours(ttl), entry.create_revision.get())
+            (Response::Granted(ttl), entry.create_revision.get())
         }
         _ => (holder::response(range, subject), None),
     }
 }
 
 /// Sends the requests that acquire the lease, without changing any key. Returns the current holder.
-fn probe(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Finding, Error> {
+fn probe(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Response, Error> {
     let holder = read_holder(api, subject)?;
     grant(api, id, subject.ttl)?;
     // The comparison never succeeds, but etcd checks permissions and free space for the writes first.
@@ -126,12 +126,11 @@ mod tests {
     use super::*;
 
     const SUBJECT: Subject<'_> =
-        Subject { takeover: "web", node: "10.0.0.1", ttl: Duration::from_secs(6), mark: None };
+        Subject { takeover: "web", node: "10.0.0.1", ttl: Duration::from_secs(6), fence_name: None };
     const SIX: Duration = Duration::from_secs(6);
 
     /// Runs a query against canned responses, each with the request path that it expects.
-    //=> run_with
-    fn come_of(question: Question, answers: &[(&str, u16, &str)]) -> Finding {
+    fn run_with(question: Query, answers: &[(&str, u16, &str)]) -> Response {
         let mut answers = answers.iter();
         let (finding, _) = run(question, SUBJECT, &mut |path, _| {
             let (asked, status, text) = answers.next().unwrap_or_else(|| panic!("{path} is asked"));
@@ -145,8 +144,7 @@ mod tests {
     }
 
     #[test]
-    //=> responses_of_a_real_etcd_are_interpreted_correctly
-    fn answers_of_a_real_etcd_mean_what_they_say() {
+    fn responses_of_a_real_etcd_are_interpreted_correctly() {
         const GRANT: (&str, u16, &str) = ("/v3/lease/grant", 200, r#"{"header":{},"ID":"77","TTL":"6"}"#);
         const ALIVE: (&str, u16, &str) =
             ("/v3/lease/keepalive", 200, r#"{"result":{"header":{},"ID":"77","TTL":"6"}}"#);
@@ -155,55 +153,55 @@ mod tests {
             ("/v3/lease/grant", 412, r#"{"error":"etcdserver: lease already exists"}"#);
         const HELD: &str = r#"{"header":{},"kvs":[{"value":"MTAuMC4wLjE=","lease":"77"}],"count":"1"}"#;
         let range = |text| ("/v3/kv/range", 200, text);
-        let held_by = |node: &str| Finding::HeldBy(node.to_owned());
-        let unknown = |why: &str| Finding::Unknown(why.to_owned());
+        let held_by = |node: &str| Response::HeldBy(node.to_owned());
+        let unknown = |why: &str| Response::Failed(why.to_owned());
         let taken = format!(r#"{{"header":{{}},"responses":[{{"response_range":{HELD}}}]}}"#);
         let (ours, other) = (LeaseId(77), LeaseId(78));
         let no_lease = r#"{"error":"etcdserver: requested lease not found","code":5}"#;
         for (question, answers, want) in [
-            (Question::Look, vec![range(r#"{"header":{}}"#)], Finding::Free),
-            (Question::Look, vec![range(HELD)], held_by("10.0.0.1")),
-            (Question::Look, vec![range("{}")], unknown("an answer that is none of etcd's")),
-            (Question::Look, vec![range("{")], unknown("cut off")),
-            (Question::Look, vec![("/v3/kv/range", 503, "{}")], unknown("HTTP status 503")),
+            (Query::ReadHolder, vec![range(r#"{"header":{}}"#)], Response::Free),
+            (Query::ReadHolder, vec![range(HELD)], held_by("10.0.0.1")),
+            (Query::ReadHolder, vec![range("{}")], unknown("an answer that is none of etcd's")),
+            (Query::ReadHolder, vec![range("{")], unknown("cut off")),
+            (Query::ReadHolder, vec![("/v3/kv/range", 503, "{}")], unknown("HTTP status 503")),
             (
-                Question::Take(ours),
+                Query::Acquire(ours),
                 vec![GRANT, ("/v3/kv/txn", 200, r#"{"succeeded":true}"#)],
-                Finding::Ours(SIX),
+                Response::Granted(SIX),
             ),
-            (Question::Take(other), vec![GRANT, ("/v3/kv/txn", 200, &taken)], held_by("10.0.0.1")),
-            (Question::Take(ours), vec![GRANT, ("/v3/kv/txn", 200, &taken)], Finding::Ours(SIX)),
+            (Query::Acquire(other), vec![GRANT, ("/v3/kv/txn", 200, &taken)], held_by("10.0.0.1")),
+            (Query::Acquire(ours), vec![GRANT, ("/v3/kv/txn", 200, &taken)], Response::Granted(SIX)),
             (
-                Question::Take(ours),
+                Query::Acquire(ours),
                 vec![GRANT, ("/v3/kv/txn", 404, no_lease)],
                 unknown("etcdserver: requested lease not found"),
             ),
             (
-                Question::Take(ours),
+                Query::Acquire(ours),
                 vec![
                     THERE,
                     ("/v3/lease/keepalive", 200, r#"{"result":{"header":{},"ID":"77","TTL":"4"}}"#),
                     ("/v3/kv/txn", 200, r#"{"succeeded":true}"#),
                 ],
-                Finding::Ours(Duration::from_secs(4)),
+                Response::Granted(Duration::from_secs(4)),
             ),
-            (Question::Take(ours), vec![THERE, OVER], unknown("the lease has just ended")),
+            (Query::Acquire(ours), vec![THERE, OVER], unknown("the lease has just ended")),
             (
-                Question::Look,
+                Query::ReadHolder,
                 vec![("/v3/kv/range", 500, "{\"error\":\"a\u{9b}2J\\u001b\\nb\"}")],
                 unknown("a2Jb"),
             ),
-            (Question::Renew(ours), vec![ALIVE, range(HELD)], Finding::Ours(SIX)),
-            (Question::Renew(ours), vec![OVER, range(r#"{"header":{}}"#)], Finding::Free),
-            (Question::Renew(ours), vec![OVER, range(HELD)], held_by("10.0.0.1")),
-            (Question::Renew(other), vec![ALIVE, range(HELD)], held_by("10.0.0.1")),
-            (Question::Renew(ours), vec![ALIVE, ("/v3/kv/range", 504, "{}")], unknown("HTTP status 504")),
-            (Question::Return(ours), vec![("/v3/lease/revoke", 200, "{}")], Finding::Free),
-            (Question::Return(ours), vec![("/v3/lease/revoke", 404, no_lease)], Finding::Free),
-            (Question::Return(ours), vec![("/v3/lease/revoke", 500, "{}")], unknown("HTTP status 500")),
-            (Question::Return(ours), vec![("/v3/lease/revoke", 404, "{}")], unknown("HTTP status 404")),
+            (Query::Renew(ours), vec![ALIVE, range(HELD)], Response::Granted(SIX)),
+            (Query::Renew(ours), vec![OVER, range(r#"{"header":{}}"#)], Response::Free),
+            (Query::Renew(ours), vec![OVER, range(HELD)], held_by("10.0.0.1")),
+            (Query::Renew(other), vec![ALIVE, range(HELD)], held_by("10.0.0.1")),
+            (Query::Renew(ours), vec![ALIVE, ("/v3/kv/range", 504, "{}")], unknown("HTTP status 504")),
+            (Query::Release(ours), vec![("/v3/lease/revoke", 200, "{}")], Response::Free),
+            (Query::Release(ours), vec![("/v3/lease/revoke", 404, no_lease)], Response::Free),
+            (Query::Release(ours), vec![("/v3/lease/revoke", 500, "{}")], unknown("HTTP status 500")),
+            (Query::Release(ours), vec![("/v3/lease/revoke", 404, "{}")], unknown("HTTP status 404")),
         ] {
-            assert_eq!(come_of(question, &answers), want, "{question:?} {answers:?}");
+            assert_eq!(run_with(question, &answers), want, "{question:?} {answers:?}");
         }
     }
 
@@ -213,9 +211,9 @@ mod tests {
         let granted = ("/v3/lease/grant", 200, r#"{"TTL":"6"}"#);
         let written = ("/v3/kv/txn", 200, "{}");
         let revoked = ("/v3/lease/revoke", 200, "{}");
-        let probe = |answers: &[_]| come_of(Question::Probe(LeaseId(77)), answers);
-        assert_eq!(probe(&[range, granted, written, revoked]), Finding::Free);
-        assert_eq!(probe(&[range, granted, written, ("/v3/lease/revoke", 504, "{}")]), Finding::Free);
+        let probe = |answers: &[_]| run_with(Query::Probe(LeaseId(77)), answers);
+        assert_eq!(probe(&[range, granted, written, revoked]), Response::Free);
+        assert_eq!(probe(&[range, granted, written, ("/v3/lease/revoke", 504, "{}")]), Response::Free);
 
         let full = ("/v3/lease/grant", 429, r#"{"message":"etcdserver: mvcc: database space exceeded"}"#);
         let denied = ("/v3/kv/txn", 403, r#"{"message":"etcdserver: permission denied"}"#);
@@ -223,7 +221,7 @@ mod tests {
             [(&[range, full][..], "NOSPACE"), (&[range, granted, denied, revoked], "readwrite")]
         {
             let finding = probe(answers);
-            assert!(matches!(&finding, Finding::Unknown(reason) if reason.contains(cause)), "{finding:?}");
+            assert!(matches!(&finding, Response::Failed(reason) if reason.contains(cause)), "{finding:?}");
         }
     }
 
@@ -235,21 +233,20 @@ mod tests {
     }
 
     #[test]
-    //=> only_the_holder_gets_the_key_s_revision_as_its_token
-    fn the_token_is_the_revision_of_the_key_and_only_for_who_has_it() {
+    fn only_the_holder_gets_the_key_s_revision_as_its_token() {
         let range = r#"{"header":{"revision":"90"},"kvs":[{"lease":"77","create_revision":"41"}]}"#;
         let found = format!(r#"{{"header":{{"revision":"90"}},"responses":[{{"response_range":{range}}}]}}"#);
         let (granted, alive) = (r#"{"TTL":"6"}"#, r#"{"result":{"TTL":"6"}}"#);
         for (question, answers, want) in [
             (
-                Question::Take(LeaseId(77)),
+                Query::Acquire(LeaseId(77)),
                 [granted, r#"{"header":{"revision":"41"},"succeeded":true}"#],
                 Some(41),
             ),
-            (Question::Take(LeaseId(77)), [granted, &found], Some(41)),
-            (Question::Take(LeaseId(78)), [granted, &found], None),
-            (Question::Renew(LeaseId(77)), [alive, range], Some(41)),
-            (Question::Renew(LeaseId(78)), [alive, range], None),
+            (Query::Acquire(LeaseId(77)), [granted, &found], Some(41)),
+            (Query::Acquire(LeaseId(78)), [granted, &found], None),
+            (Query::Renew(LeaseId(77)), [alive, range], Some(41)),
+            (Query::Renew(LeaseId(78)), [alive, range], None),
         ] {
             let mut texts = answers.iter();
             let mut post = |_: &str, _| Ok((200, serde_json::from_str(texts.next().unwrap()).unwrap()));
@@ -258,8 +255,7 @@ mod tests {
     }
 
     #[test]
-    //=> only_responses_from_the_same_etcd_cluster_are_accepted
-    fn only_an_etcd_has_something_to_say() {
+    fn only_responses_from_the_same_etcd_cluster_are_accepted() {
         let mut cluster = Value::Null;
         for (status, text, why) in [
             (200, r#"{"header":{"cluster_id":"7"}}"#, None),
@@ -280,8 +276,7 @@ mod tests {
     }
 
     #[test]
-    //=> base64_survives_a_round_trip
-    fn texts_go_there_and_back() {
+    fn base64_survives_a_round_trip() {
         for (plain, coded) in
             [("", ""), ("a", "YQ=="), ("ab", "YWI="), ("abc", "YWJj"), ("10.0.0.1", "MTAuMC4wLjE=")]
         {

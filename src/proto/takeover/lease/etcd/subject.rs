@@ -11,8 +11,7 @@ pub struct Subject<'a> {
     pub node: &'a str,
     pub ttl: Duration,
     /// The name in this node's fencing record, if the takeover has fencing.
-    //=> fence_name
-    pub mark: Option<&'a str>,
+    pub fence_name: Option<&'a str>,
 }
 
 impl Subject<'_> {
