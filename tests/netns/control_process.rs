@@ -46,8 +46,6 @@ fn a_reload_recreates_removed_control_sockets() {
             node.signal(Signal::SIGHUP);
             lab.wait(LIMIT, "the reload is complete", || node.count_log("Reload complete") > reloads);
             assert_succeeds(&node, &["status"]);
-            // The daemon accepts one `announce` per second.
-            std::thread::sleep(Duration::from_secs(1));
             assert_succeeds(&node, &["maintenance", "off", "web"]);
         };
         // The first time without a control process, then with one that still holds the old socket.

@@ -161,20 +161,6 @@ fn a_daemon_that_shall_not_restart_its_worker_ends_with_a_status_and_leaves_noth
 }
 
 #[test]
-fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on() {
-    differs("a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on", || {
-        let pair = pair();
-        pair.master.kill();
-        pair.master.restart();
-        pair.lab.wait(LIMIT, "the node resumes", || pair.master.count_log("Resuming MASTER STATE") == 1);
-        let serves = || pair.master.has_address(VIP) && pair.backup.count_log("Entering MASTER STATE") == 0;
-        pair.lab.assert_holds(pair.master_down(), "node 1 has the address, node 2 is BACKUP", serves);
-        assert_eq!(pair.master.place().count_removals(VIP), 0, "the address was never away");
-        assert_eq!(pair.validated_frames().of(2).count(), 0);
-    });
-}
-
-#[test]
 fn a_daemon_that_was_down_for_too_long_restarts_as_backup() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &Protocol::V2.configuration(1, HIGH, &[]));
@@ -230,4 +216,24 @@ fn files_of_a_predecessor_that_are_not_ours_are_refused() {
         let left = fs::read_dir(node.directory()).unwrap().map(|entry| entry.unwrap().file_name());
         assert_eq!(left.collect::<Vec<_>>(), ["daemon.conf"]);
     });
+}
+
+mod exclusive {
+    use super::*;
+
+    /// The restart has as little as one second: a master resumes only within two intervals of its last advert.
+    #[test]
+    fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on() {
+        differs("a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on", || {
+            let pair = pair();
+            pair.master.kill();
+            pair.master.restart();
+            pair.lab.wait(LIMIT, "the node resumes", || pair.master.count_log("Resuming MASTER STATE") == 1);
+            let serves =
+                || pair.master.has_address(VIP) && pair.backup.count_log("Entering MASTER STATE") == 0;
+            pair.lab.assert_holds(pair.master_down(), "node 1 has the address, node 2 is BACKUP", serves);
+            assert_eq!(pair.master.place().count_removals(VIP), 0, "the address was never away");
+            assert_eq!(pair.validated_frames().of(2).count(), 0);
+        });
+    }
 }

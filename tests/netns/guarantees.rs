@@ -39,7 +39,7 @@ const FAULTS: &[Fault] = &[
     ("The master stops", || by_choice(|cluster| cluster.nodes[0].signal(Signal::SIGTERM))),
     ("`vrrpd switchover`", || by_choice(|cluster| command(cluster, &["switchover", "web"]))),
     ("`vrrpd maintenance`", || by_choice(|cluster| command(cluster, &["maintenance", "on", "web"]))),
-    ("A better node comes back, without `nopreempt`", comes_back),
+    ("A higher-priority node returns, without `nopreempt`", comes_back),
     ("The master is a virtual machine that stands still for 12 s", a_frozen_machine),
 ];
 
