@@ -45,6 +45,8 @@ pub(super) struct Driver {
     auto_priority: AutoPriority,
     /// The deadline of the timer that produced `actions`, if a timer did.
     due: Option<Instant>,
+    /// When the wait in progress is to end at the latest.
+    planned_wakeup: Option<Instant>,
     /// How much later than planned the last wait ended, until the engine has been informed.
     oversleep: Duration,
     /// Histogram of how late adverts were sent.
@@ -77,6 +79,7 @@ impl Driver {
             timer: DeadlineTimer::new().context("make a timer")?,
             wall_clock: WallClock::default(),
             due: None,
+            planned_wakeup: None,
             oversleep: Duration::ZERO,
             delays: AdvertDelays::default(),
             log,
@@ -138,9 +141,10 @@ impl Driver {
             if let Some(pause) = burst.pause(now, deadline) {
                 std::thread::sleep(pause);
             }
+            self.planned_wakeup = Some(deadline.max(started));
             self.wait(now, deadline).await.context("wait for adverts")?;
             now = kernel::now();
-            self.oversleep = now.since(deadline.max(started));
+            self.end_wait(now);
             let mut turn = Turn::default();
             if self.wall_clock.has_stepped(now) || !self.resume_turn(&mut turn, states) {
                 return Ok(());
@@ -154,6 +158,13 @@ impl Driver {
                 return Ok(());
             }
         }
+    }
+
+    /// Records the end of a wait, including one that was cancelled. Returns whether it lasted longer than planned.
+    pub(super) fn end_wait(&mut self, now: Instant) -> bool {
+        let Some(planned) = self.planned_wakeup.take() else { return false };
+        self.oversleep = now.since(planned);
+        self.oversleep >= MIN_OVERSLEEP
     }
 
     /// Waits for a packet, at the latest until `deadline`.

@@ -216,6 +216,10 @@ impl Worker {
             self.perform();
             // A MASTER that was suspended may have been replaced, and must not send an advert because of what woke it.
             self.check_clocks();
+            // After SIGCONT, epoll returns no events, so another source can end the wait before the queued adverts are noticed.
+            if self.driver.end_wait(kernel::now()) {
+                self.handle_packets_and_timers();
+            }
             self.handle_wake(wake)?;
             let firewall = self.executor.firewall();
             if let Some(unpacked) = self.reloader.take_ready(|rules| firewall.is_applied(rules)) {
@@ -362,10 +366,7 @@ impl Worker {
 
     /// Does a bounded share of everything that is pending: packets, timers, address changes, messages and log output.
     fn turn(&mut self) {
-        let mut turn = Turn::default();
-        while !self.driver.resume_turn(&mut turn, self.saved.states()) {
-            self.perform();
-        }
+        self.handle_packets_and_timers();
         // A timer can change a service or a lease without producing an action.
         self.save_takeovers();
         self.executor.run(BACKLOG_BUDGET, self.driver.engine(), &mut self.monitor, self.saved.states());
@@ -379,6 +380,13 @@ impl Worker {
         self.report();
         self.saved.states().heartbeat(kernel::now());
         self.has_log_backlog = self.driver.write_log();
+    }
+
+    fn handle_packets_and_timers(&mut self) {
+        let mut turn = Turn::default();
+        while !self.driver.resume_turn(&mut turn, self.saved.states()) {
+            self.perform();
+        }
     }
 
     fn report(&mut self) {
