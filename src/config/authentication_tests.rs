@@ -11,7 +11,8 @@ use super::{Level, Request, read};
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 
-/// Reads an instance that contains `inner`. Returns it with the reported problems.
+/// Parses a `vrrp_instance` block that contains the lines `inner`. Returns the instance and the reported
+/// problems.
 fn instance(inner: &str) -> (VrrpInstance, String) {
     let (reading, problems) = on_fake_host(&VALID.replace("@@", inner));
     (Arc::unwrap_or_clone(reading.model.expect("a model").instances.swap_remove(0)), problems)
@@ -64,7 +65,7 @@ fn a_key_file_is_read_and_an_invalid_secret_drops_the_key() {
     }
 }
 
-/// Reads a configuration on this host, with `text` in the key file beside it. Returns the secret, if it is usable.
+/// Parses a configuration whose `auth_hmac` key file contains `text`. Returns the secret, if it is usable.
 fn secret_in_file(text: &[u8]) -> Option<Vec<u8>> {
     secret_at("key", text)
 }
@@ -90,7 +91,7 @@ fn a_key_file_that_is_not_beside_the_configuration_is_found_in_the_working_direc
     assert_eq!(secret_at(path, b"").unwrap(), std::fs::read(path).unwrap().trim_ascii_end());
 }
 
-/// The expected secrets are those that verify the adverts of keepalived 2.4.3.
+/// The expected secrets were confirmed by verifying adverts from keepalived 2.4.3.
 #[test]
 fn key_files_yield_the_same_secrets_as_in_keepalived() {
     let hex = format!("hex:{}", "ab".repeat(32));
@@ -212,7 +213,7 @@ fn the_receive_buffer_comes_from_the_instance_or_the_global_policy() {
         ("vrrp_rx_bufs_policy 100000\nvrrp_rx_bufs_multiplier 9", "", Some(100_000)),
         ("vrrp_rx_bufs_policy MTU", "", Some(4_500)),
         ("vrrp_rx_bufs_policy mtu\nvrrp_rx_bufs_multiplier 10", "", Some(15_000)),
-        // IP header, VRRP header, one address, authentication data.
+        // The advert size includes the IP header, the VRRP header, one address and the authentication data.
         ("vrrp_rx_bufs_policy ADVERT", "", Some(120)),
         ("vrrp_rx_bufs_policy ADVERT\nvrrp_rx_bufs_multiplier 100", "version 3", Some(3_200)),
         ("vrrp_rx_bufs_policy ADVERT MTU", "", Some(4_500)),

@@ -4,13 +4,13 @@
 /// `-t`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Class {
-    /// A file does not exist.
+    /// A file that the configuration names does not exist.
     FileNotFound,
-    /// An interface does not exist.
+    /// An interface that the configuration names does not exist.
     BadInterface,
-    /// Another named object does not exist.
+    /// The configuration names a missing object that is neither a file nor an interface.
     Fatal,
-    /// The main file's name matches several files.
+    /// The path of the main configuration file is a pattern that matches several files.
     MultipleFiles,
     /// A keyword is not valid in its block.
     UnknownKeyword,
@@ -28,7 +28,7 @@ pub enum Class {
     MissingParameter,
     /// A number is malformed or out of range.
     InvalidNumber,
-    /// Any other error.
+    /// A configuration error that belongs to no other class.
     General,
     /// A setting that works, but probably not as intended.
     Warning,
@@ -39,7 +39,7 @@ pub enum Class {
 }
 
 impl Class {
-    /// Exit status of `-t` when this is the highest class.
+    /// Returns the exit status of the configuration test (`-t`) when this is the highest error class found.
     pub const fn exit_status(self) -> u8 {
         match self {
             Self::FileNotFound | Self::BadInterface | Self::Fatal => 4,
@@ -52,23 +52,23 @@ impl Class {
 /// The effect of a configuration problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Consequence {
-    /// The problem is only logged, and `-t` passes.
+    /// The problem is only logged, and the configuration test (`-t`) passes.
     Noted,
     /// The keyword is recognized but has no effect yet.
     NoEffectYet,
     /// The daemon does not start, because running without the keyword's effect would change the election,
     /// packets or traffic.
     Refused,
-    /// `-t` fails with this class. The daemon runs without the invalid part.
+    /// The configuration test (`-t`) fails with this error class. The daemon runs without the invalid part.
     Reported(Class),
     /// Like [`Self::Reported`], but a reload is rejected and the running configuration stays.
     EndsReload(Class),
-    /// `-t` fails with this class, and the daemon does not start.
+    /// The configuration test (`-t`) fails with this error class, and the daemon does not start.
     EndsDaemon(Class),
     /// A mandatory argument is missing: `-t` and the daemon exit with status 2.
     MissingWord {
-        /// The problem is in keepalived's first pass (`global_defs` and top level), and takes precedence over
-        /// all others.
+        /// The argument is missing in `global_defs` or at the top level. keepalived parses those first, so
+        /// this problem takes precedence over all others.
         early: bool,
     },
     /// Part of the text is unreadable or exceeds a limit, so the configuration is incomplete. `-t` fails, the
@@ -76,6 +76,6 @@ pub enum Consequence {
     ReadInPart,
     /// A mandatory include has failed.
     IncludeFailed,
-    /// The main file cannot be read.
+    /// The main configuration file cannot be read.
     NoMainFile,
 }

@@ -18,30 +18,30 @@ pub(crate) struct Context<'c> {
     pub(crate) lines: &'c Lines,
     pub(crate) problems: &'c mut Problems,
     pub(crate) host: &'c dyn Host,
-    /// Returns the name of the block in which a keyword is valid, for reporting a misplaced keyword.
+    /// Looks up the block in which a keyword is valid, for reporting a misplaced keyword.
     pub(crate) block_of_keyword: fn(&str) -> Option<&'static str>,
     /// This node's name (`-i`).
     pub(crate) config_id: &'c str,
-    /// `-P`: ignore virtual servers.
+    /// Whether to ignore virtual servers and run only VRRP (`-P`).
     pub(crate) vrrp_only: bool,
-    /// `dynamic_interfaces` was given.
+    /// `dynamic_interfaces` is set, so configured interfaces need not exist.
     pub(crate) dynamic_interfaces: bool,
     /// The network namespace cannot be entered. `keepalived -t` then exits with status 0.
     pub(crate) namespace_unavailable: bool,
-    /// An interface is missing. keepalived then exits before it checks scripts.
+    /// A configured interface does not exist. keepalived exits in that case before it checks scripts.
     pub(crate) interface_missing: bool,
     /// The `vrrp_script` blocks read so far. The first block of each name is used.
     pub(crate) scripts: FxHashMap<String, TrackDefaults>,
-    /// The other objects that must be defined before they are used.
+    /// The objects other than scripts that must be defined before they are referenced.
     pub(crate) defined: Defined,
 }
 
 /// The objects that the configuration has defined up to the current line.
 #[derive(Debug, Default)]
 pub(crate) struct Defined {
-    /// `track_file` blocks, each with its weight.
+    /// The default weight of each `track_file` block, by name.
     pub(crate) files: FxHashMap<String, TrackDefaults>,
-    /// `vrrp_track_process` blocks, each with its weight.
+    /// The default weight of each `vrrp_track_process` block, by name.
     pub(crate) processes: FxHashMap<String, TrackDefaults>,
     /// `bfd_instance` blocks, including incomplete ones that are dropped later.
     pub(crate) bfd_instances: FxHashMap<String, KnownBfd>,
@@ -52,11 +52,11 @@ pub(crate) struct Defined {
     vanished_interfaces: FxHashSet<IfName>,
     /// Interface names set by `use_vmac` and `use_ipvlan`.
     pub(crate) own_interfaces: FxHashSet<IfName>,
-    /// Directory of the main file, against which relative paths are resolved.
+    /// Directory of the main configuration file, against which relative paths are resolved.
     pub(crate) directory: PathBuf,
-    /// `iproute_etc_dir` and `iproute_usr_dir`.
+    /// Directories of the iproute2 name databases (`iproute_etc_dir`, `iproute_usr_dir`).
     pub(crate) iproute: IprouteDirs,
-    /// `default_interface`.
+    /// `default_interface`: the interface of static addresses that have no `dev`.
     pub(crate) default_interface: Option<IfName>,
     /// The default preference of the next routing rule.
     pub(crate) rule_preferences: RulePreferences,
@@ -65,7 +65,7 @@ pub(crate) struct Defined {
 }
 
 impl Defined {
-    /// Creates an empty set of definitions for a main file in this directory.
+    /// Creates an empty set of definitions for a main configuration file in `directory`.
     pub(crate) fn in_directory(directory: &Path) -> Self {
         Self { directory: directory.to_owned(), ..Self::default() }
     }
@@ -83,9 +83,9 @@ pub(crate) struct TrackDefaults {
 pub(crate) struct KnownBfd {
     /// The default weight of `track_bfd` entries.
     pub(crate) weight: TrackDefaults,
-    /// Whether a `track_bfd` may name it.
+    /// Whether a `track_bfd` entry may refer to this BFD session.
     pub(crate) for_vrrp: bool,
-    /// Whether a `BFD_CHECK` may name it.
+    /// Whether a `BFD_CHECK` may refer to this BFD session.
     pub(crate) for_checkers: bool,
 }
 
@@ -111,7 +111,7 @@ impl Context<'_> {
         self.dynamic_interfaces || self.host.link(name).is_some() || self.accepts_vanished(name, position)
     }
 
-    /// Whether an interface that does not exist was there earlier in the daemon's lifetime; warns once if so.
+    /// Whether a missing interface existed earlier in the daemon's lifetime. If so, one warning is reported.
     pub(crate) fn accepts_vanished(&mut self, name: &IfName, position: Position) -> bool {
         let has_vanished = self.host.had_link(name);
         if has_vanished && self.defined.vanished_interfaces.insert(name.clone()) {
@@ -121,7 +121,7 @@ impl Context<'_> {
         has_vanished
     }
 
-    /// Reports an interface that the configuration may not name.
+    /// Reports an error if a configured interface does not exist and is not allowed to be missing.
     pub(crate) fn check_interface(&mut self, name: &IfName, position: Position) {
         if !self.accepts_interface(name, position) {
             self.interface_missing = true;

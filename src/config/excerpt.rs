@@ -38,7 +38,8 @@ impl Excerpt {
     }
 }
 
-/// Bytes kept after the marked position. A line may be as large as the file, and each problem holds a copy.
+/// Number of bytes that an excerpt keeps after the marked position. A line may be as large as the file, and
+/// each problem holds a copy.
 const MAX_TRAILING_BYTES: usize = 2_000;
 
 /// Truncates `text` at the first character boundary from byte `max_len` on.

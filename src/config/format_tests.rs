@@ -16,19 +16,19 @@ fn lines_are_indented_by_block_depth() {
         ("a {\nb {\n1\n}\n}\n", "a {\n    b {\n        1\n    }\n}\n"),
         ("\n\na{\r\n\n\n\tpriority   100   \r\n}\n\n", "a {\n\n    priority 100\n}\n"),
         ("a\n{\n b { 1  2 }\n }", "a\n{\n    b { 1 2 }\n}\n"),
-        // Comments.
+        // Lines with comments.
         ("a {\n# one\n  ! two\nx 1# three\n}", "a {\n    # one\n    ! two\n    x 1 # three\n}\n"),
         (
             "a {\n  x 1    # one\n  long 1 # two\n         # more\n}",
             "a {\n    x 1    # one\n    long 1 # two\n           # more\n}\n",
         ),
         ("global_defs {\n router_id a\\#b   # c\n}", "global_defs {\n    router_id a\\#b   # c\n}\n"),
-        // Quotes.
+        // Whitespace inside quotes is preserved.
         ("a {\nscript  \"x   y\"   'p   q'  z\n}", "a {\n    script \"x   y\" 'p   q' z\n}\n"),
         // Conditional blocks: one brace closes both alternatives.
         ("@a x 1 {\n@b x 2 {\npriority 1\n}", "@a x 1 {\n@b x 2 {\n    priority 1\n}\n"),
         ("x {\n@a priority  1\n  @^a priority 2\n}", "x {\n    @a priority 1\n    @^a priority 2\n}\n"),
-        // The values of definitions are not reformatted.
+        // The values of `$NAME=value` definitions are not reformatted.
         (
             "$X=a   b\n$Y=\\\n b  {\\\n  1\\\n }\nx {\n$Y\n  y  $X   z\n}",
             "$X=a   b\n$Y=\\\n b  {\\\n  1\\\n }\nx {\n    $Y\n    y $X   z\n}\n",

@@ -26,7 +26,7 @@ pub struct ModelUpdate {
 /// One virtual server of a [`ModelUpdate`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServerUpdate {
-    /// The block was parsed. It has a fingerprint if the next read may skip it.
+    /// The `virtual_server` block was parsed. It has a fingerprint if the next reload may skip it.
     Parsed(Box<VirtualServer>, Option<Fingerprint>),
     /// The block was skipped, because it equals the virtual server at this index of the previous configuration.
     Unchanged(u32),
@@ -63,7 +63,8 @@ impl Fingerprint {
 /// How a virtual server relates to the previous read of the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// The virtual server is new or may have changed. The fingerprint, if any, identifies its block in the next read.
+    /// The virtual server is new or may have changed. The fingerprint, if any, identifies its block at the
+    /// next reload.
     Read(Option<Fingerprint>),
     /// The virtual server equals the one at this index of the previous configuration.
     Unchanged(u32),
@@ -89,7 +90,8 @@ impl<'b> KnownBlocks<'b> {
         Self { fingerprints, by_first_line }
     }
 
-    /// Returns the index and the length in bytes of the known block that `text` starts with.
+    /// If `text` starts with a `virtual_server` block of the previous configuration, returns that block's
+    /// index and its length in bytes.
     pub(crate) fn find(&self, text: &str) -> Option<(u32, usize)> {
         if self.by_first_line.is_empty() {
             return None;
@@ -99,7 +101,7 @@ impl<'b> KnownBlocks<'b> {
         (Fingerprint::of(block) == known).then_some((index, block.len()))
     }
 
-    /// Returns the index of the known block that has this fingerprint.
+    /// Returns the index of the previous configuration's virtual server that has this fingerprint.
     pub(crate) fn index_of(&self, fingerprint: Fingerprint) -> Option<u32> {
         let (index, known) = self.candidate(fingerprint.first)?;
         (known == fingerprint).then_some(index)
@@ -111,7 +113,8 @@ impl<'b> KnownBlocks<'b> {
     }
 }
 
-/// Adds a fingerprint to each parsed virtual server that the next read may skip. `problems` must be complete.
+/// Adds a fingerprint to each parsed virtual server that the next reload may skip. `problems` must be
+/// complete.
 pub(crate) fn add_fingerprints(
     servers: Vec<Located<ServerUpdate>>,
     lines: &Lines,

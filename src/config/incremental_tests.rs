@@ -9,7 +9,7 @@ use super::read::{read_from, read_update_from};
 use super::source::memory::Memory;
 use super::{Fingerprint, ModelUpdate, Origin, Reading, Request, ServerUpdate};
 
-/// Bodies of real servers: valid, invalid, and dependent on other lines of the file.
+/// Sample `real_server` block bodies: valid, invalid, and dependent on other lines of the file.
 const BODIES: [&str; 16] = [
     "weight 1\nTCP_CHECK {\nconnect_timeout 3\n}\n",
     "  weight 1 # one\n  TCP_CHECK {\n    connect_timeout 3 ! three }\n  }\n",
@@ -28,7 +28,7 @@ const BODIES: [&str; 16] = [
     "TCP_CHECK {\nbindto 192.0.2.9\n}\n}\n",
     "weight 1\nvirtualhost global_defs\n",
 ];
-/// Other top-level content of a file.
+/// Sample top-level lines to mix in between the `virtual_server` blocks.
 const OTHERS: [&str; 16] = [
     "",
     "# nothing\n",
@@ -134,7 +134,7 @@ fn complete(reading: Reading<ModelUpdate>, before: &Known) -> (Reading, Known, u
     (reading, known, count)
 }
 
-/// Returns everything except the model that the daemon uses from a result, as text.
+/// Formats the parts of a parse result that the daemon uses, other than the model, for comparison.
 fn summary(reading: &Reading) -> String {
     let problems: Vec<String> = reading.problems.iter().map(|problem| format!("{problem:?}")).collect();
     let verdicts =

@@ -52,7 +52,7 @@ impl Outline {
         remark(&self.lines, position, code, text)
     }
 
-    /// The files that were read.
+    /// Returns the paths of the configuration files that were read.
     pub fn files(&self) -> impl Iterator<Item = &Path> {
         self.lines.files()
     }

@@ -100,7 +100,7 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Number of problems that are stored unconditionally.
+/// Maximum number of configuration problems that are stored unconditionally.
 const MAX_PROBLEMS: usize = 10_000;
 
 /// A recorded problem with its position and an optional labelled second position.
@@ -126,8 +126,8 @@ pub(super) struct Problems {
 }
 
 impl Problems {
-    /// Adds a problem. Beyond [`MAX_PROBLEMS`], only problems with a new consequence are stored, so that a
-    /// file that is not a configuration cannot exhaust memory.
+    /// Adds a problem. Beyond [`MAX_PROBLEMS`], a problem is stored only if no stored one has the same effect
+    /// on startup and reload, so that a file that is not a configuration cannot exhaust memory.
     pub(super) fn add(&mut self, position: Position, kind: ProblemKind) {
         self.add_related(position, kind, None);
     }
@@ -201,7 +201,7 @@ impl Problems {
         (self.added == self.found.len()).then_some(lines)
     }
 
-    /// All problems in the order of the input.
+    /// Returns all problems in input order.
     pub(super) fn into_problems(mut self, lines: &Lines) -> Vec<Problem> {
         self.found.sort_by_key(|found| found.position);
         self.found.into_iter().filter_map(|found| problem(lines, &found)).collect()
@@ -233,7 +233,7 @@ fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
     })
 }
 
-/// Creates a warning without consequences. Returns `None` if the position does not exist.
+/// Creates a warning that affects neither `-t` nor startup. Returns `None` if the position does not exist.
 pub(super) fn remark(lines: &Lines, position: Position, code: &'static str, text: &str) -> Option<Problem> {
     let spot = lines.location(position)?;
     Some(Problem {

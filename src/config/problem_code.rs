@@ -3,7 +3,7 @@
 use super::problem_kind::ProblemKind;
 
 impl ProblemKind {
-    /// All values of [`Self::code`], sorted.
+    /// All problem codes that [`Self::code`] can return, sorted.
     pub const CODES: &[&str] = &[
         "adjusted",
         "bad-loop",

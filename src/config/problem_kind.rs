@@ -5,18 +5,18 @@ use super::consequence::{Class, Consequence};
 /// A kind of configuration problem, with the data for its message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProblemKind {
-    /// The main file cannot be read.
+    /// The main configuration file cannot be read.
     #[error("the configuration cannot be read: {why}")]
     NoMainFile {
         /// Why the file cannot be read.
         why: String,
     },
-    /// The main file has an execute bit.
+    /// The main configuration file has an execute bit.
     #[error(
         "the configuration file is executable; vrrpd reads it, but keepalived would not: run `chmod a-x` on it"
     )]
     ExecutableMainFile,
-    /// The name of the main file is a pattern that matches several files.
+    /// The path of the main configuration file is a pattern that matches several files.
     #[error("{count} files match; all of them are read, in this order")]
     SeveralMainFiles {
         /// Number of matching files.
@@ -67,13 +67,13 @@ pub enum ProblemKind {
     /// A `$` definition refers to itself.
     #[error("{why}, so it is left out")]
     EndlessDefinition {
-        /// The definition and the limit that it exceeds.
+        /// Message text that names the recursive definition and the limit that it exceeds.
         why: String,
     },
     /// A loop or an expanded line exceeds its limit.
     #[error("{why}, so the file cannot be used")]
     Endless {
-        /// The construct and the limit that it exceeds.
+        /// Message text that names the loop or line and the limit that it exceeds.
         why: String,
     },
     /// A file that includes itself.
@@ -159,7 +159,7 @@ pub enum ProblemKind {
         None => "no keyword stands before this `{`; what stands in it is left out".to_owned(),
     })]
     UnexpectedOpen {
-        /// The keyword before the brace, if any.
+        /// The keyword before the unexpected `{`, if any.
         keyword: Option<String>,
     },
     /// A `}` has no matching `{`.
@@ -264,12 +264,13 @@ pub enum ProblemKind {
     /// A keyword's value is changed or ignored.
     #[error("`{keyword}` {what}")]
     Adjusted {
-        /// The affected keyword.
+        /// The keyword whose value is changed or ignored.
         keyword: &'static str,
         /// How the value is treated, and why.
         what: String,
     },
-    /// A keyword is ignored, which makes no difference. `-t` still fails, as keepalived's does.
+    /// A keyword is ignored, with no effect on behaviour. The configuration test (`-t`) still fails, as
+    /// keepalived's does.
     #[error("`{keyword}` {what}")]
     Redundant {
         /// The ignored keyword.
@@ -280,7 +281,7 @@ pub enum ProblemKind {
     /// A warning that does not make `-t` fail, because keepalived at most logs it.
     #[error("`{keyword}` {what}")]
     Remark {
-        /// The affected keyword.
+        /// The keyword that the warning is about.
         keyword: &'static str,
         /// The rest of the warning, after the keyword.
         what: String,
@@ -291,7 +292,7 @@ pub enum ProblemKind {
          space before the comment"
     )]
     CutValue {
-        /// The keyword or parameter.
+        /// Name of the keyword or parameter whose value is truncated.
         name: String,
     },
     /// The user or group for scripts does not exist.
@@ -307,9 +308,9 @@ pub enum ProblemKind {
     /// A setting works, but is probably unintended.
     #[error("`{keyword}` {what}")]
     Doubtful {
-        /// The affected keyword.
+        /// The keyword whose setting is probably unintended.
         keyword: &'static str,
-        /// The effect of the setting.
+        /// Description of the setting's effect.
         what: String,
     },
     /// A keyword or syntax is deprecated.
@@ -361,7 +362,7 @@ pub enum ProblemKind {
         /// Path of the file.
         path: String,
     },
-    /// A file that `SSL_GET` needs is unusable. The text names the file and the problem.
+    /// A TLS file that `SSL_GET` needs is unusable. The string names the file and the problem.
     #[error("{0}; no SSL_GET can begin without it, so no daemon starts")]
     TlsFile(String),
     /// A sync group is invalid.
@@ -372,7 +373,7 @@ pub enum ProblemKind {
         /// The problem and how it is handled.
         what: String,
     },
-    /// A service, takeover or fence block is invalid.
+    /// A `vrrp_service`, `vrrp_takeover` or `fence` block is invalid.
     #[error("{kind} `{name}` {what}, so no daemon starts")]
     Takeover {
         /// The kind of block.
@@ -428,7 +429,8 @@ impl ProblemKind {
             | Self::NestedTooDeep { .. }
             | Self::TooManyAlternatives { .. }
             | Self::IncludeLost { .. } => Consequence::ReadInPart,
-            // The intent is unknown, so a reload keeps the working configuration.
+            // The intended configuration is unknown, so a reload is rejected and the running configuration
+            // stays.
             Self::NulByte | Self::BadLoop { .. } | Self::EndlessDefinition { .. } => {
                 Consequence::EndsReload(Class::General)
             }
@@ -440,7 +442,7 @@ impl ProblemKind {
             // The user database may be temporarily unavailable, and a disabled script would no longer report
             // failures.
             Self::UnknownUser { .. } => Consequence::EndsReload(Class::General),
-            // Never run with less split-brain protection than the configuration asks for.
+            // Never run with less split-brain protection than is configured.
             Self::UnknownKeyword { word, suggestion: meant, .. }
                 if [word, meant.unwrap_or_default()].iter().any(|word| is_protective_keyword(word)) =>
             {
@@ -462,8 +464,8 @@ impl ProblemKind {
             Self::Script { noted: true, .. } => Consequence::Noted,
             Self::NoScriptSecurity | Self::ExposedSecret { .. } => Consequence::Reported(Class::Security),
             Self::NoEffectYet { .. } => Consequence::NoEffectYet,
-            // `keepalived -t` accepts these, and keepalived then exits at startup. Never start with less
-            // protection than the configuration asks for.
+            // `keepalived -t` accepts these problems, but keepalived then exits at startup. Never start with
+            // less protection than is configured.
             Self::Refused { .. } | Self::TlsFile { .. } | Self::Takeover { .. } => Consequence::Refused,
             Self::LongEnd { .. }
             | Self::IncludeLoop { .. }

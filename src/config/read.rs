@@ -56,7 +56,7 @@ pub fn read_update(
     }
 }
 
-/// Like [`read`], with the given files and host.
+/// Reads and validates a configuration like [`read`], using the given file source and host.
 pub(crate) fn read_from(files: &dyn Files, request: &Request<'_>, host: &dyn Host) -> Reading {
     let mut origins = Vec::new();
     let mut reading = read_update_from(files, request, host, &[]).map(|update| {
@@ -74,7 +74,7 @@ pub(crate) fn read_from(files: &dyn Files, request: &Request<'_>, host: &dyn Hos
     reading
 }
 
-/// Like [`read_update`], with the given files and host.
+/// Reads a configuration incrementally like [`read_update`], using the given file source and host.
 pub(crate) fn read_update_from(
     files: &dyn Files,
     request: &Request<'_>,
@@ -85,7 +85,8 @@ pub(crate) fn read_update_from(
     if is_valid { reading } else { read_once(files, request, host, KnownBlocks::default()).0 }
 }
 
-/// Reads the configuration, skipping the `known` blocks. The flag is false if a skipped block turns out to be needed.
+/// Reads the configuration, skipping the unchanged blocks in `known`. The returned `bool` is false if a
+/// skipped block turns out to be needed.
 fn read_once(
     files: &dyn Files,
     request: &Request<'_>,

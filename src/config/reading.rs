@@ -8,9 +8,9 @@ use super::problem::Problem;
 
 /// Exit status when a mandatory argument is missing or the configuration cannot run.
 const EXIT_CONFIG: u8 = 2;
-/// Exit status when the main file cannot be read.
+/// Exit status when the main configuration file cannot be read.
 const EXIT_NO_FILE: u8 = 4;
-/// Exit status when any other problem was reported.
+/// Exit status for a configuration problem that has no more specific status.
 const EXIT_REPORTED: u8 = 5;
 /// Exit status when a mandatory include fails, or at startup when there is no main file.
 const EXIT_NOT_CONFIGURED: u8 = 6;
@@ -24,7 +24,8 @@ pub struct Reading<M = Model> {
     pub problems: Vec<Problem>,
     /// The preprocessed text, if `config_save_dir` is set.
     pub copy: Option<String>,
-    /// The origin of each virtual server of a [`Model`], for use with `read_again`.
+    /// Whether each virtual server of the [`Model`] has changed since the previous read. Used with
+    /// `read_again`.
     pub origins: Vec<Origin>,
     /// `reload_check_config` is set, so keepalived treats every reported problem as fatal.
     all_problems_fatal: bool,
@@ -36,7 +37,7 @@ pub struct Reading<M = Model> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the configuration cannot be used (exit status {status})")]
 pub struct StartRefusal {
-    /// keepalived's exit status.
+    /// The status with which keepalived exits on this configuration.
     pub status: u8,
     /// The problems that prevent the start.
     pub problems: Vec<Problem>,

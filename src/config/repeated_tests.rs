@@ -5,7 +5,7 @@ use vrrpd_model::config::Model;
 
 use super::hostile_tests::reading_bytes;
 
-/// Bodies of real servers: valid, invalid, with commands, and with unbalanced braces.
+/// Sample `real_server` block bodies: valid, invalid, with scripts, and with unbalanced braces.
 const BODIES: [&str; 14] = [
     "",
     "weight 1\nTCP_CHECK {\nconnect_timeout 3\n}\n",

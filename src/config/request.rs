@@ -14,7 +14,7 @@ pub enum Level {
 /// The configuration file to read and the options for validating it.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {
-    /// The main file; may be a shell pattern.
+    /// Path of the main configuration file, which may be a glob pattern.
     pub file: &'a Path,
     /// The node name that `@ID` conditions are compared with: `-i`, or else the host name up to its first
     /// dot.

@@ -249,7 +249,7 @@ vrrp_instance W {\ninterface eth0\nvirtual_router_id 6\nvirtual_ipaddress {\n10.
 
 #[test]
 fn an_openstack_neutron_router_has_warnings_only_and_keeps_keepaliveds_test_status() {
-    // Neutron passes `ha_vrrp_auth_password` on at any length.
+    // OpenStack Neutron writes `ha_vrrp_auth_password` to the configuration without truncating it.
     let authentication = "nopreempt\nauthentication {\nauth_type PASS\nauth_pass more-than-eight\n}";
     for text in [
         include_str!("../../tests/differential/files/field/neutron-l3.conf"),

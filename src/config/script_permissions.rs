@@ -36,7 +36,8 @@ pub(super) fn check(draft: &mut Draft, context: &mut Context<'_>) {
     global.notify.lvs_fifo.reader.take_if(|_| removed.contains(&"lvs_notify_fifo_script"));
 }
 
-/// Whether the command is kept for validation. `noted` is whether keepalived only logs a problem with it.
+/// Checks a script's permissions, and returns whether the script stays in the configuration for later
+/// validation. `noted` is whether keepalived only logs a problem with such a script.
 fn is_kept(
     command: &Command,
     position: Position,

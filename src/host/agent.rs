@@ -56,7 +56,7 @@ pub struct AgentMetadata {
     pub interval: Option<Duration>,
     /// A Pacemaker tool that the agent's source text calls.
     pub pacemaker_tool: Option<&'static str>,
-    /// The agent has a `promote` action and shows no sign of a mode that works without it.
+    /// The resource agent has a `promote` action and does not appear to support running without promotion.
     pub needs_promotion: bool,
     /// The program is an LSB init script.
     pub is_init_script: bool,
@@ -119,8 +119,8 @@ fn output(child: &mut Child) -> io::Result<Option<String>> {
     Ok(receiver.recv_timeout(METADATA_TIMEOUT).ok().map(|text| String::from_utf8_lossy(&text).into_owned()))
 }
 
-/// The `action` element that applies to a service that is never promoted: the one without a role, else the one for the
-/// unpromoted role. Among those, the one with the lowest check depth.
+/// Returns the meta-data's `action` element called `name` for a service that is never promoted. An element
+/// without an OCF `role` attribute is preferred, then the unpromoted role, then the lowest check depth.
 fn action<'t>(text: &'t str, name: &str) -> Option<&'t str> {
     let named = elements(text, "action").filter(|action| attribute(action, "name") == Some(name));
     named.min_by_key(|action| {

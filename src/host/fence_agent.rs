@@ -76,7 +76,7 @@ mod tests {
     #[test]
     fn recognizes_fabric_fencing() {
         for (on, expected) in [
-            // fence_scsi, fence_brocade, fence_ipmilan.
+            // Samples from fence_scsi, fence_brocade and fence_ipmilan.
             (r#"<action name="on" on_target="1" automatic="1"/>"#, true),
             (r#"<action name="on" automatic="1"/>"#, true),
             (r#"<action name="on" automatic="0"/>"#, false),

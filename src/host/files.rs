@@ -14,7 +14,7 @@ pub(crate) fn source_of(program: &Path) -> String {
     String::from_utf8_lossy(&text).into_owned()
 }
 
-/// The lines of a script that are not comments.
+/// Returns the lines of a script that are not comments.
 pub(crate) fn code_lines(source: &str) -> impl Iterator<Item = &str> {
     source.lines().filter(|line| !line.trim_start().starts_with('#'))
 }

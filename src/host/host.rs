@@ -19,8 +19,8 @@ pub trait Host {
     }
     /// Whether the user and group exist. As in keepalived, numeric IDs are not accepted.
     fn account(&self, user: &str, group: Option<&str>) -> bool;
-    /// Checks that the program exists and is executable by root. The `secure` check depends on the user, so
-    /// [`Self::may_run`] performs it.
+    /// Checks that the program exists and is executable by root. Whether unprivileged users can replace it
+    /// (`secure`) matters only for some users, so [`Self::may_run`] checks that.
     fn program(&self, name: &str, secure: bool) -> Result<(), BadProgram>;
     /// Checks that the given user and group, or else the default script user, may run the program. With
     /// `secure`, a program that runs as root must also be modifiable only by root.
@@ -45,7 +45,7 @@ pub trait Host {
     fn units(&self) -> Option<Vec<String>> {
         None
     }
-    /// Why this systemd unit is a poor choice for a service, if it is one.
+    /// Returns the reasons why this systemd unit is a poor choice for a `vrrp_service`.
     fn unit_warnings(&self, _unit: &str) -> Vec<UnitWarning> {
         Vec::new()
     }
@@ -70,13 +70,13 @@ pub trait Host {
     fn pem_problem(&self, _path: &Path, _kind: &str) -> Option<String> {
         None
     }
-    /// Time since boot. Returns `None` if there is no real host.
+    /// Returns the time since boot, or `None` if there is no real host.
     fn uptime(&self) -> Option<Duration>;
-    /// The addresses on the host's interfaces. Returns `None` if they cannot be determined.
+    /// Returns the addresses on the host's interfaces, or `None` if they cannot be determined.
     fn own_addresses(&self) -> Option<&OwnAddresses> {
         None
     }
-    /// Whether the answers come from a real host rather than a stub.
+    /// Whether queries go to a real host rather than a stub.
     fn is_real(&self) -> bool {
         true
     }

@@ -11,8 +11,8 @@ use super::{BadProgram, Host, IprouteDirs, Link, Secret};
 #[derive(Debug)]
 pub struct Offline;
 
-/// The result of every iproute2 name lookup. It is valid in all databases, and an offline result is never
-/// run.
+/// The number that every iproute2 name resolves to in offline validation. It is valid in all databases, and
+/// such a configuration is never run.
 const ANY_NUMBER: u32 = 1;
 
 impl Host for Offline {

@@ -26,7 +26,7 @@ pub enum BadProgram {
     /// A file system operation on the path failed.
     #[error("cannot be accessed: {at}: {why}")]
     Inaccessible {
-        /// The part of the path that failed.
+        /// The path prefix on which the operation failed.
         #[serde(with = "super::any_path")]
         at: PathBuf,
         /// The operating system's error message.
@@ -38,7 +38,7 @@ pub enum BadProgram {
     /// The path is a directory, device, FIFO or other special file.
     #[error("is not a regular file")]
     NotAFile,
-    /// The account lacks the permission to execute the file.
+    /// The account lacks execute permission on the file.
     #[error("is not executable by its user")]
     NotExecutable,
     /// `enable_script_security`: a user other than root could replace a program that runs as root.

@@ -74,7 +74,7 @@ impl UnitFiles {
         Self { directories: SEARCH_PATH.iter().map(|path| root.join(path.trim_start_matches('/'))).collect() }
     }
 
-    /// The names of all units and templates.
+    /// Returns the names of all systemd units and templates.
     pub(super) fn names(&self) -> Vec<String> {
         self.directories.iter().flat_map(|directory| names_in(directory)).collect()
     }
@@ -97,7 +97,7 @@ impl UnitFiles {
         monitoring_warning(unit, &settings).into_iter().chain(enabled).chain(late.take(1)).collect()
     }
 
-    /// The file that defines the unit, with symbolic links resolved.
+    /// Returns the file that defines the systemd unit, with symbolic links resolved.
     fn file_of(&self, unit: &str) -> Option<PathBuf> {
         let find = |name: &str| {
             self.directories.iter().find_map(|directory| directory.join(name).canonicalize().ok())
@@ -105,7 +105,8 @@ impl UnitFiles {
         find(unit).or_else(|| find(&template_of(unit)?))
     }
 
-    /// The drop-ins in the order in which they apply. A file hides those of the same name later in the search path.
+    /// Returns the unit's drop-in files in the order in which they apply. A file hides those of the same name
+    /// later in the search path.
     fn drop_ins(&self, names: &[String]) -> impl Iterator<Item = PathBuf> + use<> {
         let templates: Vec<String> = names.iter().filter_map(|name| template_of(name)).collect();
         let mut files = BTreeMap::new();
@@ -120,7 +121,8 @@ impl UnitFiles {
         files.into_values()
     }
 
-    /// The link through which a target pulls the unit in, directly or through another enabled unit.
+    /// Returns the symbolic link through which a systemd target pulls the unit in, directly or through
+    /// another enabled unit.
     fn enabling_link(&self, unit: &str, depth: usize) -> Option<PathBuf> {
         self.directories.iter().find_map(|directory| {
             names_in(directory).into_iter().find_map(|entry| {
@@ -158,14 +160,14 @@ fn does_nothing(command: &str) -> bool {
     matches!(program.and_then(|program| program.rsplit('/').next()), Some("true" | "echo"))
 }
 
-/// `unit`, and its primary name if it is an alias.
+/// Returns the name `unit`, and the unit's primary name if `unit` is an alias.
 fn names_of(unit: &str, file: &Path) -> Vec<String> {
     let primary =
         file.file_name().and_then(|name| name.to_str()).filter(|name| *name != unit && !name.contains("@."));
     [unit].into_iter().chain(primary).map(str::to_owned).collect()
 }
 
-/// `unit`, and the units that start it on demand by default.
+/// Returns `unit` and the socket, timer, path or automount units that activate it by default.
 fn with_activators(unit: &str) -> Vec<String> {
     let (stem, types): (_, &[&str]) = match unit.rsplit_once('.') {
         Some((stem, "service")) => (stem, &["service", "socket", "timer", "path"]),
@@ -175,7 +177,7 @@ fn with_activators(unit: &str) -> Vec<String> {
     types.iter().map(|unit_type| format!("{stem}.{unit_type}")).collect()
 }
 
-/// `a@.service` for `a@b.service`.
+/// Returns the template of a systemd unit instance: `a@.service` for `a@b.service`.
 fn template_of(unit: &str) -> Option<String> {
     Some(format!("{}@.{}", unit.split_once('@')?.0, unit.rsplit_once('.')?.1))
 }
@@ -198,7 +200,7 @@ impl Settings {
         Self(assignments)
     }
 
-    /// The values of `key` after the last empty assignment, which resets it.
+    /// Returns the values assigned to `key` after its last empty assignment, which resets the list.
     fn values(&self, key: &str) -> Vec<&str> {
         let mut values = Vec::new();
         for (_, value) in self.0.iter().filter(|(name, _)| name == key) {

@@ -21,13 +21,13 @@ use super::{agent, fence_agent, files};
 /// The result of an account lookup.
 type AccountLookup = Result<Identity, AccountError>;
 
-/// The real [`Host`]. It caches its answers and can inspect another network namespace.
+/// The real [`Host`]. It caches query results and can inspect another network namespace.
 #[derive(Debug, Default)]
 pub struct ThisHost {
     /// Cached interfaces. `None` if their namespace cannot be entered, in which case every interface is
     /// assumed to exist.
     links: OnceCell<Option<Links>>,
-    /// See [`Host::had_link`].
+    /// Names of the interfaces that the running daemon has seen, for [`Host::had_link`].
     known_links: FxHashSet<IfName>,
     /// Interface queries refer to a namespace other than that of this process.
     in_other_namespace: Cell<bool>,
@@ -182,7 +182,7 @@ impl Host for ThisHost {
 }
 
 impl ThisHost {
-    /// The host of a running daemon that has seen interfaces with these names.
+    /// Creates a host for a reload, given the names of the interfaces that the running daemon has seen.
     pub fn with_known_links(names: &[IfName]) -> Self {
         Self { known_links: names.iter().cloned().collect(), ..Self::default() }
     }

@@ -1,4 +1,5 @@
-//! The values that all other crates share: the validated configuration, and types for the numbers of VRRP and Linux.
+//! The types that all other crates share: the validated configuration, and newtypes for VRRP and kernel
+//! values such as priorities, VRIDs and interface indexes.
 //!
 //! This crate does no I/O.
 

@@ -2,7 +2,7 @@
 
 use vrrpd_model::config::ExtraAnnouncements;
 
-/// The `vrrp_garp_*` keywords; times in seconds.
+/// The global gratuitous ARP settings (`vrrp_garp_*`). Times are in seconds.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct GarpDefaults {
     pub(crate) delay: u32,
@@ -28,7 +28,7 @@ impl Default for GarpDefaults {
     }
 }
 
-/// The `garp_*` keywords of an instance; times in seconds.
+/// The gratuitous ARP settings of an instance (`garp_*`). Times are in seconds.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct GarpDraft {
     pub(crate) delay: Option<u32>,
@@ -37,6 +37,7 @@ pub(crate) struct GarpDraft {
     pub(crate) refresh_repeat: Option<u32>,
     pub(crate) lower_prio_delay: Option<u32>,
     pub(crate) lower_prio_repeat: Option<u32>,
-    /// `garp_extra_if`; `Some(None)` for 0 seconds.
+    /// `garp_extra_if`: periodic announcements on other VIP interfaces. `Some(None)` if an interval of 0
+    /// disables them.
     pub(crate) extra: Option<Option<ExtraAnnouncements>>,
 }

@@ -11,12 +11,12 @@ use crate::text::Position;
 pub(crate) struct HmacDraft {
     pub(crate) position: Position,
     pub(crate) keys: Vec<HmacKey>,
-    /// `active_key`.
+    /// `active_key`: ID of the key that signs outgoing adverts.
     pub(crate) active: Option<u8>,
     pub(crate) mode: HmacMode,
-    /// `time_window`.
+    /// `time_window`: the replay protection window.
     pub(crate) window: Option<Duration>,
-    /// `anti_replay monotonic`.
+    /// Whether `anti_replay monotonic` is set.
     pub(crate) monotonic: bool,
 }
 

@@ -6,7 +6,7 @@ use rustc_hash::FxHashSet;
 
 use crate::text::Position;
 
-/// Up to this many values are searched linearly, which is faster and smaller than hashing.
+/// Largest set that is searched linearly. For few values that is faster and smaller than a hash set.
 const FEW: usize = 16;
 
 /// A set for detecting duplicate list entries, optimized for few values.

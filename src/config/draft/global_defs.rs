@@ -20,7 +20,7 @@ pub(crate) struct GlobalDraft {
     pub(crate) group4: Ipv4Addr,
     pub(crate) group6: Ipv6Addr,
     pub(crate) garp: GarpDefaults,
-    /// `vrrp_garp_interval` and `vrrp_gna_interval`.
+    /// Minimum intervals between address announcements (`vrrp_garp_interval`, `vrrp_gna_interval`).
     pub(crate) announce_gaps: Gaps,
     pub(crate) down_timer_adverts: u8,
     pub(crate) lower_prio_no_advert: bool,
@@ -30,27 +30,27 @@ pub(crate) struct GlobalDraft {
     pub(crate) skip_check_adv_addr: bool,
     pub(crate) v3_checksum_as_v2: bool,
     pub(crate) strict: bool,
-    /// `vmac_prefix`.
+    /// `vmac_prefix`: name prefix of the instances' VMAC interfaces.
     pub(crate) vmac_prefix: Option<String>,
-    /// `vmac_addr_prefix`.
+    /// `vmac_addr_prefix`: name prefix of the VMAC interfaces that only hold VIPs.
     pub(crate) vmac_addr_prefix: Option<String>,
     pub(crate) notify: NotifyDefaults,
-    /// `vrrp_rx_bufs_policy` and `vrrp_rx_bufs_multiplier`.
+    /// Default receive buffer size of an instance (`vrrp_rx_bufs_policy`, `vrrp_rx_bufs_multiplier`).
     pub(crate) receive_buffers: ReceiveBuffers,
     /// `reload_check_config`: every reported problem is fatal.
     pub(crate) all_problems_fatal: bool,
-    /// Position of `script_user`.
+    /// Source position of the `script_user` keyword.
     pub(crate) script_user: Option<Position>,
-    /// Position of `lvs_sync_daemon`.
+    /// Source position of the `lvs_sync_daemon` keyword.
     pub(crate) sync_daemon: Option<Position>,
-    /// Set if `script_user` does not exist on this host. Scripts without their own user must then not fall
-    /// back to root.
+    /// The problem to report if `script_user` does not exist on this host. Scripts without their own user
+    /// must then not fall back to root.
     pub(crate) unknown_script_user: Option<Located<ProblemKind>>,
-    /// `startup_script_timeout`.
+    /// Time limit of the startup script (`startup_script_timeout`).
     pub(crate) startup_timeout: Duration,
-    /// `shutdown_script_timeout`.
+    /// Time limit of the shutdown script (`shutdown_script_timeout`).
     pub(crate) shutdown_timeout: Duration,
-    /// The startup and shutdown scripts and the FIFO readers.
+    /// The startup and shutdown scripts, and the scripts that read the notify FIFOs.
     pub(crate) scripts: Vec<GlobalScript>,
 }
 
@@ -86,13 +86,14 @@ impl Default for GlobalDraft {
     }
 }
 
-/// A startup script, shutdown script or FIFO reader from `global_defs`.
+/// A script from `global_defs`: the startup script, the shutdown script, or a script that reads a notify
+/// FIFO.
 #[derive(Clone, Debug)]
 pub(crate) struct GlobalScript {
     pub(crate) keyword: &'static str,
     pub(crate) command: Located<Command>,
-    /// `enable_script_security` preceded this script and no user did. keepalived decides this when it reads
-    /// the line.
+    /// At this script's line, `enable_script_security` was set but no script user was. keepalived ignores
+    /// later lines for this check.
     pub(crate) lacks_user: bool,
 }
 
@@ -114,12 +115,12 @@ impl Default for ReceiveBuffers {
 /// An argument of `vrrp_rx_bufs_policy`. If several are given, the last variant in this list applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ReceivePolicy {
-    /// The kernel's default.
+    /// Use the kernel's default receive buffer size.
     Kernel,
     /// `ADVERT`: size the buffer by the instance's advert size.
     Advert,
     /// `MTU`: size the buffer by the interface's MTU.
     Mtu,
-    /// A fixed size in bytes.
+    /// Use a fixed receive buffer size in bytes.
     Bytes(u32),
 }

@@ -1,7 +1,7 @@
-//! The parsed but not yet validated configuration, with one file per block. The keyword tables fill these
-//! drafts, and validation turns them into a model.
+//! Drafts: the parsed but not yet validated configuration, with one file per block. The keyword parsers fill
+//! the drafts, and validation turns them into the model.
 //!
-//! A draft that is finished at the end of its block is defined next to its keyword table instead.
+//! A draft that is complete at the end of its block is defined next to its keyword table instead.
 
 mod announcements;
 mod auth_hmac;

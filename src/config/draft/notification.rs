@@ -7,28 +7,28 @@ use super::located::Located;
 /// The global FIFO settings, and the notification defaults for instances and sync groups.
 #[derive(Debug, Default)]
 pub(crate) struct NotifyDefaults {
-    /// `vrrp_notify_priority_changes`.
+    /// `vrrp_notify_priority_changes`: write priority changes to the notify FIFOs by default.
     pub(crate) priority_changes: bool,
-    /// `smtp_alert`.
+    /// `smtp_alert`: send mail on state changes by default.
     pub(crate) smtp_alert: bool,
     /// The global `smtp_alert`, or `None` if it is not configured.
     pub(crate) smtp_alert_given: Option<bool>,
-    /// `smtp_alert_vrrp`.
+    /// `smtp_alert_vrrp`: the mail default for instances and sync groups.
     pub(crate) smtp_alert_vrrp: Option<bool>,
-    /// `notify_alert`.
+    /// The default `notify_alert` script.
     pub(crate) alert: NotifySlot,
-    /// `notify_fifo`.
+    /// `notify_fifo`: the FIFO for all events.
     pub(crate) fifo: FifoDraft,
-    /// `vrrp_notify_fifo`.
+    /// `vrrp_notify_fifo`: the FIFO for VRRP events.
     pub(crate) vrrp_fifo: FifoDraft,
-    /// `lvs_notify_fifo`.
+    /// `lvs_notify_fifo`: the FIFO for virtual server events.
     pub(crate) lvs_fifo: FifoDraft,
 }
 
 /// The path of a FIFO and its owner.
 pub(crate) type FifoPath = (String, Option<Account>);
 
-/// A FIFO and its reader, which may be given in either order.
+/// A notify FIFO and the script that reads it, which may be configured in either order.
 #[derive(Debug, Default)]
 pub(crate) struct FifoDraft {
     pub(crate) path: Option<Located<FifoPath>>,

@@ -26,7 +26,7 @@ pub(crate) struct Draft {
     pub(crate) scripts: Vec<Located<VrrpScript>>,
     pub(crate) link_delays: Vec<Located<UpDownDelay>>,
     pub(crate) linkbeats: Vec<(IfName, Linkbeat)>,
-    /// `linkbeat_use_polling` for all instances.
+    /// Top-level `linkbeat_use_polling`: poll the link state of every instance's interface.
     pub(crate) linkbeat_polling: bool,
     pub(crate) track_files: Vec<TrackFile>,
     pub(crate) track_processes: Vec<TrackProcess>,

@@ -12,7 +12,7 @@ use super::located::Located;
 pub(crate) struct ServiceDraft {
     pub(crate) name: Located<String>,
     pub(crate) agent: Option<Located<Agent>>,
-    /// The agent's parameters as names and values.
+    /// The parameters of the resource agent, as names and values.
     pub(crate) params: Vec<Located<(String, String)>>,
     pub(crate) start_timeout: Option<Duration>,
     pub(crate) stop_timeout: Option<Duration>,
@@ -21,15 +21,15 @@ pub(crate) struct ServiceDraft {
     pub(crate) on_fail: OnFail,
 }
 
-/// A line of `services`.
+/// An entry in the `services` list of a `vrrp_takeover` block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ServiceEntry {
-    /// The `address` entry, which stands for the VIPs, routes and rules.
+    /// The `address` entry: the point in the start order at which the VIPs, routes and rules are added.
     Address,
     Service(String),
 }
 
-/// A `vrrp_takeover` block. The blocks that it names may be defined after it.
+/// A parsed `vrrp_takeover` block. It may refer to blocks that are defined later in the file.
 #[derive(Debug)]
 pub(crate) struct TakeoverDraft {
     pub(crate) name: Located<String>,
@@ -39,19 +39,19 @@ pub(crate) struct TakeoverDraft {
     pub(crate) fences: Vec<FenceDraft>,
 }
 
-/// A `fence` block of a takeover.
+/// A parsed `fence` block, which describes how to fence one node.
 #[derive(Debug)]
 pub(crate) struct FenceDraft {
     /// Name of the node to fence.
     pub(crate) name: Located<String>,
     pub(crate) agent: Option<Located<String>>,
     pub(crate) action: FenceAction,
-    /// The agent's parameters as names and values.
+    /// The parameters of the fence agent, as names and values.
     pub(crate) params: Vec<Located<(String, String)>>,
     pub(crate) timeout: Duration,
 }
 
-/// The `lease` block of a takeover.
+/// A parsed `lease` block: the etcd lease settings of a `vrrp_takeover` block.
 #[derive(Debug, Default)]
 pub(crate) struct LeaseDraft {
     /// The `etcd` keyword is present, valid or not.
@@ -60,19 +60,19 @@ pub(crate) struct LeaseDraft {
     pub(crate) servers: Vec<SocketAddr>,
     /// `etcd` endpoints given as host names.
     pub(crate) hosts: Vec<HostPort>,
-    /// Number of endpoints with `https://`.
+    /// Number of etcd endpoints that use `https://`.
     pub(crate) encrypted: usize,
-    /// `ca_file`, `cert_file`, `key_file`.
+    /// The TLS files for etcd: `ca_file`, `cert_file` and `key_file`.
     pub(crate) tls: TlsClient,
-    /// `user`.
+    /// `user`: the etcd user name.
     pub(crate) user: Option<String>,
-    /// `password_file`.
+    /// `password_file`: path of the file that holds the etcd password.
     pub(crate) password_file: Option<Located<String>>,
     /// The `on_store_loss` keyword is present, valid or not.
     pub(crate) has_on_store_loss: bool,
-    /// `on_store_loss`.
+    /// `on_store_loss`: the behaviour while etcd is unreachable.
     pub(crate) on_loss: StoreLoss,
-    /// `ttl` in seconds.
+    /// `ttl`: the lease's time to live in seconds.
     pub(crate) ttl: Option<Located<u32>>,
 }
 

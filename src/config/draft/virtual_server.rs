@@ -10,14 +10,14 @@ use crate::text::Position;
 /// A `virtual_server` block before validation.
 #[derive(Debug)]
 pub(crate) struct ServerDraft {
-    /// The block's settings, except for the sorry server and the real servers, which are kept with their
-    /// positions.
+    /// The virtual server's settings, except for its sorry server and real servers, which are stored
+    /// separately with their source positions.
     pub(crate) server: VirtualServer,
     /// The block's index in the previous configuration, if its text is unchanged. Its body is then not
     /// parsed.
     pub(crate) unchanged: Option<u32>,
     pub(crate) position: Position,
-    /// Positions of the block's commands.
+    /// Source positions of the scripts that this block configures.
     pub(crate) commands: Commands,
     /// Positions of the keywords that validation may report.
     positions: Vec<(&'static str, Position)>,
@@ -52,19 +52,19 @@ impl ServerDraft {
             .map_or(self.position, |(_, position)| *position)
     }
 
-    /// Whether a real server with this forwarding method and family is allowed. The first one without a
-    /// tunnel determines the family.
+    /// Whether a real server with this forwarding method and address family may join the virtual server. If
+    /// the virtual server has no family yet, the first real server without a tunnel sets it.
     pub(crate) fn accepts(&mut self, method: Option<Forwarding>, family: Family) -> bool {
         matches!(method, Some(Forwarding::Tunnel(_))) || *self.server.family.get_or_insert(family) == family
     }
 }
 
-/// The arguments and position of each command in a block and its nested blocks.
+/// The arguments and source position of each script in a `virtual_server` block and its nested blocks.
 #[derive(Debug, Default)]
 pub(crate) struct Commands(pub(crate) Vec<Located<Vec<String>>>);
 
 impl Commands {
-    /// Removes the first command with these arguments and returns its position.
+    /// Removes the first script with these arguments and returns its source position.
     pub(crate) fn next(&mut self, argv: &[String]) -> Option<Position> {
         let at = self.0.iter().position(|known| known.value == argv)?;
         Some(self.0.remove(at).position)

@@ -16,7 +16,7 @@ use super::own_interface::OwnInterfaceOptions;
 use super::track::TrackDrafts;
 use crate::text::Position;
 
-/// `mcast_src_ip` or `unicast_src_ip`.
+/// The source address of adverts (`mcast_src_ip` or `unicast_src_ip`).
 pub(crate) type Source = Located<IpAddr>;
 
 /// The value of `auth_type`.
@@ -43,7 +43,7 @@ pub(crate) struct SeenAddresses {
 pub(crate) struct InstanceDraft {
     pub(crate) name: Located<String>,
     pub(crate) vrid: Option<Located<Vrid>>,
-    /// `virtual_router_id` is present, valid or not.
+    /// The `virtual_router_id` keyword is present, even if its value is invalid.
     pub(crate) vrid_given: bool,
     pub(crate) family: Option<Family>,
     pub(crate) interface: Option<Located<IfName>>,
@@ -66,9 +66,9 @@ pub(crate) struct InstanceDraft {
     pub(crate) auth_type: Option<Located<AuthType>>,
     pub(crate) auth_pass: Option<Located<Password>>,
     pub(crate) v3_checksum_as_v2: Option<bool>,
-    /// `old_unicast_checksum`; `Some(false)` with `never`.
+    /// `Some(true)` for `old_unicast_checksum`, and `Some(false)` for `old_unicast_checksum never`.
     pub(crate) old_unicast_checksum: Option<bool>,
-    /// `kernel_rx_buf_size` in bytes.
+    /// `kernel_rx_buf_size`: the receive buffer size in bytes.
     pub(crate) receive_buffer: Option<u32>,
     pub(crate) addresses: Vec<Located<VirtualAddress>>,
     pub(crate) excluded: Vec<Located<VirtualAddress>>,
@@ -86,7 +86,7 @@ pub(crate) struct InstanceDraft {
     pub(crate) higher_prio_send_advert: Option<bool>,
     pub(crate) owner_ignore_adverts: Option<Located<bool>>,
     pub(crate) strict: Option<Located<bool>>,
-    /// `accept` or `no_accept`, whichever came last.
+    /// Accept mode, set by the last `accept` or `no_accept` keyword.
     pub(crate) accept: Option<Located<bool>>,
     /// Position of `use_vmac` or `use_ipvlan`.
     pub(crate) vmac: Option<Position>,
@@ -107,7 +107,7 @@ pub(crate) struct InstanceDraft {
     /// `timer_expired_backup`: the highest priority among the other routers.
     pub(crate) timer_expired_backup: Option<Located<Priority>>,
     pub(crate) vrf: Option<Located<IfName>>,
-    /// `lvs_sync_daemon_interface`. It is boxed because it is rare.
+    /// The interface from `lvs_sync_daemon_interface`, boxed because it is rarely set.
     pub(crate) sync_interface: Option<Box<Located<IfName>>>,
 }
 

@@ -164,7 +164,7 @@ fn repeated(keyword: &str) -> ProblemKind {
     ProblemKind::Repeated { keyword: keyword.to_owned() }
 }
 
-/// Parses `ADDRESS[/LENGTH]`. The flag is whether a length was given.
+/// Parses `ADDRESS[/LENGTH]`. The returned `bool` is whether a prefix length was given.
 pub(super) fn prefix(word: &Word, line: &mut Line<'_, '_>) -> Result<(Prefix, bool), Rejected> {
     let (text, length) = match word.split_once('/') {
         Some((text, length)) => (text, Some(length)),

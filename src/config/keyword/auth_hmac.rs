@@ -55,7 +55,7 @@ fn one_of<'l>(line: &Line<'l, '_>, words: &[&str]) -> Result<&'l str, Rejected> 
     if words.contains(&&**word) { Ok(word) } else { Err(expected(word, words.join(", "))) }
 }
 
-/// Parses a `key` line. The secret must never appear in a problem.
+/// Parses a `key` line. The secret must never appear in an error message.
 fn key(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let [id, word, ..] = line.arguments() else { return Err(line.missing("an id and a secret")) };
     let id_place = id.position;

@@ -69,7 +69,7 @@ pub(super) static BFD_INSTANCE: Table<BfdDraft> = Table::new(
 #[derive(Debug, Default)]
 pub(super) struct BfdDraft {
     neighbor: Option<IpAddr>,
-    /// `neighbor_ip` is present. If it is invalid, that has been reported.
+    /// The `neighbor_ip` keyword is present. An invalid value has already been reported.
     neighbor_given: bool,
     /// The interface or VRF after the `%` in `neighbor_ip`.
     interface: Option<IfName>,
@@ -127,8 +127,8 @@ fn same_session(one: &BfdInstance, two: &BfdInstance) -> bool {
 }
 
 impl BfdDraft {
-    /// Returns the properties that other blocks need. A session with neither `vrrp` nor `checker` is
-    /// available to both.
+    /// Returns the BFD session's properties that other blocks depend on. A session with neither `vrrp` nor
+    /// `checker` is available to both instances and health checks.
     fn known(&self) -> KnownBfd {
         let both = self.for_vrrp == self.for_checkers;
         KnownBfd {
@@ -236,7 +236,8 @@ fn weight(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> LineResult {
 mod tests {
     use crate::tests::reading;
 
-    /// The interfaces of the sessions that remain of one block per entry, and the reported problems.
+    /// Parses one `bfd_instance` block per neighbour. Returns the interface of each accepted session, and the
+    /// reported problems.
     fn interfaces(neighbors: &[&str]) -> (Vec<Option<String>>, String) {
         let block = |(index, neighbor)| format!("bfd_instance s{index} {{\nneighbor_ip {neighbor}\n}}\n");
         let text: String = neighbors.iter().enumerate().map(block).collect();

@@ -1,4 +1,5 @@
-//! Warns when `!` or `#` starts a comment inside a value of a service or takeover, as in `password Str0ng!pass`.
+//! Warns when `!` or `#` starts a comment inside a value of a `vrrp_service` or `vrrp_takeover` block, as in
+//! `password Str0ng!pass`.
 
 use crate::context::Context;
 use crate::problem_kind::ProblemKind;
@@ -10,8 +11,8 @@ const COMMENT: [char; 2] = ['!', '#'];
 /// Keywords whose value is free text. The entries of `params` are free text too.
 const TEXT_KEYWORDS: [&str; 6] = ["agent", "user", "password_file", "ca_file", "cert_file", "key_file"];
 
-/// Checks all values in `block` and its nested blocks. This is a separate pass because any problem that is reported while
-/// such a block is read rejects the block.
+/// Warns about values in `block` and its nested blocks that a comment truncates. This is a separate pass
+/// because any problem that is reported while the block is parsed rejects the block.
 pub(super) fn check(block: &Statement, context: &mut Context<'_>) {
     for statement in block.children() {
         check(statement, context);
@@ -24,7 +25,7 @@ pub(super) fn check(block: &Statement, context: &mut Context<'_>) {
     }
 }
 
-/// Whether a comment cuts `word` on its own line, or in a `$NAME=value` definition that it uses.
+/// Whether a comment truncates `word`, either on its own line or in a `$NAME=value` definition that it uses.
 fn is_cut(word: &Word, lines: &Lines) -> bool {
     let Some(written) = lines.physical(word.position).and_then(|line| line.text.get(line.byte..)) else {
         return false;
@@ -73,7 +74,8 @@ vrrp_takeover VI_1 {
 }
 ";
 
-    /// The names in the warnings about cut values. No problem may show the text `s3c`.
+    /// Returns the keyword or parameter named in each warning about a truncated value. Asserts that no
+    /// message reveals the secret `s3c`.
     fn warned(text: &str) -> Vec<String> {
         let (reading, printed) = on_fake_host(&(VALID.replace("@@", "") + text));
         assert!(!format!("{:?}", reading.problems).contains("s3c"), "{:?}", reading.problems);

@@ -31,7 +31,7 @@ pub(super) static FENCE: Table<FenceDraft> = Table::new(
         .non_repeatable(),
         Row::entries("params", "{ <name> <value> ... }", |d, l| param(&mut d.params, l)).non_repeatable(),
         Row::words("timeout", "<seconds>", |d, l| {
-            // From five seconds, which is the least that an agent needs, to one hour, in microseconds.
+            // The range is five seconds, the least that a fence agent needs, to one hour.
             const MIN_MICROS: i64 = 5_000_000;
             const MAX_MICROS: i64 = 3_600_000_000;
             l.at_most(1)?;

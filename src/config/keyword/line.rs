@@ -15,14 +15,14 @@ use crate::problem_kind::ProblemKind;
 use crate::text::{Position, Word};
 use crate::tree::Statement;
 
-/// The problem for which a line is ignored.
+/// The error that causes a configuration line to be ignored, with its position.
 #[derive(Debug)]
 pub(super) struct Rejected {
     pub(super) position: Position,
     pub(super) problem: ProblemKind,
 }
 
-/// The result of parsing one line into a draft.
+/// The result of parsing one configuration line.
 pub(super) type LineResult = Result<(), Rejected>;
 
 /// A statement or block entry that is being parsed.
@@ -31,7 +31,7 @@ pub(super) struct Line<'l, 'c> {
     /// The statement's keyword. For an entry, this is the keyword of its block.
     pub(super) keyword: &'static str,
     pub(super) context: &'l mut Context<'c>,
-    /// The line changes nothing, so an unimplemented keyword need not be reported.
+    /// The line would have no effect anyway, so its keyword need not be reported as unimplemented.
     pub(super) idle: bool,
 }
 
@@ -207,8 +207,8 @@ impl<'l, 'c> Line<'l, 'c> {
         Ok(Some(Located::new(made, rest.position)))
     }
 
-    /// Warns about shell syntax in the command line, which no shell interprets. Returns whether it is
-    /// unambiguously shell syntax.
+    /// Warns about shell syntax in a script's command line, which is run without a shell. Returns whether the
+    /// text can only be meant as shell syntax.
     pub(super) fn warn_of_shell_syntax(&mut self, keyword: &'static str) -> bool {
         let rest = &self.statement.rest;
         let Some(syntax) = find_shell_syntax(rest) else { return false };
@@ -225,7 +225,7 @@ impl<'l, 'c> Line<'l, 'c> {
         }
     }
 
-    /// Parses `<user> [<group>]`. If the account does not exist, the error says that `what` is disabled.
+    /// Parses `<user> [<group>]`. If the account does not exist, the error reports `what` as disabled.
     pub(super) fn account(&self, what: &'static str) -> Result<Account, Rejected> {
         let user = self.first()?;
         let group = self.arguments().get(1).map(|word| word.to_string());
@@ -237,7 +237,7 @@ impl<'l, 'c> Line<'l, 'c> {
         Err(Rejected { position: user.position, problem })
     }
 
-    /// The raw text after the keyword.
+    /// Returns the unparsed text after the keyword.
     pub(super) fn rest(&self) -> &'l Word {
         &self.statement.rest
     }

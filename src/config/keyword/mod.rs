@@ -1,5 +1,5 @@
-//! The keyword tables, with one file per block. They parse statements into drafts and validate each value on
-//! its own.
+//! The keyword tables, with one file per configuration block. They parse statements into unvalidated settings
+//! (`draft`) and check each value on its own.
 //!
 //! A table is the only list of its block's keywords: the parser, the manual and "did you mean" all use it.
 

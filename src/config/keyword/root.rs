@@ -117,10 +117,11 @@ pub(crate) fn block_of_keyword(word: &str) -> Option<&'static str> {
     found.or_else(|| virtual_server::block_of_keyword(word))
 }
 
-/// Fills a draft from the tree: first `global_defs` and `net_namespace`, then the other blocks in file order.
+/// Parses the syntax tree into the unvalidated configuration: first `global_defs` and `net_namespace`, then
+/// the other blocks in file order.
 ///
-/// `last_global` is the last line on which one of those two may start. Only the statements up to it are
-/// buffered, and later blocks are processed one at a time.
+/// `last_global` is the last line on which `global_defs` or `net_namespace` may start. Only the statements up
+/// to that line are buffered, and later blocks are processed one at a time.
 pub(crate) fn apply(tree: &mut Tree<'_>, last_global: Option<u32>, context: &mut Context<'_>) -> Draft {
     let mut draft = Draft::default();
     let mut seen = Seen::new();
@@ -157,7 +158,7 @@ fn net_namespace(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
     let name = line.first()?;
     draft.global.model.place.net_namespace = Some(name.to_string());
     let usable = !name.is_empty() && !name.contains('/');
-    // `-s` takes precedence, and a failure to enter its namespace has been reported.
+    // The `-s` option overrides `net_namespace`. A failure to enter that namespace has already been reported.
     let elsewhere = line.context.namespace_unavailable;
     if !elsewhere && (!usable || !line.context.host.enter(name)) {
         line.context.namespace_unavailable = true;

@@ -106,7 +106,7 @@ impl RouteLine {
         match &**word {
             "inet" | "inet6" => {
                 self.family.require(if &**word == "inet" { Family::V4 } else { Family::V6 }, word)?;
-                // keepalived skips the following word.
+                // keepalived ignores the word after this option.
                 words.next();
             }
             "to" => {

@@ -36,7 +36,7 @@ pub(super) fn metric(
     Some(words.value(word).and_then(|value| plain(route, kind, value, max, line)))
 }
 
-/// Looks up the integer metrics that support `lock`.
+/// Looks up an integer route metric that supports `lock`, by name.
 fn integer_kind(word: &str) -> Option<RouteMetric> {
     Some(match word {
         "mtu" => RouteMetric::Mtu,
@@ -48,7 +48,8 @@ fn integer_kind(word: &str) -> Option<RouteMetric> {
     })
 }
 
-/// Looks up the time metrics, which support `lock`. The number is the kernel's units per millisecond.
+/// Looks up a time-valued route metric, which supports `lock`. Also returns the kernel's units per
+/// millisecond.
 fn time_kind(word: &str) -> Option<(RouteMetric, u32)> {
     Some(match word {
         "rtt" => (RouteMetric::Rtt, 8),
@@ -58,7 +59,7 @@ fn time_kind(word: &str) -> Option<(RouteMetric, u32)> {
     })
 }
 
-/// Looks up the metrics that do not support `lock`. The number is the maximum value.
+/// Looks up a route metric that does not support `lock`. Also returns its maximum value.
 fn plain_kind(word: &str) -> Option<(RouteMetric, i64)> {
     Some(match word {
         "window" => (RouteMetric::Window, U32),

@@ -41,7 +41,7 @@ struct RuleLine {
     track_group: Option<Located<String>>,
 }
 
-/// The mark and the mask of `fwmark`.
+/// The firewall mark and its mask (`fwmark`).
 type Mark = (Option<u32>, Option<u32>);
 
 /// Parses an entry of `virtual_rules`.
@@ -76,7 +76,7 @@ impl RuleLine {
         match &**word {
             "inet" | "inet6" => {
                 self.require_family(if &**word == "inet" { Family::V4 } else { Family::V6 }, word)?;
-                // keepalived skips the following word.
+                // keepalived ignores the word after this option.
                 words.next();
             }
             "from" => self.from = self.selector(words.value(word)?, line)?,
@@ -274,7 +274,7 @@ fn fwmark(word: &Word) -> Result<Mark, Rejected> {
     Ok((Some(read(mark).ok_or_else(wrong)?), mask))
 }
 
-/// Parses `A-B`. Like keepalived, it only checks that both are numbers.
+/// Parses a range `A-B`. Like keepalived, it only checks that both ends are numbers.
 fn range(word: &Word) -> Result<(u32, u32), Rejected> {
     let digits = |text: &str| {
         let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());

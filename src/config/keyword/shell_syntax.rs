@@ -5,7 +5,8 @@
 pub(super) struct ShellSyntax {
     /// The shell operator that was found.
     pub(super) found: String,
-    /// Whether it can only be meant as shell syntax. `a|b`, for example, may also be a regular expression.
+    /// Whether the operator can only be meant as shell syntax. `a|b`, for example, may also be a regular
+    /// expression.
     pub(super) sure: bool,
 }
 

@@ -20,7 +20,7 @@ pub enum Status {
     Effective,
     /// The keyword is parsed and validated but has no effect. Using it causes one warning.
     NoEffectYet,
-    /// The keyword is recognized, but the daemon refuses to start with it.
+    /// The keyword is recognized but not implemented, and the daemon refuses to start with it.
     Refused,
 }
 
@@ -36,7 +36,7 @@ pub struct Listed {
     pub usage: &'static str,
     /// Whether the keyword is implemented.
     pub status: Status,
-    /// For a refused keyword, why it cannot be ignored.
+    /// Why the keyword is unsafe to ignore, if it is unimplemented and prevents startup.
     pub refusal: Option<&'static str>,
 }
 
@@ -45,29 +45,30 @@ pub struct Listed {
 pub(super) enum Bare {
     /// The keyword is valid without arguments.
     Allowed,
-    /// The line is reported and ignored.
+    /// A keyword without arguments is reported, and its line is ignored.
     Error,
-    /// The error is fatal: keepalived exits with status 2.
+    /// A keyword without arguments is a fatal error: keepalived exits with status 2.
     Fatal,
 }
 
-/// The syntax of a keyword's arguments, with the function that stores them in the draft `D`.
+/// The syntax of a keyword's arguments, with the function that stores them in the block's settings `D`.
 pub(super) enum Syntax<D: 'static> {
-    /// No arguments. Any that are given are ignored.
+    /// The keyword takes no arguments, and ignores any that are given.
     Flag(fn(&mut D)),
-    /// An optional boolean, which defaults to true.
+    /// The keyword takes an optional boolean, which defaults to true.
     Bool(fn(&mut D, bool)),
-    /// Arguments that the function parses itself.
+    /// The keyword takes arguments that its handler parses.
     Words(fn(&mut D, &mut Line<'_, '_>) -> LineResult),
-    /// A command line with user and group.
+    /// The keyword takes a command line, optionally followed by a user and a group.
     Script(fn(&mut D, Option<Box<Located<Command>>>)),
-    /// A block whose lines are entries.
+    /// The keyword opens a block with one list entry per line.
     Entries(fn(&mut D, &mut Line<'_, '_>) -> LineResult),
-    /// A block of keywords that fill the same draft.
+    /// The keyword opens a block of keywords that update the enclosing block's settings.
     Block(&'static Table<D>),
-    /// A block of keywords with its own draft. The function parses the whole statement.
+    /// The keyword opens a block of keywords with its own settings. The handler parses the whole statement.
     Opens(&'static dyn Shapes, fn(&mut D, &Statement, &mut Context<'_>)),
-    /// A block of entries with a name or its own draft. The function parses the whole statement.
+    /// The keyword opens a list block that has a name or its own settings. The handler parses the whole
+    /// statement.
     OpensEntries(fn(&mut D, &Statement, &mut Context<'_>)),
 }
 
@@ -205,7 +206,7 @@ pub(super) struct Table<D: 'static> {
     /// Whether the block as a whole is implemented.
     status: Status,
     reuse_test: Option<fn(&[Statement]) -> bool>,
-    /// All rows, indexed by the length of their names.
+    /// The table's keywords, indexed by the length of their names.
     by_length: OnceLock<Vec<Vec<&'static Keyword<D>>>>,
 }
 
@@ -215,8 +216,8 @@ impl<D> Table<D> {
         Self { block, keywords, shared: &[], status: Status::Effective, reuse_test: None, by_length }
     }
 
-    /// Enables caching of identical block bodies for which `are` returns true. The block's parser must handle
-    /// a `SharedBody`.
+    /// Enables caching of the parse result for identical block bodies for which the given predicate returns
+    /// true. The block's parser must handle a `SharedBody`.
     pub(super) const fn reuse_test(mut self, are: fn(&[Statement]) -> bool) -> Self {
         self.reuse_test = Some(are);
         self
@@ -228,7 +229,8 @@ impl<D> Table<D> {
         self
     }
 
-    /// Sets the status of a block that is unimplemented or is inside such a block.
+    /// Sets the implementation status of a block that is unimplemented or is nested in an unimplemented
+    /// block.
     #[expect(dead_code, reason = "all blocks are currently implemented")]
     pub(super) const fn part_of(mut self, status: Status) -> Self {
         self.status = status;
@@ -267,7 +269,8 @@ impl<D> Table<D> {
         self.rows().map(row).collect()
     }
 
-    /// Returns a keyword's status, which it inherits from an unimplemented block.
+    /// Returns a keyword's implementation status. A keyword in an unimplemented block inherits the block's
+    /// status.
     fn status_of(&self, row: &Keyword<D>) -> Status {
         if row.status == Status::Effective { self.status } else { row.status }
     }

@@ -127,7 +127,7 @@ pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Conte
     read(&VRRP_TAKEOVER, &mut draft.takeovers, TakeoverDraft::new, |known| &known.name, statement, context);
 }
 
-/// Parses a line of `services`, on which each word is one entry.
+/// Parses a line of the `services` block. Each word is one entry.
 fn services(draft: &mut TakeoverDraft, line: &mut Line<'_, '_>) -> LineResult {
     for word in line.all() {
         let listed = if &**word == "address" {

@@ -147,8 +147,8 @@ fn options(line: &mut Line<'_, '_>, senses: &[&str], max: i16) -> Result<Options
     Ok(options)
 }
 
-/// Parses a tracking weight. A magnitude of 254 is accepted if `max` allows it, rejected for BFD, and
-/// otherwise reduced to 253 with a warning.
+/// Parses a tracking weight. ±254 is accepted if `max` allows it. Otherwise it is rejected for BFD, and
+/// reduced to ±253 with a warning for other objects.
 fn weight(word: &Word, max: i16, line: &mut Line<'_, '_>) -> Option<Weight> {
     let tolerates_254 = line.keyword != "track_bfd";
     let highest = if tolerates_254 { MAX_WEIGHT + 1 } else { MAX_WEIGHT };

@@ -1,4 +1,5 @@
-//! The `track_file` block (formerly `vrrp_track_file`): a file whose number adjusts priorities.
+//! The `track_file` block (formerly `vrrp_track_file`): a file that contains a number, which adjusts instance
+//! priorities.
 
 use std::os::unix::ffi::OsStringExt;
 use std::path::Path;
@@ -57,8 +58,8 @@ impl WeightDraft {
 }
 
 impl FileDraft {
-    /// Returns the block and the defaults for entries that track it, or the reason why the file cannot be
-    /// watched.
+    /// Returns the tracked file's settings and the default weight of entries that refer to it, or the reason
+    /// why the file cannot be watched.
     pub(super) fn finish(
         self,
         name: &str,

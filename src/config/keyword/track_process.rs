@@ -47,22 +47,23 @@ pub(super) static VRRP_TRACK_PROCESS: Table<ProcessDraft> = Table::new(
 /// A `vrrp_track_process` block that is being parsed.
 #[derive(Debug, Default)]
 pub(super) struct ProcessDraft {
-    /// The arguments of `process`.
+    /// The process name and its parameters, from the `process` keyword.
     command: Vec<String>,
-    /// `param_match`.
+    /// `param_match`: how the parameters are compared with a process's arguments.
     parameter_match: Option<ParameterMatch>,
     full_command: bool,
     terminate_delay: Duration,
     fork_delay: Duration,
     weight: WeightDraft,
-    /// `quorum`; default 1.
+    /// `quorum`: minimum number of matching processes, 1 by default.
     quorum: Option<i64>,
-    /// `quorum_max`; default no limit.
+    /// `quorum_max`: maximum number of matching processes, unlimited by default.
     quorum_max: Option<i64>,
 }
 
 impl ProcessDraft {
-    /// Returns the block and the defaults for entries that track it, or `None` if `process` is missing.
+    /// Returns the tracked process's settings and the default weight of entries that refer to it, or `None`
+    /// if the `process` keyword is missing.
     pub(super) fn finish(self, name: &str) -> Option<(TrackProcess, TrackDefaults)> {
         let known = self.weight.finish(DEFAULT_WEIGHT);
         let mut words = self.command.into_iter();
@@ -122,7 +123,7 @@ fn quorum_max(draft: &mut ProcessDraft, line: &mut Line<'_, '_>) -> LineResult {
 }
 
 /// Checks that `quorum` does not exceed `quorum_max`. `quorum_max 0` with a quorum of 1 is allowed, and means
-/// that none may run.
+/// that no matching process may run.
 fn fits(least: i64, most: Option<i64>, word: &Word) -> LineResult {
     match most {
         Some(most) if least > most && (least, most) != (1, 0) => {

@@ -69,7 +69,8 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             Ok(())
         })
         .bare_is_allowed(),
-        // Even "no" enables this, because keepalived only checks the argument's syntax.
+        // Even `skip_check_adv_addr no` enables the option, because keepalived only checks the argument's
+        // syntax.
         Row::words("skip_check_adv_addr", "[<bool>]", |d, l| {
             l.boolean()?;
             d.skip_check_adv_addr = true;
@@ -89,7 +90,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             Ok(())
         })
         .bare_is_allowed(),
-        // Where adverts come from and go to.
+        // Source and destination of adverts.
         Row::words("mcast_src_ip", "<address>", source),
         Row::words("unicast_src_ip", "<address>", |d, l| {
             d.unicast.get_or_insert(l.position());
@@ -199,11 +200,11 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         })
         .bare_is_allowed(),
         Row::script("notify_master_rx_lower_pri", |d, script| d.notify.master_rx_lower_pri = script),
-        // A vrrpd extension, as in `global_defs`.
+        // `notify_alert` is a vrrpd extension, here and in `global_defs`.
         Row::script("notify_alert", |d, script| d.notify.alert = script),
         Row::boolean("smtp_alert", |d, yes| d.notify.smtp_alert = Some(yes)),
         Row::boolean("notify_priority_changes", |d, yes| d.notify.priority_changes = Some(yes)),
-        // Announcements.
+        // Gratuitous ARP and neighbour advertisements.
         Row::words("garp_master_delay", "<seconds>", |d, l| {
             d.garp.delay = Some(l.number(0, MAX_DELAY_SECS)?);
             Ok(())
@@ -395,7 +396,7 @@ fn auth_pass(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     const MAX_LEN: usize = 8;
     let word = line.first()?;
     let secret = bytes_of(word);
-    // The password must never appear in a problem.
+    // The password must never appear in an error message.
     if secret.len() > MAX_LEN {
         line.redundant(word.position, format!("takes at most {MAX_LEN} characters; the others are left out"));
     }

@@ -68,7 +68,8 @@ pub(super) static VRRP_SERVICE: Table<ServiceDraft> = Table::new(
     ],
 );
 
-/// Minimum monitor interval. Each monitor starts a process, so a shorter one is not useful.
+/// Minimum interval between monitor operations. Each one starts a process, so a shorter interval is not
+/// useful.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Parses a `vrrp_service` block.
@@ -76,8 +77,8 @@ pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Conte
     read(&VRRP_SERVICE, &mut draft.services, ServiceDraft::new, |known| &known.name, statement, context);
 }
 
-/// Parses a uniquely named service, takeover or fence block. Any problem in it prevents the daemon from
-/// starting.
+/// Parses a `vrrp_service`, `vrrp_takeover` or `fence` block, whose name must be unique. Any problem in it
+/// prevents the daemon from starting.
 pub(super) fn read<D>(
     table: &'static Table<D>,
     drafts: &mut Vec<D>,

@@ -21,7 +21,7 @@ pub struct Cluster {
     pub roles: Vec<String>,
 }
 
-/// One virtual router: its instances, each with the index of its node.
+/// A virtual router across the cluster: its instances, each with the index of its node.
 struct Router<'m> {
     members: Vec<(usize, &'m VrrpInstance)>,
 }

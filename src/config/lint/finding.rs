@@ -5,7 +5,7 @@
 pub struct Finding {
     /// The lint's [`code`](super::Lint::code).
     pub code: &'static str,
-    /// Keyword of the block.
+    /// Keyword of the block that the lint refers to, such as `vrrp_instance`.
     pub block: &'static str,
     /// Name of the block, as written in the configuration.
     pub name: String,

@@ -7,9 +7,10 @@ use vrrpd_model::units::master_down;
 
 use super::Finding;
 
-/// A script is too slow if detecting a failure takes more than this many failover times.
+/// A track script is too slow if detecting a failure takes longer than this multiple of the VRRP failover
+/// time.
 const TOO_SLOW: u32 = 10;
-/// Detection times up to this are always acceptable.
+/// A track script that detects a failure within this time is never reported as too slow.
 const ACCEPTABLE_DETECTION: Duration = Duration::from_secs(30);
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {

@@ -1,4 +1,4 @@
-//! Takeovers whose services or VIPs can be active on two nodes at once.
+//! Lints for `vrrp_takeover` blocks whose services or VIPs can be active on two nodes at once.
 
 use vrrpd_model::config::{Model, Preemption, VrrpInstance};
 
@@ -24,13 +24,13 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     }
 }
 
-/// Finds the instances of one virtual router that do not share the lease of the others. Instances and findings are paired
-/// with their index in `nodes`.
+/// Finds the instances of one virtual router that do not use the same etcd lease as the others. Each instance
+/// and each finding is paired with its node's index in `nodes`.
 pub(super) fn compare_leases(
     nodes: &[Member<'_>],
     instances: &[(usize, &VrrpInstance)],
 ) -> Vec<(usize, Finding)> {
-    // The takeover's name is the lease's key in etcd.
+    // The name of the `vrrp_takeover` block is the lease's key in etcd.
     let lease_name = |&(node, instance): &(usize, &VrrpInstance)| {
         let mut takeovers = nodes[node].model.takeovers.iter();
         let leased =

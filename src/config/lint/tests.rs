@@ -32,7 +32,7 @@ const VIP: &str = "virtual_ipaddress {\n 10.0.0.100/24\n }";
 
 const LEASE: &str = "lease {\n etcd http://127.0.0.1:2379\n on_store_loss release\n }";
 
-/// A takeover with one service and these further lines.
+/// Returns the text of a `vrrp_takeover` block with one service and the additional `lines`.
 fn takeover(name: &str, lines: &str) -> String {
     format!(
         "vrrp_service fs {{\n agent /bin/true\n}}\nvrrp_takeover {name} {{\n services {{\n fs\n }}\n {lines}\n}}\n"
@@ -228,7 +228,7 @@ fn nodes_that_do_not_fit_are_named_with_what_differs() {
         let nodes = [Member { name: "a", model: &models[0] }, Member { name: "b", model: &models[1] }];
         let cluster = lint_cluster(&nodes);
         let codes: BTreeSet<&str> = cluster.findings.iter().map(|(_, found)| found.code).collect();
-        // A node that shares no virtual router is also reported as alone and as having different groups.
+        // A node that shares no virtual router also triggers the `alone` and `groups-differ` lints.
         let is_expected = |found: &&str| {
             found == code
                 || (["alone", "number-shared"].contains(code) && ["alone", "groups-differ"].contains(found))
@@ -311,7 +311,8 @@ fn keepalived_samples_trigger_only_the_expected_lints() {
     assert!(found.is_empty() || found == argued, "{found:?}");
 }
 
-/// Checks that each example produces its code. The listed codes need a host, other files or too much text.
+/// Checks that the example for each problem code triggers that code. The exempt codes need a real host, other
+/// files or too much text.
 #[test]
 fn each_problem_code_is_explained_with_a_working_example() {
     let described = [

@@ -15,7 +15,7 @@ const CACHE_SIZE: usize = 4;
 #[derive(Debug, Default)]
 pub(super) struct BodyCache {
     bodies: Vec<Body>,
-    /// Number of distinct bodies seen, which is the next body's ID.
+    /// Number of distinct block bodies seen, which is also the ID of the next one.
     count: u32,
 }
 
@@ -23,17 +23,17 @@ pub(super) struct BodyCache {
 #[derive(Debug)]
 struct Body {
     text: Text,
-    /// ID of this body.
+    /// ID of this block body.
     number: u32,
     /// Position of the body in its file.
     from: Origin,
     /// Number of physical lines.
     height: u32,
-    /// The logical lines that the body produced.
+    /// The preprocessed lines that the block body produced.
     lines: Range<u32>,
 }
 
-/// An open nested block whose lines have all been plain so far.
+/// An open nested block in which no line has needed preprocessing so far.
 struct Opened {
     /// Index of the logical line with the `{`.
     first: u32,
@@ -42,8 +42,8 @@ struct Opened {
 }
 
 impl BodyCache {
-    /// The fast path: consumes at most `max_lines` plain lines inside a block, and returns how many. It stops at the first line
-    /// that needs full preprocessing.
+    /// Fast path: consumes up to `max_lines` lines inside a block, stopping at the first line that needs full
+    /// preprocessing. Returns the number of lines consumed.
     pub(super) fn read_plain_lines(
         &mut self,
         file: &mut OpenFile,

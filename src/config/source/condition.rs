@@ -1,21 +1,22 @@
-//! The line conditions `@ID` and `@^ID`. The ID `vrrpd` always matches, in addition to the configuration ID,
-//! so a file can contain lines that keepalived ignores.
+//! Conditional lines, which start with `@ID` or `@^ID`. The ID `vrrpd` always matches, in addition to the
+//! node's configuration ID, so a file can contain lines that keepalived ignores.
 
 use crate::text::is_blank;
 
-/// The condition ID that always matches in vrrpd.
+/// The ID that always matches in an `@ID` condition: vrrpd reads a line that starts with `@vrrpd`, and
+/// keepalived skips it.
 const VRRPD_ID: &str = "vrrpd";
 
-/// The result of evaluating a line's condition.
+/// The result of evaluating the `@ID` condition at the start of a line.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Evaluation {
-    /// The line has no condition or a true one. Its content starts at this byte.
+    /// The line has no `@ID` condition, or one that matches. Its content starts at this byte offset.
     Kept(usize),
-    /// The condition is false, or nothing follows it.
+    /// The line's `@ID` condition does not match, or nothing follows it.
     Dropped,
 }
 
-/// Evaluates the condition at the start of `line`. A line has at most one.
+/// Evaluates the `@ID` condition at the start of `line`. A line has at most one condition.
 pub(super) fn evaluate(line: &str, config_id: &str) -> Evaluation {
     let start = line.len() - line.trim_start_matches(is_blank).len();
     let Some(condition) = line[start..].strip_prefix('@') else { return Evaluation::Kept(start) };
@@ -32,7 +33,7 @@ pub(super) fn evaluate(line: &str, config_id: &str) -> Evaluation {
     Evaluation::Kept(line.len() - rest.trim_start_matches(is_blank).len())
 }
 
-/// Returns `line` without its condition, whether that is true or not.
+/// Returns `line` without its `@ID` condition, whether the condition matches or not.
 pub(super) fn strip(line: &str) -> &str {
     let line = line.trim_start_matches(is_blank);
     if !line.starts_with('@') {
@@ -41,7 +42,7 @@ pub(super) fn strip(line: &str) -> &str {
     line.split_once(is_blank).map_or("", |(_, rest)| rest.trim_start_matches(is_blank))
 }
 
-/// Returns the ID of the condition at the start of a line or of a definition's value.
+/// Returns the ID in the `@ID` condition at the start of a line or of a `$NAME` definition's value.
 pub(super) fn id_of(line: &str) -> Option<&str> {
     let line = line.trim_start_matches(is_blank);
     let value =

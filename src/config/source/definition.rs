@@ -15,10 +15,10 @@ use crate::text::{Segment, is_blank, offset};
 /// more.
 const MAX_STEPS: usize = 1_000;
 
-/// Every definition read so far.
+/// The `$NAME=value` definitions read so far.
 #[derive(Debug, Default)]
 pub(super) struct Definitions {
-    /// The lines of each value.
+    /// The lines of each definition's value, by name.
     values: HashMap<Rc<str>, Rc<[Rc<str>]>>,
     rng: Rng,
 }
@@ -42,7 +42,7 @@ impl Rng {
     }
 }
 
-/// The values of the built-in definitions.
+/// The values of the built-in `$_PWD` and `$_INSTANCE` definitions.
 pub(super) struct Builtins<'a> {
     /// Value of `$_PWD`: the directory of the current file.
     pub(super) directory: &'a str,
@@ -50,7 +50,7 @@ pub(super) struct Builtins<'a> {
     pub(super) config_id: &'a str,
 }
 
-/// An error while substituting definitions.
+/// An error while substituting `$NAME` references.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum SubstitutionError {
     #[error("the line grows beyond {MAX_LINE_BYTES} characters by substitution")]
@@ -65,7 +65,7 @@ pub(super) enum SubstitutionError {
 pub(super) struct NamedCondition {
     /// The first line of the definition's value.
     pub(super) text: String,
-    /// Byte offset of the end of the reference in the line.
+    /// Byte offset in the line at which the `$NAME` reference ends.
     pub(super) end: usize,
     /// The remaining lines of the definition's value.
     pub(super) further: Vec<Rc<str>>,
@@ -79,7 +79,7 @@ pub(super) struct Substituted {
     /// The remaining lines of a multi-line value, to be read as separate lines.
     pub(super) further: Vec<Rc<str>>,
     pub(super) errors: Vec<(u32, SubstitutionError)>,
-    /// Number of references that were looked up.
+    /// Number of `$NAME` references that were looked up.
     pub(super) steps: u32,
 }
 
@@ -149,7 +149,8 @@ impl Definitions {
         }
     }
 
-    /// Expands a reference at the start of a line if it yields a condition, as in `$MAIN priority 240`.
+    /// Expands a `$NAME` reference at the start of a line if its value is an `@ID` condition, as in
+    /// `$MAIN priority 240`.
     pub(super) fn condition(&self, line: &str, builtins: &Builtins<'_>) -> Option<NamedCondition> {
         let start = line.len() - line.trim_start_matches(is_blank).len();
         let found = reference(line, start).filter(|found| found.start == start)?;
@@ -174,7 +175,7 @@ impl Definitions {
         line.is_some_and(|text| text.starts_with('@'))
     }
 
-    /// Replaces every reference in `line`, which begins at byte `from` of its physical line.
+    /// Substitutes every `$NAME` reference in `line`, which begins at byte `from` of its physical line.
     pub(super) fn substitute(&self, line: &str, from: u32, builtins: &Builtins<'_>) -> Substituted {
         let mut done = Substituted {
             text: line.to_owned(),

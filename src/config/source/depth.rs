@@ -1,5 +1,5 @@
-//! Computes the block depth of each line of one file for the formatter, under every condition. One brace
-//! closes both `@a vrrp_instance x {` and `@b vrrp_instance x {`.
+//! Computes the block depth of each line of one file for the formatter, for every ID in its `@ID` conditions.
+//! One brace closes both `@a vrrp_instance x {` and `@b vrrp_instance x {`.
 
 use std::path::{Path, PathBuf};
 
@@ -11,10 +11,10 @@ use crate::problem::Problems;
 use crate::request::{Level, Request};
 use crate::text::{Token, tokens};
 
-/// Maximum number of configuration IDs to try. A file with more is assumed to have the same blocks for all of
-/// them.
+/// Maximum number of IDs from `@ID` conditions to try. A file with more is assumed to have the same blocks
+/// for all of them.
 const MAX_IDS: usize = 32;
-/// A configuration ID that matches no condition.
+/// A configuration ID that matches no `@ID` condition.
 const UNMATCHED_ID: &str = "\u{1}";
 const NAME: &str = "file";
 
@@ -37,7 +37,7 @@ pub(super) struct LineNesting {
     pub(super) depth: usize,
     /// Whether `\#` is a literal character here instead of starting a comment.
     pub(super) escapes: bool,
-    /// Whether the line was active for some configuration ID.
+    /// Whether the line's `@ID` condition, if any, matches for at least one configuration ID.
     is_live: bool,
 }
 

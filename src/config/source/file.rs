@@ -12,7 +12,8 @@ use super::limits::MAX_BYTES;
 
 /// A source of configuration files: the file system, or memory in tests.
 pub(crate) trait Files {
-    /// Reads a file. `left` is the number of bytes that remain of the limit for all files.
+    /// Reads a configuration file. `left` is the number of bytes that remain of the total size limit for all
+    /// files.
     fn read(&self, path: &Path, left: u64) -> Result<Vec<u8>, Unreadable>;
     /// Like [`Self::read`], but also reads a file that has an execute bit.
     fn read_executable(&self, path: &Path, left: u64) -> Result<Vec<u8>, Unreadable> {
@@ -127,7 +128,7 @@ impl From<io::Error> for Unreadable {
     }
 }
 
-/// Reads a file whose metadata `accept` allows.
+/// Reads a file if the function `accept` approves its metadata.
 fn read(
     path: &Path,
     left: u64,
@@ -157,7 +158,7 @@ fn read(
     Err(Unreadable::Changing)
 }
 
-/// Whether the file was unmodified during the read and all `read` bytes of it were obtained.
+/// Whether a file was read completely and was not modified meanwhile. `read` is the number of bytes obtained.
 fn is_whole(before: &Metadata, after: &Metadata, read: u64) -> bool {
     let written = |stat: &Metadata| (stat.len(), stat.mtime(), stat.mtime_nsec());
     written(before) == written(after) && read >= after.len()

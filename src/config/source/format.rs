@@ -23,7 +23,7 @@ struct Row<'t> {
     code: String,
     /// A trailing comment, or the continuation of one from the line above.
     comment: Option<Comment<'t>>,
-    /// The original line.
+    /// The line as it was before formatting.
     before: &'t str,
 }
 
@@ -132,7 +132,7 @@ fn spaced(code: &str) -> String {
         && let Some(words) = spaced.strip_suffix('{')
         && !words.is_empty()
         && !words.ends_with([' ', '{'])
-        // In the ID of a condition, a brace is an ordinary character.
+        // In the ID of an `@ID` condition, a brace is an ordinary character.
         && !condition::strip(words).is_empty()
     {
         let end = words.len();
@@ -141,7 +141,7 @@ fn spaced(code: &str) -> String {
     spaced
 }
 
-/// Keeps trailing comments aligned that were aligned on consecutive lines.
+/// Preserves the alignment of trailing comments on consecutive lines.
 fn align(rows: &mut [Row<'_>]) {
     let old = |row: &Row<'_>| row.comment.map(|comment| comment.before);
     for run in rows.chunk_by_mut(|above, below| old(above).is_some() && old(above) == old(below)) {

@@ -1,22 +1,22 @@
-//! Parses `include` and its variants, and their strictness.
+//! Parses `include` and its variants, which differ in the failures that they treat as errors.
 
 use crate::text::is_blank;
 
-/// Which problems of an include are errors (keyword `include_check`).
+/// Which failures of an `include` are errors (keyword `include_check`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Strictness {
-    /// The file is unreadable, executable, a directory or a device.
+    /// Fail if an included file is unreadable, executable, a directory or a device.
     pub(crate) read: bool,
-    /// A name without a wildcard does not exist.
+    /// Fail if an included path without a wildcard does not exist.
     pub(crate) matched: bool,
-    /// A wildcard that matches nothing.
+    /// Fail if an include wildcard matches no file.
     pub(crate) wildcard: bool,
-    /// An alternative of `{a,b}` does not exist.
+    /// Fail if an `{a,b}` alternative in an include pattern does not exist.
     pub(crate) brace: bool,
 }
 
 impl Strictness {
-    /// Every problem is an error: `includea`, `-e`, or `include_check` without arguments.
+    /// Treats every include failure as an error: `includea`, `-e`, or `include_check` without arguments.
     pub(crate) const ALL: Self = Self { read: true, matched: true, wildcard: true, brace: true };
 
     fn flag(&mut self, name: &str) -> Option<&mut bool> {
@@ -29,7 +29,8 @@ impl Strictness {
         }
     }
 
-    /// Applies the arguments of `include_check` to this strictness. The error is the invalid argument.
+    /// Updates the include checks from the arguments of `include_check`. On failure, returns the invalid
+    /// argument.
     pub(crate) fn checked<'w>(self, words: impl IntoIterator<Item = &'w str>) -> Result<Self, &'w str> {
         let mut now = self;
         let (mut any, mut replaced) = (false, false);
@@ -51,7 +52,7 @@ impl Strictness {
     }
 }
 
-/// Parses an include line into its strictness and pattern. Returns `None` for any other line.
+/// Parses an include line into its error checks and its file pattern. Returns `None` for any other line.
 pub(super) fn parse(line: &str, default: Strictness) -> Option<(Strictness, &str)> {
     let rest = line.strip_prefix("include")?;
     let letter = rest.chars().next().filter(|c| !is_blank(*c));

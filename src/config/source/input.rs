@@ -13,14 +13,14 @@ pub(super) struct OpenFile {
     pub(super) index: u16,
     pub(super) path: Arc<Path>,
     pub(super) directory: PathBuf,
-    /// The directory as text, for `$_PWD`.
+    /// The file's directory as a string, for `$_PWD`.
     pub(super) directory_text: Rc<str>,
     pub(super) text: Text,
     /// Byte offset of the next line in `text`.
     pub(super) position: usize,
     /// Number of the last line read, from 1.
     pub(super) number: u32,
-    /// The include strictness to restore at the end of this file.
+    /// The `include_check` setting to restore at the end of this file.
     pub(super) outer_strictness: Strictness,
 }
 
@@ -29,7 +29,8 @@ pub(super) struct OpenFile {
 pub(super) struct Input {
     pub(super) text: Text,
     pub(super) origin: Origin,
-    /// Offset of the first byte in the physical line. If `copied` is set, the other bytes follow it there.
+    /// Offset of this line's first byte in the physical line. If `copied` is set, the remaining bytes map to
+    /// the offsets that follow.
     pub(super) from: u32,
     pub(super) copied: bool,
 }
@@ -43,7 +44,7 @@ impl Input {
         self
     }
 
-    /// Returns the source map segment of a line without substitutions.
+    /// Returns the source map entry for a line without substitutions, which is one contiguous byte range.
     pub(super) fn segment(&self) -> Segment {
         Segment { at: 0, from: self.from, copied: self.copied }
     }

@@ -46,7 +46,7 @@ struct Scanner {
 impl Scanner {
     /// Scans the line that starts at byte `start` of `text`.
     fn line(&mut self, text: &str, start: usize, line: &str) {
-        // A definition may contain a secret, which cannot be recognized there.
+        // A `$NAME=value` definition may contain a secret, which cannot be recognized as one there.
         if line.trim_start().starts_with('$') && line.contains('=') {
             return;
         }
@@ -120,7 +120,8 @@ impl Scanner {
     }
 }
 
-/// Returns the number, from 1, of the word in `line` that is a secret. The line may start with a condition.
+/// Returns the 1-based index of the word in `line` that is a secret. The line may start with an `@ID`
+/// condition.
 fn secret_word(line: &str) -> Option<usize> {
     let words = line.split(|c: char| c.is_ascii_whitespace() || blank(c).is_some());
     let mut words = words.filter(|word| !word.is_empty()).enumerate();

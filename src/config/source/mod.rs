@@ -1,5 +1,5 @@
-//! The preprocessor: turns files into logical lines without comments, conditions, definitions, loops and
-//! includes. Each byte keeps its source position.
+//! The preprocessor: turns files into logical lines by resolving comments, `@ID` conditions, `$NAME`
+//! definitions, loops and includes. Each byte keeps its source position.
 //!
 //! It interprets no keywords except `include_check` and `random_seed`, which affect how later lines are read.
 

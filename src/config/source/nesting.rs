@@ -7,9 +7,9 @@ use crate::text::{Token, tokens};
 /// A keyword that affects the preprocessing of later lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Directive {
-    /// A valid `include_check`.
+    /// A valid `include_check` directive, which sets the include failures that are errors.
     Includes(Strictness),
-    /// A valid `random_seed`.
+    /// A valid `random_seed` directive, which seeds `$_RANDOM`.
     Seed(u32),
 }
 

@@ -5,7 +5,7 @@ use memchr::memchr;
 
 use super::limits::KEEPALIVED_MAX_LINE;
 
-/// Lines that start with one of these keywords never take the fast path.
+/// Keywords whose lines always need full preprocessing and never take the fast path.
 const SLOW_PATH_KEYWORDS: [&[u8]; 3] = [b"include", b"global_defs", b"net_namespace"];
 
 /// Lookup table of the bytes that require full preprocessing: comments, quotes, conditions, definitions,

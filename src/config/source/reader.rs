@@ -89,7 +89,8 @@ struct Reader<'r> {
 /// A source of input lines.
 enum Frame {
     File(OpenFile),
-    /// The remaining lines of a multi-line value, with the position of the reference.
+    /// The remaining lines of a multi-line definition, with the position of the `$NAME` reference that
+    /// inserted them.
     Value {
         lines: VecDeque<Rc<str>>,
         origin: Origin,
@@ -239,8 +240,8 @@ impl Reader<'_> {
         }
     }
 
-    /// Evaluates and strips the line's condition, which may come from a definition. Returns `None` if the
-    /// condition is false.
+    /// Evaluates and strips the line's `@ID` condition, which may come from a `$NAME` definition. Returns
+    /// `None` if the condition does not match.
     fn apply_condition(&mut self, input: Input) -> Option<Input> {
         let named = if input.text.trim_start_matches(is_blank).starts_with('$') {
             let directory = self.directory_text();
@@ -358,8 +359,8 @@ impl Reader<'_> {
         self.emit(Input { text: text.into(), ..input }, Some(segments.into()));
     }
 
-    /// Processes an include, or emits the line for the parser. `segments` is its source map if it was
-    /// substituted.
+    /// Processes an include, or emits the line for the parser. `segments` is the line's source map if it had
+    /// `$NAME` substitutions.
     fn emit(&mut self, input: Input, segments: Option<Box<[Segment]>>) {
         if input.text.is_empty() {
             return;
@@ -482,7 +483,7 @@ impl Reader<'_> {
                 }
             }
         }
-        // Frames form a stack, so push the first file last.
+        // The line sources form a stack, so push the first file last.
         self.frames.extend(opened.into_iter().rev());
     }
 
@@ -498,7 +499,8 @@ impl Reader<'_> {
         self.push_file(path, bytes)
     }
 
-    /// Like [`Self::open`], for a main file that has an execute bit, such as the temporary copy that Ansible validates.
+    /// Like [`Self::open`], for a main configuration file that has an execute bit, such as the temporary copy
+    /// that Ansible validates.
     fn open_executable(&mut self, path: &Path) -> Result<(), Unreadable> {
         let bytes = self.files.read_executable(path, MAX_BYTES.saturating_sub(self.bytes))?;
         self.report_file(path, ProblemKind::ExecutableMainFile);
@@ -545,7 +547,7 @@ impl Reader<'_> {
         self.lines.push_hidden(Origin { file, number, start: offset(start) }, offset(at - start));
     }
 
-    /// Whether the file is being read already.
+    /// Whether the file is already being read, so that including it would recurse.
     fn is_open(&self, path: &Path) -> bool {
         self.frames.iter().any(|frame| matches!(frame, Frame::File(file) if *file.path == *path))
     }

@@ -27,10 +27,11 @@ impl BlockStart {
     }
 }
 
-/// Skips the known `virtual_server` blocks, and records the source text of the others so that they can be fingerprinted.
+/// Skips the `virtual_server` blocks that are unchanged since the previous read, and records the source text
+/// of the others so that they can be fingerprinted.
 pub(super) struct ServerBlocks<'k> {
     known: KnownBlocks<'k>,
-    /// The block that is being read, if it may get a fingerprint.
+    /// The `virtual_server` block that is being read, if it can be fingerprinted.
     open: Option<BlockStart>,
 }
 
@@ -39,8 +40,8 @@ impl<'k> ServerBlocks<'k> {
         Self { known, open: None }
     }
 
-    /// Called after a block's first line. Skips the rest of a known block, unless it has more than `max_lines` lines, and
-    /// returns the number of lines skipped.
+    /// Called after the first line of a `virtual_server` block. Skips the rest of the block if it is
+    /// unchanged and has at most `max_lines` lines. Returns the number of lines skipped.
     pub(super) fn begin(
         &mut self,
         block: BlockStart,
@@ -69,8 +70,8 @@ impl<'k> ServerBlocks<'k> {
         Some(skipped)
     }
 
-    /// Called at the top level. Records the text of a block that has just ended, unless conditions, definitions or loops affect
-    /// its lines.
+    /// Called at the top level. Records the text of a `virtual_server` block that has just ended, unless
+    /// `@ID` conditions, `$NAME` definitions or loops affect its lines.
     pub(super) fn end(&mut self, file: &OpenFile, lines: &mut Lines) {
         let Some(block) = self.open.take().filter(|block| block.file == file.index) else { return };
         let Some(text) = file.text.get(block.start..file.position) else { return };
@@ -83,7 +84,8 @@ impl<'k> ServerBlocks<'k> {
         }
     }
 
-    /// Gives the open block no fingerprint, because it depends on text outside itself.
+    /// Excludes the current `virtual_server` block from fingerprinting, because it depends on text outside
+    /// itself.
     pub(super) fn abandon(&mut self) {
         self.open = None;
     }

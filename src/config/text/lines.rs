@@ -7,14 +7,15 @@ use std::sync::Arc;
 use super::position::Position;
 use super::slice::{Text, is_blank, offset};
 
-/// Maps a run of bytes in a logical line to the physical line.
+/// A source map entry: maps a byte range of a preprocessed line to the physical line in the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Segment {
-    /// Offset of the run in the logical line.
+    /// Start of the byte range in the preprocessed line.
     pub(crate) at: u32,
-    /// Offset of the run in the physical line.
+    /// Start of the byte range in the physical line.
     pub(crate) from: u32,
-    /// Whether the bytes were copied unchanged. Substituted bytes all map to the `$` of their reference.
+    /// Whether the bytes were copied unchanged from the file. Substituted bytes all map to the `$` of their
+    /// `$NAME` reference.
     pub(crate) copied: bool,
 }
 
@@ -40,7 +41,7 @@ pub(crate) struct Origin {
 }
 
 impl Origin {
-    /// Creates an empty [`Line`] at byte `start` of this origin's file.
+    /// Creates an empty [`Line`] with this file and line number, at byte `start` of the file.
     fn line(self, start: u32) -> Line {
         Line { start, length: 0, file: self.file, number: self.number }
     }
@@ -79,7 +80,8 @@ struct Line {
     number: u32,
 }
 
-/// A logical line that is not simply a range of its file. Its [`Line`] only records the origin.
+/// A preprocessed line that is not simply a byte range of its file. Its [`Line`] records only the source
+/// location.
 #[derive(Debug)]
 enum Special {
     /// The line has its own text, as after substitution.
@@ -102,7 +104,7 @@ pub(crate) struct RepeatedBlock {
     pub(crate) first: u32,
     /// Index of the line with the closing brace.
     pub(crate) last: u32,
-    /// ID of the body. Identical bodies have the same ID.
+    /// ID of the block body. Identical bodies have the same ID.
     pub(crate) text: u32,
 }
 
@@ -120,11 +122,11 @@ pub(crate) struct PlainBlock {
 pub(crate) struct Lines {
     files: Vec<File>,
     lines: Vec<Line>,
-    /// The special lines, sorted by line index.
+    /// The substituted and hidden lines, sorted by line index.
     special: Vec<(u32, Special)>,
     /// The last line in which a `global_defs` or a `net_namespace` may begin.
     last_global_defs: Option<u32>,
-    /// The nested blocks with a body ID, in line order.
+    /// The nested blocks whose body may repeat that of another block, in line order.
     blocks: Vec<RepeatedBlock>,
     /// The `virtual_server` blocks that can be fingerprinted, in line order.
     virtual_servers: Vec<PlainBlock>,
@@ -141,7 +143,7 @@ impl Lines {
         Some(index)
     }
 
-    /// The files that were read.
+    /// Returns the paths of the configuration files that were read.
     pub(crate) fn files(&self) -> impl Iterator<Item = &Path> {
         self.files.iter().map(|file| &*file.path)
     }
@@ -165,7 +167,7 @@ impl Lines {
         Position { line: offset(self.lines.len()), offset: 0 }
     }
 
-    /// Appends a line without substitutions. The single segment `run` maps it to its source.
+    /// Appends a line without substitutions. `run` is the source map entry for the whole line.
     pub(crate) fn push(&mut self, text: Text, origin: Origin, run: Segment) {
         let file = self.files.get(usize::from(origin.file));
         let start = file.and_then(|file| text.start_in(&file.text));
@@ -178,13 +180,14 @@ impl Lines {
         }
     }
 
-    /// Appends a line that is a range of its file. It must be short and must not start a `global_defs`.
+    /// Appends a line that is a byte range of its file. Its length must fit in a `u16`, and it must not start
+    /// a `global_defs`.
     pub(crate) fn push_piece(&mut self, origin: Origin, piece: Range<usize>) {
         let length = u16::try_from(piece.len()).unwrap_or(u16::MAX);
         self.lines.push(Line { length, ..origin.line(offset(piece.start)) });
     }
 
-    /// Appends a copy of earlier `lines`, relocated from `before` to identical text at `now`.
+    /// Appends a copy of the earlier `lines`, whose source text at `before` occurs again at `now`.
     pub(crate) fn repeat(&mut self, lines: Range<u32>, before: Origin, now: Origin) {
         let known = lines.start as usize..lines.end as usize;
         self.lines.extend_from_within(known);
@@ -202,7 +205,7 @@ impl Lines {
         self.blocks.push(RepeatedBlock { first, last, text });
     }
 
-    /// Returns the nested blocks that have a body ID, in line order.
+    /// Returns the nested blocks whose body may repeat that of another block, in line order.
     pub(crate) fn blocks(&self) -> &[RepeatedBlock] {
         &self.blocks
     }
@@ -223,12 +226,14 @@ impl Lines {
         self.unchanged.push((self.next().line - 1, index));
     }
 
-    /// Returns the first line and the previous index of each skipped block.
+    /// Returns each block that was skipped as unchanged: the index of its first line, and its index in the
+    /// previous configuration.
     pub(crate) fn unchanged(&self) -> &[(u32, u32)] {
         &self.unchanged
     }
 
-    /// Appends a substituted line. `segments` must be sorted by `at` and start at 0.
+    /// Appends a line that had `$NAME` substitutions. Its source map, `segments`, must be sorted by `at` and
+    /// start at 0.
     pub(crate) fn push_substituted(&mut self, text: Text, origin: Origin, segments: Box<[Segment]>) {
         self.note_global_defs(&text);
         self.push_special(Special::Substituted { text, segments }, origin.line(origin.start));
@@ -253,7 +258,7 @@ impl Lines {
         }
     }
 
-    /// The last line in which a `global_defs` or a `net_namespace` may begin.
+    /// Returns the last line in which a `global_defs` or a `net_namespace` may begin.
     pub(crate) fn last_global_defs(&self) -> Option<u32> {
         self.last_global_defs
     }
@@ -341,7 +346,7 @@ impl Lines {
     }
 }
 
-/// Maps byte `offset` of a logical line to the physical line, using the line's segments.
+/// Maps byte `offset` of a preprocessed line to its offset in the physical line, using the line's source map.
 fn physical(segments: &[Segment], offset: u32) -> u32 {
     let after = segments.partition_point(|segment| segment.at <= offset);
     let Some(segment) = after.checked_sub(1).and_then(|index| segments.get(index)) else { return 0 };

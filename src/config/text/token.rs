@@ -5,9 +5,9 @@ use super::slice::is_blank;
 /// A word or brace in a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Token<'a> {
-    /// `{`
+    /// An opening brace.
     Open,
-    /// `}`
+    /// A closing brace.
     Close,
     /// A bare word, or the content of a double-quoted string.
     Word(&'a str),
@@ -69,7 +69,7 @@ const CLASSES: [Class; 256] = {
     classes
 };
 
-/// Returns the offset of the first byte whose class satisfies `is`.
+/// Returns the offset of the first byte whose lexical class satisfies the predicate.
 #[inline]
 fn first(text: &str, is: impl Fn(Class) -> bool) -> Option<usize> {
     for (at, byte) in text.as_bytes().iter().enumerate() {

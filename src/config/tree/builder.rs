@@ -31,11 +31,12 @@ pub(crate) struct Tree<'l> {
     /// The innermost block whose `}` is indented differently from its first line. It is the likely culprit if
     /// a brace is missing.
     misplaced: Option<Opened>,
-    /// The entries of [`Lines::blocks`] from the next line on.
+    /// The remaining nested blocks with a possibly repeated body, from [`Lines::blocks`].
     blocks: &'l [RepeatedBlock],
-    /// The entries of [`Lines::unchanged`] from the next line on.
+    /// The remaining blocks that were skipped as unchanged, from [`Lines::unchanged`].
     unchanged: &'l [(u32, u32)],
-    /// A block that was skipped as unchanged is no longer at the top level.
+    /// A block that was skipped as unchanged is no longer at the top level, so the file must be read again in
+    /// full.
     needs_full_read: bool,
     /// The IDs of block bodies that parsed without problems, each with its block's indentation.
     reusable_bodies: FxHashMap<u32, usize>,
@@ -70,7 +71,7 @@ struct Frame {
     statement: Statement,
     statements: Vec<Statement>,
     inside: Inside,
-    /// Whether a block is valid here. If not, the brace has been reported.
+    /// Whether the statement's keyword takes a block. If not, the unexpected `{` has been reported.
     expected: bool,
     /// Indentation of the statement, or `None` if it does not start its line.
     indent: Option<usize>,
@@ -78,8 +79,8 @@ struct Frame {
     depth: usize,
     alike: Option<SharedBody>,
     unchanged: Option<u32>,
-    /// The block's body ID and the problem count at its start. The body becomes reusable if the count does
-    /// not change.
+    /// The ID of the block's body, and the number of problems reported before the block. The body's parse
+    /// result can be reused if the block adds no problem.
     candidate: Option<(SharedBody, usize)>,
 }
 
@@ -105,7 +106,8 @@ impl<'l> Tree<'l> {
         Self { blocks, unchanged, ..Self::for_range(lines, (0, u32::MAX), root) }
     }
 
-    /// Parses one occurrence of a shared block body. It has no problems, because the first occurrence had none.
+    /// Parses one occurrence of a block body that several blocks share. It cannot report problems, because
+    /// the first occurrence had none.
     pub(crate) fn parse_body(
         lines: &'l Lines,
         body: SharedBody,
@@ -194,7 +196,7 @@ impl<'l> Tree<'l> {
         }
     }
 
-    /// Returns the problems with braces and quotes.
+    /// Returns the syntax errors about unbalanced braces and quotes.
     pub(crate) fn into_problems(self) -> Problems {
         self.problems
     }
@@ -330,8 +332,8 @@ impl<'l> Tree<'l> {
             };
             known.is_some_and(|shape| !matches!(shape, Shape::Line))
         });
-        // `track_*` keywords are valid both at the top level and inside blocks, so they prove nothing in a
-        // skipped block.
+        // `track_*` keywords are valid both at the top level and inside blocks, so in a skipped block they do
+        // not indicate a missing `}`.
         let ambiguous = matches!(self.inside(), Inside::Skipped) && keyword.starts_with("track_");
         let Some(level) = level.filter(|_| !ambiguous) else { return false };
         self.unclosed(level, Some(statement.position()));

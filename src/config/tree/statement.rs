@@ -34,9 +34,9 @@ impl Statement {
 #[derive(Clone, Debug)]
 pub(crate) struct Block {
     pub(crate) statements: Vec<Statement>,
-    /// Whether the statement's keyword takes a block. If not, the brace has been reported.
+    /// Whether the statement's keyword takes a block. If not, the unexpected `{` has been reported.
     pub(crate) expected: bool,
-    /// Set if the block's body is shared with other blocks.
+    /// Set if other blocks have an identical body.
     pub(crate) shared_body: Option<SharedBody>,
     /// The block's index in the previous configuration, if its text is unchanged. `statements` is then empty.
     pub(crate) unchanged: Option<u32>,
@@ -46,7 +46,7 @@ pub(crate) struct Block {
 /// has its statements.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SharedBody {
-    /// ID of the body. Identical bodies have the same ID.
+    /// ID of the block body. Identical bodies have the same ID.
     pub(crate) text: u32,
     /// The half-open range of the body's logical lines.
     pub(super) lines: (u32, u32),
@@ -55,13 +55,13 @@ pub(crate) struct SharedBody {
 /// The syntax that follows a keyword.
 #[derive(Clone, Copy)]
 pub(crate) enum Shape {
-    /// Arguments only.
+    /// The keyword takes only arguments, and no block.
     Line,
-    /// A command line, which has its own quoting rules.
+    /// The keyword takes a command line, which has its own quoting rules.
     Script,
-    /// A block whose lines are entries, not keywords.
+    /// The keyword opens a block whose lines are list entries, not keywords.
     Entries,
-    /// A block of keywords.
+    /// The keyword opens a block of further keywords.
     Block(&'static dyn Shapes),
 }
 
@@ -69,8 +69,8 @@ pub(crate) enum Shape {
 pub(crate) trait Shapes: Sync {
     /// Returns the syntax of a keyword, or `None` if it is not valid in this block.
     fn shape(&self, keyword: &str) -> Option<Shape>;
-    /// For a block type that supports [`SharedBody`], returns a test of whether a body means the same in
-    /// every context.
+    /// For a block type that supports [`SharedBody`], returns a predicate for whether a block body parses the
+    /// same in every context.
     fn reuse_test(&self) -> Option<fn(&[Statement]) -> bool> {
         None
     }

@@ -6,8 +6,8 @@ use vrrpd_model::text::nearest;
 
 use crate::context::Context;
 
-/// Checks that root can safely run an agent's program. The error has a description and, if the directory has
-/// a file with a similar name, a suggestion formatted by `named`.
+/// Checks that root can safely run the program of a resource or fence agent. The error is a description and,
+/// if the directory has a file with a similar name, a suggestion formatted by `named`.
 pub(super) fn check_program(
     program: &Path,
     context: &Context<'_>,

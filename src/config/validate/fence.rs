@@ -11,7 +11,7 @@ use super::takeover_problem::{report, report_block};
 use crate::context::Context;
 use crate::draft::{FenceDraft, Located};
 
-/// Validates the `fence` blocks of one takeover. Returns `None` if there are none.
+/// Validates the `fence` blocks of one `vrrp_takeover` block. Returns `None` if there are none.
 pub(super) fn complete(
     takeover: &Located<String>,
     drafts: Vec<FenceDraft>,
@@ -41,7 +41,8 @@ pub(super) fn complete(
     for draft in drafts {
         let position = draft.name.position;
         let Some(node) = node(draft, context) else { continue };
-        // Probably an unedited copy of another block. Fencing this node would power off the other one.
+        // This `fence` block is probably an unedited copy of another, so fencing its node would power off the
+        // wrong machine.
         if let Some(other) = nodes.iter().find(|other| other.is_same_machine(&node)) {
             let what = format!(
                 "switches off the machine of `{}`, whose agent and `params` are the same",

@@ -17,9 +17,9 @@ pub(super) struct ConfiguredBlocks {
 /// The keepalived process that runs a script of `global_defs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Runner {
-    /// The parent process, regardless of the rest of the configuration.
+    /// keepalived's parent process runs the script, regardless of the rest of the configuration.
     Daemon,
-    /// The VRRP process, the checker process or both, which start the FIFO readers.
+    /// keepalived's VRRP process, its checker process or both run the script, which reads a notify FIFO.
     Readers { instances: bool, virtual_servers: bool },
 }
 
@@ -47,7 +47,7 @@ pub(super) fn validate(global: &mut GlobalDraft, blocks: ConfiguredBlocks, conte
         let unknown = global.unknown_script_user.is_some() && script.command.value.account.is_none();
         if unknown || script.lacks_user && !context.host.account(DEFAULT_USER, None) {
             removed.push(script.keyword);
-            // keepalived reports this only once for all FIFO readers.
+            // keepalived reports this problem only once for all FIFO scripts.
             if Runner::of(script) == Runner::Daemon || !std::mem::replace(&mut reported_no_user, true) {
                 let what = "has no user to run as and is left out: name one in `script_user`".to_owned();
                 context.problems.add(position, ProblemKind::Adjusted { keyword: script.keyword, what });

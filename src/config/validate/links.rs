@@ -49,7 +49,8 @@ fn remark(position: Position, instance: &str, context: &mut Context<'_>) {
     context.problems.add(position, ProblemKind::Remark { keyword: "interface_up_down_delays", what });
 }
 
-/// Returns the interfaces whose link state is polled: the `named` ones, followed by the other `polled` ones.
+/// Returns the interfaces whose link state is polled: first those in `named` (`linkbeat_interfaces`), then
+/// the rest of `polled`.
 pub(super) fn linkbeats(
     mut named: Vec<(IfName, Linkbeat)>,
     polled: impl Iterator<Item = IfName>,

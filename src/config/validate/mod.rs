@@ -1,5 +1,5 @@
-//! Turns drafts into a model: applies defaults and checks consistency within and between blocks.
-//! Individual values have already been validated.
+//! Turns the parsed configuration into the validated model: applies defaults and checks consistency within
+//! and between blocks. Individual values have already been validated.
 
 mod agent;
 mod conflict;

@@ -4,7 +4,7 @@ use vrrpd_model::config::NotifyScripts;
 
 use crate::draft::{GlobalDraft, NotifyDraft, NotifySlot};
 
-/// Builds the notification settings from a draft and the global defaults.
+/// Builds the notification settings of an instance or sync group from its keywords and the global defaults.
 pub(super) fn complete(draft: NotifyDraft, global: &GlobalDraft) -> NotifyScripts {
     let command = |placed: NotifySlot| placed.map(|placed| Box::new(placed.value));
     NotifyScripts {

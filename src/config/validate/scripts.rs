@@ -91,7 +91,8 @@ fn warn_if_disabled_by_keepalived(
     true
 }
 
-/// Why keepalived would disable a check with this command although vrrpd can run it, and what to write instead.
+/// Explains why keepalived would disable a health check with this command although vrrpd can run it, and
+/// suggests a fix.
 pub(super) fn disabled_by_keepalived(
     command: &Command,
     global: &GlobalDraft,

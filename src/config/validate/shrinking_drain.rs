@@ -1,10 +1,10 @@
 //! Consumes a long `Vec` while releasing its memory.
 
-/// Number of elements consumed between two shrinks.
+/// Number of elements to consume between two reallocations that shrink the `Vec`.
 const STEP: usize = 512;
 
 /// An iterator that pops from a `Vec` and shrinks it as it goes, so that the results can reuse the memory.
-/// Keeping all drafts next to the model would raise peak memory by half.
+/// Keeping all parsed blocks next to their validated copies would raise peak memory by half.
 pub(super) struct ShrinkingDrain<T>(pub(super) Vec<T>);
 
 impl<T> Iterator for ShrinkingDrain<T> {

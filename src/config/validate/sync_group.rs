@@ -72,8 +72,8 @@ fn members(
     members
 }
 
-/// Whether an address owner is followed by a BACKUP member. As in keepalived, only explicit `state` and
-/// `priority` values are considered, and only in this order.
+/// Whether a sync group lists an address owner before a BACKUP member. As in keepalived, only explicit
+/// `state` and `priority` values are considered, and the reverse order is not detected.
 fn owners_mixed(first: usize, rest: &[usize], instances: &[InstanceDraft]) -> bool {
     let owns = |at: usize| {
         instances.get(at).is_some_and(|instance| {
@@ -161,8 +161,8 @@ fn check_duplicate_interfaces(group: &SyncGroupDraft, member: &VrrpInstance, con
     }
 }
 
-/// Adds the group's tracking to a member. If both track an object the group's weight applies, except that an
-/// interface whose failure puts the member in FAULT keeps that effect.
+/// Adds the sync group's tracked objects to a member. If both track an object, the group's weight applies,
+/// except that an interface whose failure puts the member in FAULT keeps that effect.
 fn inherit_tracking(group: &SyncGroup, member: &mut VrrpInstance) {
     for tracked in &group.track_interfaces {
         let own = member.interface.as_ref() == Some(&tracked.name) && !member.dont_track_primary;

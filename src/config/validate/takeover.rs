@@ -24,7 +24,8 @@ const DEFAULT_DURATION: Duration = Duration::from_secs(20);
 /// Parameters that every OCF agent accepts without listing them in its meta-data.
 const COMMON_PARAMS: [&str; 4] = ["OCF_CHECK_LEVEL", "trace_ra", "trace_file", "trace_dir"];
 
-/// Builds all takeovers. Any error prevents the daemon from starting, so invalid parts can simply be omitted.
+/// Builds all `vrrp_takeover` blocks. Any error prevents the daemon from starting, so invalid parts can
+/// simply be omitted.
 pub(super) fn complete(
     services: Vec<ServiceDraft>,
     takeovers: Vec<TakeoverDraft>,
@@ -35,7 +36,7 @@ pub(super) fn complete(
     if services.is_empty() && takeovers.is_empty() {
         return Vec::new();
     }
-    // A service belongs to at most one takeover: the first that lists it.
+    // A service belongs only to the first `vrrp_takeover` block that lists it.
     let mut free = HashMap::new();
     for draft in services {
         let name = draft.name.clone();
@@ -97,7 +98,7 @@ pub(super) fn complete(
     done
 }
 
-/// Returns the names of the instances that a takeover applies to.
+/// Returns the names of the instances that a `vrrp_takeover` block applies to.
 fn members(
     name: &Located<String>,
     instances: &[Arc<VrrpInstance>],

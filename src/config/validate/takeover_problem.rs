@@ -1,4 +1,4 @@
-//! Reports the fatal problems of service, takeover and fence blocks.
+//! Reports the fatal problems of `vrrp_service`, `vrrp_takeover` and `fence` blocks.
 
 use crate::context::Context;
 use crate::draft::Located;

@@ -81,15 +81,17 @@ fn remove_checks(server: &mut VirtualServer, commands: &[(Command, Position)], c
     }
 }
 
-/// Marks each `MISC_CHECK` that keepalived would disable. It has never run, may always fail, and would then empty the pool
-/// on the day of the migration. `usable` has the commands that can run, with the position for one warning each.
+/// Marks each `MISC_CHECK` that keepalived would disable. Such a check has never run, and if it always failed
+/// it would remove every real server right after a migration. `usable` has the commands that can run, with
+/// the position for one warning each.
 fn mark_unproven(
     server: &mut VirtualServer,
     mut usable: FxHashMap<Command, Position>,
     global: &GlobalDraft,
     context: &mut Context<'_>,
 ) {
-    // Mutable access copies a list of checks that real servers share, so lists without a program are skipped.
+    // Mutable access would copy a health check list that real servers share, so skip lists without a
+    // `MISC_CHECK`.
     let has_program =
         |real: &&mut RealServer| real.checkers.iter().any(|checker| matches!(checker, Checker::Misc(_)));
     for checker in
@@ -183,7 +185,7 @@ impl<'b> ServerValidator<'b, '_> {
         matches!(self.draft.server.service, Service::Fwmark(_)) || self.entries.iter().any(mark)
     }
 
-    /// Returns the service's ports. Firewall marks have none.
+    /// Returns the virtual server's ports. A firewall mark service has none.
     fn service_ports(&self) -> Vec<u16> {
         match self.draft.server.service {
             Service::Address { port, .. } => vec![port],

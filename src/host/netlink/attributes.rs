@@ -54,14 +54,14 @@ impl Kind {
     }
 }
 
-/// The request for all links, without their statistics.
+/// Returns a netlink request that dumps all links, without their statistics.
 pub fn request_links() -> RouteNetlinkMessage {
     let mut message = LinkMessage::default();
     message.attributes.push(LinkAttribute::ExtMask(vec![LinkExtentMask::SkipStats]));
     RouteNetlinkMessage::GetLink(message)
 }
 
-/// The request for all addresses of both families.
+/// Returns a netlink request that dumps all IPv4 and IPv6 addresses.
 pub fn request_addresses() -> RouteNetlinkMessage {
     RouteNetlinkMessage::GetAddress(AddressMessage::default())
 }

@@ -16,7 +16,8 @@ use super::{RouteNetlinkMessage, raw_messages};
 
 /// Receive buffer size. The kernel limits a dump datagram to the size of the reader's buffer and to 32 KiB.
 const BUFFER: usize = 64 * 1024;
-/// Attempts at a dump that is interrupted by concurrent changes, after which the inconsistent result is used.
+/// Maximum attempts at a netlink dump that concurrent changes interrupt. After the last, the inconsistent
+/// result is used.
 const DUMP_ATTEMPTS: u32 = 4;
 
 /// The message type of one netlink protocol.
@@ -158,7 +159,7 @@ impl<M: Message> RequestSocket<M> {
         }
     }
 
-    /// Performs one dump. The flag is false if the table changed while it was being read.
+    /// Performs one netlink dump. The returned `bool` is false if the table changed while it was being read.
     fn dump_once(&mut self, request: M) -> io::Result<(Vec<M>, bool)> {
         let sequence = self.append(request, NLM_F_DUMP);
         self.send()?;

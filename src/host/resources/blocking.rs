@@ -19,7 +19,7 @@ use tokio::time::sleep;
 
 use super::shortage;
 
-/// Threads per pool. Further jobs are queued.
+/// Maximum number of threads per pool. Further jobs are queued.
 const MAX_THREADS: usize = 512;
 /// An idle thread exits after this time.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -58,8 +58,8 @@ pub async fn run<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -
     task.await
 }
 
-/// Starts `work` on a pool thread, or runs it on the calling thread if none is available. For work that must not wait for the
-/// end of a shortage, such as an operator's command.
+/// Starts `work` on a pool thread, or runs it on the calling thread if none is available. Use it for work
+/// that cannot wait until threads can be created again, such as an operator's command.
 pub fn spawn_or_run<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Task<T> {
     let (job, task) = package(work);
     if let Err((job, error)) = submit(job) {
@@ -105,7 +105,8 @@ fn create_thread(builder: thread::Builder, work: impl FnOnce() + Send + 'static)
     builder.spawn(work).map(drop)
 }
 
-/// The result of work that has been started. Dropping it does not cancel the work. A panic is propagated to the awaiting task.
+/// A future for the result of a job on the thread pool. Dropping it does not cancel the job. A panic is
+/// propagated to the awaiting task.
 #[derive(Debug)]
 pub struct Task<T>(oneshot::Receiver<thread::Result<T>>);
 
@@ -122,19 +123,20 @@ impl<T> Future for Task<T> {
     }
 }
 
-/// The job runs in the context of the caller's runtime, so that it can register child processes and sockets there.
+/// Wraps `work` as a pool job, paired with a future for its result. The job runs in the context of the
+/// caller's tokio runtime, so that it can register child processes and sockets there.
 fn package<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> (Job, Task<T>) {
     let (sender, receiver) = oneshot::channel();
     let runtime = Handle::try_current().ok();
     let job = move || {
         let _context = runtime.as_ref().map(Handle::enter);
-        // The task may have been dropped.
+        // The future that awaits the result may have been dropped.
         drop(sender.send(catch_unwind(AssertUnwindSafe(work))));
     };
     (Box::new(job), Task(receiver))
 }
 
-/// Returns the job if no thread can run it.
+/// Queues a job on the thread pool. Returns the job with the error if no thread can run it.
 fn submit(job: Job) -> Result<(), (Job, io::Error)> {
     POOL.with(|pool| {
         let mut state = pool.lock();
@@ -161,7 +163,7 @@ struct Pool {
 struct State {
     queue: VecDeque<Job>,
     threads: usize,
-    /// Threads that are running a job.
+    /// Number of threads that are running a job.
     busy: usize,
 }
 

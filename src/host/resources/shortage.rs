@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use tracing::warn;
 
-/// Delay before an operation that failed because of a shortage is retried.
+/// Delay before retrying an operation that failed for lack of PIDs, threads, memory or file descriptors.
 pub const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// Minimum time between two log lines from the same call site.
 const LOG_INTERVAL: Duration = Duration::from_secs(30);
@@ -24,7 +24,8 @@ pub fn is_shortage(error: &io::Error) -> bool {
     cause(error).is_some()
 }
 
-/// Returns the exhausted resource and the limits to check, if `error` or one of its sources is a shortage.
+/// Returns the exhausted resource and the limits to check, if `error` or one of its sources indicates
+/// resource exhaustion.
 pub fn cause(error: &io::Error) -> Option<&'static str> {
     let mut chain = successors(Some(error as &(dyn Error + 'static)), |&error| error.source());
     match chain.find_map(|error| error.downcast_ref::<io::Error>()?.raw_os_error())? {
@@ -36,7 +37,7 @@ pub fn cause(error: &io::Error) -> Option<&'static str> {
     }
 }
 
-/// Formats `error`, followed by its [`cause`] if it is a shortage.
+/// Formats `error`, followed by its [`cause`] if it indicates resource exhaustion.
 pub fn describe(error: &io::Error) -> String {
     cause(error).map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
 }
@@ -54,12 +55,14 @@ pub fn report(message: impl Display, error: &io::Error) {
 
 thread_local!(static RECORDED: Cell<Option<&'static str>> = const { Cell::new(None) });
 
-/// Records a shortage for the enclosing [`detect`]. For lookups whose result cannot express a temporary failure.
+/// Records a resource exhaustion error for the enclosing [`detect`] call. Use it in lookups whose return type
+/// cannot express a temporary failure.
 pub fn record(error: &io::Error) {
     RECORDED.set(cause(error).or(RECORDED.get()));
 }
 
-/// Runs `work`. Returns its result, and the cause of a [`record`]ed shortage that makes the result unreliable.
+/// Runs `work` and returns its result. If `work` passed a resource exhaustion error to [`record`], also
+/// returns the cause, and the result is unreliable.
 pub fn detect<T>(work: impl FnOnce() -> T) -> (T, Option<&'static str>) {
     RECORDED.set(None);
     (work(), RECORDED.take())

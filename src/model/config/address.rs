@@ -31,7 +31,7 @@ impl Prefix {
         Self { address, length: 0 }
     }
 
-    /// The address, host bits included.
+    /// Returns the address, including its host bits.
     pub const fn address(self) -> IpAddr {
         self.address
     }
@@ -102,7 +102,8 @@ pub struct VirtualAddress {
     pub prefix: Prefix,
     /// `dev`: the interface to add the address to. `None` means the instance's interface.
     pub dev: Option<IfName>,
-    /// `scope`: the kernel's number (global 0, site 200, link 253, host 254); 0 for IPv6.
+    /// `scope`: the address scope as the kernel numbers it (global 0, site 200, link 253, host 254). Always 0
+    /// for IPv6.
     pub scope: u8,
     /// `brd`: broadcast address, IPv4 only.
     pub broadcast: Option<Broadcast>,

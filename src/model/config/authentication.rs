@@ -15,7 +15,7 @@ pub enum Authentication {
     Pass(Password),
     /// `auth_type AH`; VRRPv2 over IPv4 only.
     Ah(Password),
-    /// `auth_hmac`, which excludes `authentication`.
+    /// HMAC authentication (`auth_hmac`), which cannot be combined with an `authentication` block.
     Hmac(Hmac),
 }
 
@@ -45,7 +45,7 @@ impl fmt::Debug for Password {
     }
 }
 
-/// An `auth_hmac` block whose `active_key` exists.
+/// The settings of an `auth_hmac` block. Its `active_key` is always one of its keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hmac {
     /// `key`: all keys accepted in received adverts, in file order. Key IDs are unique.
@@ -54,7 +54,8 @@ pub struct Hmac {
     pub active: u8,
     /// `mode`: whether adverts are signed and whether unsigned ones are accepted.
     pub mode: HmacMode,
-    /// `time_window` of whole seconds under `anti_replay time`, 1 to 300 s; `None` under `anti_replay monotonic`.
+    /// `time_window`: the replay protection window under `anti_replay time`, 1 to 300 whole seconds. `None`
+    /// under `anti_replay monotonic`.
     pub window: Option<Duration>,
 }
 

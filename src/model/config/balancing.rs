@@ -99,9 +99,9 @@ pub struct FirewallMarks {
     pub table: Option<String>,
     /// `nftables_ipvs_priority`: chain priority, relative to the standard `filter` priority.
     pub priority: i32,
-    /// `nftables_ipvs_start_fwmark`: the first mark, never 0.
+    /// `nftables_ipvs_start_fwmark`: the first firewall mark to assign, never 0.
     pub first: u32,
-    /// The mark of each group and protocol. Empty if `table` is `None`.
+    /// The firewall mark of each virtual server group and protocol. Empty if `table` is `None`.
     pub given: Given,
 }
 
@@ -109,7 +109,7 @@ impl FirewallMarks {
     /// Default name of the nftables table.
     pub const TABLE: &str = "keepalived_ipvs";
 
-    /// Assigns each of `groups` the mark that it has in `before`, or else the next unused mark.
+    /// Assigns each of `groups` the firewall mark that it has in `before`, or else the next unused mark.
     pub fn give(&mut self, groups: impl Iterator<Item = (String, Protocol)>, before: &Given) {
         let mut next = before.values().max().map_or(self.first, |last| last.saturating_add(1));
         self.given.clear();
@@ -124,8 +124,8 @@ impl FirewallMarks {
         }
     }
 
-    /// Reassigns the marks so that groups keep those they had `before` a reload. IPVS identifies existing
-    /// connections by the mark.
+    /// Reassigns the firewall marks so that virtual server groups keep those they had `before` a reload. IPVS
+    /// identifies existing connections by the mark.
     pub fn keep(&mut self, before: &Self) {
         if before.first == self.first {
             let mut groups: Vec<_> = std::mem::take(&mut self.given).into_iter().collect();

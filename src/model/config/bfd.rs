@@ -17,13 +17,13 @@ pub struct BfdInstance {
     pub neighbor: IpAddr,
     /// `source_ip`, in the same family as the neighbour. With `None` the kernel selects the source address.
     pub source: Option<IpAddr>,
-    /// `min_rx`: Required Min RX Interval.
+    /// `min_rx`: the BFD Required Min RX Interval.
     pub min_rx: Duration,
     /// `min_tx`: Desired Min TX Interval while the session is up.
     pub min_tx: Duration,
     /// `idle_tx`: Desired Min TX Interval while the session is not up.
     pub idle_tx: Duration,
-    /// `multiplier`: Detect Mult.
+    /// `multiplier`: the BFD detection time multiplier (Detect Mult).
     pub multiplier: NonZeroU8,
     /// `passive`: send no packet until the neighbour has sent one.
     pub passive: bool,
@@ -38,7 +38,7 @@ pub struct BfdInstance {
     pub multihop: bool,
     /// `weight`: the default for `track_bfd` entries that name this session.
     pub weight: Weight,
-    /// `weight ... reverse`.
+    /// `weight N reverse`: by default, `track_bfd` entries invert the effect of this session's state.
     pub reverse: bool,
     /// VRRP instances may track this session.
     pub for_vrrp: bool,

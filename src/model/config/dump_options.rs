@@ -29,7 +29,7 @@ pub enum JsonVersion {
 }
 
 impl JsonVersion {
-    /// The number of `json_version`.
+    /// Returns this format's number, as written after `json_version`.
     pub const fn number(self) -> u8 {
         match self {
             Self::Instances => 1,

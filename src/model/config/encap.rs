@@ -13,7 +13,7 @@ pub enum Encap {
     Ip6(Tunnel),
     /// `encap mpls`: labels, outermost first, 20 bits each.
     Mpls(Vec<u32>),
-    /// `encap ila`: the locator.
+    /// `encap ila`: the locator for Identifier Locator Addressing.
     Ila(u64),
 }
 
@@ -26,9 +26,9 @@ pub struct Tunnel {
     pub destination: Option<IpAddr>,
     /// `src`: outer source address, in the tunnel's family.
     pub source: Option<IpAddr>,
-    /// `tos` of IPv4, `tc` of IPv6.
+    /// Traffic class of the outer header: `tos` for IPv4, `tc` for IPv6.
     pub tos: Option<u8>,
-    /// `ttl` of IPv4, `hoplimit` of IPv6.
+    /// TTL of the outer header: `ttl` for IPv4, `hoplimit` for IPv6.
     pub ttl: Option<u8>,
     /// `flags`: tunnel flags.
     pub flags: Option<u16>,

@@ -1,4 +1,5 @@
-//! `fence`: how to fence each node before another node starts services that it may still be running.
+//! The `fence` block: how to fence a node that may still be running services, before another node starts
+//! them.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 /// Directory of the fence agents.
 const AGENTS: &str = "/usr/sbin";
 
-/// All `fence` blocks of a takeover.
+/// The fencing settings of a `vrrp_takeover` block: one `fence` block per node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fences {
     /// Name of the local node.
@@ -27,7 +28,7 @@ pub struct FenceNode {
     pub agent: String,
     /// `action`: whether to reboot the node or power it off.
     pub action: FenceAction,
-    /// `params`: names and values, in file order.
+    /// `params`: the fence agent's parameters as names and values, in file order.
     pub params: Vec<(String, String)>,
     /// `timeout`: a fence attempt that takes longer has failed.
     pub timeout: Duration,

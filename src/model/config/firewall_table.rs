@@ -14,7 +14,7 @@ pub struct FirewallTable {
 }
 
 impl FirewallTable {
-    /// Default of `nftables`.
+    /// Default name of the nftables table.
     pub const NAME: &str = "keepalived";
     /// Default of `nftables_priority`: just before the standard `filter` priority.
     pub const PRIORITY: i32 = -1;

@@ -27,7 +27,7 @@ pub enum DynamicInterfaces {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct GlobalDefs {
-    /// `router_id`; `None` means the host name.
+    /// `router_id`: the name of this node. `None` means the host name.
     pub router_id: Option<String>,
     /// `dynamic_interfaces`: whether configured interfaces may be missing.
     pub dynamic_interfaces: DynamicInterfaces,
@@ -51,7 +51,7 @@ pub struct GlobalDefs {
     pub fifo_states_on_reload: bool,
     /// SMTP settings for `smtp_alert`.
     pub mail: Mail,
-    /// `child_wait_time` (root level): how long children may take to stop; default 5 s.
+    /// `child_wait_time` (top level): how long child processes may take to stop. The default is 5 s.
     pub child_wait_time: Duration,
     /// The network namespace and the daemon's `instance` name.
     pub place: Place,

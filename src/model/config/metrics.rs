@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// The `metrics` and `metrics_names` keywords.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Metrics {
-    /// TCP addresses to serve metrics on, in addition to the Unix socket. At most [`Self::MOST`].
+    /// TCP addresses to serve metrics on, in addition to the Unix socket. There are at most [`Self::MOST`].
     pub addresses: Vec<SocketAddr>,
     /// The metric naming schemes to export.
     pub names: Vec<MetricNames>,

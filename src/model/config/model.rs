@@ -38,12 +38,13 @@ pub struct Model {
     pub sync_groups: Vec<SyncGroup>,
     /// `vrrp_takeover` blocks with their services, in file order; names are unique.
     pub takeovers: Vec<VrrpTakeover>,
-    /// `static_ipaddress`, `static_routes`, `static_rules`.
+    /// The static addresses, routes and rules (`static_ipaddress`, `static_routes`, `static_rules`).
     pub statics: Statics,
     /// `bfd_instance` blocks, in file order; names are unique.
     pub bfd_instances: Vec<BfdInstance>,
-    /// The interface or VRF of each session with `neighbor_ip ADDRESS%INTERFACE`, by session name. It is not a field of
-    /// [`BfdInstance`], whose layout the BFD session store fixes.
+    /// The interface or VRF of each BFD session with `neighbor_ip ADDRESS%INTERFACE`, by session name. It is
+    /// not a field of [`BfdInstance`], because the BFD session store depends on that type's serialized
+    /// layout.
     pub bfd_interfaces: BTreeMap<String, IfName>,
     /// `virtual_server_group` blocks, in file order.
     pub virtual_server_groups: Vec<VirtualServerGroup>,
@@ -68,7 +69,7 @@ impl Model {
         all.filter(|own| names.insert(own.name.clone())).cloned().collect()
     }
 
-    /// The interfaces for which `promote_secondaries` is set.
+    /// Returns the interfaces of the instances that have `promote_secondaries`.
     pub fn promoted(&self) -> impl Iterator<Item = &IfName> {
         let promoted = self.instances.iter().filter(|instance| instance.promote_secondaries);
         promoted.filter_map(|instance| instance.interface.as_ref())

@@ -32,7 +32,7 @@ pub struct Mail {
     pub from: Option<String>,
     /// `notification_email`, as written. No mail is sent if the list is empty.
     pub recipients: Vec<String>,
-    /// `smtp_helo_name`; `None` means the host name.
+    /// `smtp_helo_name`: the name to send with `HELO`. `None` means the host name.
     pub helo_name: Option<String>,
     /// `smtp_connect_timeout`: timeout for each step of the SMTP dialogue. Never zero; the default is 30 s.
     pub timeout: Duration,

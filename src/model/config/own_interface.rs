@@ -79,7 +79,7 @@ impl OwnInterface {
         given.into_iter().chain(infixes.filter_map(move |infix| generated_name(&prefix, &infix, vrid)))
     }
 
-    /// The virtual MAC address (RFC 9568 §7.3).
+    /// Returns the virtual router MAC address for this family and VRID (RFC 9568 §7.3).
     pub fn virtual_mac(family: Family, vrid: Vrid) -> MacAddr {
         let of_family = match family {
             Family::V4 => 1,

@@ -58,7 +58,7 @@ pub struct ProcessOptions {
     /// Settings of the BFD process: `bfd_process_name`, `bfd_priority` and so on.
     #[serde(default)]
     pub bfd: Scheduling,
-    /// `umask`: 0 to 0777; `-u` overrides it.
+    /// `umask`: the file creation mask, 0 to 0777. The `-u` option overrides it.
     pub umask: Option<u16>,
     /// `-V`: leave VIPs and routes in place at shutdown.
     pub keep_at_stop: bool,
@@ -67,8 +67,8 @@ pub struct ProcessOptions {
     /// `-C`: another daemon may run VRRP on this host, so its firewall table must not be removed.
     #[serde(default)]
     pub without_vrrp: bool,
-    /// The file has a `virtual_server` block, usable or not, or `--all` is given. The checker process then runs even if
-    /// it has nothing to check, because monitoring tools expect its pid file.
+    /// The configuration has a `virtual_server` block, usable or not, or `--all` is given. The checker
+    /// process then runs even if it has nothing to check, because monitoring tools expect its pid file.
     #[serde(default)]
     pub runs_checker: bool,
     /// `startup_script`: runs before the workers start.

@@ -37,13 +37,13 @@ pub struct Route {
     pub metric: Option<u32>,
     /// `tos`: type of service to match.
     pub tos: u8,
-    /// `realms`, IPv4 only.
+    /// `realms`: source and destination routing realm, IPv4 only.
     pub realms: Option<Realms>,
     /// `encap`: lightweight tunnel encapsulation.
     pub encap: Option<Encap>,
-    /// `expires` in seconds, IPv6 only.
+    /// `expires`: lifetime of the route in seconds, IPv6 only.
     pub expires: Option<u32>,
-    /// `pref`: the kernel's number for `low`, `medium`, `high`; IPv6 only.
+    /// `pref`: the IPv6 router preference (`low`, `medium` or `high`), as the kernel encodes it.
     pub preference: Option<u8>,
     /// `ttl-propagate`: whether MPLS propagates the TTL.
     pub ttl_propagate: Option<bool>,
@@ -51,7 +51,7 @@ pub struct Route {
     pub metrics: BTreeMap<RouteMetric, MetricValue>,
     /// `congctl`: TCP congestion control algorithm.
     pub congestion_control: Option<CongestionControl>,
-    /// `nexthop`, in file order.
+    /// `nexthop`: the next hops of a multipath route, in file order.
     pub next_hops: Vec<NextHop>,
     /// `add`, `append` or `prepend`: position among routes with the same destination and metric.
     pub placing: Placing,
@@ -62,10 +62,10 @@ pub struct Route {
 impl Route {
     /// The routing protocol ID that keepalived uses (`RTPROT_KEEPALIVED`).
     pub const KEEPALIVED: u8 = 18;
-    /// The table `main`.
+    /// ID of the `main` routing table.
     pub const MAIN: u32 = 254;
 
-    /// The route with every option at its default.
+    /// Creates a route to `destination` with default options.
     pub fn plain(destination: Prefix) -> Self {
         Self {
             destination,
@@ -93,7 +93,7 @@ impl Route {
         }
     }
 
-    /// Family of its addresses.
+    /// Returns the route's address family.
     pub const fn family(&self) -> Family {
         self.destination.family()
     }
@@ -122,14 +122,14 @@ impl fmt::Display for Route {
 pub struct RouteKind(pub u8);
 
 impl RouteKind {
-    /// `unicast`, the default.
+    /// The default route type, `unicast`.
     pub const UNICAST: Self = Self(1);
 }
 
 /// The routing table that a route is added to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RouteTable {
-    /// `table`; 0 means `main` to the kernel.
+    /// `table`: a routing table by ID. The kernel treats 0 as `main`.
     Number(u32),
     /// `vrf`: the table of the named VRF interface.
     Vrf(IfName),
@@ -146,10 +146,10 @@ pub enum Placing {
     Prepend,
 }
 
-/// `realms [FROM/]TO`.
+/// The source and destination realm of a route or rule (`realms [FROM/]TO`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Realms {
-    /// Source realm; 0 is none.
+    /// Source realm, or 0 for none.
     pub from: u16,
     /// Destination realm.
     pub to: u16,
@@ -158,44 +158,44 @@ pub struct Realms {
 /// A route metric. The discriminant is the kernel's `RTAX_*` number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum RouteMetric {
-    /// `mtu`, bytes.
+    /// `mtu`: path MTU in bytes.
     Mtu = 2,
-    /// `window`, bytes.
+    /// `window`: maximum TCP window to advertise, in bytes.
     Window = 3,
-    /// `rtt`, eighths of a millisecond.
+    /// `rtt`: initial round-trip time estimate, in eighths of a millisecond.
     Rtt = 4,
-    /// `rttvar`, quarters of a millisecond.
+    /// `rttvar`: initial round-trip time variance, in quarters of a millisecond.
     RttVar = 5,
-    /// `ssthresh`, packets.
+    /// `ssthresh`: initial TCP slow start threshold in packets.
     SsThresh = 6,
-    /// `cwnd`, packets.
+    /// `cwnd`: upper limit of the TCP congestion window in packets.
     Cwnd = 7,
-    /// `advmss`, bytes.
+    /// `advmss`: TCP maximum segment size to advertise, in bytes.
     AdvMss = 8,
-    /// `reordering`, packets.
+    /// `reordering`: maximum reordering on the path, in packets.
     Reordering = 9,
-    /// `hoplimit`, hops.
+    /// `hoplimit`: TTL or hop limit of outgoing packets.
     HopLimit = 10,
-    /// `initcwnd`, packets.
+    /// `initcwnd`: initial TCP congestion window in packets.
     InitCwnd = 11,
-    /// `features`, bits.
+    /// `features`: bit mask of per-route TCP features.
     Features = 12,
-    /// `rto_min`, milliseconds.
+    /// `rto_min`: minimum TCP retransmission timeout in milliseconds.
     RtoMin = 13,
-    /// `initrwnd`, packets.
+    /// `initrwnd`: initial TCP receive window in packets.
     InitRwnd = 14,
-    /// `quickack`, 0 or 1.
+    /// `quickack`: 1 disables delayed TCP ACKs, 0 allows them.
     QuickAck = 15,
-    /// `fastopen_no_cookie`, 0 or 1.
+    /// `fastopen_no_cookie`: 1 allows TCP Fast Open without a cookie, 0 does not.
     FastOpenNoCookie = 17,
 }
 
 impl RouteMetric {
-    /// Bit of `features ecn`.
+    /// The bit in the `features` route metric that enables ECN.
     pub const ECN: u32 = 1;
 }
 
-/// A metric with its `lock`.
+/// The value of a route metric, with its `lock` flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MetricValue {
     /// The value, in the unit that [`RouteMetric`] documents.
@@ -204,7 +204,7 @@ pub struct MetricValue {
     pub locked: bool,
 }
 
-/// `congctl [lock] NAME`.
+/// The TCP congestion control algorithm of a route (`congctl [lock] NAME`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CongestionControl {
     /// The kernel's name of the algorithm.
@@ -220,7 +220,7 @@ pub struct NextHop {
     pub gateway: Option<IpAddr>,
     /// `dev`: output interface.
     pub dev: Option<IfName>,
-    /// `weight` minus 1, as the kernel stores it: 0 to 255.
+    /// The next hop's `weight` minus 1, as the kernel stores it: 0 to 255.
     pub weight: u8,
     /// `onlink`: treat the gateway as directly reachable.
     pub onlink: bool,

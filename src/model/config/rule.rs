@@ -26,7 +26,7 @@ pub struct Rule {
     pub tos: u8,
     /// `fwmark`: firewall mark to match.
     pub mark: Option<u32>,
-    /// The mask of `fwmark`; `None` is all bits.
+    /// The bit mask applied to `fwmark`. `None` compares all bits.
     pub mask: Option<u32>,
     /// `dev` or `iif`: input interface to match.
     pub incoming: Option<IfName>,
@@ -34,17 +34,17 @@ pub struct Rule {
     pub outgoing: Option<IfName>,
     /// `tunnel-id`: tunnel ID to match.
     pub tunnel_id: Option<u64>,
-    /// `uidrange`, both ends included.
+    /// `uidrange`: inclusive range of user IDs to match.
     pub users: Option<(u32, u32)>,
     /// `ipproto`: IP protocol number to match.
     pub ip_protocol: Option<u8>,
-    /// `sport`, both ends included.
+    /// `sport`: inclusive range of source ports to match.
     pub source_ports: Option<(u16, u16)>,
-    /// `dport`, both ends included.
+    /// `dport`: inclusive range of destination ports to match.
     pub destination_ports: Option<(u16, u16)>,
     /// The action for matching packets.
     pub action: RuleAction,
-    /// `realms`, IPv4 only.
+    /// `realms`: source and destination routing realm to assign, IPv4 only.
     pub realms: Option<Realms>,
     /// `suppress_prefixlength`: reject routes whose prefix length is at most this value.
     pub suppress_prefix_length: Option<u32>,
@@ -57,7 +57,7 @@ pub struct Rule {
 }
 
 impl Rule {
-    /// The rule with every option at its default.
+    /// Creates a routing rule with default options, which matches all packets of `family`.
     pub fn plain(family: Family, priority: u32, action: RuleAction) -> Self {
         Self {
             family,

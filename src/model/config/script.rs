@@ -45,7 +45,7 @@ pub struct NotifyScripts {
     /// Whether `notify_deleted` is present. If so, a removed instance is reported as DELETED instead of
     /// FAULT.
     pub reports_deleted: bool,
-    /// `notify`: run at every transition, with four arguments appended.
+    /// `notify`: runs at every state transition, with four arguments appended.
     pub every: Option<Box<Command>>,
     /// `notify_master_rx_lower_pri`: runs when the MASTER receives a lower-priority advert.
     pub master_rx_lower_pri: Option<Box<Command>>,

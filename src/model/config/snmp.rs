@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 pub struct Snmp {
     /// `snmp_socket`: address of the AgentX master agent. `None` means net-snmp's default.
     pub socket: Option<String>,
-    /// `enable_snmp_vrrp`: instances in KEEPALIVED-MIB.
+    /// `enable_snmp_vrrp`: export the VRRP instances in KEEPALIVED-MIB.
     pub vrrp: bool,
-    /// `enable_snmp_checker`: virtual servers in KEEPALIVED-MIB.
+    /// `enable_snmp_checker`: export the virtual servers in KEEPALIVED-MIB.
     pub checkers: bool,
     /// `enable_snmp_rfcv2`: VRRP-MIB (RFC 2787).
     pub rfc_v2: bool,

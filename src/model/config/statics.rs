@@ -10,7 +10,7 @@ use super::{Route, Rule, VirtualAddress};
 /// members.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Statics {
-    /// `static_ipaddress`; each has its `dev`.
+    /// The entries of `static_ipaddress`. Each has its interface (`dev`) set.
     pub addresses: Vec<VirtualAddress>,
     /// The entries of `static_routes`.
     pub routes: Vec<Route>,

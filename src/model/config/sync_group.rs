@@ -9,19 +9,21 @@ use super::{NotifyScripts, TrackInterface, TrackScript, Tracked};
 /// A `vrrp_sync_group` block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyncGroup {
-    /// Block name, unique among the groups.
+    /// Name of the sync group, unique among all sync groups.
     pub name: String,
-    /// `group`: names of instances in [`super::Model::instances`], at least one, none in two groups.
+    /// `group`: the names of the member instances in [`super::Model::instances`]. There is at least one, and
+    /// no instance is in two sync groups.
     pub members: Vec<String>,
-    /// `track_interface`, for all members; without weights when a member's priority is 255.
+    /// `track_interface`: interfaces tracked for all members. Weights are cleared if a member's priority is
+    /// 255.
     pub track_interfaces: Vec<TrackInterface>,
-    /// `track_script`, for all members; without weights when a member's priority is 255.
+    /// `track_script`: scripts tracked for all members. Weights are cleared if a member's priority is 255.
     pub track_scripts: Vec<TrackScript>,
-    /// `track_file`, for all members.
+    /// `track_file`: files tracked for all members of the sync group.
     pub track_files: Vec<Tracked>,
-    /// `track_process`, for all members.
+    /// `track_process`: processes tracked for all members of the sync group.
     pub track_processes: Vec<Tracked>,
-    /// `track_bfd`, for all members.
+    /// `track_bfd`: BFD sessions tracked for all members of the sync group.
     #[serde(default)]
     pub track_bfds: Vec<Tracked>,
     /// `sync_group_tracking_weight`: keep the weights of objects that individual members track.

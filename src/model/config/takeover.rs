@@ -17,14 +17,14 @@ const AGENTS: &str = "/usr/lib/ocf/resource.d";
 /// The agent that starts, stops and monitors a service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Agent {
-    /// `ocf:PROVIDER:TYPE`.
+    /// An OCF resource agent, written as `ocf:PROVIDER:TYPE`.
     Ocf {
         /// The OCF provider, such as `heartbeat`.
         provider: String,
         /// The OCF resource type, such as `Filesystem`.
         kind: String,
     },
-    /// `systemd:UNIT`.
+    /// A systemd unit, written as `systemd:UNIT`.
     Systemd(String),
     /// The path of a program that is invoked like an OCF agent.
     Program(String),
@@ -41,14 +41,14 @@ impl Agent {
     }
 }
 
-/// A `vrrp_service` block.
+/// A `vrrp_service` block: a service that is started and stopped together with VIPs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VrrpService {
-    /// Block name.
+    /// Name of the `vrrp_service` block.
     pub name: String,
     /// `agent`: the program that manages the service.
     pub agent: Agent,
-    /// `params`: names and values, in file order.
+    /// `params`: the resource agent's parameters as names and values, in file order.
     pub params: Vec<(String, String)>,
     /// `start_timeout`: a start that takes longer has failed. Defaults to the value in the agent's meta-data,
     /// or else 20 s.
@@ -67,10 +67,11 @@ pub struct VrrpService {
     pub on_fail: OnFail,
 }
 
-/// `on_fail`: what follows when a service fails to start or its monitor fails.
+/// `on_fail`: the response when a service fails to start or its monitor operation fails.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OnFail {
-    /// Restart the service and those after it. Fail over if it does not start or reaches `fail_limit`.
+    /// Restart the service and those after it in the start order. Fail over if it does not start or reaches
+    /// `fail_limit`.
     #[default]
     Failover,
     /// Retry the service with backoff. The VIPs and the other services are not affected.
@@ -97,12 +98,12 @@ impl VrrpService {
     }
 }
 
-/// A `vrrp_takeover` block.
+/// A `vrrp_takeover` block: the services, etcd lease and fencing that belong to an instance or sync group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VrrpTakeover {
-    /// Name of the sync group or instance that the takeover belongs to.
+    /// Name of the sync group or instance that this `vrrp_takeover` block applies to.
     pub name: String,
-    /// Names of the instances in the takeover.
+    /// Names of the VRRP instances that this `vrrp_takeover` block applies to.
     pub members: Vec<String>,
     /// Services that are started, in this order, before the VIPs are added.
     pub above: Vec<Arc<VrrpService>>,
@@ -121,16 +122,16 @@ pub struct VrrpTakeover {
 /// `on_store_loss`: which node holds the VIPs while etcd is unreachable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StoreLoss {
-    /// No node holds the VIPs.
+    /// While etcd is unreachable, no node holds the VIPs.
     #[default]
     Release,
-    /// The current holder keeps the VIPs.
+    /// While etcd is unreachable, the node that holds the lease keeps the VIPs.
     Keep,
-    /// The node that VRRP elects holds the VIPs.
+    /// While etcd is unreachable, the node that VRRP elects holds the VIPs.
     Vrrp,
 }
 
-/// A `lease` block.
+/// A `lease` block: the etcd lease that a node must hold before it adds the VIPs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseStore {
     /// `etcd`: the endpoints given as IP addresses. Together with `hosts` there is at least one, all of one cluster.
@@ -138,7 +139,7 @@ pub struct LeaseStore {
     /// `etcd`: the endpoints given as host names.
     #[serde(default)]
     pub hosts: Vec<HostPort>,
-    /// `ttl`: time after the holder's last renewal until another node may take over, 4 to 60 s.
+    /// `ttl`: time from the last renewal of the etcd lease until another node may take over, 4 to 60 s.
     pub ttl: Duration,
     /// `on_store_loss`: the behaviour while etcd is unreachable.
     #[serde(default)]
@@ -149,7 +150,7 @@ pub struct LeaseStore {
 }
 
 impl LeaseStore {
-    /// Maximum `ttl` in seconds.
+    /// Maximum TTL of the etcd lease in seconds.
     pub const LONGEST: u8 = 60;
 }
 
@@ -183,7 +184,7 @@ pub struct StoreUser {
 }
 
 impl VrrpTakeover {
-    /// All services, in the order in which they are started.
+    /// Returns all services in the order in which they are started.
     pub fn services(&self) -> impl DoubleEndedIterator<Item = &Arc<VrrpService>> {
         self.above.iter().chain(&self.below)
     }

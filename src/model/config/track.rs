@@ -22,11 +22,11 @@ pub struct Tracked {
 /// A `track_file` block (old name `vrrp_track_file`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrackFile {
-    /// Block name.
+    /// Name of the `track_file` block.
     pub name: String,
     /// `weight`: the default for `track_file` entries that name this block.
     pub weight: Weight,
-    /// `weight N reverse`.
+    /// `weight N reverse`: by default, `track_file` entries invert the effect of the file's value.
     pub reverse: bool,
     /// `file`: path of the tracked file. Its directory existed when the configuration was read.
     pub path: String,
@@ -46,22 +46,23 @@ pub struct InitialContent {
 /// A `vrrp_track_process` block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrackProcess {
-    /// Block name.
+    /// Name of the `vrrp_track_process` block.
     pub name: String,
     /// `weight`: the default for `track_process` entries that name this block.
     pub weight: Weight,
-    /// `weight N reverse`.
+    /// `weight N reverse`: by default, `track_process` entries invert the effect of the process's state.
     pub reverse: bool,
     /// First argument of `process`: the process name, or the path that the process was started with.
     pub process: String,
     /// The remaining arguments of `process`, which are matched against the process's command line.
     pub parameters: Vec<String>,
-    /// How the parameters are compared. `None` ignores them.
+    /// `param_match`: how the parameters are compared with a process's arguments. `None` ignores the
+    /// parameters.
     pub parameter_match: Option<ParameterMatch>,
     /// `full_command`: match against the command line instead of the process name. Parameters imply this.
     pub full_command: bool,
-    /// `quorum`: minimum number of matching processes, 1 by default. If this and `quorum_max` are 0, none may
-    /// run.
+    /// `quorum`: minimum number of matching processes, 1 by default. If this and `quorum_max` are 0, no
+    /// matching process may run.
     pub quorum: u32,
     /// `quorum_max`: maximum number of matching processes.
     pub quorum_max: Option<u32>,
@@ -97,7 +98,7 @@ pub struct UpDownDelay {
 /// notifications.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Linkbeat {
-    /// Use the first of the other methods that the interface supports.
+    /// Poll the link state with the first of `MII`, `ETHTOOL` and `IOCTL` that the interface supports.
     Any,
     /// `MII`: the link bit of the PHY's status register.
     Mii,

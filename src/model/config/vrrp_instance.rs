@@ -10,16 +10,18 @@ use serde::{Deserialize, Serialize};
 use super::{Authentication, NotifyScripts, OwnInterface, OwnKind, Route, Rule, Tracked, VirtualAddress};
 use crate::units::{AdvertInterval, Family, IfName, Priority, Version, Vrid, Weight};
 
-/// A `vrrp_instance` block, completed from `global_defs` and keepalived's defaults.
+/// A `vrrp_instance` block, with unset values filled in from `global_defs` and keepalived's defaults.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct VrrpInstance {
-    /// Block name.
+    /// Name of the `vrrp_instance` block.
     pub name: String,
     /// `virtual_router_id`: the VRID.
     pub vrid: Vrid,
-    /// Family of the adverts: that of the first address, source or peer in the file; IPv4 without any.
+    /// Address family of the adverts: that of the first VIP, source address or peer in the block, or IPv4 if
+    /// there is none.
     pub family: Family,
-    /// `interface`; `None` only with unicast peers and a configured source address.
+    /// `interface`: the interface that the instance runs on. `None` only with unicast peers and a configured
+    /// source address.
     pub interface: Option<IfName>,
     /// The VMAC or ipvlan on top of `interface`, from `use_vmac` or `use_ipvlan`.
     pub own_interface: Option<Box<OwnInterface>>,
@@ -27,37 +29,39 @@ pub struct VrrpInstance {
     pub xmit_base: bool,
     /// `use_vmac_addr`: put every VIP on a VMAC.
     pub vmac_for_addresses: bool,
-    /// VMACs that only hold addresses.
+    /// Additional VMAC interfaces that hold VIPs but carry no adverts.
     pub address_interfaces: Vec<OwnInterface>,
     /// `vrf`: the VRF for unicast adverts when there is no `interface`.
     pub vrf: Option<IfName>,
     /// `state`: with BACKUP, an address owner waits for adverts before it becomes MASTER. For other instances
     /// it only affects which conflicting options were cleared during validation.
     pub initial_state: InitialState,
-    /// `priority`, before any tracker changes it.
+    /// `priority`: the base priority, before tracking weights are applied.
     pub priority: Priority,
-    /// `advert_int` in the unit of the instance's `version`.
+    /// `advert_int`: the advert interval, in the unit of the instance's VRRP version.
     pub advert_interval: AdvertInterval,
     /// `down_timer_adverts`: adverts that a master may miss, 1 to 100; default 3.
     pub down_timer_adverts: u8,
-    /// `preempt`, `nopreempt`, `preempt_delay`.
+    /// The preemption mode, from `preempt`, `nopreempt` and `preempt_delay`.
     pub preemption: Preemption,
     /// Whether adverts are multicast or unicast, and their destinations.
     pub transport: Transport,
-    /// `mcast_src_ip` / `unicast_src_ip`; `None` means the interface's primary or link-local address.
+    /// Source address of adverts (`mcast_src_ip`, `unicast_src_ip`). `None` means the interface's primary or
+    /// link-local address.
     pub source: Option<IpAddr>,
-    /// `track_src_ip`: FAULT while `source` is not an address of this host.
+    /// `track_src_ip`: enter FAULT while the configured source address is not on this host.
     pub track_source: bool,
-    /// `authentication` or `auth_hmac`.
+    /// How adverts are authenticated (`authentication` or `auth_hmac`).
     pub authentication: Authentication,
     /// Authentication is configured but cannot be used, so the instance stays in FAULT.
     #[serde(default)]
     pub authentication_unusable: bool,
     /// `v3_checksum_as_v2`: send IPv4 VRRPv3 checksums over the message only (RFC 9568 §5.2.8).
     pub v3_checksum_as_v2: bool,
-    /// `virtual_ipaddress`, of one family, in file order: the addresses that adverts list.
+    /// `virtual_ipaddress`: the VIPs that adverts list, in file order. All have the same family.
     pub addresses: Vec<VirtualAddress>,
-    /// `virtual_ipaddress_excluded`, of either family: held but not listed.
+    /// `virtual_ipaddress_excluded`: VIPs that the MASTER holds but adverts do not list. They may have either
+    /// family.
     pub excluded: Vec<VirtualAddress>,
     /// `promote_secondaries`: set this sysctl on the instance's interface.
     pub promote_secondaries: bool,
@@ -67,22 +71,22 @@ pub struct VrrpInstance {
     pub rules: Vec<Rule>,
     /// `dont_track_primary`: the instance's own interface cannot put it in FAULT.
     pub dont_track_primary: bool,
-    /// `track_interface`, of the instance and of its sync group.
+    /// `track_interface`: the interfaces that the instance and its sync group track.
     pub track_interfaces: Vec<TrackInterface>,
-    /// `track_script`, of the instance and of its sync group.
+    /// `track_script`: the scripts that the instance and its sync group track.
     pub track_scripts: Vec<TrackScript>,
-    /// `track_file`, of the instance and of its sync group.
+    /// `track_file`: the files that the instance and its sync group track.
     pub track_files: Vec<Tracked>,
-    /// `track_process`, of the instance and of its sync group.
+    /// `track_process`: the processes that the instance and its sync group track.
     pub track_processes: Vec<Tracked>,
-    /// `track_bfd`, of the instance and of its sync group.
+    /// `track_bfd`: the BFD sessions that the instance and its sync group track.
     #[serde(default)]
     pub track_bfds: Vec<Tracked>,
     /// The notify scripts and related settings.
     pub notify: Arc<NotifyScripts>,
     /// The `garp_*` settings: when VIPs are announced.
     pub announce: AnnounceSchedule,
-    /// `skip_check_adv_addr`: compare the address list only for a new master.
+    /// `skip_check_adv_addr`: check the address list of a received advert only if it comes from a new MASTER.
     pub skip_check_adv_addr: bool,
     /// `lower_prio_no_advert`: as MASTER, send no advert in response to a lower-priority one.
     pub lower_prio_no_advert: bool,
@@ -221,7 +225,8 @@ impl VrrpInstance {
         self.own_interface.iter_mut().map(Box::as_mut).chain(&mut self.address_interfaces)
     }
 
-    /// All addresses in the order in which they are added: advertised ones, then excluded ones.
+    /// Returns all VIPs in the order in which they are added: `virtual_ipaddress`, then
+    /// `virtual_ipaddress_excluded`.
     pub fn all_addresses(&self) -> impl Iterator<Item = &VirtualAddress> {
         self.addresses.iter().chain(&self.excluded)
     }
@@ -240,12 +245,12 @@ pub struct InstanceKey {
     vmacs: (bool, bool),
 }
 
-/// The `state` keyword.
+/// The configured initial state of an instance (keyword `state`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum InitialState {
-    /// `state MASTER`.
+    /// The instance is configured with `state MASTER`.
     Master,
-    /// `state BACKUP`.
+    /// The instance is configured with `state BACKUP`.
     Backup,
 }
 
@@ -266,7 +271,7 @@ pub enum Preemption {
 pub enum Transport {
     /// Multicast on the instance's interface.
     Multicast {
-        /// 224.0.0.18, ff02::12, or as configured.
+        /// The multicast group: 224.0.0.18 or ff02::12, unless another is configured.
         group: IpAddr,
     },
     /// Unicast to each peer.
@@ -279,7 +284,7 @@ pub struct UnicastPeers {
     /// Peers in file order. The list is empty only with `unicast_fault_no_peer`, which keeps the instance in
     /// FAULT.
     pub peers: Vec<UnicastPeer>,
-    /// `unicast_ttl`; `None` means 255 for IPv4 and the system's hop limit for IPv6.
+    /// `unicast_ttl`: TTL of outgoing adverts. `None` means 255 for IPv4 and the system's hop limit for IPv6.
     pub ttl: Option<u8>,
     /// `check_unicast_src`: accept adverts only from the listed peers. A TTL range on any peer implies this.
     pub check_source: bool,
@@ -304,9 +309,9 @@ pub enum OldChecksum {
 pub struct UnicastPeer {
     /// Address of the peer, of the instance's family.
     pub address: IpAddr,
-    /// `min_ttl`; default 0.
+    /// `min_ttl`: lowest TTL accepted in adverts from this peer. The default is 0.
     pub min_ttl: u8,
-    /// `max_ttl`; default 255.
+    /// `max_ttl`: highest TTL accepted in adverts from this peer. The default is 255.
     pub max_ttl: u8,
 }
 
@@ -335,13 +340,15 @@ pub struct TrackScript {
 /// When and how often the addresses are announced by gratuitous ARP or unsolicited neighbour advertisement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AnnounceSchedule {
-    /// `garp_master_repeat`: messages per address in a burst.
+    /// `garp_master_repeat`: number of gratuitous ARPs per VIP in one burst.
     pub repeat: NonZeroU32,
-    /// `garp_master_delay`: time from the first burst to the second; zero for no second one.
+    /// `garp_master_delay`: time from the first burst of gratuitous ARPs to the second. Zero means no second
+    /// burst.
     pub delay: Duration,
-    /// `garp_master_refresh`: period of the refresh; zero for none.
+    /// `garp_master_refresh`: interval at which the MASTER announces its VIPs again. Zero disables this.
     pub refresh: Duration,
-    /// `garp_master_refresh_repeat`: messages per address in a refresh; 0 under `vrrp_min_garp`.
+    /// `garp_master_refresh_repeat`: number of gratuitous ARPs per VIP in each periodic refresh. It is 0
+    /// under `vrrp_min_garp`.
     pub refresh_repeat: u32,
     /// `garp_lower_prio_repeat`: messages per address after a lower-priority advert is received. 0 means
     /// none.
@@ -364,8 +371,8 @@ pub struct ExtraAnnouncements {
 }
 
 impl Default for AnnounceSchedule {
-    /// keepalived's defaults: a burst of 5 and another after 5 s, both on becoming MASTER and after a
-    /// lower-priority advert. No refresh.
+    /// Returns keepalived's defaults: a burst of 5 announcements and another after 5 s, both on becoming
+    /// MASTER and after a lower-priority advert. There is no periodic refresh.
     fn default() -> Self {
         const FIVE: NonZeroU32 = NonZeroU32::new(5).expect("5 is not 0");
         Self {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::Command;
 use crate::units::Weight;
 
-/// What one run of a `vrrp_script` does.
+/// The test that a `vrrp_script` performs: running a command or opening a file.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Test {
     /// Run a command; exit status 0 is success.
@@ -20,21 +20,22 @@ pub enum Test {
 /// A `vrrp_script` block.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct VrrpScript {
-    /// Block name.
+    /// Name of the `vrrp_script` block.
     pub name: String,
     /// `script`: the command to run or the file to test.
     pub test: Test,
-    /// `interval`: time between starts; default 1 s.
+    /// `interval`: time between the starts of two runs of the script. The default is 1 s.
     pub interval: Duration,
-    /// `timeout`: a run that takes longer is killed and has failed; default the interval.
+    /// `timeout`: a run of the script that takes longer is killed and has failed. The default is `interval`.
     pub timeout: Option<Duration>,
-    /// `weight`; default 0.
+    /// `weight`: the default priority adjustment of `track_script` entries that name this script. 0 if not
+    /// configured.
     pub weight: Weight,
-    /// `weight N reverse`.
+    /// `weight N reverse`: by default, `track_script` entries invert the effect of the script's result.
     pub reverse: bool,
-    /// `rise`: successes in a row from down to up; default 1.
+    /// `rise`: number of consecutive successes after which a failed script is up again. The default is 1.
     pub rise: NonZeroU32,
-    /// `fall`: failures in a row from up to down; default 1.
+    /// `fall`: number of consecutive failures after which the script is considered failed. The default is 1.
     pub fall: NonZeroU32,
     /// `init_fail`: treat the script as failed until it first succeeds.
     pub init_fail: bool,

@@ -19,12 +19,12 @@ impl Instant {
     /// The latest instant that can be expressed: some 584 years after the origin.
     pub const MAX: Self = Self(u64::MAX);
 
-    /// The instant `nanoseconds` after the origin.
+    /// Creates the instant that is `nanoseconds` after the clock's origin.
     pub const fn from_nanos(nanoseconds: u64) -> Self {
         Self(nanoseconds)
     }
 
-    /// Nanoseconds since the origin.
+    /// Returns the number of nanoseconds since the clock's origin.
     pub const fn as_nanos(self) -> u64 {
         self.0
     }
@@ -42,14 +42,14 @@ impl Instant {
         first
     }
 
-    /// The time from `earlier` to `self`; zero when `earlier` is later.
+    /// Returns the time from `earlier` to `self`, or zero if `earlier` is later.
     #[inline]
     pub fn since(self, earlier: Self) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
 }
 
-/// Saturates at [`Instant::MAX`]: a deadline that far away is never reached.
+/// Adds a duration, saturating at [`Instant::MAX`]. A deadline that far away is never reached.
 impl Add<Duration> for Instant {
     type Output = Self;
     #[inline]
@@ -58,7 +58,7 @@ impl Add<Duration> for Instant {
     }
 }
 
-/// Saturates at [`Instant::ZERO`].
+/// Subtracts a duration, saturating at [`Instant::ZERO`].
 impl Sub<Duration> for Instant {
     type Output = Self;
     #[inline]

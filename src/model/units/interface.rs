@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub struct IfIndex(u32);
 
 impl IfIndex {
-    /// `None` for 0, which the kernel uses for "no interface".
+    /// Creates an interface index. Returns `None` for 0, which the kernel uses for "no interface".
     pub const fn new(index: u32) -> Option<Self> {
         if index == 0 { None } else { Some(Self(index)) }
     }
@@ -26,10 +26,10 @@ impl IfIndex {
 pub struct IfName(Box<str>);
 
 impl IfName {
-    /// Longest name in bytes.
+    /// Maximum length of an interface name in bytes.
     pub const MAX: usize = 15;
 
-    /// `None` when the kernel would refuse the name.
+    /// Creates an interface name. Returns `None` if the kernel would reject it.
     pub fn new(name: &str) -> Option<Self> {
         let fits = (1..=Self::MAX).contains(&name.len()) && name != "." && name != "..";
         let clean = !name.contains(|c: char| c == '/' || c == ':' || c.is_ascii_whitespace() || c == '\0');
@@ -72,7 +72,7 @@ impl fmt::Debug for IfName {
 pub struct MacAddr(pub [u8; 6]);
 
 impl MacAddr {
-    /// `ff:ff:ff:ff:ff:ff`.
+    /// The Ethernet broadcast address, `ff:ff:ff:ff:ff:ff`.
     pub const BROADCAST: Self = Self([0xff; 6]);
 }
 

@@ -1,4 +1,4 @@
-//! The advertisement interval in the two units that VRRP has for it.
+//! The advertisement interval: whole seconds in VRRPv2, centiseconds in VRRPv3.
 
 use std::fmt;
 use std::num::{NonZeroU8, NonZeroU16};
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Version;
 
-/// Interval as VRRPv2 carries it: 1 to 255 whole seconds (RFC 3768 §5.3.7).
+/// A VRRPv2 advertisement interval: 1 to 255 whole seconds (RFC 3768 §5.3.7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Seconds(NonZeroU8);
 
@@ -16,7 +16,7 @@ impl Seconds {
     /// One second, the shortest VRRPv2 interval.
     pub const ONE: Self = Self(NonZeroU8::MIN);
 
-    /// `None` for 0.
+    /// Creates a VRRPv2 interval from whole seconds. Returns `None` for 0.
     pub const fn new(seconds: u8) -> Option<Self> {
         match NonZeroU8::new(seconds) {
             Some(seconds) => Some(Self(seconds)),
@@ -24,23 +24,23 @@ impl Seconds {
         }
     }
 
-    /// Whole seconds.
+    /// Returns the interval in whole seconds.
     pub const fn get(self) -> u8 {
         self.0.get()
     }
 }
 
-/// Interval as VRRPv3 carries it: hundredths of a second in 12 bits, 1 to 4095 (RFC 9568 §5.2.7).
+/// A VRRPv3 advertisement interval: 1 to 4095 centiseconds, in a 12-bit field (RFC 9568 §5.2.7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Centiseconds(NonZeroU16);
 
 impl Centiseconds {
-    /// The largest value that 12 bits hold: 40.95 s.
+    /// The longest VRRPv3 interval, 40.95 s, which is the most that 12 bits hold.
     pub const MAX: u16 = 4095;
     /// One centisecond, the shortest VRRPv3 interval.
     pub const MIN: Self = Self(NonZeroU16::MIN);
 
-    /// `None` for 0 and above [`Self::MAX`].
+    /// Creates a VRRPv3 interval from centiseconds. Returns `None` for 0 and for values above [`Self::MAX`].
     pub const fn new(centiseconds: u16) -> Option<Self> {
         match NonZeroU16::new(centiseconds) {
             Some(value) if centiseconds <= Self::MAX => Some(Self(value)),
@@ -53,15 +53,16 @@ impl Centiseconds {
         Self::new(u16::try_from((duration.as_micros() + 5_000) / 10_000).ok()?)
     }
 
-    /// Hundredths of a second.
+    /// Returns the interval in centiseconds.
     pub const fn get(self) -> u16 {
         self.0.get()
     }
 }
 
-/// An advertisement interval together with the version whose unit it is in (keyword `advert_int`).
+/// An advertisement interval (`advert_int`) in the unit of its VRRP version.
 ///
-/// The version of an instance is the version of its interval: a VRRPv2 instance with centiseconds cannot exist.
+/// An instance's version is derived from its interval, so a VRRPv2 instance with centiseconds cannot be
+/// represented.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum AdvertInterval {
     /// VRRPv2: whole seconds.

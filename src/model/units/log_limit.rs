@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use super::Instant;
 
-/// Admits the first log message of each kind, and then one per interval while that kind recurs.
+/// A log rate limiter. It admits the first message of each kind, and then one per interval while that kind
+/// recurs.
 #[derive(Clone, Debug)]
 pub struct LogLimit<K> {
     interval: Duration,

@@ -1,4 +1,5 @@
-//! Newtypes for the numbers and names of VRRP and the kernel. Every value of these types is valid.
+//! Newtypes for VRRP and kernel values, such as priorities, VRIDs and interface names. Every value of these
+//! types is valid.
 //!
 //! This module performs no I/O and reads no clock.
 

@@ -25,7 +25,7 @@ impl Priority {
         None => Self::OWNER,
     };
 
-    /// `None` for 0.
+    /// Creates a VRRP priority. Returns `None` for 0.
     pub const fn new(priority: u8) -> Option<Self> {
         match NonZeroU8::new(priority) {
             Some(priority) => Some(Self(priority)),
@@ -59,7 +59,7 @@ impl fmt::Display for Priority {
 /// The priority field of an advertisement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum WirePriority {
-    /// 0: the master gives up its role (RFC 9568 §5.2.4).
+    /// Priority 0: the MASTER is resigning (RFC 9568 §5.2.4).
     Release,
     /// The sender's priority.
     Is(Priority),

@@ -1,13 +1,14 @@
-//! The two waiting times of a backup, in exact arithmetic.
+//! A backup router's Skew_Time and Master_Down_Interval, in exact integer arithmetic.
 
 use std::time::Duration;
 
 use crate::units::{AdvertInterval, Priority, Version};
 
-/// Skew_Time: how much later than the best a router of `priority` claims.
+/// Returns Skew_Time, the extra delay before a backup of this `priority` becomes MASTER, so that the highest
+/// priority goes first.
 ///
-/// VRRPv2: (256 - Priority) / 256 seconds (RFC 3768 §6.1). VRRPv3: the same share of the master's interval
-/// (RFC 9568 §6.1).
+/// VRRPv2: (256 - Priority) / 256 seconds (RFC 3768 §6.1). VRRPv3: the same fraction of the MASTER's advert
+/// interval (RFC 9568 §6.1).
 #[inline]
 pub fn skew(priority: Priority, master_interval: AdvertInterval) -> Duration {
     let whole = match master_interval.version() {
@@ -17,7 +18,8 @@ pub fn skew(priority: Priority, master_interval: AdvertInterval) -> Duration {
     Duration::from_nanos(whole.as_nanos() as u64 * (256 - u64::from(priority.get())) / 256)
 }
 
-/// Master_Down_Interval: `adverts` intervals of the master, then [`skew`] (RFC 9568 §6.1; `down_timer_adverts`, 3).
+/// Returns Master_Down_Interval (RFC 9568 §6.1): `adverts` times the MASTER's advert interval, plus [`skew`].
+/// `adverts` is `down_timer_adverts`, 3 by default.
 #[inline]
 pub fn master_down(priority: Priority, master_interval: AdvertInterval, adverts: u8) -> Duration {
     master_interval.duration() * u32::from(adverts) + skew(priority, master_interval)

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub struct Vrid(NonZeroU8);
 
 impl Vrid {
-    /// `None` for 0.
+    /// Creates a VRID. Returns `None` for 0.
     pub const fn new(vrid: u8) -> Option<Self> {
         match NonZeroU8::new(vrid) {
             Some(vrid) => Some(Self(vrid)),
@@ -31,7 +31,7 @@ impl fmt::Display for Vrid {
     }
 }
 
-/// Address family of a virtual router: that of the IP header its adverts travel in (RFC 9568 §5.2.9).
+/// Address family of a virtual router, which is the IP version of its adverts (RFC 9568 §5.2.9).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Family {
     /// IPv4.
@@ -41,7 +41,7 @@ pub enum Family {
 }
 
 impl Family {
-    /// The family of an address.
+    /// Returns the family of an IP address.
     pub const fn of(address: IpAddr) -> Self {
         match address {
             IpAddr::V4(_) => Self::V4,
@@ -78,14 +78,14 @@ impl fmt::Display for Family {
 /// Protocol version (keywords `version`, `vrrp_version`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Version {
-    /// RFC 3768.
+    /// VRRPv2 (RFC 3768).
     V2,
-    /// RFC 9568 and RFC 5798.
+    /// VRRPv3 (RFC 9568 and RFC 5798).
     V3,
 }
 
 impl Version {
-    /// 2 or 3, as in the packet's first nibble.
+    /// Returns the VRRP version number, 2 or 3, as in the first four bits of a packet.
     pub const fn number(self) -> u8 {
         match self {
             Self::V2 => 2,

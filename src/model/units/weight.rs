@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 pub struct Weight(i16);
 
 impl Weight {
-    /// A failure of the tracked object puts the instance in FAULT.
+    /// Weight 0: a failure of the tracked object puts the instance in FAULT.
     pub const FAULT: Self = Self(0);
 
-    /// `None` beyond -254..=254.
+    /// Creates a tracking weight. Returns `None` outside -254..=254.
     pub const fn new(weight: i16) -> Option<Self> {
         if weight >= -254 && weight <= 254 { Some(Self(weight)) } else { None }
     }

@@ -35,7 +35,7 @@ const MAX_DELAY_SECS: i64 = 4294;
 pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
     "global_defs",
     &[
-        // Names.
+        // The router ID, process names and interface settings.
         Row::words("router_id", "<name>", |g, l| {
             g.model.router_id = Some(l.first()?.to_string());
             Ok(())
@@ -117,7 +117,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::flag("v3_checksum_as_v2", |g| g.v3_checksum_as_v2 = true),
         Row::boolean("vrrp_strict", |g, yes| g.strict = yes),
         Row::flag("log_unknown_vrids", |g| g.model.log_unknown_vrids = true),
-        // Start and scheduling.
+        // Startup and process scheduling.
         Row::words("vrrp_startup_delay", "<seconds>", |g, l| {
             let delay = l.seconds(6, 1_000, U32)?;
             g.model.startup_delay = g.model.startup_delay.max(delay);
@@ -162,7 +162,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             Ok(())
         })
         .bare_is_error(),
-        // Scripts.
+        // Script settings.
         Row::words("script_user", "<user> [<group>]", script_user).bare_is_error(),
         Row::flag("enable_script_security", |g| g.model.script_security = true),
         Row::flag("set_supplementary_groups", |g| g.model.supplementary_groups = true),
@@ -214,7 +214,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         .bare_is_error(),
         Row::boolean("vrrp_notify_priority_changes", |g, yes| g.notify.priority_changes = yes),
         Row::flag("fifo_write_vrrp_states_on_reload", |g| g.model.fifo_states_on_reload = true),
-        // Mail.
+        // Mail settings.
         Row::words("notification_email_from", "<address>", email_from).bare_is_error(),
         Row::words("smtp_server", "<host> [<port>]", smtp_server),
         Row::words("smtp_helo_name", "<name>", |g, l| {
@@ -301,7 +301,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         })
         .non_repeatable(),
         Row::flag("disable_local_igmp", |g| g.model.place.disable_local_igmp = true),
-        // Buffers.
+        // Receive buffer sizes.
         Row::words("vrrp_netlink_cmd_rcv_bufs", "<bytes>", |g, l| {
             g.model.netlink.requests.bytes = l.number(0, U32)?;
             Ok(())
@@ -391,7 +391,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         .bare_is_error(),
         Row::words("metrics", "<address>:<port> ...", metrics).bare_is_error(),
         Row::words("metrics_names", "vrrpd|mehdy|gen2brain ...", metrics_names).bare_is_error(),
-        // The configuration itself.
+        // Reading and reloading the configuration.
         Row::words("include_check", "[[+|-]<flag> ...]", include_check).bare_is_allowed(),
         Row::words("reload_check_config", "[<log file>]", |g, l| {
             g.all_problems_fatal = true;

@@ -1,4 +1,4 @@
-//! The scripts of `global_defs`: startup and shutdown scripts, and FIFO readers.
+//! The scripts of `global_defs`: startup and shutdown scripts, and scripts that read the notify FIFOs.
 
 use vrrpd_model::config::Command;
 

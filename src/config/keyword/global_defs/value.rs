@@ -168,7 +168,7 @@ pub(super) fn script_user(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> L
             draft.script_user = Some(position);
             draft.unknown_script_user.take()
         }
-        // Report this later, because another `script_user` may override it.
+        // Report the unknown user later, because another `script_user` may override it.
         Err(unknown) => draft.unknown_script_user.replace(Located::new(unknown.problem, position)),
     };
     if let Some(unknown) = overruled {

@@ -25,7 +25,7 @@ pub(super) static BFD_CHECK: Table<BfdDraft> = Table::new(
 #[derive(Default)]
 pub(super) struct BfdDraft {
     name: Option<String>,
-    /// `name` is present. If it is invalid, that has been reported.
+    /// The `name` keyword is present. An invalid value has already been reported.
     given: bool,
     alpha: Option<bool>,
 }
@@ -44,7 +44,8 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
     }
 }
 
-/// Parses `name`. The session must already be defined and must be available to health checks.
+/// Parses the `name` keyword of a `BFD_CHECK`. The BFD session must already be defined and available to
+/// health checks.
 fn name(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     draft.given = true;

@@ -28,12 +28,12 @@ impl<C: Default> Draft<C> {
     }
 }
 
-/// A health check draft with timing settings.
+/// A partly parsed health check that has timing settings.
 pub(super) trait Scheduled {
     fn schedule(&mut self) -> &mut Schedule;
 }
 
-/// A health check draft with connection settings.
+/// A partly parsed health check that has connection settings.
 pub(super) trait Connected: Scheduled {
     /// Returns the real server's address, if `bindto` must match its family.
     fn server(&self) -> Option<IpAddr>;

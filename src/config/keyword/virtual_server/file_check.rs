@@ -25,7 +25,7 @@ pub(super) static FILE_CHECK: Table<FileDraft> = Table::new(
 #[derive(Default)]
 pub(super) struct FileDraft {
     track_file: Option<String>,
-    /// `track_file` is present. If it is invalid, that has been reported.
+    /// The `track_file` keyword is present. An invalid value has already been reported.
     given: bool,
     weight: Option<i32>,
     reverse: bool,

@@ -1,4 +1,5 @@
-//! `virtual_server_group`: each line is an address, a range, a network, or a mark.
+//! The `virtual_server_group` block, in which each line is an address, an address range, a network or a
+//! firewall mark.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 

@@ -47,7 +47,7 @@ pub(super) fn listed() -> Vec<Listed> {
     .concat()
 }
 
-/// Returns `virtual_server` or its `real_server` block if the keyword is valid there.
+/// Returns the path of the block, `virtual_server` or its nested `real_server`, in which a keyword is valid.
 pub(super) fn block_of_keyword(word: &str) -> Option<&'static str> {
     let tables = [
         (VIRTUAL_SERVER.contains(word), "virtual_server"),

@@ -63,7 +63,7 @@ pub(super) static REAL_SERVER: Table<RealServer> = Table::new(
     ],
 )
 .sharing(&[&Rows::<RealServer>::DEFAULTS])
-// Bodies with commands are not cached, because each command is reported at its own position.
+// Block bodies with scripts are not cached, because a problem with a script is reported at each occurrence.
 .reuse_test(|statements| commands(statements).0.is_empty());
 
 impl HasDefaults for RealServer {

@@ -61,7 +61,7 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
         })
         .bare_is_allowed(),
         Row::words("persistence_granularity", "<mask>|<prefix length>", granularity),
-        // Checks.
+        // Health check and quorum settings.
         Row::flag("alpha", |d| d.server.defaults.alpha = Some(true)),
         Row::flag("omega", |d| d.server.omega = true),
         Row::flag("inhibit_on_failure", |d| d.server.defaults.inhibit = Some(true)),
@@ -90,7 +90,7 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
         Row::script("quorum_down", |d, script| {
             d.server.quorum_down = script.map(|script| script.value);
         }),
-        // Servers.
+        // Real servers and the sorry server.
         Row::words("sorry_server", "<address> [<port>]", sorry_server),
         Row::words("sorry_server_inhibit", "", |d, l| {
             sorry(d, l)?.inhibit = true;
@@ -159,7 +159,7 @@ pub(in crate::keyword) fn open(draft: &mut Draft, statement: &Statement, context
 fn service(line: &Line<'_, '_>) -> Result<Service, Rejected> {
     let first = line.first()?;
     let second = line.arguments().get(1);
-    // keepalived crashes without the second word.
+    // keepalived crashes if the second argument is missing.
     let needed = |what| {
         let problem =
             ProblemKind::MissingWord { keyword: format!("virtual_server {}", &**first), what, early: false };
@@ -209,8 +209,8 @@ fn method(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult {
     Ok(())
 }
 
-/// Sets a flag of the `sh` or `mh` scheduler, which must already be selected. A flag of the other of the two
-/// is silently ignored.
+/// Sets a flag of the `sh` or `mh` scheduler, which `lb_algo` must already have selected. An `sh` flag is
+/// silently ignored under `mh`, and vice versa.
 fn hash_option(draft: &mut ServerDraft, line: &mut Line<'_, '_>, own: &str, flag: usize) -> LineResult {
     let named = draft.server.scheduler.as_deref();
     if !matches!(named, Some("sh" | "mh")) {

@@ -14,10 +14,10 @@ pub(super) const U32: i64 = 4_294_967_295;
 /// Maximum delay in microseconds, about 30,000 years.
 const MAX_MICROS: i64 = 999_999_999_999_000_000;
 
-/// Keywords that blocks with a draft of type `D` share.
+/// A list of keywords that several blocks share, each with settings of type `D`.
 pub(super) struct Rows<D>(PhantomData<D>);
 
-/// A draft with settings that nested blocks inherit.
+/// A partly parsed block whose settings are inherited by its nested blocks.
 pub(super) trait HasDefaults {
     fn defaults(&mut self) -> &mut Defaults;
 }

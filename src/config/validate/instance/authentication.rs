@@ -27,8 +27,8 @@ pub(super) fn resolve(
 
 /// Evaluates the `authentication` block.
 ///
-/// An incomplete or unsupported block is reported and ignored. keepalived does the same, so such a pair works today,
-/// and FAULT on both nodes would be an outage.
+/// An incomplete or unsupported block is reported and ignored. keepalived does the same, so existing node
+/// pairs run with such blocks, and FAULT on both nodes would be an outage.
 fn resolve_legacy(draft: &InstanceDraft, basics: Basics, context: &mut Context<'_>) -> Authentication {
     let Some((kind, position)) = draft.auth_type.as_ref().map(|kind| (kind.value, kind.position)) else {
         if let Some(password) = &draft.auth_pass {

@@ -13,7 +13,7 @@ pub(super) struct Basics {
     pub(super) version: Version,
     pub(super) priority: Priority,
     pub(super) state: InitialState,
-    /// `strict_mode`, or else the global `vrrp_strict`.
+    /// Whether strict mode applies: the instance's `strict_mode`, or else the global `vrrp_strict`.
     pub(super) strict: bool,
 }
 

@@ -16,7 +16,8 @@ use crate::draft::{GlobalDraft, InstanceDraft, OwnInterfaceOptions};
 pub(super) struct InstanceInterfaces {
     pub(super) of_instance: Option<OwnInterface>,
     pub(super) of_addresses: Vec<OwnInterface>,
-    /// `vmac_xmit_base`, given or implied.
+    /// Whether adverts use the parent interface instead of the VMAC (`vmac_xmit_base`, configured or
+    /// implied).
     pub(super) xmit_base: bool,
     /// The ipvlan's address, which is the default source address of adverts.
     pub(super) source: Option<IpAddr>,
@@ -68,7 +69,8 @@ fn check_address_vmacs(draft: &mut InstanceDraft, context: &mut Context<'_>) {
     }
 }
 
-/// Builds the interfaces. Returns `None` without a VRID, which is reported separately.
+/// Builds the instance's VMAC or ipvlan interfaces. Returns `None` if it has no VRID, which is reported
+/// separately.
 fn build(draft: &InstanceDraft, family: Family, global: &GlobalDraft) -> Option<InstanceInterfaces> {
     let vrid = draft.vrid.as_ref()?.value;
     let prefix = global.vmac_prefix.clone().unwrap_or_else(|| OwnInterface::PREFIX.to_owned());
@@ -125,8 +127,8 @@ fn has_ipv6_vip(draft: &InstanceDraft, here: impl Fn(&VirtualAddress) -> bool) -
     all.map(|placed| &placed.value).any(|address| address.prefix.family() == Family::V6 && here(address))
 }
 
-/// Returns one VMAC for each parent interface and family where a VIP requests one and the instance has
-/// none.
+/// Returns the extra VMACs for VIPs with `use_vmac`: one per parent interface and family that the instance's
+/// own VMAC does not cover.
 fn address_interfaces(
     draft: &InstanceDraft,
     own: Option<&OwnInterface>,

@@ -11,23 +11,23 @@ use crate::units::IfName;
 /// One health check of a real server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Checker {
-    /// `TCP_CHECK`.
+    /// A TCP connection check (`TCP_CHECK`).
     Tcp(TcpCheck),
-    /// `PING_CHECK`.
+    /// An ICMP echo check (`PING_CHECK`).
     Ping(PingCheck),
-    /// `UDP_CHECK`.
+    /// A UDP datagram check (`UDP_CHECK`).
     Udp(UdpCheck),
-    /// `DNS_CHECK`.
+    /// A DNS query check (`DNS_CHECK`).
     Dns(DnsCheck),
-    /// `SMTP_CHECK`, one for each `host`.
+    /// An SMTP check (`SMTP_CHECK`). Each `host` block becomes a separate check.
     Smtp(SmtpCheck),
-    /// `HTTP_GET`, or `SSL_GET` with TLS.
+    /// An HTTP check (`HTTP_GET`) or HTTPS check (`SSL_GET`).
     Http(HttpGet),
-    /// `MISC_CHECK`.
+    /// A check that runs a program (`MISC_CHECK`).
     Misc(MiscCheck),
-    /// `FILE_CHECK`.
+    /// A check that reads a tracked file (`FILE_CHECK`).
     File(FileCheck),
-    /// `BFD_CHECK`.
+    /// A check that follows a BFD session (`BFD_CHECK`).
     Bfd(BfdCheck),
 }
 
@@ -78,7 +78,7 @@ pub struct Connection {
     pub interface: Option<IfName>,
     /// `connect_timeout`: timeout for connecting and for each response.
     pub timeout: Option<Duration>,
-    /// `fwmark` of the packets.
+    /// `fwmark`: firewall mark to set on the health check's packets.
     pub fwmark: u32,
 }
 
@@ -107,14 +107,14 @@ pub struct UdpCheck {
     pub schedule: Schedule,
     /// Connection settings.
     pub connection: Connection,
-    /// `payload`; empty means a default text.
+    /// `payload`: the datagram to send. If it is empty, a default text is sent.
     pub payload: Vec<u8>,
     /// `require_reply`: the expected bytes, each with a mask of the bits to compare. `None` if no reply is
     /// required.
     pub reply: Option<Vec<(u8, u8)>>,
-    /// `min_reply_length` in bytes.
+    /// `min_reply_length`: minimum length of the UDP reply in bytes.
     pub min_reply: u16,
-    /// `max_reply_length` in bytes.
+    /// `max_reply_length`: maximum length of the UDP reply in bytes.
     pub max_reply: u16,
 }
 
@@ -171,7 +171,7 @@ pub enum HttpProtocol {
     /// HTTP/1.0.
     #[default]
     V1_0,
-    /// `1.0c`: 1.0 with `Connection: close`.
+    /// `1.0c`: HTTP/1.0 with `Connection: close`.
     V1_0Close,
     /// HTTP/1.1.
     V1_1,
@@ -210,7 +210,7 @@ pub struct Url {
     pub path: String,
     /// `digest`: MD5 of the body, in hexadecimal digits.
     pub digest: Option<String>,
-    /// `status_code`: first and last code of each range; empty means 200 to 299.
+    /// `status_code`: the accepted HTTP status codes, as inclusive ranges. Empty means 200 to 299.
     pub status_codes: Vec<(u16, u16)>,
     /// `virtualhost`: value of the `Host` header for this URL.
     pub virtualhost: Option<String>,
@@ -226,7 +226,8 @@ pub struct Url {
     pub regex_max_offset: Option<u32>,
     /// `regex_stack`: initial and maximum size of the PCRE2 JIT stack in bytes.
     pub regex_stack: Option<(u32, u32)>,
-    /// `tls_compliant`. `None` inherits the setting of the enclosing `SSL_GET`.
+    /// `tls_compliant`: require a TLS `close_notify` for this URL. `None` inherits the setting of the
+    /// enclosing `SSL_GET`.
     pub tls_compliant: Option<bool>,
 }
 
@@ -237,9 +238,9 @@ pub struct MiscCheck {
     pub schedule: Schedule,
     /// `misc_path`: the command to run.
     pub command: Command,
-    /// `misc_timeout`; `None` means the `delay_loop` of the virtual server.
+    /// `misc_timeout`: time limit of the program. `None` means the `delay_loop` of the virtual server.
     pub timeout: Option<Duration>,
-    /// `misc_dynamic`: status 2 to 255 sets the weight.
+    /// `misc_dynamic`: an exit status from 2 to 255 sets the real server's weight.
     pub dynamic: bool,
     /// keepalived would disable this check, so its failures are ignored until its first success.
     #[serde(default)]
@@ -251,9 +252,9 @@ pub struct MiscCheck {
 pub struct FileCheck {
     /// Name of the `track_file` block.
     pub track_file: String,
-    /// `weight`; `None` means that of the `track_file`.
+    /// `weight`: the factor for the number in the file. `None` means the weight of the `track_file` block.
     pub weight: Option<i32>,
-    /// `weight ... reverse`.
+    /// `weight N reverse`: invert the effect of the file's value.
     pub reverse: bool,
 }
 

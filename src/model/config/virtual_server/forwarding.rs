@@ -13,7 +13,7 @@ pub enum Forwarding {
     Tunnel(Tunnel),
 }
 
-/// `type` of a tunnel.
+/// The encapsulation of an IPVS tunnel (`type`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Tunnel {
     /// IP in IP.

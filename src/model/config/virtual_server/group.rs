@@ -1,4 +1,4 @@
-//! `virtual_server_group`: addresses and marks that virtual servers share.
+//! `virtual_server_group`: addresses and firewall marks that virtual servers share.
 
 use std::net::IpAddr;
 
@@ -9,11 +9,11 @@ use crate::units::Family;
 /// One entry of a `virtual_server_group`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GroupEntry {
-    /// Every address from the first to the last.
+    /// An inclusive range of addresses, with a port.
     Range {
-        /// First address.
+        /// First address of the range.
         first: IpAddr,
-        /// Last address, of the same family and not before the first.
+        /// Last address of the range. It has the same family as the first and is not lower.
         last: IpAddr,
         /// Port; 0 means every port.
         port: u16,
@@ -22,7 +22,7 @@ pub enum GroupEntry {
     Fwmark {
         /// The firewall mark.
         mark: u32,
-        /// `inet` or `inet6`.
+        /// Address family of the marked packets (`inet` or `inet6`), if configured.
         family: Option<Family>,
     },
 }

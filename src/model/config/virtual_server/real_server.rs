@@ -17,7 +17,7 @@ pub struct Defaults {
     pub inhibit: Option<bool>,
     /// `smtp_alert`: send mail on state changes.
     pub smtp_alert: Option<bool>,
-    /// `retry`, at least 1.
+    /// `retry`: number of health check retries, at least 1.
     pub retry: Option<u32>,
     /// `delay_before_retry`: time between health check retries.
     pub delay_before_retry: Option<Duration>,
@@ -38,17 +38,19 @@ pub struct Defaults {
 pub struct RealServer {
     /// IP address of the real server.
     pub address: IpAddr,
-    /// Port; 0 means that of the service.
+    /// Port of the real server. 0 means the virtual server's port.
     pub port: u16,
-    /// `lvs_method`, or the virtual server's method before this block; `None` means its final method.
+    /// Forwarding method: `lvs_method`, or else the method that the virtual server sets before this block.
+    /// `None` means the method that it has at the end of its block.
     pub forwarding: Option<Forwarding>,
-    /// `weight`; `None` means the virtual server's.
+    /// `weight`: the real server's IPVS weight. `None` inherits the virtual server's `weight`.
     pub weight: Option<u32>,
     /// `uthreshold`: maximum number of connections.
     pub upper_threshold: u32,
     /// `lthreshold`: number of connections below which an overloaded real server receives new ones again.
     pub lower_threshold: u32,
-    /// What this block sets itself; the rest comes from the virtual server.
+    /// The inheritable settings that this `real_server` block sets itself. Unset ones come from the virtual
+    /// server.
     pub defaults: Defaults,
     /// `notify_up`: runs when the real server comes up.
     pub notify_up: Option<Command>,

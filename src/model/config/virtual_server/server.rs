@@ -17,7 +17,7 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The traffic that a virtual server receives.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Service {
-    /// An address; port 0 means every port.
+    /// Packets to an address and port. Port 0 means every port.
     Address {
         /// The virtual IP.
         address: IpAddr,
@@ -26,7 +26,7 @@ pub enum Service {
     },
     /// Packets with a firewall mark.
     Fwmark(u32),
-    /// A `virtual_server_group` by name.
+    /// The addresses and firewall marks of the named `virtual_server_group`.
     Group(String),
 }
 
@@ -46,9 +46,10 @@ pub enum Protocol {
 pub struct SorryServer {
     /// IP address of the sorry server.
     pub address: IpAddr,
-    /// Port; 0 means that of the service.
+    /// Port of the sorry server. 0 means the virtual server's port.
     pub port: u16,
-    /// `sorry_server_lvs_method`, or the virtual server's method at that line; `None` means its final method.
+    /// Forwarding method: `sorry_server_lvs_method`, or else the method that the virtual server sets before
+    /// the `sorry_server` line. `None` means the method that it has at the end of its block.
     pub forwarding: Option<Forwarding>,
     /// `sorry_server_inhibit`: keep the sorry server in IPVS with weight 0 while it is not needed.
     pub inhibit: bool,
@@ -87,7 +88,8 @@ pub struct VirtualServer {
     pub omega: bool,
     /// `quorum`: minimum total weight of the live real servers.
     pub quorum: u32,
-    /// `hysteresis` around the quorum.
+    /// `hysteresis`: the margin by which the total weight must cross `quorum` before the quorum state
+    /// changes.
     pub hysteresis: u32,
     /// `quorum_up`: runs when the quorum is reached.
     pub quorum_up: Option<Command>,
