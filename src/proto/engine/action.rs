@@ -25,7 +25,7 @@ pub enum Action {
     Unlisten(Listen),
     /// Set the buffer of this receive socket to this many bytes.
     ReceiveBuffer(Listen, u32),
-    /// Log which program may be responsible for the repeated removal of VIPs from this interface.
+    /// Log which program may be responsible for the repeated removal of VIPs from the given interface.
     ReportRemover(IfIndex),
     /// Create a VMAC or ipvlan interface, or correct an existing one.
     CreateInterface(InterfaceRequest),
@@ -47,11 +47,13 @@ pub enum Action {
     /// Make the kernel remove the instance's VIPs shortly before this time, even if the daemon hangs or dies;
     /// `None` cancels that. It applies to the VIPs that are added after the first such action.
     Expire(InstanceId, Option<Instant>),
-    /// Report on the link that the last service of this VIP has started, provided that the kernel has the VIP.
+    /// Signal to peers on the link that all services behind this VIP have started. Skipped if the kernel does
+    /// not have the VIP.
     AnnounceReady(Announcement),
-    /// [`super::Engine::defended`] has changed although no address was added or removed.
+    /// Rebuild the filter for ARP and neighbour advertisements from other hosts: [`super::Engine::defended`]
+    /// has changed although no address was added or removed.
     RefreshClaimFilter,
-    /// Start or terminate the script of a check.
+    /// Start or terminate a `vrrp_script`.
     Script(ScriptId, Arc<VrrpScript>, ScriptAction),
 }
 
@@ -73,8 +75,8 @@ pub struct Listen {
 pub enum ListenTo {
     /// A multicast group, joined on the interface.
     Group(IpAddr),
-    /// Any unicast address of this host, because peers may send to another address than the source of its
-    /// adverts.
+    /// Any unicast address of this host, because peers may send to an address other than its advert source
+    /// address.
     Unicast,
 }
 

@@ -1,4 +1,4 @@
-//! Computes an instance's priority, faults and advert path from the state of the host.
+//! Computes an instance's priority, faults, advert interface and source address from the state of the host.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::vrrp::{
     Path, ReleasePath, Routing,
 };
 
-/// The state of the host that one instance's conditions depend on.
+/// The state of the host that determines one instance's priority and faults.
 pub(super) struct HostView<'a> {
     pub(super) interfaces: &'a Interfaces,
     pub(super) index: &'a Index,
@@ -26,8 +26,8 @@ pub(super) struct HostView<'a> {
     pub(super) last_interface: Option<IfIndex>,
 }
 
-/// Returns the conditions of an instance without the effects of its sync group, takeover and administrative
-/// state.
+/// Returns an instance's priority, faults and advert interface, before its sync group, `vrrp_takeover` block
+/// and administrative state are taken into account.
 pub(super) fn assess(
     settings: &VrrpInstance,
     has_socket_failed: bool,
@@ -96,8 +96,9 @@ pub(super) fn assess(
     }
 }
 
-/// Returns the interface for a final priority 0 advert, whatever else has failed: the one used until now,
-/// which may have been renamed, or else a configured one. The link below a deleted VMAC still works.
+/// Returns the interface for a final priority 0 advert, whatever else has failed. The interface used so far
+/// is preferred, even if it was renamed; otherwise a configured interface is used. The parent of a deleted
+/// VMAC still works.
 fn release_path(settings: &VrrpInstance, facts: &HostView<'_>) -> Option<ReleasePath> {
     let named = [settings.advert_interface(), settings.interface.as_ref()];
     if named == [None, None] {
@@ -186,7 +187,8 @@ impl Assessment {
         }
     }
 
-    /// Applies a tracked object. With weight 0 its failure is a fault, or its success if `reverse` is set.
+    /// Applies the weight of a tracked object. With weight 0 its failure is a fault, or its success if
+    /// `reverse` is set.
     fn apply_weight(&mut self, is_healthy: bool, weight: Weight, reverse: bool, fault: impl Fn() -> Fault) {
         if weight.is_fault() {
             if is_healthy == reverse {
@@ -261,7 +263,8 @@ fn on_links<'a>(
     })
 }
 
-/// Returns `None` while the interface for adverts does not exist.
+/// Resolves an instance's advert interface, VIPs and routes. Returns `None` while the advert interface does
+/// not exist.
 fn path(settings: &VrrpInstance, source: IpAddr, interfaces: &Interfaces) -> Option<Path> {
     let own = match settings.advert_interface() {
         Some(name) => Some(interfaces.by_name(name)?),
@@ -297,8 +300,8 @@ fn path(settings: &VrrpInstance, source: IpAddr, interfaces: &Interfaces) -> Opt
     })
 }
 
-/// Returns the `garp_extra_if` announcements: the first VIP on each VMAC that carries no adverts, or with
-/// `all` on each such interface.
+/// Returns the `garp_extra_if` announcements: the first VIP on each VMAC that carries no adverts. With `all`,
+/// other kinds of interface are included.
 fn extra_announcements(settings: &VrrpInstance, interfaces: &Interfaces) -> Arc<[Announcement]> {
     let Some(extra) = settings.announce.extra else { return Arc::default() };
     let advert_interface = settings.advert_interface();
@@ -313,7 +316,7 @@ fn extra_announcements(settings: &VrrpInstance, interfaces: &Interfaces) -> Arc<
     settings.all_addresses().filter_map(first_there).collect()
 }
 
-/// Returns `None` for an interface without ARP or without an Ethernet address.
+/// Returns the announcement of `address` on `link`; `None` if the link has no ARP or no Ethernet address.
 fn announcement(link: &Link, address: IpAddr) -> Option<Announcement> {
     if link.noarp {
         return None;

@@ -1,5 +1,5 @@
-//! Decides which check runs next. Hundreds of checks that are due together start a few at a time, so that
-//! their processes do not take the CPU from the adverts.
+//! Decides which `vrrp_script` check runs next. Hundreds of checks that are due together start a few at a
+//! time, so that their processes do not starve the adverts of CPU time.
 
 use std::time::Duration;
 
@@ -17,11 +17,12 @@ pub(super) struct CheckQueue {
     schedule: Schedule,
     /// When each running check times out. A timeout does not wait in the queue.
     running: Schedule,
-    /// The running scripts that may still need the CPU, each with the time at which it stops counting.
+    /// The running scripts that count towards [`Self::MAX_RECENT`], each with the time at which it stops
+    /// counting.
     recent: Vec<(Instant, ScriptId)>,
-    /// The time since which another script may start.
+    /// The time since which the concurrency limit has allowed another script to start.
     free_since: Instant,
-    /// The number of first runs that had to wait in the queue.
+    /// The number of checks whose first run had to wait in the queue.
     waited: u32,
     log_limit: LogLimit<()>,
 }
@@ -49,12 +50,12 @@ impl CheckQueue {
     const MAX_RECENT: usize = 8;
     /// A script that has run for longer than this is assumed to be waiting for I/O.
     const CPU_TIME: Duration = Duration::from_millis(5);
-    /// How long a script that is still being spawned, for example from a dead file server, counts towards the
-    /// limit.
+    /// How long a script whose spawn hangs, for example on a dead file server, counts towards
+    /// [`Self::MAX_RECENT`].
     const SPAWN_TIMEOUT: Duration = Duration::from_secs(1);
 
-    /// Resizes the queue for this many checks, none of which is due. Running scripts still count towards the
-    /// limit.
+    /// Resizes the queue for `checks` checks, none of which is due. Running scripts still count towards the
+    /// concurrency limit.
     pub(super) fn reset(&mut self, checks: usize) {
         self.schedule = Schedule::with_slots(checks);
         self.running = Schedule::with_slots(checks);
@@ -107,7 +108,7 @@ impl CheckQueue {
         self.recent.push((now + Self::SPAWN_TIMEOUT, id));
     }
 
-    /// Records that a script's process exists.
+    /// Records that a script has been spawned.
     pub(super) fn record_start(&mut self, now: Instant, id: ScriptId) {
         if let Some((until, _)) = self.recent.iter_mut().find(|(_, other)| *other == id) {
             *until = now + Self::CPU_TIME;

@@ -47,8 +47,8 @@ use crate::vrrp::{
     NoticeKind, ResumeState, Routing, State, StepDown,
 };
 
-/// A smaller change of the wall clock may be slewing: fast slewing moves it by a tenth of the time between two readings,
-/// which are at most 2 s apart.
+/// The smallest change of the wall clock that counts as a jump. A smaller change may be slewing, which moves
+/// the clock by up to a tenth of the time between two readings (at most 2 s).
 const MIN_CLOCK_JUMP: Duration = Duration::from_millis(500);
 
 /// Minimum time between two log messages about clock jumps, or about restored VIPs on one interface.
@@ -74,7 +74,7 @@ pub struct Engine {
     link_delays: LinkDelays,
     tracking: Tracking,
     balancer: IpvsStatus,
-    /// See [`Self::set_virtual_services`].
+    /// The IPVS services that the checker process manages; see [`Self::set_virtual_services`].
     virtual_services: Vec<Service>,
 
     own_interfaces: OwnInterfaces,
@@ -89,7 +89,7 @@ pub struct Engine {
     unix_at_zero: Duration,
     /// The earliest deadline of everything except the instances. Cached for the fast paths, which cannot change it.
     other_deadline: Option<Instant>,
-    /// The current event is a packet that has changed nothing but the timer of an instance.
+    /// Whether the current event is a packet that has changed nothing but the timer of an instance.
     is_timer_only: bool,
     clock_log: LogLimit<()>,
     restore_log: LogLimit<IfName>,
@@ -146,8 +146,8 @@ impl Engine {
         engine
     }
 
-    /// Sets the services of the virtual servers that are not in the model because the checker process runs them. Must
-    /// precede [`Event::Start`] and each [`Event::Reload`].
+    /// Sets the IPVS services of the virtual servers, which are not in the model because the checker process
+    /// manages them. Must precede [`Event::Start`] and each [`Event::Reload`].
     pub fn set_virtual_services(&mut self, services: Vec<Service>) {
         self.virtual_services = services;
         self.index.set_virtual_servers(&self.model, &self.virtual_services);
@@ -226,12 +226,13 @@ impl Engine {
         self.instances().flat_map(Instance::defended).chain(self.moving_vips())
     }
 
-    /// Returns the VIPs of all switchovers with services. The peer's announcements of them confirm the switchover.
+    /// Returns the VIPs of all switchovers with services. The peer confirms such a switchover by announcing
+    /// these VIPs.
     pub fn moving_vips(&self) -> impl Iterator<Item = &Announcement> {
         self.commands.moving_vips(&self.routers)
     }
 
-    /// Returns the names of the takeovers that have a lease configured.
+    /// Returns the names of the `vrrp_takeover` blocks that have an etcd lease configured.
     pub fn leased_takeovers(&self) -> impl Iterator<Item = &str> {
         self.takeovers.entries().iter().filter(|entry| entry.needs_lease()).map(TakeoverEntry::name)
     }
@@ -256,7 +257,8 @@ impl Engine {
         self.tracking.quorums().iter().map(|quorum| (quorum.processes(), quorum.is_met()))
     }
 
-    /// Returns a copy of the state for dumps. Its instances have no takeover details; [`Self::statuses`] has those.
+    /// Returns a copy of the engine's state for dumps. It lacks the service, lease and fencing details that
+    /// [`Self::statuses`] returns.
     pub fn snapshot(&self) -> Snapshot {
         let instance = |slot| InstanceSnapshot {
             settings: self.routers.instance(slot).settings().clone(),
@@ -321,12 +323,14 @@ impl Engine {
             || self.service_commands.has_changed()
     }
 
-    /// Returns the checks that were ignored until their first success, and have succeeded since the last call.
+    /// Returns the tracked scripts that were ignored until their first success, and have succeeded since the
+    /// last call.
     pub fn take_proven(&mut self) -> Vec<Test> {
         self.tracking.take_proven()
     }
 
-    /// Returns the replies to the operator commands that have ended since the last call, with their numbers.
+    /// Returns the replies to the operator commands that have ended since the last call, each with its
+    /// command's ID.
     pub fn take_replies(&mut self) -> Vec<(u32, OperatorReply)> {
         self.commands.take_replies()
     }
@@ -341,37 +345,39 @@ impl Engine {
         self.service_commands.take_changed()
     }
 
-    /// Returns [`Self::services`] if the state of a takeover has changed since the last call.
+    /// Returns [`Self::services`] if the state of a `vrrp_takeover` block has changed since the last call.
     pub fn take_services(&mut self) -> Option<Vec<(String, Condition)>> {
-        // Until the start, the previous worker's record is the only valid one.
+        // Before `Event::Start`, only the state that the previous worker saved is valid.
         (self.stage != Stage::Gathering && self.takeovers.take_dirty()).then(|| self.services().collect())
     }
 
-    /// Returns the name and condition of every service.
+    /// Returns the name and last known state of every service.
     pub fn services(&self) -> impl Iterator<Item = (String, Condition)> {
         let conditions = self.takeovers.entries().iter().flat_map(|entry| entry.services().conditions());
         conditions.map(|(name, condition)| (name.to_owned(), condition))
     }
 
-    /// Returns the services that a reload removed and that have not stopped: takeover name and service number.
+    /// Returns the services that a reload removed and that have not stopped, each as the name of its
+    /// `vrrp_takeover` block and a number that identifies the service.
     pub fn left_running(&self) -> impl Iterator<Item = (&str, u64)> {
         let entries = self.takeovers.entries().iter();
         entries.flat_map(|entry| entry.services().left_running().map(|service| (entry.name(), service)))
     }
 
-    /// Returns the leases for [`Event::Leases`].
+    /// Returns the etcd leases to save, which a restarted worker receives as [`Event::Leases`].
     pub fn leases(&self) -> impl Iterator<Item = SavedLease> {
         self.takeovers.saved_leases()
     }
 
-    /// Returns the takeovers for [`Event::Takeovers`]; `None` before the start, while the previous worker's record holds.
+    /// Returns the state of the `vrrp_takeover` blocks to save for [`Event::Takeovers`]. Returns `None`
+    /// before [`Event::Start`], while the state that the previous worker saved is still valid.
     pub fn saved_takeovers(&self) -> Option<Vec<SavedTakeover>> {
         let (routers, admin, commands) = (&self.routers, &self.admin, &self.commands);
         let view = TakeoverView { routers, admin, commands, unix_time: self.unix_at_zero };
         (self.stage != Stage::Gathering).then(|| self.takeovers.save(&view))
     }
 
-    /// Returns the instance states for [`Event::Start`].
+    /// Returns the instance states to save, which a restarted worker receives in [`Event::Start`].
     pub fn resume_states(&self) -> Vec<ResumeState> {
         let state = |instance: &Instance| ResumeState {
             key: instance.settings().key(),
@@ -421,7 +427,8 @@ impl Engine {
         is_repeat
     }
 
-    /// Whether takeovers or switchovers must be advanced after each event, which rules out the fast paths.
+    /// Whether `vrrp_takeover` blocks or switchovers must be advanced after each event, which rules out the
+    /// fast paths.
     fn needs_every_event(&self) -> bool {
         self.has_takeovers() || self.commands.is_active()
     }
@@ -494,12 +501,13 @@ impl Engine {
         }
     }
 
-    /// Lets takeovers and commands react to an event, and updates the cached deadline.
+    /// Lets `vrrp_takeover` blocks and operator commands react to an event, and updates the cached deadline.
     fn finish_event(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.has_takeovers() {
             self.advance_takeovers(now, out);
         }
-        // A takeover follows each step of a switchover at once: the peer waits only briefly for the lease to be released.
+        // The coordinator runs after each step of a switchover, because the peer waits only briefly for the
+        // lease to be released.
         while self.is_running() && self.advance_commands(now, out) && self.has_takeovers() {
             self.advance_takeovers(now, out);
         }
@@ -522,7 +530,7 @@ impl Engine {
         ]);
     }
 
-    /// Runs the expired timers, ordered so that each sees the results of those that can affect it.
+    /// Runs the expired timers, each after the timers whose results can affect it.
     fn run_timers(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.own_interfaces.deadline().is_some_and(|at| at <= now) {
             self.own_interfaces.ensure_all(now, &self.interfaces, out);
@@ -542,7 +550,8 @@ impl Engine {
         if self.link_delays.deadline().is_some_and(|at| at <= now) {
             self.end_link_delays(now, out);
         }
-        // After the instances: a master that was stalled has noticed it by now, and must not announce.
+        // This follows the instance timers, so that a stalled master has noticed its stall and does not
+        // announce.
         if self.pacing.deadline().is_some_and(|at| at <= now) {
             let instance = |id| self.routers.ids().zip(self.routers.instances()).find(|(own, _)| *own == id);
             let may_announce = |id| instance(id).is_some_and(|(_, instance)| !instance.is_stalled(now));
@@ -561,7 +570,8 @@ impl Engine {
 
 /// Start, reload and shutdown.
 impl Engine {
-    /// Applies `model` to the components, and returns the instances that it no longer has. No instance acts yet.
+    /// Applies `model` to the engine's components, and returns the instances that it no longer has. No
+    /// instance changes state yet.
     fn configure(&mut self, now: Instant, model: Model, out: &mut Vec<Action>) -> Vec<Router> {
         self.tracking.configure(now, &model, out);
         let removed = self.routers.configure(now, &model.instances, |settings| {
@@ -647,7 +657,8 @@ impl Engine {
         });
     }
 
-    /// Makes the instances whose services must start first become MASTER without their VIPs.
+    /// Withholds the VIPs of the instances whose services must start first, so that they become MASTER
+    /// without them.
     fn withhold_vips(&mut self) {
         for slot in self.takeovers.withheld_members() {
             let instance = self.routers.instance_mut(slot);
@@ -832,7 +843,8 @@ impl Engine {
         }
     }
 
-    /// Like [`Self::run_instance`]. If the instance leaves MASTER, the other members of its group step down as `how` says.
+    /// Like [`Self::run_instance`]. If the instance leaves MASTER, the other members of its sync group step
+    /// down in the way given by `how`.
     fn run_member(
         &mut self,
         now: Instant,
@@ -945,7 +957,8 @@ impl Engine {
         }
     }
 
-    /// Recomputes the conditions of an instance, and those of its whole sync group if the group's health has changed.
+    /// Recomputes the priority and faults of an instance, and those of its whole sync group if the group's
+    /// health has changed.
     fn reassess(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
         let own = self.assess_own(slot);
         let has_group_changed = self.groups.record_health(slot, &own);
@@ -980,8 +993,8 @@ impl Engine {
         }
     }
 
-    /// Updates the conditions of one instance without its sync group. For changes that the caller applies to all members,
-    /// so that each member sends its own priority 0 advert.
+    /// Recomputes the priority and faults of one instance without updating its sync group. Used for changes
+    /// that the caller applies to all members, so that each member sends its own priority 0 advert.
     fn reassess_alone(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
         let conditions = self.assess(slot);
         self.run_instance(now, slot, out, |instance, actions| instance.update(now, conditions, actions));
@@ -997,13 +1010,13 @@ impl Engine {
         }
     }
 
-    /// Returns the complete conditions of an instance.
+    /// Returns an instance's election inputs, including the restrictions that [`Self::restrict`] adds.
     fn assess(&self, slot: usize) -> InstanceConditions {
         self.restrict(slot, self.assess_own(slot))
     }
 
-    /// Returns the conditions that follow from the host alone. They use the settings of the running configuration, which a
-    /// reload may not have passed to the instance yet.
+    /// Returns the priority, faults and advert interface that follow from the host alone. They are based on
+    /// the running configuration, which a reload may not have passed to the instance yet.
     fn assess_own(&self, slot: usize) -> InstanceConditions {
         let settings = &self.model.instances[slot];
         let has_socket_failed = self.routers.socket_retry_at(slot).is_some();
@@ -1019,7 +1032,8 @@ impl Engine {
         own
     }
 
-    /// Adds the restrictions of the sync group, the operator and the takeover to an instance's own conditions.
+    /// Adds the restrictions from an instance's sync group, administrative state and `vrrp_takeover` block to
+    /// `conditions`.
     fn restrict(&self, slot: usize, mut conditions: InstanceConditions) -> InstanceConditions {
         self.groups.restrict(slot, &mut conditions);
         if !self.admin.is_empty() {
@@ -1035,8 +1049,9 @@ impl Engine {
         conditions
     }
 
-    /// Whether the instance in `slot` has virtual servers and none of them works. FAULT releases every VIP of the instance
-    /// and its sync group, usually on all nodes, so one working service in the group prevents it.
+    /// Whether the instance in `slot` has virtual servers and none of them works. One working virtual server
+    /// anywhere in its sync group makes this false, because FAULT releases every VIP of the group, usually on
+    /// all nodes.
     fn is_unserved(&self, slot: usize, unserved: &Unserved) -> bool {
         // The index is checked too, because no checker process updates `unserved` once the last virtual server is removed.
         let Some(failed) = &unserved.addresses else {
@@ -1253,7 +1268,8 @@ impl Engine {
         }
     }
 
-    /// Handles a resume from suspend. A master that was away for longer than its peers wait listens before it advertises.
+    /// Handles a resume from suspend. A master that was suspended for longer than its peers' timeout listens
+    /// for a new master before it advertises.
     fn on_suspend(&mut self, now: Instant, duration: Duration, out: &mut Vec<Action>) {
         // Added here, so that the `Event::Clock` that follows is not taken for a jump.
         self.unix_at_zero += duration;
@@ -1306,7 +1322,7 @@ impl Engine {
     }
 }
 
-/// Takeovers: running the coordinator and applying its effects.
+/// `vrrp_takeover` blocks: running their coordinator and applying its effects.
 impl Engine {
     fn has_takeovers(&self) -> bool {
         self.is_running() && !self.takeovers.is_unused()
@@ -1316,7 +1332,8 @@ impl Engine {
         self.takeovers.of_member(slot).is_some_and(TakeoverEntry::must_keep_advertising)
     }
 
-    /// Runs before every event, so that no instance advertises or announces a VIP whose lease has expired.
+    /// Handles expired etcd leases. Runs before every event, so that no instance advertises or announces a
+    /// VIP after its lease has expired.
     fn expire_leases(&mut self, now: Instant, out: &mut Vec<Action>) {
         let is_running = self.is_running();
         self.run_coordinator(now, out, |takeovers, view, effects| {
@@ -1324,7 +1341,8 @@ impl Engine {
         });
     }
 
-    /// Advances each takeover until it has to wait, and completes a shutdown that was waiting for services.
+    /// Advances each `vrrp_takeover` block until it has to wait, and completes a shutdown that was waiting
+    /// for services.
     fn advance_takeovers(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.is_reloading() {
             return;
@@ -1346,7 +1364,8 @@ impl Engine {
         }
     }
 
-    /// Calls `act` on the coordinator with a view of the instances, then applies the effects that it returned.
+    /// Calls `act` on the coordinator of the `vrrp_takeover` blocks with a view of the instances, then
+    /// applies the effects that it returned.
     fn run_coordinator<T>(
         &mut self,
         now: Instant,
@@ -1455,8 +1474,8 @@ impl Engine {
         self.commands.add_outcomes(command.number, outcomes);
     }
 
-    /// Executes the deferred commands whose etcd probes have ended, and advances the switchovers. Returns whether the
-    /// takeovers have to react.
+    /// Executes the deferred commands whose etcd probes have ended, and advances the switchovers. Returns
+    /// whether the `vrrp_takeover` blocks must be advanced again.
     fn advance_commands(&mut self, now: Instant, out: &mut Vec<Action>) -> bool {
         let first = out.len();
         let mut has_changed = false;
@@ -1558,7 +1577,8 @@ impl Engine {
     }
 }
 
-/// The engine's implementation of the view that the takeover coordinator reads.
+/// The engine's implementation of [`InstanceView`], which the coordinator of the `vrrp_takeover` blocks
+/// reads.
 struct TakeoverView<'a> {
     routers: &'a Routers,
     admin: &'a AdminStates,

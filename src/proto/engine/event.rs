@@ -26,11 +26,12 @@ pub enum Event<'a> {
     AdminStates(Vec<(InstanceKey, AdminOverride)>),
     /// The services that were unmanaged before this process began; must precede [`Event::Start`].
     Unmanaged(Unmanaged),
-    /// The condition in which the previous worker left each service, by name; must precede [`Event::Start`].
+    /// The last known state of each service in the previous worker, by name; must precede [`Event::Start`].
     Services(Vec<(String, Condition)>),
-    /// The removed services that the previous worker could not stop: takeover name and service number.
+    /// The services that a reload removed and the previous worker could not stop, each as the name of its
+    /// `vrrp_takeover` block and a number that identifies the service.
     LeftRunning(Vec<(String, u64)>),
-    /// The takeovers as the previous worker saved them; must precede [`Event::Start`].
+    /// The state of the `vrrp_takeover` blocks that the previous worker saved; must precede [`Event::Start`].
     Takeovers(Vec<SavedTakeover>),
     /// The previous worker died during a shutdown, so no service may be started; must precede
     /// [`Event::Start`].
@@ -44,26 +45,26 @@ pub enum Event<'a> {
     Due,
     /// A VRRP packet was received. All queued packets must be passed before any [`Event::Due`].
     Packet(Listen, Datagram<'a>),
-    /// An interface was found or has changed.
+    /// An interface was discovered or has changed.
     Link(Link),
     /// An interface was deleted, and with it its addresses.
     LinkGone(IfIndex),
-    /// An address was found or has changed.
+    /// An interface address was discovered or has changed.
     Address(LinkAddress),
-    /// An address was deleted, and not by an action of the engine.
+    /// Another program or the kernel deleted an interface address.
     AddressGone(LinkAddress),
     /// The kernel deleted a secondary address together with the primary address of its subnet.
     SecondaryGone(LinkAddress),
-    /// Another host on that interface claims one of the addresses in [`super::Engine::defended`].
+    /// Another host on the given interface sent ARP or a neighbour advertisement for an address in
+    /// [`super::Engine::defended`].
     Claimed(IfIndex, ReceivedClaim),
-    /// A tracked route or rule that an action added was deleted, and not by an action of the engine.
+    /// Another program or the kernel deleted a tracked route or rule that the engine had added.
     RoutingGone(Box<Routing>),
-    /// The script of a check has been spawned; its timeout counts from now.
+    /// A `vrrp_script` has been spawned; its timeout counts from now.
     ScriptStarted(ScriptId),
-    /// The script of a check could not be started, because the host is out of PIDs, memory or file
-    /// descriptors.
+    /// A `vrrp_script` could not be started, because the host is out of PIDs, memory or file descriptors.
     ScriptPostponed(ScriptId),
-    /// The script of a check has ended.
+    /// A run of a `vrrp_script` has ended.
     ScriptEnded(ScriptId, Outcome),
     /// A call of a service agent or fence agent has ended.
     AgentFinished(CallId, CallResult),
@@ -76,8 +77,8 @@ pub enum Event<'a> {
         /// The number in the file; 0 if the file does not exist.
         value: i32,
     },
-    /// The process count for a `vrrp_track_process`. For a new block it must precede the reload that adds the
-    /// block.
+    /// The process count for a `vrrp_track_process` block. For a new block, this event must precede the
+    /// reload that adds it.
     Processes {
         /// The `vrrp_track_process` block.
         of: Arc<TrackProcess>,
@@ -95,12 +96,12 @@ pub enum Event<'a> {
     /// The machine was suspended for this long, which the monotonic clock leaves out. [`Event::Clock`]
     /// follows.
     Suspended(Duration),
-    /// The wall clock was set. The value is its time since the Unix epoch at the monotonic clock's zero.
+    /// The wall clock was set. The value is the Unix time that corresponds to zero on the monotonic clock.
     Clock(Duration),
     /// The state of the IPVS table. An instance must not attract traffic for virtual servers that IPVS does
     /// not provide.
     Balanced(IpvsStatus),
-    /// Switch to this configuration.
+    /// Reload: switch to the given configuration.
     Reload(Box<Model>),
     /// An operator command. [`super::Engine::take_replies`] returns the reply.
     Command(OperatorCommand),
@@ -132,7 +133,7 @@ impl From<Option<Unserved>> for IpvsStatus {
 pub struct Unserved {
     /// The error text for the log.
     pub reason: Arc<str>,
-    /// The addresses of the virtual servers; `None` means all of them, for example when they match by
-    /// firewall mark.
+    /// The addresses of the failed virtual servers; `None` means all virtual servers, for example when they
+    /// match by firewall mark.
     pub addresses: Option<Vec<IpAddr>>,
 }

@@ -1,4 +1,5 @@
-//! Adverts that are for none of this node's instances. They are common and harmless, unless they list one of its VIPs.
+//! Handles adverts that match none of this node's instances. They are common and harmless, unless they list
+//! one of this node's VIPs.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -22,9 +23,9 @@ const WINDOW: Duration = Duration::from_millis(100);
 /// A kind of log message about a foreign virtual router.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Message {
-    /// No instance has its VRID (`log_unknown_vrids`).
+    /// No local instance has the advert's VRID (`log_unknown_vrids`).
     UnknownVrid,
-    /// It advertises one of this node's VIPs.
+    /// A foreign virtual router advertises one of this node's VIPs.
     SharedVip,
 }
 

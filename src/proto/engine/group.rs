@@ -18,7 +18,7 @@ use crate::vrrp::{self, Fault, InstanceConditions, InstanceId, Notice, NoticeKin
 #[derive(Debug, Default)]
 pub(super) struct SyncGroups {
     groups: Vec<Group>,
-    /// Indexed by slot; empty if there are no groups.
+    /// The sync group and health of each instance, indexed by slot; empty if there are no groups.
     members: Vec<Member>,
 }
 
@@ -26,10 +26,10 @@ pub(super) struct SyncGroups {
 struct Group {
     id: InstanceId,
     name: Arc<str>,
-    /// Slots of the members, in the order of the group.
+    /// The slots of the group's members, in the order in which the group lists them.
     members: Vec<usize>,
     scripts: Arc<NotifyScripts>,
-    /// The state that was last notified.
+    /// The state that was last reported to the group's notify scripts.
     notified: Option<State>,
     /// The combined health of the members.
     health: Health,
@@ -41,7 +41,7 @@ struct Member {
     health: Health,
 }
 
-/// The part of a member's own conditions that affects its whole group.
+/// The part of an instance's health that affects its whole sync group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Health {
     has_fault: bool,
@@ -59,7 +59,8 @@ impl Health {
 }
 
 impl SyncGroups {
-    /// Applies a configuration whose instances `routers` already has. A group keeps its identity if it keeps its name.
+    /// Applies the sync groups of `model`, whose instances must already be in `routers`. A group keeps its ID
+    /// if it keeps its name.
     ///
     /// [`Self::record_health`] must follow for every member.
     pub(super) fn configure(&mut self, model: &Model, routers: &mut Routers) {
@@ -103,7 +104,7 @@ impl SyncGroups {
         self.groups.iter().find(|group| *group.name == *name).map(|group| group.members.as_slice())
     }
 
-    /// Returns the other members of the instance's group, in the order of the group.
+    /// Returns the other members of the instance's sync group, in the order in which the group lists them.
     pub(super) fn siblings(&self, slot: usize) -> Vec<usize> {
         self.with_siblings(slot).iter().copied().filter(|other| *other != slot).collect()
     }
@@ -114,7 +115,7 @@ impl SyncGroups {
         self.with_siblings(slot).iter().any(|slot| routers.instance(*slot).state() == State::Master)
     }
 
-    /// Records a member's own conditions. Returns whether the health of its group has changed.
+    /// Records a member's own faults. Returns whether the health of its sync group has changed.
     pub(super) fn record_health(&mut self, slot: usize, own: &InstanceConditions) -> bool {
         let Some(group) = self.index_of(slot) else { return false };
         let health = Health::of(own);
@@ -127,7 +128,7 @@ impl SyncGroups {
         std::mem::replace(&mut group.health, combined) != combined
     }
 
-    /// Adds the health of the instance's group to its conditions.
+    /// Adds a fault or pending result of the instance's sync group to `conditions`.
     pub(super) fn restrict(&self, slot: usize, conditions: &mut InstanceConditions) {
         let Some(group) = self.index_of(slot).map(|group| &self.groups[group]) else { return };
         conditions.waiting |= group.health.is_waiting;
@@ -136,7 +137,8 @@ impl SyncGroups {
         }
     }
 
-    /// Assumes that the previous worker notified each group whose members were all in one state.
+    /// Assumes that the previous worker ran the notify scripts of each sync group whose members were all in
+    /// the same state.
     pub(super) fn assume_notified(&mut self, previous_state: impl Fn(usize) -> Option<State>) {
         for group in &mut self.groups {
             let mut states = group.members.iter().map(|slot| previous_state(*slot));
@@ -145,7 +147,8 @@ impl SyncGroups {
         }
     }
 
-    /// Notifies the instance's group if all its members are in one state that has not been notified yet.
+    /// Emits a notification for the instance's sync group if all its members are in the same state, and that
+    /// state has not been reported yet.
     pub(super) fn notify(&mut self, slot: usize, routers: &Routers, out: &mut Vec<Action>) {
         if let Some(group) = self.index_of(slot) {
             out.extend(self.groups[group].notify_change(routers));
@@ -157,7 +160,8 @@ impl SyncGroups {
         out.extend(self.groups.iter_mut().filter_map(|group| group.notify_change(routers)));
     }
 
-    /// Notifies every group at the start. Groups in BACKUP precede their members, whose actions begin at `out[first]`.
+    /// Emits the initial notification of every sync group. Groups in BACKUP are reported before their
+    /// members, whose actions begin at `out[first]`.
     pub(super) fn notify_start(&mut self, first: usize, routers: &Routers, out: &mut Vec<Action>) {
         let backups =
             self.groups.iter_mut().filter(|group| group.common_state(routers) == Some(State::Backup));

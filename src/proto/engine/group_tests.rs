@@ -167,7 +167,7 @@ impl Host {
         trace
     }
 
-    /// Delivers an advert from a peer with a higher address to the member with this number.
+    /// Delivers an advert from a peer with a higher address to the numbered member of the sync group.
     fn receive(&mut self, milliseconds: u64, number: u8, priority: u8) -> Vec<String> {
         let listen = self.listen(number);
         let advert = Advert {

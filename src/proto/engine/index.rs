@@ -14,11 +14,11 @@ pub(super) struct Index {
     by_interface: FxHashMap<IfName, Vec<usize>>,
     /// The instances with `track_src_ip`, which an address on any interface may affect.
     tracking_source: Vec<usize>,
-    /// Each VIP with one instance that has it.
+    /// Maps each VIP to the slot of one instance that has it.
     vips: FxHashMap<IpAddr, usize>,
     /// The addresses of virtual servers.
     balanced: FxHashSet<IpAddr>,
-    /// A virtual server matches packets by firewall mark, so it may receive traffic for any VIP.
+    /// Whether a virtual server matches packets by firewall mark, and so may receive traffic for any VIP.
     has_fwmark_server: bool,
     /// The interfaces that static addresses and routes name.
     static_devices: FxHashSet<IfName>,

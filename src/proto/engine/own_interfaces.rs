@@ -15,7 +15,7 @@ use super::action::{Action, InterfaceRequest};
 use crate::track::{Interfaces, Link, Stacking, StackingKind};
 use crate::vrrp::{Announcement, InterfaceAddress};
 
-/// Delay before a request that has had no effect is repeated.
+/// Delay before an unsuccessful request to create or correct a VMAC or ipvlan interface is repeated.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// The VMAC and ipvlan interfaces of the configuration.
@@ -31,12 +31,12 @@ pub(super) struct OwnInterfaces {
 struct Wanted {
     interface: Arc<OwnInterface>,
     requested: Option<(InterfaceRequest, Instant)>,
-    /// The interface has been up. If it is down now, an administrator has set it down.
+    /// Whether the interface has ever been up. If so and it is down now, an administrator has set it down.
     was_up: bool,
 }
 
 impl OwnInterfaces {
-    /// Applies a configuration, and returns the interfaces that it no longer has.
+    /// Applies a configuration, and returns the VMAC and ipvlan interfaces that it no longer has.
     pub(super) fn replace(&mut self, model: &Model) -> Vec<Arc<OwnInterface>> {
         let before = std::mem::take(&mut self.wanted);
         let wanted: Vec<Arc<OwnInterface>> = model.own_interfaces().into_iter().map(Arc::new).collect();
@@ -56,7 +56,7 @@ impl OwnInterfaces {
         gone
     }
 
-    /// Returns all interfaces, for removal at shutdown.
+    /// Returns all VMAC and ipvlan interfaces, for removal at shutdown.
     pub(super) fn all(&self) -> impl Iterator<Item = Arc<OwnInterface>> {
         self.wanted.iter().map(|wanted| wanted.interface.clone())
     }
@@ -72,7 +72,7 @@ impl OwnInterfaces {
         self.retry
     }
 
-    /// Requests every interface that is missing or wrong.
+    /// Requests the creation of every VMAC or ipvlan interface that is missing or misconfigured.
     pub(super) fn ensure_all(&mut self, now: Instant, interfaces: &Interfaces, out: &mut Vec<Action>) {
         for index in 0..self.wanted.len() {
             self.ensure_one(index, now, interfaces, out);
@@ -80,7 +80,7 @@ impl OwnInterfaces {
         self.update_retry();
     }
 
-    /// Requests the missing or wrong interfaces that are called `name` or have it as their parent.
+    /// Like [`Self::ensure_all`], for the interfaces that are called `name` or have it as their parent.
     pub(super) fn ensure(
         &mut self,
         name: &IfName,
@@ -95,7 +95,8 @@ impl OwnInterfaces {
         self.update_retry();
     }
 
-    /// Requests the interfaces of the next configuration, except those whose name is still in use.
+    /// Requests the creation of the next configuration's VMAC and ipvlan interfaces, except those whose name
+    /// is still in use.
     pub(super) fn prepare(&self, later: &[OwnInterface], interfaces: &Interfaces, out: &mut Vec<Action>) {
         let is_ours = |name: &IfName| self.wanted.iter().any(|wanted| wanted.interface.name == *name);
         let new = later.iter().filter(|own| !is_ours(&own.name)).map(|own| Arc::new(own.clone()));
@@ -123,7 +124,8 @@ impl OwnInterfaces {
     }
 }
 
-/// Returns the request for an interface; `None` if it is correct or its parent does not exist.
+/// Returns the request to create or correct a VMAC or ipvlan interface; `None` if it is correct or its parent
+/// does not exist.
 ///
 /// With `may_be_down`, an interface that is down counts as correct.
 fn missing(own: &Arc<OwnInterface>, interfaces: &Interfaces, may_be_down: bool) -> Option<InterfaceRequest> {

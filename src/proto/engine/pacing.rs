@@ -53,7 +53,7 @@ struct Waiting {
 }
 
 impl Pacing {
-    /// Applies new intervals, which also hold for the announcements that are already queued.
+    /// Applies new announcement intervals, also to the announcements that are already queued.
     pub(super) fn set(
         &mut self,
         now: Instant,
@@ -80,7 +80,7 @@ impl Pacing {
         self.queues.values().filter(|row| !row.order.is_empty()).map(|row| row.free_at).min()
     }
 
-    /// Emits the part of a burst that may be sent now, and queues the rest.
+    /// Emits the announcements that the rate limit allows now, and queues the rest.
     pub(super) fn announce(
         &mut self,
         now: Instant,
@@ -177,10 +177,10 @@ impl Pacing {
     }
 }
 
-/// The addresses of a burst that can be announced at once.
+/// The addresses of an announcement burst that need not wait in a queue.
 #[derive(Default)]
 struct Bursts {
-    /// Rate-limited addresses whose first round may be sent now.
+    /// Rate-limited addresses whose first announcement may be sent now.
     first: Vec<Announcement>,
     /// Addresses without a rate limit.
     free: Vec<Announcement>,
@@ -191,8 +191,8 @@ impl Queue {
         Self { gap, free_at, order: VecDeque::new(), waiting: HashMap::new() }
     }
 
-    /// Queues an address. One that is already queued keeps its position, and the greater number of rounds
-    /// applies.
+    /// Queues `rounds` announcements of an address. If it is already queued, it keeps its position and the
+    /// larger count applies.
     fn add(&mut self, id: InstanceId, announcement: &Announcement, rounds: u32) {
         let Announcement { interface, mac, address } = *announcement;
         let address = (id, interface, address);
@@ -205,7 +205,7 @@ impl Queue {
         }
     }
 
-    /// Takes the first address, and moves it to the back if it has rounds left.
+    /// Takes the first queued address, and moves it to the back if it must be announced again.
     fn next(&mut self) -> Option<(Address, Waiting)> {
         let address = self.order.pop_front()?;
         let waiting = self.waiting.get_mut(&address)?;

@@ -19,7 +19,7 @@ pub(super) enum ReloadStep {
     Retire(usize),
     /// Add the new static addresses, routes and rules.
     AddStatics,
-    /// Reassess an instance whose settings are unchanged.
+    /// Recompute the priority and faults of an instance whose settings are unchanged.
     Keep(usize),
     Reconfigure(usize),
     Start(usize),

@@ -45,8 +45,8 @@ fn held(engine: &Engine) -> HashSet<IpAddr> {
     engine.instances().flat_map(Instance::held).map(|vip| vip.address.prefix.address()).collect()
 }
 
-/// Reloads 200 instances: 50 are removed, 50 new ones take their VIPs, and the others get a new VIP each. The
-/// link fails and recovers after `parts` batches.
+/// Reloads 200 instances: 50 are removed, 50 new instances take their VIPs, and the others get a new VIP
+/// each. The link fails and recovers after `parts` batches.
 fn reload_with_a_fault_after(parts: usize) {
     let before: Vec<VrrpInstance> = (1..=200).map(|vrid| owner(vrid, 1, vrid)).collect();
     let mut engine = started(before);

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use vrrpd_model::units::{IfIndex, Instant};
 
-/// The number of removals on one interface that is reported.
+/// The number of VIP removals on one interface after which the likely cause is logged.
 const THRESHOLD: u32 = 3;
-/// The count restarts after this long without a removal.
+/// The count of VIP removals restarts after this long without a removal.
 const RESET_AFTER: Duration = Duration::from_secs(3600);
-/// Removals within this time count as one, as in a flush of the interface.
+/// VIP removals within this time count as a single removal, as when an interface is flushed.
 const MERGE_WINDOW: Duration = Duration::from_millis(50);
 
 /// The recent VIP removals on each interface.

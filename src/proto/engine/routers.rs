@@ -17,8 +17,9 @@ use crate::packet::Datagram;
 use crate::track::Interfaces;
 use crate::vrrp::{Instance, InstanceId, Path};
 
-/// Masters that started together advertise in batches of this size. In one batch of thousands, the last advert would
-/// accumulate the jitter of all others and no packet would be read meanwhile; without batches each would cost a wake-up.
+/// Masters that started together advertise in batches of this size. In a single batch of thousands, the last
+/// advert would accumulate the jitter of all others and no packet would be read meanwhile; without batches
+/// each advert would cost a wake-up.
 const ADVERT_BATCH: usize = 64;
 
 /// Delay before another attempt to open a receive socket.
@@ -47,7 +48,8 @@ pub(super) struct Router {
     pending: Option<PendingChange>,
 }
 
-/// What a reload in progress has yet to do to an instance. Until then the instance is not reassessed.
+/// The change that a reload in progress has yet to apply to an instance. Until then its priority and faults
+/// are not recomputed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PendingChange {
     Start,
@@ -65,14 +67,15 @@ pub(super) enum Recipient {
 /// How well a unicast packet matches an instance, in ascending order. The best match receives the packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Match {
-    /// Sent to another local address by a router on the link, possibly a peer that uses an unexpected source address.
-    /// Accepting it is no risk, because any host on the link could also send to the instance's source address.
+    /// The packet came from an on-link router, possibly a peer with an unexpected source address, and is not
+    /// addressed to the instance's source address. Accepting it is no risk, because any host on the link
+    /// could send to that address too.
     Neighbour,
-    /// Sent to another local address by a configured peer.
+    /// The packet came from a configured peer, but is not addressed to the instance's source address.
     Peer,
-    /// Sent to the instance's source address.
+    /// The packet is addressed to the instance's source address, but did not come from a configured peer.
     ToSource,
-    /// Sent to the instance's source address by a configured peer.
+    /// The packet came from a configured peer, and is addressed to the instance's source address.
     PeerToSource,
 }
 
@@ -151,7 +154,8 @@ impl Routers {
         InstanceId(self.next_id - 1)
     }
 
-    /// Moves each instance to its slot in `wanted`, creates the missing ones, and returns those that are left over.
+    /// Moves each instance to its slot in `wanted`, creates the new instances, and returns the instances that
+    /// are no longer wanted.
     ///
     /// The list is sorted in place, because a second list would take megabytes.
     pub(super) fn configure(
@@ -250,7 +254,8 @@ impl Routers {
         if datagram.destination.is_multicast() {
             return Recipient::OtherSocket;
         }
-        // Instances may share a VRID, and a socket for all interfaces also receives the packets of a bound one.
+        // Instances may share a VRID, and a socket for all interfaces also receives the packets of a socket
+        // bound to one interface.
         let is_similar = |other: Listen| Listen { interface: listen.interface, ..other } == listen;
         let candidates = slots.filter(|slot| self.list[*slot].listen.is_some_and(is_similar));
         let matches = candidates.filter_map(|slot| {
@@ -323,7 +328,8 @@ impl Routers {
         self.resize_receive_buffer(slot, out);
     }
 
-    /// Sets the buffer of the instance's receive socket to the sum of the sizes that its users have configured.
+    /// Sets the buffer size of the instance's receive socket to the sum of the sizes configured by the
+    /// instances that share it.
     pub(super) fn resize_receive_buffer(&self, slot: usize, out: &mut Vec<Action>) {
         let size = |router: &Router| router.instance.settings().receive_buffer;
         if let (Some(listen), Some(_)) = (self.socket(slot), size(&self.list[slot])) {

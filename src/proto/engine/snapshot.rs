@@ -52,7 +52,7 @@ pub struct InstanceSnapshot {
 /// The status of one instance. It is small and serializable, so it can be sent to another process.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct InstanceStatus {
-    /// The state as notify scripts see it.
+    /// The instance's state as it is reported to notify scripts.
     pub state: State,
     /// The reason for the last state change.
     pub reason: Reason,
@@ -66,9 +66,9 @@ pub struct InstanceStatus {
     pub source: Option<IpAddr>,
     /// The reasons for the FAULT state.
     pub faults: Vec<Fault>,
-    /// The address and priority of the master that the instance follows or is about to preempt.
+    /// The address and priority of the master that the instance accepts or is about to preempt.
     pub master: Option<(IpAddr, Priority)>,
-    /// The priority of the last master that the instance followed, even if that master is gone.
+    /// The priority of the last master that the instance accepted, even if that master is gone.
     pub last_master: Option<Priority>,
     /// The advert interval on which the master-down timer is based.
     pub master_interval: AdvertInterval,
@@ -80,24 +80,24 @@ pub struct InstanceStatus {
     pub ordered: Option<AdminOverride>,
     /// The conflicts with other hosts, each with its start time.
     pub conflicts: Vec<(Instant, Conflict)>,
-    /// The service that the instance's takeover is waiting for.
+    /// The service that the instance's `vrrp_takeover` block is waiting for.
     pub pending: Option<Pending>,
-    /// The status of the services of the instance's takeover.
+    /// The status of the services in the instance's `vrrp_takeover` block.
     pub takeover: Option<Box<TakeoverStatus>>,
-    /// The instance may be MASTER only while it holds an etcd lease.
+    /// Whether the instance may be MASTER only while it holds an etcd lease.
     pub needs_lease: bool,
     /// Since when and why the instance does not get its lease although it won the election.
     pub lacks: Option<(Instant, BlockedBy)>,
-    /// The instance waits for the lease of a lower-priority master.
+    /// Whether the instance is waiting for a lower-priority master to give up the etcd lease.
     pub is_preempting: bool,
     /// Why etcd does not, or would not, grant the lease, and since when.
     pub store_fault: Option<(Instant, String)>,
-    /// The node that must be fenced before the services may start here.
+    /// The node that must be fenced before the services may start on this node.
     pub waits_for_fence: Option<FenceProblem>,
     /// Why peers may be unable to fence this node.
     pub fence_fault: Option<FenceProblem>,
-    /// Notify scripts of the instance are queued or running. The engine does not know this; its caller sets
-    /// it.
+    /// Whether notify scripts of the instance are queued or running. Set by the engine's caller, which runs
+    /// the scripts.
     pub has_hooks: bool,
 }
 
@@ -109,7 +109,8 @@ impl Deref for InstanceSnapshot {
 }
 
 impl InstanceStatus {
-    /// Returns the status of an instance that entered its state at `since`, without the details of its takeover.
+    /// Returns the status of an instance that entered its state at `since`, without service, lease and
+    /// fencing details.
     pub(super) fn of(instance: &Instance, since: Instant, admin: Option<&AdminOverride>) -> Self {
         Self {
             state: instance.reported_state(),
@@ -155,7 +156,7 @@ impl Snapshot {
         self.unix_at_zero + at.since(Instant::ZERO)
     }
 
-    /// Returns the members of a sync group, in the order of the group.
+    /// Returns the members of a sync group, in the order in which the group lists them.
     pub fn members<'s>(&'s self, group: &'s SyncGroup) -> impl Iterator<Item = &'s InstanceSnapshot> {
         group
             .members

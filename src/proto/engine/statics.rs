@@ -10,7 +10,7 @@ use super::{Action, assess};
 use crate::track::{Interfaces, LinkAddress};
 use crate::vrrp::{HeldResources, InterfaceAddress, Routing};
 
-/// The static entries that have been added to the kernel.
+/// The static addresses, routes and rules that have been added to the kernel.
 #[derive(Debug, Default)]
 pub(super) struct StaticResources {
     held: HeldResources,
@@ -21,7 +21,7 @@ impl StaticResources {
         &self.held
     }
 
-    /// Removes the entries that `statics` does not have on the current interfaces.
+    /// Removes the static addresses, routes and rules that are not in `statics`, or whose interface is gone.
     pub(super) fn remove_unwanted(
         &mut self,
         statics: &Statics,
@@ -40,7 +40,7 @@ impl StaticResources {
         out.push(Action::RemoveStatics(gone));
     }
 
-    /// Adds the entries of `statics` that have not been added yet.
+    /// Adds the addresses, routes and rules in `statics` that have not been added yet.
     pub(super) fn add_missing(&mut self, statics: &Statics, interfaces: &Interfaces, out: &mut Vec<Action>) {
         let wanted = resolve(statics, interfaces);
         let (_, new) = split(&wanted, &self.held);
@@ -50,7 +50,8 @@ impl StaticResources {
         }
     }
 
-    /// Adds the entries that a reload introduces, and restores missing routes, including `no_track` ones.
+    /// Adds the static addresses, routes and rules that a reload introduces, and restores missing routes,
+    /// even with `no_track`.
     pub(super) fn reload(&mut self, statics: &Statics, interfaces: &Interfaces, out: &mut Vec<Action>) {
         let wanted = resolve(statics, interfaces);
         let (_, mut to_add) = split(&wanted, &self.held);
@@ -69,8 +70,8 @@ impl StaticResources {
         }
     }
 
-    /// Restores the tracked entries of an interface that came up. The kernel dropped them when it went down, mostly without
-    /// a notification.
+    /// Restores the tracked static addresses and routes of an interface that came up. The kernel dropped them
+    /// when it went down, mostly without a notification.
     pub(super) fn restore_on(&self, interface: IfIndex, out: &mut Vec<Action>) {
         let here = |placed: &&InterfaceAddress| placed.interface == interface && !placed.address.no_track;
         let was_dropped = |routing: &&Routing| routing.may_depend_on(interface) && routing.is_tracked();
@@ -91,8 +92,8 @@ impl StaticResources {
         }
     }
 
-    /// Restores a static address and the routes, which the kernel removes if it is their source. Returns whether `lost` is
-    /// a static address.
+    /// Restores the static address `lost`, and the static routes, because the kernel removes a route with its
+    /// source address. Returns whether `lost` is a static address.
     pub(super) fn restore_address(&self, lost: &LinkAddress, out: &mut Vec<Action>) -> bool {
         let Some(placed) = self.static_address(lost) else { return false };
         let addresses = Arc::new([placed.clone()]);
@@ -125,7 +126,7 @@ impl StaticResources {
     }
 }
 
-/// Returns the entries of `statics` on the interfaces that exist.
+/// Returns the addresses, routes and rules in `statics` that can be added to the existing interfaces.
 fn resolve(statics: &Statics, interfaces: &Interfaces) -> HeldResources {
     let addresses = statics.addresses.iter().filter_map(|address| {
         let link = interfaces.by_name(address.dev.as_ref()?)?;

@@ -1,4 +1,5 @@
-//! The status of a takeover's services, as `vrrpd status`, the web page and the metrics show it.
+//! The status of the services in a `vrrp_takeover` block, as `vrrpd status`, the web page and the metrics
+//! show it.
 
 use std::sync::Arc;
 
@@ -8,25 +9,26 @@ use super::commands::{CommandInfo, ServiceCommands};
 use crate::takeover::coordinator::GaveUp;
 use crate::takeover::services::{ServiceState, ServiceStatus, Takeover};
 
-/// The status of a takeover that has services.
+/// The status of a `vrrp_takeover` block that has services.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TakeoverStatus {
     /// Name of the `vrrp_takeover` block.
     pub name: String,
     /// The services in start order, each with the `unmanage` command in force for it.
     pub services: Vec<(ServiceStatus, Option<Arc<CommandInfo>>)>,
-    /// Set while the node is penalized because its services failed.
+    /// The service failure for which this node currently has a lowered priority, if any.
     pub gave_up: Option<GaveUp>,
-    /// The node stays out of the election because of a backoff or an unmanaged service.
+    /// Whether the node stays out of the election because of a backoff or an unmanaged service.
     pub abstains: bool,
     /// The service that keeps the VIPs down although this node won the election.
     pub vip_blocked_by: Option<String>,
-    /// A service that a reload removed or changed could not be stopped.
+    /// Whether a service that a reload removed or changed could not be stopped.
     pub removed_service_may_run: bool,
 }
 
 impl TakeoverStatus {
-    /// Returns `None` if the takeover has no services. `is_elected` is set if its member is MASTER.
+    /// Returns the status of a `vrrp_takeover` block, or `None` if it has no services. `is_elected` is set if
+    /// its instance is MASTER.
     pub(super) fn of(takeover: &Takeover, is_elected: bool, commands: &ServiceCommands) -> Option<Box<Self>> {
         let services: Vec<ServiceStatus> = takeover.statuses().collect();
         if services.is_empty() && !takeover.has_failed_stop() {

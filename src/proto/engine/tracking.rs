@@ -19,7 +19,8 @@ use crate::track::{Outcome, Quorum, ScriptAction, ScriptMonitor, ScriptState};
 #[derive(Clone, Debug)]
 pub(super) struct Track<T> {
     pub(super) name: String,
-    /// Identifies the object: the index of a check or a process quorum, or the path of a file.
+    /// Identifies the tracked object: the index of a `vrrp_script` or `vrrp_track_process`, or the path of a
+    /// file.
     pub(super) key: T,
     pub(super) weight: Weight,
     pub(super) reverse: bool,
@@ -36,7 +37,7 @@ pub(super) struct Tracks {
 /// All tracked objects except interfaces.
 #[derive(Debug, Default)]
 pub(super) struct Tracking {
-    /// Indexed by the slot of the instance.
+    /// The objects that each instance tracks, indexed by slot.
     tracks: Vec<Tracks>,
     trackers: Trackers,
     /// The `vrrp_script` blocks in configuration order.
@@ -44,12 +45,12 @@ pub(super) struct Tracking {
     check_indexes: FxHashMap<ScriptId, usize>,
     check_queue: CheckQueue,
     next_script: u32,
-    /// The checks that have succeeded for the first time, and so affect their instances from now on.
+    /// The scripts that were ignored until their first success, and now affect their instances.
     proven: Vec<Test>,
     /// The `vrrp_track_process` blocks in configuration order.
     quorums: Vec<Quorum>,
     quorum_timers: Schedule,
-    /// Process counts for blocks that only the next configuration has.
+    /// Process counts for `vrrp_track_process` blocks that only the next configuration has.
     early_counts: Vec<(Arc<TrackProcess>, u32)>,
     /// The value of each tracked file that has been read, by path.
     file_values: FxHashMap<Box<str>, i32>,
@@ -69,7 +70,7 @@ struct Trackers {
 }
 
 impl Tracking {
-    /// Applies a configuration. An object whose definition is unchanged keeps its state.
+    /// Applies a configuration. A tracked object whose definition is unchanged keeps its state.
     pub(super) fn configure(&mut self, now: Instant, model: &Model, out: &mut Vec<Action>) {
         self.replace_checks(now, &model.scripts, out);
         self.replace_quorums(now, &model.track_processes);
@@ -103,7 +104,8 @@ impl Tracking {
         }
     }
 
-    /// A new quorum starts with the count that was reported ahead of the reload.
+    /// Applies the `vrrp_track_process` blocks. A new block starts with the count that was reported ahead of
+    /// the reload.
     fn replace_quorums(&mut self, now: Instant, processes: &[TrackProcess]) {
         let mut before = std::mem::take(&mut self.quorums);
         for settings in processes {
@@ -244,7 +246,7 @@ impl Tracking {
         }
     }
 
-    /// A check that no instance tracks is never scheduled.
+    /// Updates the deadline of a `vrrp_script`. A script that no instance tracks is never scheduled.
     fn reschedule_check(&mut self, index: usize) {
         let check = &self.checks[index].1;
         let is_tracked = !self.trackers.by_check[index].is_empty();
@@ -261,7 +263,7 @@ impl Tracking {
         affected
     }
 
-    /// The BFD process repeats the state of each session, so most calls change nothing.
+    /// Records the state of a BFD session. The BFD process repeats each state, so most calls change nothing.
     pub(super) fn record_session(&mut self, name: &str, is_up: bool) -> Vec<usize> {
         let was_up = self.sessions.insert(name.to_owned(), is_up).unwrap_or(false);
         self.trackers.by_session.get(name).filter(|_| is_up != was_up).cloned().unwrap_or_default()
@@ -319,7 +321,8 @@ impl Trackers {
     }
 }
 
-/// Resolves the names that each instance tracks. Of several scripts with one name, the first is used.
+/// Resolves the names of the objects that each instance tracks. If several scripts share a name, the first is
+/// used.
 fn resolve_tracks(model: &Model) -> Vec<Tracks> {
     fn resolve<T: Clone>(
         keys: &HashMap<&str, T>,

@@ -13,9 +13,9 @@ pub struct Call {
     /// Instance or sync group name, used in log messages.
     pub instance: Arc<str>,
     pub command: Command,
-    /// Arguments that are appended to the configured ones.
+    /// Arguments that are appended to the script's configured arguments.
     pub appended: Vec<String>,
-    /// Environment variables that are added to the daemon's.
+    /// Environment variables that the script gets in addition to the daemon's environment.
     pub variables: Vec<(String, String)>,
 }
 

@@ -29,9 +29,9 @@ pub fn fifo_line(notice: &Notice) -> Option<String> {
     Some(format!("{kind} \"{}\" {} {priority}\n", notice.name, fifo_state(notice)?))
 }
 
-/// Returns the `notify_alert` arguments for a conflict with another router or a takeover problem, and `None`
-/// for other events. Examples: `ALERT web MASTER 150 CONFLICT BEGIN second_master 10.0.0.2`, `ALERT web
-/// BACKUP 100 TAKEOVER BEGIN store`.
+/// Returns the `notify_alert` arguments for a conflict with another router or a lease, fencing or service
+/// failure, and `None` for other events. Examples: `ALERT web MASTER 150 CONFLICT BEGIN second_master
+/// 10.0.0.2`, `ALERT web BACKUP 100 TAKEOVER BEGIN store`.
 ///
 /// The state is in the same position as in all other lines, so readers that check only that field stay
 /// correct.

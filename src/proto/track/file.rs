@@ -11,7 +11,7 @@ pub enum Effect {
     Adds(i64),
 }
 
-/// A weighted file value at or below this puts the instance in FAULT.
+/// A tracked file puts the instance in FAULT if its value times its weight is at or below this.
 const FAULT_AT: i64 = -254;
 /// The largest amount that a tracked file adds to a priority.
 const MAX_ADJUSTMENT: i64 = 253;

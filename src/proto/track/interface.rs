@@ -58,11 +58,11 @@ pub struct Stacking {
 pub enum StackingKind {
     /// A macvlan in private mode.
     PrivateMacvlan,
-    /// A macvlan in another mode.
+    /// A macvlan in any mode other than private.
     OtherMacvlan,
     /// An ipvlan in L2 mode.
     IpvlanL2,
-    /// An ipvlan in another mode.
+    /// An ipvlan in any mode other than L2.
     OtherIpvlan,
 }
 
@@ -142,8 +142,8 @@ impl Interfaces {
         Some(entry.link.name.clone())
     }
 
-    /// Removes addresses that vrrpd is about to delete. The kernel's notifications about those are filtered
-    /// out.
+    /// Removes addresses that vrrpd is about to delete, because the kernel's notifications of those deletions
+    /// are filtered out.
     pub fn forget(&mut self, addresses: impl IntoIterator<Item = (IfIndex, IpAddr)>) {
         for (interface, address) in addresses {
             if let Some(entry) = self.links.get_mut(&interface) {
@@ -173,7 +173,7 @@ impl Interfaces {
         entry.is_some_and(|entry| entry.addresses.iter().any(|other| other.address == address))
     }
 
-    /// Whether an interface of this host has that link-layer address.
+    /// Whether an interface of this host has the MAC address `mac`.
     pub fn has_mac(&self, mac: MacAddr) -> bool {
         self.links.values().any(|entry| entry.link.mac == Some(mac))
     }
@@ -184,8 +184,8 @@ impl Interfaces {
         self.links.values().find(holds).map(|entry| &entry.link)
     }
 
-    /// Selects the source address for adverts: the first usable one that is not `excluded`. IPv6 requires a
-    /// link-local address (RFC 9568 §5.1.1.1, §5.1.2.1), and IPv4 prefers a primary one.
+    /// Selects the source address for adverts: the interface's first usable address that is not `excluded`.
+    /// IPv6 requires a link-local address (RFC 9568 §5.1.1.1, §5.1.2.1), and IPv4 prefers a primary address.
     pub fn source(
         &self,
         index: IfIndex,
@@ -208,7 +208,7 @@ impl Interfaces {
     }
 }
 
-/// The kernel identifies an address by interface, address and prefix length.
+/// Whether two addresses are the same to the kernel, which compares interface, address and prefix length.
 fn is_same(one: &LinkAddress, other: &LinkAddress) -> bool {
     (one.interface, one.address, one.prefix_len) == (other.interface, other.address, other.prefix_len)
 }

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use vrrpd_model::config::UpDownDelay;
 use vrrpd_model::units::{IfName, Instant};
 
-/// The configured link delays, and the state changes that are waiting for theirs.
+/// The configured link up and down delays, and the link state changes that are being delayed.
 #[derive(Debug, Default)]
 pub struct LinkDelays {
     delays: HashMap<IfName, UpDownDelay>,
@@ -14,7 +14,7 @@ pub struct LinkDelays {
 }
 
 impl LinkDelays {
-    /// Applies a reload. A pending change stays pending if its link still has a delay.
+    /// Sets the configured link delays. A pending state change stays pending if its link still has a delay.
     pub fn set(&mut self, delays: &[UpDownDelay]) {
         self.delays = delays.iter().map(|delay| (delay.name.clone(), delay.clone())).collect();
         self.waiting.retain(|name, _| self.delays.contains_key(name));
@@ -46,12 +46,13 @@ impl LinkDelays {
         self.waiting.remove(name);
     }
 
-    /// Returns when [`Self::take_due`] is due.
+    /// Returns when to call [`Self::take_due`].
     pub fn deadline(&self) -> Option<Instant> {
         self.waiting.values().min().copied()
     }
 
-    /// Returns the links whose delay has elapsed. The debounced state of each is inverted.
+    /// Removes and returns the links whose delay has elapsed. The caller must invert the debounced state of
+    /// each.
     pub fn take_due(&mut self, now: Instant) -> Vec<IfName> {
         let is_due = |(name, at): (&IfName, &Instant)| (*at <= now).then(|| name.clone());
         let mut due: Vec<IfName> = self.waiting.iter().filter_map(is_due).collect();

@@ -40,7 +40,7 @@ impl Quorum {
         self.processes
     }
 
-    /// Returns when [`Self::handle_timeout`] is due.
+    /// Returns when to call [`Self::handle_timeout`].
     pub fn deadline(&self) -> Option<Instant> {
         self.changes_at
     }
@@ -89,7 +89,7 @@ impl Quorum {
 /// Whether a process with this name and command line matches `settings`.
 ///
 /// By default the kernel's 15-byte process name is compared. With a path, parameters or `full_command`, the
-/// NUL-separated command line is.
+/// NUL-separated command line is compared instead.
 pub fn matches_process(settings: &TrackProcess, name: &[u8], command_line: &[u8]) -> bool {
     let wanted = settings.process.as_bytes();
     if !needs_command_line(settings) {

@@ -15,7 +15,7 @@ const KILL_REPEAT_INTERVAL: Duration = Duration::from_secs(10);
 /// If a script timeout is noticed this late, this process was stalled, and the script's exit may be waiting
 /// to be read.
 const STALL_THRESHOLD: Duration = Duration::from_millis(50);
-/// Maximum delay before a run that could not be started for lack of resources is retried.
+/// Maximum delay before retrying a track script that could not be started for lack of resources.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How one run of a script ended.
@@ -43,12 +43,12 @@ impl fmt::Display for Outcome {
     }
 }
 
-/// What a track script's scheduler requires its caller to do.
+/// An operation on a track script that the caller must perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScriptAction {
     /// Start the script, and report its [`Outcome`].
     Run {
-        /// No run has finished yet, so the script's error output is logged if it fails.
+        /// Whether no run has finished yet, in which case the script's error output is logged if it fails.
         first: bool,
     },
     /// Send a signal to the process group of the running script.
@@ -82,7 +82,8 @@ pub struct ScriptMonitor {
     next_run: Instant,
     run: Option<Run>,
     state: ScriptState,
-    /// The number of consecutive results that contradict the current state.
+    /// The number of consecutive results that contradict the script's current state; compared with `rise` or
+    /// `fall`.
     contrary_results: u32,
     /// The last exit status; 0 before the first run.
     last_status: i32,
@@ -94,7 +95,7 @@ pub struct ScriptMonitor {
 struct Run {
     /// When to send the next signal to the script.
     kill_at: Instant,
-    /// The number of signals sent so far. The run counts as failed from the first one.
+    /// The number of signals sent to the script so far. The run counts as failed once the first is sent.
     kills: u32,
     /// The timeout has been extended because this process was stalled. That happens only once, so an
     /// overloaded host still kills the script.
@@ -149,15 +150,15 @@ impl ScriptMonitor {
         !self.has_result && self.run.is_none()
     }
 
-    /// Adopts the state that a previous VRRP process had, until the first result. A script that is being
-    /// ignored stays ignored.
+    /// Sets the script's state until its first result, as inherited from the previous VRRP process. A script
+    /// that is being ignored stays ignored.
     pub fn assume(&mut self, verdict: ScriptState) {
         if !self.has_result && self.state != ScriptState::Unproven {
             self.state = verdict;
         }
     }
 
-    /// Returns when [`Self::handle_timeout`] is due.
+    /// Returns when to call [`Self::handle_timeout`].
     pub fn deadline(&self) -> Instant {
         self.run.map_or(self.next_run, |run| run.kill_at.min(self.next_run))
     }
@@ -196,7 +197,8 @@ impl ScriptMonitor {
         }
     }
 
-    /// The host lacks the resources to start the run. That is no result: the verdict and the `rise` and `fall` counts stay.
+    /// Schedules a retry of a run that the host lacked the resources to start. The script's state and its
+    /// `rise` and `fall` counts are unchanged.
     pub fn postpone(&mut self, now: Instant) {
         self.run = None;
         self.next_run = self.next_run.min(now + RETRY_INTERVAL);
@@ -265,8 +267,8 @@ impl ScriptMonitor {
         true
     }
 
-    /// Applies a result. The first one sets the state at once; later changes need `rise` or `fall`
-    /// consecutive results.
+    /// Applies the result of a run. The first result sets the state at once; later changes need `rise` or
+    /// `fall` consecutive results.
     fn record_result(&mut self, success: bool, reason: &str) -> bool {
         let first = !std::mem::replace(&mut self.has_result, true);
         let (held, needed) = match self.state {

@@ -36,8 +36,8 @@ pub enum Action {
     },
     /// Run the notify scripts and write to the notify FIFOs.
     Notify(Notice),
-    /// Save the replay-protection state of the instance with this name, which is in this state, for a
-    /// restarted worker.
+    /// Save an instance's replay-protection state for a restarted worker. The fields are the instance's name
+    /// and its VRRP state.
     SaveReplayState(Arc<str>, State),
     /// Report a dropped packet to SNMP managers.
     Reject(Rejection),
@@ -65,7 +65,7 @@ pub struct Transmission {
     pub id: u16,
 }
 
-/// A VIP and the interface that it currently belongs on.
+/// A VIP or static address, with the interface to which it is assigned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InterfaceAddress {
     /// Index of the interface.
@@ -120,9 +120,10 @@ pub enum NoticeKind {
     Deleted,
     /// A master received an advert with a lower priority (`notify_master_rx_lower_pri`).
     HeardLowerPriority,
-    /// The effective priority changed in this state (`notify_priority_changes`); for FIFOs only.
+    /// The effective priority changed while the instance was in the given state (`notify_priority_changes`);
+    /// for FIFOs only.
     PriorityChanged(State),
-    /// A reload left the instance in this state (`fifo_write_vrrp_states_on_reload`); for FIFOs only.
+    /// A reload left the instance in the given state (`fifo_write_vrrp_states_on_reload`); for FIFOs only.
     Kept(State),
     /// A lasting conflict with another host has begun or ended (`notify_alert`).
     Conflict {
@@ -130,16 +131,17 @@ pub enum NoticeKind {
         what: Conflict,
         /// State of the instance.
         state: State,
-        /// Set when the conflict ends, clear when it begins.
+        /// True when the conflict ends, false when it begins.
         is_over: bool,
     },
-    /// A lasting failure of the instance's takeover has begun or ended (`notify_alert`).
+    /// A lasting lease, fencing or service failure in the instance's `vrrp_takeover` block has begun or ended
+    /// (`notify_alert`).
     Trouble {
         /// The kind of failure.
         what: TakeoverAlert,
         /// State of the instance.
         state: State,
-        /// Set when the failure ends, clear when it begins.
+        /// True when the failure ends, false when it begins.
         is_over: bool,
     },
 }

@@ -4,7 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The administrative state of an instance. In a sync group, the greatest state of any member applies to all.
+/// The administrative state of an instance, from least to most restrictive. In a sync group, the most
+/// restrictive state of any member applies to all.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum AdminState {
@@ -16,7 +17,7 @@ pub enum AdminState {
     Hold,
     /// During a switchover: the instance stays MASTER with the lowest priority until a peer preempts it.
     Yielding,
-    /// The instance never becomes MASTER.
+    /// Maintenance mode: the instance never becomes MASTER.
     Maintenance,
 }
 

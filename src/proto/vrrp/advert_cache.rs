@@ -38,7 +38,8 @@ impl AdvertCache {
         }
     }
 
-    /// Whether `datagram` equals the cached advert, and the instance's master and its interval are unchanged.
+    /// Whether `datagram` equals the cached advert, and the instance still has the same master and advert
+    /// interval.
     #[inline]
     pub(super) fn contains(
         &self,

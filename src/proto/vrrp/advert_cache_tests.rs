@@ -100,7 +100,8 @@ fn apply(instance: &mut Instance, step: &Step, now: Instant, use_cache: bool, ou
     false
 }
 
-/// Returns the instance's state without the cache, as sorted pieces because its hash maps have no order.
+/// Returns the instance's debug output without the advert cache, split and sorted because its hash maps are
+/// unordered.
 fn state(instance: &mut Instance) -> Vec<String> {
     let last = std::mem::take(&mut instance.advert_cache);
     let state = format!("{instance:?} {:?}", instance.deadline());

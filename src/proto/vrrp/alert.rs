@@ -1,11 +1,11 @@
-//! Takeover failures that need an operator's attention although the VRRP instance is healthy
-//! (`notify_alert`).
+//! Lease, fencing and service failures that need an operator's attention although the VRRP instance is
+//! healthy (`notify_alert`).
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A kind of takeover failure.
+/// A kind of failure in a `vrrp_takeover` block that raises an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TakeoverAlert {
     /// etcd does not respond, or would not grant the lease.
@@ -22,7 +22,7 @@ pub enum TakeoverAlert {
 }
 
 impl TakeoverAlert {
-    /// Every kind of failure.
+    /// Every kind of alert.
     pub const ALL: [Self; 5] = [Self::Store, Self::Path, Self::Unguarded, Self::Fence, Self::Unclean];
 
     /// Returns the code used in JSON output and notify scripts.

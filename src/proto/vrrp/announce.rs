@@ -8,8 +8,8 @@ use vrrpd_model::units::Instant;
 
 use super::defence::Defence;
 
-/// The pending announcement bursts of a master. The schedule exists only in MASTER, so no burst outlives the
-/// state.
+/// The pending gratuitous ARP and neighbour advertisement bursts of a master. They are dropped when it leaves
+/// MASTER.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Bursts {
     second: Option<Instant>,
@@ -19,12 +19,12 @@ pub(super) struct Bursts {
     extra: Option<Instant>,
     /// Rate limit for announcing all addresses after a lower-priority advert or a pause of the machine.
     pub(super) defence: Defence,
-    /// Rate limit for announcing the defended addresses after another host claimed one.
+    /// Rate limit for announcing the VIPs again after another host announced one of them.
     pub(super) claims: Defence,
 }
 
 impl Bursts {
-    /// Returns the schedule that follows a first burst at `now`.
+    /// Returns the announcement schedule that follows a first burst at `now`.
     pub(super) fn after_first(now: Instant, schedule: &AnnounceSchedule) -> Self {
         let refreshes = !schedule.refresh.is_zero() && schedule.refresh_repeat > 0;
         Self {
@@ -37,18 +37,20 @@ impl Bursts {
         }
     }
 
-    /// Applies a changed schedule from `now` on. Follow-ups of earlier bursts stay pending.
+    /// Applies a changed announcement schedule from `now` on. The delayed repeats of earlier bursts stay
+    /// pending.
     pub(super) fn rescheduled(self, now: Instant, schedule: &AnnounceSchedule) -> Self {
         let Self { second, after_lower, defence, claims, .. } = self;
         Self { second, after_lower, defence, claims, ..Self::after_first(now, schedule) }
     }
 
-    /// Schedules the follow-up to the burst that answered a lower-priority advert at `now`.
+    /// Schedules the delayed repeat (`garp_lower_prio_delay`) of the burst that answered a lower-priority
+    /// advert at `now`.
     pub(super) fn after_lower(&mut self, now: Instant, schedule: &AnnounceSchedule) {
         self.after_lower = (!schedule.lower_prio_delay.is_zero()).then(|| now + schedule.lower_prio_delay);
     }
 
-    /// Returns when the next burst is due.
+    /// Returns when the next announcement burst is due.
     #[inline]
     pub(super) fn deadline(&self) -> Option<Instant> {
         let (defence, claims) = (self.defence.deadline(), self.claims.deadline());
@@ -64,7 +66,7 @@ impl Bursts {
         due.is_some()
     }
 
-    /// Returns the number of announcement rounds that are due now, and advances the schedule.
+    /// Returns how many times the VIPs must be announced now, and advances the schedule.
     pub(super) fn take_due_rounds(&mut self, now: Instant, schedule: &AnnounceSchedule) -> u32 {
         let is_due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
         let mut rounds = self.defence.due(now);

@@ -16,8 +16,8 @@ use vrrpd_model::units::Instant;
 use super::last_stamps::LastStamps;
 use crate::packet::{Authentication, Freshness, HeaderSeal, Proof, Stamp, TrailerKey, TrailerProof};
 
-/// AH sequence numbers that a restarted worker skips, so that it repeats none that the previous worker may
-/// have sent.
+/// The number of AH sequence numbers that a restarted worker skips, so that it repeats none that the previous
+/// worker may have sent.
 const SEQUENCE_RESERVE: u32 = 1024;
 /// The number of AH sequence numbers after which a backup saves its replay state again.
 const SAVE_AFTER_SEQUENCES: u32 = 64;
@@ -27,9 +27,9 @@ const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 /// The replay-protection state of an instance, saved for a restarted worker.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplayState {
-    /// No sequence number above this one has been sent.
+    /// An upper bound for the AH sequence numbers sent so far.
     sent_at_most: u32,
-    /// A lower bound for the last sequence number sent or received.
+    /// A lower bound for the last AH sequence number sent or received.
     last_at_least: u32,
     /// The last HMAC timestamp sent.
     sent: Option<Stamp>,
@@ -52,7 +52,7 @@ pub(super) struct Authenticator {
 enum Kind {
     Plain(Authentication),
     Header(Header),
-    /// Boxed, because most instances do not use `auth_hmac`.
+    /// The state of `auth_hmac`. Boxed, because most instances do not use it.
     Trailer(Box<Trailer>),
 }
 
@@ -60,9 +60,10 @@ enum Kind {
 #[derive(Clone, Copy, Debug)]
 struct Header {
     seal: HeaderSeal,
-    /// A previous worker may have used the sequence numbers up to this one.
+    /// The highest AH sequence number that a previous worker may have used.
     skip_to: u32,
-    /// No advert has been sent or received, so the sequence number of an earlier run is unknown.
+    /// Whether no advert has been sent or received yet, so that the sequence number of an earlier run is
+    /// unknown.
     is_fresh: bool,
 }
 
@@ -153,7 +154,7 @@ impl Authenticator {
         }
     }
 
-    /// Returns the authentication for the next advert. The copies of one advert for several peers share it.
+    /// Returns the authentication data for the next advert, which its copies for several unicast peers share.
     pub(super) fn next(&mut self, now: Instant) -> Authentication {
         let unix_at_zero = self.unix_at_zero;
         let unix = || unix_at_zero + now.since(Instant::ZERO);
@@ -193,13 +194,14 @@ impl Authenticator {
         matches!(self.kind, Kind::Trailer(_))
     }
 
-    /// Returns whether the replay state must be saved now. If so, it counts as saved.
+    /// Returns whether the replay state must be saved now, and if so records it as saved.
     pub(super) fn take_save_due(&mut self, now: Instant) -> bool {
         let is_due = match &self.kind {
             Kind::Plain(_) => false,
             Kind::Header(header) => {
                 let (last, (sent_at_most, last_at_least)) = (header.seal.sequence, self.saved);
-                // Save early enough that the message arrives before the reserve is used up.
+                // Save early enough that the saved state arrives before the reserved sequence numbers are
+                // used up.
                 last.saturating_add(SEQUENCE_RESERVE / 2) > sent_at_most
                     || last.saturating_sub(last_at_least) >= SAVE_AFTER_SEQUENCES
             }
@@ -255,8 +257,8 @@ impl Kind {
 }
 
 impl Header {
-    /// Returns the initial sequence number. The Unix time in seconds exceeds any number that an earlier run
-    /// reached, so peers that remember that run accept the adverts. keepalived starts at 1.
+    /// Returns the initial AH sequence number: the Unix time in seconds. It exceeds any number that an
+    /// earlier run reached, so peers that remember that run accept the adverts. keepalived starts at 1.
     fn initial_sequence(&self, unix: Duration, is_clock_known: bool) -> u32 {
         let seconds = u32::try_from(unix.as_secs()).unwrap_or(0);
         if self.is_fresh && is_clock_known { seconds } else { 0 }

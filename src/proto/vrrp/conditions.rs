@@ -9,19 +9,20 @@ use vrrpd_model::units::{IfIndex, IfName, Priority};
 
 use super::{AdminState, Announcement, InterfaceAddress, Routing};
 
-/// The external conditions that an instance's election depends on: its interface, faults, priority and
-/// administrative state.
+/// The external inputs to an instance's election: its interface, faults, priority and administrative state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InstanceConditions {
     /// The interface and source address for adverts; `None` if either is missing, which is also a fault.
     pub path: Option<Path>,
     /// The reasons for the instance to be in FAULT; empty if there are none.
     pub faults: Vec<Fault>,
-    /// A MASTER has a fault, but keeps advertising until its services have stopped. `faults` is empty meanwhile.
+    /// Whether a master has a fault, but keeps advertising until its services have stopped. `faults` is empty
+    /// meanwhile.
     pub defers_fault: bool,
-    /// The instance must not become MASTER at the moment, because it could not run its services.
+    /// Whether the instance must stay out of the election for now, because it could not run its services.
     pub abstains: bool,
-    /// A possible fault is not known yet, for example before the first result of a tracked script.
+    /// Whether the instance's health is still unknown, for example before the first result of a tracked
+    /// script.
     pub waiting: bool,
     /// The effective priority: the configured one plus the weights of all tracked objects.
     pub priority: Priority,
@@ -32,7 +33,7 @@ pub struct InstanceConditions {
 }
 
 impl InstanceConditions {
-    /// Whether the instance may be MASTER.
+    /// Whether the instance may be MASTER: it is neither in maintenance mode nor unable to run its services.
     pub(super) fn may_be_master(&self) -> bool {
         self.admin_state != AdminState::Maintenance && !self.abstains
     }
@@ -71,11 +72,12 @@ pub struct Path {
     pub routing: Arc<[Routing]>,
     /// The announcements for the VIPs on interfaces that have ARP, in the order of `addresses`.
     pub announcements: Arc<[Announcement]>,
-    /// The announcements that answer another host's claim: those of addresses without `no_track`.
+    /// The announcements to send when another host announces a VIP. VIPs with `no_track` are left out.
     pub defended: Arc<[Announcement]>,
-    /// What `garp_extra_if` announces, one address for each interface.
+    /// The announcements for `garp_extra_if`, one address for each interface.
     pub extra_announcements: Arc<[Announcement]>,
-    /// Announces the source address to unicast peers after a fault; `None` if this host does not have that address.
+    /// The announcement of the source address for unicast peers after a fault; `None` if this host does not
+    /// have that address.
     pub own_announcement: Option<Announcement>,
 }
 
@@ -108,9 +110,9 @@ pub enum Fault {
         /// Whether the BFD session is up.
         up: bool,
     },
-    /// A VIP belongs to a virtual server that IPVS cannot provide, for this reason.
+    /// A VIP belongs to a virtual server that IPVS cannot provide. The field is the reason.
     CannotBalance(Arc<str>),
-    /// Another member of the sync group of this name is in FAULT.
+    /// Another member of the named sync group is in FAULT.
     SyncGroup(Arc<str>),
     /// The configured authentication cannot be used, for example because its key file is missing.
     AuthenticationUnusable,

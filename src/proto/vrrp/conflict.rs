@@ -1,7 +1,7 @@
 //! Lasting conflicts with other hosts: split brain, duplicate addresses and mismatched configurations.
 //!
-//! Packets that merely cross on the wire are no conflict. A conflict is reported once when it has lasted, and
-//! once when it ends.
+//! Packets that merely cross on the wire are not a conflict. A conflict is reported once when it has lasted
+//! long enough, and once when it ends.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -12,7 +12,8 @@ use vrrpd_model::units::{Instant, MacAddr, Priority, Vrid};
 
 use crate::packet::DecodeError;
 
-/// Minimum duration of a conflict, even between nodes that advertise every 10 ms.
+/// Minimum time that a conflict must last before it is reported, even between nodes that advertise every 10
+/// ms.
 pub(super) const MIN_DURATION: Duration = Duration::from_secs(1);
 /// A conflict with a router ends after this long without a conflicting packet, so that a lost packet causes
 /// no alert.
@@ -24,14 +25,15 @@ const HOST_TIMEOUT: Duration = Duration::from_secs(60);
 /// A lasting conflict between an instance and another host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Conflict {
-    /// Split brain: this router stays MASTER with this priority although it should yield.
+    /// Split brain: another router stays MASTER although it should yield. The fields are its address and
+    /// priority.
     SecondMaster(IpAddr, Priority),
-    /// The host with this MAC address keeps claiming this VIP.
+    /// Another host keeps announcing a VIP. The fields are the VIP and the host's MAC address.
     Claimed(IpAddr, MacAddr),
-    /// This router advertises this VIP with this VRID, which differs from ours or reaches us on the wrong
-    /// socket.
+    /// Another router advertises one of our VIPs with a different VRID, or to the wrong socket. The fields
+    /// are its address, its VRID and the VIP.
     ForeignRouter(IpAddr, Vrid, IpAddr),
-    /// The adverts of this router do not match the instance's configuration.
+    /// The adverts of the given router do not match the instance's configuration.
     Disagreement(IpAddr, Difference),
 }
 
@@ -137,7 +139,8 @@ pub(super) enum Confirmation {
     Known,
 }
 
-/// The conflicts of one instance. There is at most one of each kind, because a sender can use any address.
+/// The conflicts of one instance. At most one of each kind is kept, because a sender can forge any number of
+/// addresses.
 #[derive(Debug, Default)]
 pub(super) struct Conflicts {
     entries: Vec<Entry>,
@@ -151,7 +154,7 @@ impl Conflicts {
         let matches = |seen: &&mut Entry| seen.what.code() == what.code();
         let Some(seen) = all.iter_mut().find(matches) else {
             let is_certain = threshold.is_zero();
-            // A router that advertises once a minute is not gone after ten seconds.
+            // The timeout must cover the sender's advert interval, which may exceed ten seconds.
             let quiet = what.timeout().max(threshold);
             all.push(Entry { what, since: now, last: now, timeout: quiet, is_confirmed: is_certain });
             return if is_certain { Confirmation::New } else { Confirmation::Pending };

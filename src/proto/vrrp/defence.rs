@@ -1,27 +1,27 @@
 //! Rate limit for the announcements with which a master repairs neighbour caches after another host announced
 //! its VIPs.
 //!
-//! The first answer is immediate and later ones back off exponentially: the master's announcement must be the
-//! last after a brief conflict, but two hosts in a lasting conflict must not flood the link. The limit ends
-//! at the interval of RFC 5227 §2.4 (c).
+//! The first answer is immediate and later answers back off exponentially: the master's announcement must be
+//! the last after a brief conflict, but two hosts in a lasting conflict must not flood the link. The backoff
+//! is capped at the interval of RFC 5227 §2.4 (c).
 
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 
-/// The gap between the first and the second defence.
+/// The time between the first and the second announcement in defence of a VIP.
 const MIN_GAP: Duration = Duration::from_millis(100);
-/// `DEFEND_INTERVAL` of RFC 5227 §1.1.
+/// The maximum time between two announcements in defence of a VIP: `DEFEND_INTERVAL` of RFC 5227 §1.1.
 const MAX_GAP: Duration = Duration::from_secs(10);
 
-/// The backoff state of one period as MASTER.
+/// The backoff for the announcements with which a master defends its VIPs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Defence {
-    /// The earliest time for the next defence; `None` before the first.
+    /// The earliest time for the next defensive announcement; `None` before the first.
     free_at: Option<Instant>,
-    /// The current gap between two defences; zero before the first.
+    /// The current time between two defensive announcements; zero before the first.
     gap: Duration,
-    /// The announcement rounds that are postponed until `free_at`.
+    /// The number of announcements of each VIP that are postponed until `free_at`.
     waiting: u32,
 }
 
@@ -30,7 +30,7 @@ impl Defence {
         Self { free_at: None, gap: Duration::ZERO, waiting: 0 }
     }
 
-    /// Requests `rounds` announcement rounds. Returns how many may be sent now; the rest is postponed.
+    /// Requests `rounds` announcements of each VIP. Returns how many may be sent now; the rest are postponed.
     pub(super) fn request(&mut self, now: Instant, rounds: u32) -> u32 {
         if rounds == 0 {
             return 0;
@@ -47,12 +47,12 @@ impl Defence {
         self.back_off(now, rounds)
     }
 
-    /// Returns when postponed rounds are due.
+    /// Returns when the postponed announcements are due.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.free_at.filter(|_| self.waiting > 0)
     }
 
-    /// Returns the postponed rounds that may be sent now, or 0.
+    /// Returns the number of postponed announcements that may be sent now, or 0.
     pub(super) fn due(&mut self, now: Instant) -> u32 {
         match self.deadline() {
             Some(at) if at <= now => {
@@ -83,7 +83,7 @@ mod tests {
         Instant::ZERO + Duration::from_millis(milliseconds)
     }
 
-    /// Returns the times of the defences, in milliseconds, given conflicting announcements at the given
+    /// Returns when the VIPs are defended, in milliseconds, given conflicting announcements at the given
     /// times.
     fn defended(provocations: impl IntoIterator<Item = u64>) -> Vec<u64> {
         let (mut defence, mut times) = (Defence::new(), Vec::new());

@@ -38,13 +38,12 @@ const ANSWER_GAP: Duration = Duration::from_millis(10);
 /// than the protocol allows, and this node would already be MASTER again.
 const MIN_HANDOVER_TIME: Duration = Duration::from_millis(250);
 
-/// The priority whose skew time a node waits after the peer that took over from it has failed. Healthy
-/// backups become MASTER before it, and those that are at priority 1 because their services failed come after
-/// it.
+/// The priority from which a node computes its skew time after the peer that took over from it has failed.
+/// Healthy backups then become MASTER before this node, and backups at priority 1 (failed services) after it.
 const DEFERRED_PRIORITY: i64 = 5;
 
-/// A master that keeps advertising against the lease holder for this long does not use etcd, so the ordinary
-/// election decides.
+/// If another master keeps advertising for this long while this node holds the etcd lease, it is assumed not
+/// to use etcd, and the ordinary election decides.
 const LEASELESS_MASTER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The time that a peer may need to acquire the lease, in addition to the time for the election.
@@ -69,20 +68,20 @@ pub struct Instance {
     counters: CompactCounters,
     log_limiter: PacketLogLimiter,
     conflicts: Conflicts,
-    /// The takeover alerts that are currently raised.
+    /// The lease, fencing and service alerts that are currently raised.
     alerts: Vec<TakeoverAlert>,
     authenticator: Authenticator,
-    /// The IPv4 identification of the last advert.
+    /// The IPv4 identification field of the last advert.
     id: u16,
     /// End of `vrrp_startup_delay`.
     quiet_until: Instant,
-    /// The state that was last notified.
+    /// The state that was last reported to the notify scripts.
     notified: Option<State>,
-    /// The previous worker died before it started the notify scripts for the `notified` state.
+    /// Whether the previous worker died before it started the notify scripts for the `notified` state.
     must_renotify: bool,
-    /// The instance is in a sync group, which decides when it may become MASTER.
+    /// Whether the instance is in a sync group, which decides when it may become MASTER.
     grouped: bool,
-    /// The VIPs are not added in MASTER, because services must start first.
+    /// Whether the VIPs are withheld even in MASTER, because services must start first.
     is_withheld: bool,
     /// Whether the instance needs an etcd lease to be MASTER, and has one.
     lease: LeaseStatus,
@@ -145,7 +144,7 @@ impl Instance {
         &self.settings
     }
 
-    /// Returns the state of the election. See also [`Self::reported_state`].
+    /// Returns the instance's VRRP state. See also [`Self::reported_state`].
     pub fn state(&self) -> State {
         match self.phase {
             Phase::Init => State::Init,
@@ -175,7 +174,8 @@ impl Instance {
         self.counters = CompactCounters::default();
     }
 
-    /// Returns the interface for adverts; `None` if there is no path or the routing table chooses.
+    /// Returns the interface for adverts; `None` if it or the source address is missing, or if the routing
+    /// table chooses.
     pub fn advert_interface(&self) -> Option<IfIndex> {
         self.conditions.path.as_ref().and_then(|path| path.interface)
     }
@@ -185,12 +185,12 @@ impl Instance {
         self.conditions.path.as_ref().map(|path| path.source)
     }
 
-    /// Returns the address and priority of the master that the instance follows.
+    /// Returns the address and priority of the master that the instance currently accepts.
     pub fn master(&self) -> Option<(IpAddr, Priority)> {
         self.master.filter(|_| !self.waits_for_lease())
     }
 
-    /// Returns the priority of the last master that the instance followed, even if that master is gone.
+    /// Returns the priority of the last master that the instance accepted, even if that master is gone.
     pub fn last_master(&self) -> Option<Priority> {
         self.last_master
     }
@@ -221,7 +221,7 @@ impl Instance {
         self.conditions.defers_fault
     }
 
-    /// Whether `conditions` equal the instance's current conditions.
+    /// Whether the instance already has the priority, faults and other election inputs in `conditions`.
     pub fn has_conditions(&self, conditions: &InstanceConditions) -> bool {
         self.conditions == *conditions
     }
@@ -246,7 +246,7 @@ impl Instance {
         }
     }
 
-    /// Applies changed conditions, which may change the state.
+    /// Applies a changed priority, faults or other election inputs, which may change the instance's state.
     pub fn update(&mut self, now: Instant, conditions: InstanceConditions, out: &mut Vec<Action>) {
         self.give_up_if_stalled(now, out);
         self.detect_stall(now);
@@ -298,7 +298,7 @@ impl Instance {
         }
     }
 
-    /// Resigns and runs for election again, because another program removed a VIP.
+    /// Resigns as MASTER and rejoins the election, because another program removed a VIP.
     pub fn address_lost(&mut self, now: Instant, out: &mut Vec<Action>) {
         if !matches!(self.phase, Phase::Master(_)) {
             return;
@@ -307,7 +307,7 @@ impl Instance {
         self.resign(now, Reason::AddressRemoved, out);
     }
 
-    /// Resigns and runs for election again, because another program removed a virtual route or rule.
+    /// Resigns as MASTER and rejoins the election, because another program removed a virtual route or rule.
     pub fn routing_lost(&mut self, now: Instant, lost: &Routing, out: &mut Vec<Action>) {
         if !matches!(self.phase, Phase::Master(_)) {
             return;
@@ -418,7 +418,7 @@ impl Instance {
         self.enter_backup(now, Wait::MasterDown, Reason::Recovered, out);
     }
 
-    /// Enters MASTER (RFC 9568 §6.4.2). The advert comes first, so that peers learn of it before any slow
+    /// Enters MASTER (RFC 9568 §6.4.2). The advert is sent first, so that peers receive it before any slow
     /// action runs.
     fn become_master(&mut self, now: Instant, out: &mut Vec<Action>) {
         self.master_interval = self.settings.advert_interval;
@@ -472,7 +472,7 @@ impl Instance {
     fn enter_master_phase(&mut self, now: Instant, last_advert: Instant) {
         self.master = None;
         if self.conditions.admin_state == AdminState::Hold {
-            // A hold ends when the instance becomes MASTER.
+            // `Hold` ends when the instance becomes MASTER.
             self.conditions.admin_state = AdminState::Ordinary;
         }
         self.log_limiter.reset();
@@ -492,7 +492,7 @@ impl Instance {
         self.enter_fault(out);
     }
 
-    /// Sends priority 0 and removes the resources that were added under the conditions `before`.
+    /// Sends a priority 0 advert and removes the VIPs, routes and rules listed in `before`.
     fn release_under(&mut self, now: Instant, before: InstanceConditions, out: &mut Vec<Action>) {
         let conditions = std::mem::replace(&mut self.conditions, before);
         self.send_release(now, conditions.release_path, out);
@@ -525,8 +525,8 @@ impl Instance {
 
 /// Starting, and resuming after a restart of the worker.
 impl Instance {
-    /// Starts the instance: removes what an earlier run left, or resumes the state `past` of a worker that
-    /// has just died.
+    /// Starts the instance: removes the VIPs, routes and rules that an earlier run left, or resumes from
+    /// `past`, its state in a worker that has just died.
     ///
     /// `resources` is what the instance would hold on the existing interfaces, whether or not it can
     /// advertise.
@@ -753,8 +753,8 @@ impl Instance {
         }
     }
 
-    /// Logs the differences between an advert and the configuration that do not make it invalid; rolling
-    /// changes of a cluster depend on that. Returns whether there are none.
+    /// Logs the mismatches between an advert and the configuration that are tolerated, so that a cluster can
+    /// be reconfigured node by node. Returns `true` if there is no mismatch.
     fn check_consistency(
         &mut self,
         now: Instant,
@@ -819,8 +819,8 @@ impl Instance {
         }
     }
 
-    /// Handles an advert in BACKUP; timers count from `arrived`. Returns whether its sender is accepted as
-    /// master for as long as it sends the same.
+    /// Handles an advert in BACKUP; timers count from `arrived`. Returns whether the sender is accepted as
+    /// master for as long as it repeats this advert.
     fn receive_in_backup(
         &mut self,
         now: Instant,
@@ -895,7 +895,8 @@ impl Instance {
             Phase::Backup(Backup { preempt_at: patience_ends, ..Backup::waiting(arrived, Wait::MasterDown) });
     }
 
-    /// Handles an advert while a stalled master listens for a replacement. It sends no answer in this phase.
+    /// Handles an advert while a stalled master listens for a peer that may have replaced it. The advert is
+    /// not answered.
     fn receive_while_listening(
         &mut self,
         now: Instant,
@@ -964,7 +965,7 @@ impl Instance {
         }
     }
 
-    /// Whether the other master wins the election against this one (RFC 9568 §6.4.3).
+    /// Whether the master at `from` wins the election against this instance (RFC 9568 §6.4.3).
     fn peer_wins(&self, priority: Priority, from: IpAddr) -> bool {
         let ours = self.conditions.priority;
         let higher_address = || self.conditions.path.as_ref().is_some_and(|path| from > path.source);
@@ -1022,8 +1023,9 @@ impl Instance {
         }
     }
 
-    /// Returns whether an answer may be sent now. If not, and `by_advert` is set, one early advert answers
-    /// all packets of the gap: a flood must not cause a flood of answers.
+    /// Rate-limits the answers to lower-priority and priority 0 adverts, so that a flood does not cause a
+    /// flood of answers. Returns whether an answer may be sent now. If not, and `by_advert` is set, schedules
+    /// a single advert for the end of `gap`.
     fn take_answer_slot(&mut self, now: Instant, gap: Duration, by_advert: bool) -> bool {
         let Phase::Master(master) = &mut self.phase else { return false };
         match master.answered {
@@ -1059,8 +1061,8 @@ impl Instance {
         }
     }
 
-    /// The fast path of a backup: handles an advert that equals the previous one. Returns `false`, and does
-    /// nothing, for any other packet.
+    /// The fast path of a backup: handles an advert that equals the previous advert. Returns `false`, and
+    /// does nothing, for any other packet.
     #[inline]
     pub fn receive_repeated(&mut self, now: Instant, datagram: &Datagram<'_>) -> bool {
         if !self.advert_cache.contains(datagram, self.master, self.master_interval)
@@ -1080,8 +1082,8 @@ impl Instance {
     /// The fast path of a master: sends the periodic advert and returns the next deadline. Returns `None`,
     /// and does nothing, if [`Self::due`] has more to do.
     ///
-    /// The next advert is moved ahead of `ahead` batches of other instances that would be due at the same
-    /// time. It is early once, and never late.
+    /// `ahead` is the number of batches of other instances that are due at the same time. The next advert is
+    /// scheduled before theirs, so it is early once and never late.
     #[inline]
     pub fn advertise_fast(&mut self, now: Instant, ahead: usize, out: impl FnMut(Action)) -> Option<Instant> {
         let Phase::Master(master) = &self.phase else { return None };
@@ -1139,7 +1141,8 @@ impl Instance {
         }
     }
 
-    /// Sends priority 0 over `way`, if there is one, even during `vrrp_startup_delay`.
+    /// Sends a priority 0 advert over the interface in `way`, if there is one, even during
+    /// `vrrp_startup_delay`.
     fn send_release(&mut self, now: Instant, way: Option<ReleasePath>, out: &mut Vec<Action>) {
         if let (Some(way), Some(path)) = (way, &mut self.conditions.path) {
             path.interface = way.interface;
@@ -1193,7 +1196,8 @@ impl Instance {
         self.save_replay_state(now, out);
     }
 
-    /// Saves the replay state if that is due. A restarted worker can tolerate a slightly outdated one.
+    /// Saves the replay-protection state if a save is due. A restarted worker tolerates a slightly outdated
+    /// state.
     #[inline]
     fn save_replay_state(&mut self, now: Instant, out: impl FnOnce(Action)) {
         if self.authenticator.take_save_due(now) {
@@ -1239,14 +1243,14 @@ impl Instance {
         }));
     }
 
-    /// Raises or clears an alert for the instance's takeover.
+    /// Raises or clears a lease, fencing or service alert (`notify_alert`).
     pub fn notify_alert(&mut self, what: TakeoverAlert, is_over: bool, out: &mut Vec<Action>) {
         self.alerts.retain(|known| *known != what);
         self.alerts.extend((!is_over).then_some(what));
         self.notify(NoticeKind::Trouble { what, state: self.reported_state(), is_over }, out);
     }
 
-    /// Clears all alerts, because nothing else will after the instance has stopped.
+    /// Clears all alerts, which would otherwise stay raised after the instance has stopped.
     fn clear_alerts(&mut self, out: &mut Vec<Action>) {
         for what in std::mem::take(&mut self.alerts) {
             self.notify_alert(what, true, out);
@@ -1300,7 +1304,7 @@ impl Instance {
         is_held
     }
 
-    /// Adds all held VIPs again.
+    /// Adds the VIPs that the instance holds to their interfaces again.
     pub fn reapply_vips(&self, out: &mut Vec<Action>) {
         if !self.held().is_empty() {
             out.extend(
@@ -1309,8 +1313,7 @@ impl Instance {
         }
     }
 
-    /// First step of [`Self::reconfigure`]: removes the VIPs, routes and rules that the conditions `later` do
-    /// not have.
+    /// First step of [`Self::reconfigure`]: removes the VIPs, routes and rules that are not in `later`.
     pub fn retire(&mut self, later: &InstanceConditions, out: &mut Vec<Action>) {
         if self.is_withheld {
             return;
@@ -1364,7 +1367,8 @@ impl Instance {
         self.unblock(&without(&old.addresses, &new.addresses), out);
         self.add_vips(&added, out);
         add_routing(&without(&new.routing, &old.routing), out);
-        // A stalled master announces nothing until it has finished listening, and then everything.
+        // A stalled master announces nothing while it listens for another master, and announces all VIPs
+        // afterwards.
         if let (true, Phase::Master(master)) = (moved, self.phase)
             && !master.listening
         {
@@ -1438,7 +1442,7 @@ impl Instance {
         self.is_withheld = true;
     }
 
-    /// Stops withholding the VIPs. A master adds them now.
+    /// Stops withholding the VIPs for services that had to start first. A master adds the VIPs now.
     pub fn allow_vips(&mut self, now: Instant, out: &mut Vec<Action>) {
         if !std::mem::take(&mut self.is_withheld) {
             return;
@@ -1465,8 +1469,8 @@ impl Instance {
         }
     }
 
-    /// Leaves MASTER because the services cannot run here. If no peer takes over, the instance becomes MASTER
-    /// again after the master-down interval.
+    /// Leaves MASTER because the services cannot run on this node. If no peer takes over, the instance
+    /// becomes MASTER again after the master-down interval.
     pub fn resign_for_services(&mut self, now: Instant, out: &mut Vec<Action>) {
         if matches!(self.phase, Phase::Master(_)) {
             self.send(now, WirePriority::Release, out);
@@ -1542,14 +1546,15 @@ impl Instance {
         }
     }
 
-    /// Whether `claim` maps a defended address on `interface` to another MAC address.
+    /// Whether another host's ARP or neighbour advertisement `claim` maps a defended VIP on `interface` to a
+    /// different MAC address.
     pub fn is_contradicted_by(&self, interface: IfIndex, claim: &Claim) -> bool {
         let matches = |own: &Announcement| own.interface == interface && own.address == claim.address;
         self.defended().iter().any(|own| matches(own) && own.mac != claim.mac)
     }
 
-    /// Answers another host's `claim` to a VIP by announcing the defended addresses, with exponential
-    /// backoff.
+    /// Answers another host's ARP or neighbour advertisement for a VIP by announcing the defended VIPs, with
+    /// exponential backoff.
     pub fn handle_claim(&mut self, now: Instant, interface: &IfName, claim: &Claim, out: &mut Vec<Action>) {
         if self.is_stalled(now) {
             return;
@@ -1571,7 +1576,7 @@ impl Instance {
         self.record_claim_conflict(now, Conflict::Claimed(*address, *mac), is_a_fight, out);
     }
 
-    /// Announces each defended address `repeat` times.
+    /// Announces each VIP without `no_track` `repeat` times.
     fn defend(&self, repeat: u32, out: &mut Vec<Action>) {
         if repeat > 0 && !self.defended().is_empty() {
             out.push(Action::Announce { addresses: self.defended().into(), repeat });
@@ -1586,20 +1591,22 @@ impl Instance {
         self.conflicts.confirmed()
     }
 
-    /// Returns when [`Self::due`] must be called to end a conflict, in addition to [`Self::deadline`].
+    /// Returns when [`Self::due`] must be called to end a conflict with another host, in addition to
+    /// [`Self::deadline`].
     #[inline]
     pub fn conflicts_end_at(&self) -> Option<Instant> {
         self.conflicts.ends_at()
     }
 
-    /// Records a conflicting advert from another router. Returns whether the conflict is confirmed.
+    /// Records a conflicting advert from another router. Returns whether the conflict has lasted long enough
+    /// to be reported.
     fn record_router_conflict(&mut self, now: Instant, what: Conflict, out: &mut Vec<Action>) -> bool {
         let threshold = self.min_peer_timeout().max(MIN_DURATION);
         self.record_conflict(now, what, threshold, out)
     }
 
-    /// Records a host's claim to a VIP. `persists` is set if the claims have gone on for long. A known second
-    /// master is not reported again as a claim.
+    /// Records that another host announced a VIP. `persists` is set if it has done so for a long time. No new
+    /// conflict is reported while a split brain is already known.
     fn record_claim_conflict(&mut self, now: Instant, what: Conflict, persists: bool, out: &mut Vec<Action>) {
         let is_known = self.conflicts.has(|known| known.code() == what.code());
         let has_second_master = self.conflicts.has(|known| matches!(known, Conflict::SecondMaster(..)));
@@ -1639,7 +1646,7 @@ impl Instance {
         certainty != Confirmation::Pending
     }
 
-    /// Ends the conflicts for which no packet has arrived for long enough.
+    /// Ends the conflicts for which no conflicting packet has arrived within their timeout.
     fn end_old_conflicts(&mut self, now: Instant, out: &mut Vec<Action>) {
         self.end_conflicts(|_, expires_at| now >= expires_at, out);
     }
@@ -1662,8 +1669,8 @@ impl Instance {
 
 /// Stalls: this process or machine did not run for a while.
 impl Instance {
-    /// Accounts for a suspend of length `time`, which the monotonic clock left out. The next advert is due
-    /// that much earlier, unless a peer may have taken over.
+    /// Accounts for a system suspend of length `time`, which the monotonic clock left out. The next advert is
+    /// due that much earlier, unless a peer may have taken over.
     pub fn handle_suspend(&mut self, now: Instant, time: Duration, out: &mut Vec<Action>) {
         let Phase::Master(master) = &mut self.phase else { return };
         master.asleep += time;
@@ -1677,7 +1684,7 @@ impl Instance {
         self.detect_stall(now);
     }
 
-    /// Handles a wake-up that came `late`. Returns whether the timer was extended.
+    /// Handles a wake-up that was delayed by `late`. Returns whether the master-down timer was extended.
     ///
     /// A backup whose timer has expired, or nearly, waits two more intervals, once: often the whole physical
     /// machine was paused, and the master with it. The timeout of a lower-priority master that it would
@@ -1723,8 +1730,9 @@ impl Instance {
         }
     }
 
-    /// Detects that a master has not advertised for as long as its peers wait, and may have been replaced. It
-    /// then keeps the VIPs but listens before it advertises again. Returns whether the master is listening.
+    /// Detects a stall: the master has not advertised within its peers' timeout, and may have been replaced.
+    /// It then keeps the VIPs but listens for another master before it advertises again. Returns whether it
+    /// is listening.
     fn detect_stall(&mut self, now: Instant) -> bool {
         let stalls_after = self.stall_threshold();
         let Phase::Master(master) = &mut self.phase else { return false };
@@ -1741,15 +1749,16 @@ impl Instance {
         master.listening
     }
 
-    /// Whether the instance is a stalled master, which must not advertise or announce its VIPs until it has
-    /// listened.
+    /// Whether the instance is a stalled master, which must listen for another master before it advertises or
+    /// announces its VIPs.
     pub fn is_stalled(&self, now: Instant) -> bool {
         let Phase::Master(master) = &self.phase else { return false };
         master.listening || master.silence(now) > self.stall_threshold()
     }
 
-    /// Returns the silence after which a master counts as stalled. With short intervals the peers may wait
-    /// two intervals longer, so an immediate advert keeps the VIPs here.
+    /// Returns how long a master may go without advertising before it counts as stalled. Short advert
+    /// intervals get two extra intervals, because the peers may extend their timers by that much, and an
+    /// immediate advert then keeps the VIPs on this node.
     fn stall_threshold(&self) -> Duration {
         let interval = self.settings.advert_interval.duration();
         self.min_peer_timeout() + if is_short(interval) { interval * 2 } else { Duration::ZERO }
@@ -1761,8 +1770,9 @@ impl Instance {
         self.settings.advert_interval.duration() * u32::from(self.settings.down_timer_adverts.max(2))
     }
 
-    /// Implements `timer_expired_backup`: after a stall longer than the master-down interval of the best
-    /// peer, that peer is certainly MASTER. The VIPs are removed at once, without a priority 0 advert.
+    /// Implements `timer_expired_backup`: after a stall longer than the master-down interval of the
+    /// highest-priority peer, that peer is certainly MASTER. The VIPs are removed at once, without a priority
+    /// 0 advert.
     fn give_up_if_stalled(&mut self, now: Instant, out: &mut Vec<Action>) {
         let (Phase::Master(master), Some(best)) = (&self.phase, self.settings.timer_expired_backup) else {
             return;
@@ -1882,7 +1892,8 @@ impl Instance {
         }
     }
 
-    /// After the master has sent priority 0, lets the other healthy backups claim first.
+    /// After the master has sent priority 0, lengthens this backup's wait so that other healthy backups
+    /// become MASTER first.
     pub fn defer_to_other_backups(&mut self) {
         if let Phase::Backup(backup @ Backup { wait: Wait::Skew, .. }) = &mut self.phase {
             backup.wait = Wait::Deferred;
@@ -1890,16 +1901,19 @@ impl Instance {
         }
     }
 
-    /// Returns how long other nodes may take to claim a released VIP: the skew time of the lowest priority.
+    /// Returns how long other nodes may need to become MASTER after this node released the VIPs: the skew
+    /// time of the lowest priority.
     fn handover_time(&self) -> Duration {
         let time = skew(Priority::clamped(1), self.settings.advert_interval).max(MIN_HANDOVER_TIME);
         if !self.is_withheld {
             time
         } else if self.lease == LeaseStatus::Unneeded {
-            // Without a margin, this node and a peer at priority 1 would claim together and both start their services.
+            // Without a margin, this node and a peer at priority 1 would become MASTER together and both
+            // start their services.
             time + MIN_HANDOVER_TIME
         } else {
-            // A peer that finds the lease not yet returned waits its skew time again, and then needs a grant.
+            // A peer that finds the lease still held waits its skew time again, and must then acquire the
+            // lease.
             time * 2 + LEASE_ACQUIRE_TIME
         }
     }
@@ -1916,13 +1930,14 @@ impl Instance {
             || self.accepts_any_master()
     }
 
-    /// Whether a backup accepts every master, because of its administrative state or its takeover.
+    /// Whether a backup never preempts, because of its administrative state or because it cannot run its
+    /// services.
     fn accepts_any_master(&self) -> bool {
         self.conditions.admin_state == AdminState::Hold || !self.may_be_master()
     }
 
-    /// Whether the master offers the VIPs back to this held instance by dropping to the lowest priority. A
-    /// master that has always had that priority offers nothing.
+    /// Whether the master has dropped to the lowest priority to hand the VIPs back to this instance, which is
+    /// in [`AdminState::Hold`]. A master that has always had that priority does not count.
     fn is_offered(&self, from: IpAddr, priority: Priority) -> bool {
         let lowest = Priority::clamped(1);
         self.conditions.admin_state == AdminState::Hold
@@ -1931,13 +1946,13 @@ impl Instance {
             && self.master.is_some_and(|(master, before)| master == from && before > lowest)
     }
 
-    /// Leaves MASTER for maintenance. `before` are the conditions under which the VIPs were added.
+    /// Leaves MASTER for maintenance mode. `before` lists the VIPs, routes and rules that were added.
     fn leave_for_maintenance(&mut self, now: Instant, before: InstanceConditions, out: &mut Vec<Action>) {
         self.release_under(now, before, out);
         self.enter_backup(now, Wait::MasterDown, Reason::Maintenance, out);
     }
 
-    /// Lets a backup become MASTER again: it waits as if it had just received an advert. `before` is its
+    /// Lets a backup take part in the election again, and restarts its master-down timer. `before` is its
     /// previous administrative state.
     fn rejoin_election(&mut self, now: Instant, before: AdminState) {
         if before == AdminState::Maintenance {
@@ -1947,7 +1962,7 @@ impl Instance {
         self.phase = Phase::Backup(Backup::waiting(since, Wait::MasterDown));
     }
 
-    /// Forgets a master that has timed out, in a backup that may not become MASTER itself.
+    /// Clears the record of a master that has timed out, in a backup that may not become MASTER itself.
     fn expire_master(&mut self, now: Instant) {
         if let Phase::Backup(backup) = self.phase
             && !self.may_be_master()
@@ -1960,8 +1975,8 @@ impl Instance {
 
 /// The etcd lease. Without a valid lease, an instance that needs one stays BACKUP.
 impl Instance {
-    /// Sets whether the instance's lease is valid. A master without one must then
-    /// [leave](Self::leave_for_want_of_a_lease).
+    /// Sets whether the instance's etcd lease is valid. A master without a valid lease must then call
+    /// [`Self::leave_without_lease`].
     pub fn set_lease_valid(&mut self, is_permitted: bool) {
         self.lease = match self.lease {
             LeaseStatus::Valid { .. } if is_permitted => return,
@@ -1977,7 +1992,7 @@ impl Instance {
         }
     }
 
-    /// Lets the instance become MASTER without a lease.
+    /// Records that the instance needs no etcd lease to become MASTER.
     pub fn clear_lease(&mut self) {
         self.lease = LeaseStatus::Unneeded;
     }
@@ -2007,8 +2022,8 @@ impl Instance {
         }
     }
 
-    /// Returns the lower-priority master whose lease this instance is waiting for. That master stops its
-    /// services first.
+    /// Returns the lower-priority master whose etcd lease this instance is waiting for. That master stops its
+    /// services before it releases the lease.
     pub fn preempted_master(&self) -> Option<(IpAddr, Priority)> {
         match self.phase {
             Phase::Backup(Backup { lower_master: loser, lower_master_until: Some(_), .. })
@@ -2020,8 +2035,8 @@ impl Instance {
         }
     }
 
-    /// Forgets a lower-priority master that has timed out. The lease is then requested as after any failed
-    /// master.
+    /// Clears the record of a lower-priority master that has timed out. The lease is then requested as after
+    /// any failed master.
     fn expire_lower_master(&mut self, now: Instant) {
         if let Phase::Backup(backup) = &mut self.phase {
             backup.lower_master_until.take_if(|ends| *ends <= now);
@@ -2044,22 +2059,23 @@ impl Instance {
         matches!(self.lease, LeaseStatus::Valid { is_doubted: true, .. })
     }
 
-    /// Resets [`Self::doubts_lease`].
+    /// Clears the flag that [`Self::doubts_lease`] returns.
     pub fn clear_lease_doubt(&mut self) {
         if let LeaseStatus::Valid { is_doubted, .. } = &mut self.lease {
             *is_doubted = false;
         }
     }
 
-    /// Records an advert from another master. One of the two has no valid lease.
+    /// Marks the etcd lease for verification after an advert from another master, since only one of the two
+    /// can have a valid lease.
     fn doubt_lease(&mut self) {
         if let LeaseStatus::Valid { is_doubted, .. } = &mut self.lease {
             *is_doubted = true;
         }
     }
 
-    /// Returns whether a lease holder stays MASTER despite a higher-priority advert. The sender may have been
-    /// paused, and may not have checked its lease yet.
+    /// Returns whether this master stays MASTER despite a higher-priority advert, because it holds the etcd
+    /// lease. The sender may have been paused, and may not have checked its own lease yet.
     fn stays_by_lease(
         &mut self,
         now: Instant,
@@ -2086,8 +2102,8 @@ impl Instance {
         true
     }
 
-    /// Leaves MASTER and removes the VIPs at once, because the lease has ended. The new lease holder will
-    /// advertise shortly.
+    /// Leaves MASTER and removes the VIPs at once, because the etcd lease has ended. The node that acquires
+    /// it next will advertise shortly.
     pub fn leave_without_lease(&mut self, now: Instant, out: &mut Vec<Action>) {
         if !matches!(self.phase, Phase::Master(_)) {
             return;
@@ -2106,19 +2122,19 @@ fn arrival_time(now: Instant, waited: Duration, interval: AdvertInterval) -> Ins
     if waited < interval.duration() { now - waited } else { now }
 }
 
-/// Whether the interval is so short that a brief pause of the machine misses several adverts.
+/// Whether the advert interval is so short that a brief pause of the machine misses several adverts.
 fn is_short(interval: Duration) -> bool {
     interval <= Duration::from_millis(100)
 }
 
-/// Returns how much earlier to advertise to get ahead of `groups` batches. It is less than half of the
-/// interval.
+/// Returns how much earlier to send an advert so that it precedes `groups` batches of other instances'
+/// adverts. The result is less than half of the interval.
 fn lead(groups: usize, interval: Duration) -> Duration {
-    /// The time between two batches, if the interval is long enough.
+    /// The time between two batches of adverts, if the advert interval is long enough.
     const BATCH_GAP: Duration = Duration::from_millis(2);
     const POSITIONS: u32 = 64;
     let (position, round) = (groups as u32 % POSITIONS, groups as u32 / POSITIONS);
-    // Two batches with exactly the same deadline would be taken for one, and moved again.
+    // Two batches with exactly the same deadline would be treated as a single batch, and moved again.
     BATCH_GAP.min(interval / (2 * POSITIONS)) * position + Duration::from_nanos(round.into())
 }
 
@@ -2142,7 +2158,7 @@ fn checksum_form(settings: &VrrpInstance) -> ChecksumForm {
     }
 }
 
-/// Returns the multicast group that an old-style unicast checksum may cover.
+/// Returns the multicast group that a unicast advert's checksum may cover with `old_unicast_checksum`.
 fn old_group(settings: &VrrpInstance) -> Option<Ipv4Addr> {
     match &settings.transport {
         Transport::Unicast(unicast) => match unicast.old_checksum {

@@ -4,11 +4,12 @@ use std::net::IpAddr;
 
 use crate::packet::Stamp;
 
-/// The number of senders remembered in a multicast group, whose size is not configured. keepalived uses the
-/// same number.
+/// The number of senders whose last HMAC timestamp is kept in a multicast group, whose size is not
+/// configured. keepalived uses the same number.
 const MULTICAST_SENDERS: usize = 4;
 
-/// The last timestamp of each sender, most recent sender first. When full, it evicts the least recent sender.
+/// The last HMAC timestamp of each sender, most recent sender first. When full, the table evicts the least
+/// recent sender.
 #[derive(Clone, Debug)]
 pub(super) struct LastStamps {
     entries: Vec<(IpAddr, Stamp)>,
@@ -16,12 +17,12 @@ pub(super) struct LastStamps {
 }
 
 impl LastStamps {
-    /// Returns a table sized for a multicast group.
+    /// Returns a timestamp table sized for a multicast group.
     pub(super) fn for_multicast() -> Self {
         Self::for_peers(MULTICAST_SENDERS)
     }
 
-    /// Returns a table sized for `capacity` unicast peers.
+    /// Returns a timestamp table sized for `most` unicast peers.
     pub(super) fn for_peers(most: usize) -> Self {
         let most = most.max(1);
         Self { entries: Vec::with_capacity(most), capacity: most }

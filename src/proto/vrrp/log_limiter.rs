@@ -7,7 +7,7 @@ use vrrpd_model::units::{Instant, LogLimit};
 
 use crate::packet::{DecodeError, TrailerError};
 
-/// Maximum number of messages in one [`WINDOW`].
+/// Maximum number of log messages about received packets in one [`WINDOW`].
 const MAX_MESSAGES: u32 = 10;
 /// Length of the rate-limit window.
 const WINDOW: Duration = Duration::from_secs(10);
@@ -21,13 +21,13 @@ pub(super) enum PacketMessage {
     Dropped(DecodeError),
     /// The VRRPv3 advert interval differs from ours.
     Interval,
-    /// The IPv4 VRRPv3 checksum has the form that this instance does not send.
+    /// The advert's IPv4 VRRPv3 checksum is computed differently from ours.
     ChecksumForm,
-    /// The address list differs from ours.
+    /// The advert's address list differs from ours.
     AddressList,
     /// The source is not a configured unicast peer.
     UnknownSource,
-    /// The TTL is outside the peer's range.
+    /// The packet's TTL is outside the range configured for the peer.
     PeerHops,
     /// The address owner ignores adverts (`owner_ignore_adverts`).
     OwnerIgnores,
@@ -41,11 +41,11 @@ pub(super) enum PacketMessage {
     Unsigned,
     /// The sender's clock is skewed.
     Skewed,
-    /// Another host claims a VIP.
+    /// Another host sent ARP or a neighbour advertisement for a VIP.
     Claimed,
-    /// Another host keeps claiming a VIP.
+    /// Another host keeps sending ARP or neighbour advertisements for a VIP.
     Contested,
-    /// Another master does not yield to this one.
+    /// Split brain: another master does not yield to this instance.
     SecondMaster,
 }
 
@@ -65,10 +65,12 @@ impl Kind {
     }
 }
 
-/// The messages logged since the last change of state or of master, within the last hour.
+/// Rate-limits an instance's log messages about received packets. It remembers those logged within the last
+/// hour, until the state or the master changes.
 #[derive(Debug)]
 pub(super) struct PacketLogLimiter {
-    /// Allocated on first use, because most instances never log such a message.
+    /// The limiter's state. Allocated on first use, because most instances never log a message about a
+    /// packet.
     limit: Option<Box<LogLimit<Kind>>>,
 }
 

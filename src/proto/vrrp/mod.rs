@@ -1,8 +1,8 @@
 //! The VRRP election of one virtual router (RFC 9568 §6, RFC 3768 §6).
 //!
-//! An [`Instance`] takes packets, timer expiries and its external conditions, and returns [`Action`]s in the
-//! order to perform them. It does no I/O, and knows nothing of other instances: the engine decides when a
-//! sync group may become MASTER.
+//! An [`Instance`] takes packets, timer expiries and changes of its priority and faults, and returns
+//! [`Action`]s in the order to perform them. It does no I/O, and has no access to other instances: the engine
+//! decides when a sync group may become MASTER.
 
 mod action;
 mod admin_state;

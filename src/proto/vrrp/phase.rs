@@ -1,4 +1,4 @@
-//! The states of an instance, each with the data and timers that exist only in it.
+//! The states of an instance, each with the data and timers that exist only in that state.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -18,16 +18,16 @@ pub(super) enum Phase {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Backup {
-    /// When the timer started: at the last accepted advert, or on entering BACKUP.
+    /// When the backup's timer started: at the last accepted advert, or on entering BACKUP.
     pub(super) since: Instant,
     pub(super) wait: Wait,
     /// The end of `preempt_delay`, until which lower-priority adverts are accepted. Set by the first such
     /// advert.
     pub(super) preempt_at: Option<Instant>,
-    /// The timer has expired, and the instance waits for its sync group or its lease. Any accepted advert
-    /// clears this.
+    /// Whether the master-down timer has expired, and the instance waits for its sync group or its etcd
+    /// lease. Any accepted advert clears this.
     pub(super) is_ready: bool,
-    /// The timer has already been extended once, because this process woke up late.
+    /// Whether the master-down timer has already been extended once, because this process woke up late.
     pub(super) is_extended: bool,
     /// The lower-priority master whose adverts have been discarded since the timer started.
     pub(super) lower_master: Option<(IpAddr, Priority)>,
@@ -59,12 +59,14 @@ pub(super) enum Wait {
     Skew,
     /// This node has released the VIPs for a peer, and waits as long as the lowest-priority peer may take.
     Handover,
-    /// The peer that took over from this node has failed: other backups claim first, except those with the lowest priorities.
+    /// The peer that took over from this node has failed. This node waits until all other backups, except
+    /// those with the lowest priorities, have had time to become MASTER.
     Deferred,
     /// This node has released the VIPs for a peer that requested the lease. The peer may have missed the
     /// priority 0 advert, so the wait covers its master-down interval and its etcd request.
     Challenger,
-    /// One advert interval: an address owner that `vrrp_startup_delay` or its sync group holds back.
+    /// Wait one advert interval. Used by an address owner that `vrrp_startup_delay` or its sync group keeps
+    /// from becoming MASTER at once.
     OwnInterval,
 }
 
@@ -73,10 +75,10 @@ pub(super) struct Master {
     pub(super) last_advert: Instant,
     /// How long the machine has been suspended since `last_advert`.
     pub(super) asleep: Duration,
-    /// When to send the next advert, or when to stop listening.
+    /// When to send the next advert or, after a stall, when to stop listening for another master.
     pub(super) next_advert: Instant,
-    /// The master was stalled and a peer may have taken over, so it listens for one interval before it
-    /// advertises again.
+    /// Whether the master was stalled and is listening for a peer that may have taken over. It does so for
+    /// one interval before it advertises again.
     pub(super) listening: bool,
     pub(super) bursts: Bursts,
     /// When the master last answered a lower-priority or priority 0 advert, or when it is scheduled to.
@@ -84,7 +86,7 @@ pub(super) struct Master {
 }
 
 impl Master {
-    /// Returns how long the peers have received no advert.
+    /// Returns the time since the master's last advert, including any system suspend.
     pub(super) fn silence(&self, now: Instant) -> Duration {
         now.since(self.last_advert) + self.asleep
     }

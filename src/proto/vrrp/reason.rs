@@ -15,13 +15,13 @@ pub enum Reason {
     Start,
     /// The instance was shut down.
     Stop,
-    /// No advert was accepted for this long. The address is that of the last master, if there was one.
+    /// No advert was accepted for the given time. The address is that of the last master, if there was one.
     Silence(Duration, Option<IpAddr>),
-    /// The instance preempted this master, which has this lower priority.
+    /// The instance preempted a lower-priority master. The fields are that master's address and priority.
     Preempted(IpAddr, Priority),
-    /// This master sent priority 0.
+    /// The master with the given address sent a priority 0 advert.
     Release(IpAddr),
-    /// This router advertised this priority, and won the election.
+    /// Another router won the election. The fields are its address and priority.
     BetterMaster(IpAddr, Priority),
     /// An interface or a tracked object failed.
     Fault,
@@ -33,11 +33,12 @@ pub enum Reason {
     AddressRemoved,
     /// This host was stalled for so long that a peer has taken over.
     Stalled,
-    /// An operator moved the VIPs to a peer, which is named if it has advertised.
+    /// An operator moved the VIPs to a peer. The field is the peer's address and priority, if it has
+    /// advertised.
     Switchover(Option<(IpAddr, Priority)>),
     /// An operator put this node into maintenance mode.
     Maintenance,
-    /// The services of the instance's takeover cannot run on this node.
+    /// The services in the instance's `vrrp_takeover` block cannot run on this node.
     Services,
     /// The etcd lease has ended.
     Lease,
@@ -66,7 +67,7 @@ impl Reason {
     }
 }
 
-/// Formats the details that [`Reason::code`] lacks. They are empty for some reasons.
+/// Formats the details of a state change that [`Reason::code`] lacks. Some reasons have none.
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

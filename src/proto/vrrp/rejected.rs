@@ -39,7 +39,7 @@ pub enum RejectReason {
 }
 
 impl RejectReason {
-    /// Returns `None` for an error that the MIBs do not define.
+    /// Returns the MIB category of a decode error; `None` if the MIBs define none.
     pub(super) const fn of(error: DecodeError) -> Option<Self> {
         Some(match error {
             DecodeError::AuthenticationType(_) => Self::AuthenticationType,

@@ -12,11 +12,11 @@ use super::authenticator::ReplayState;
 pub struct ResumeState {
     /// Identifies the instance.
     pub key: InstanceKey,
-    /// The state that was last notified.
+    /// The state that was last reported to the notify scripts.
     pub state: State,
     /// A lower bound for the time of the last advert.
     pub last_advert: Instant,
-    /// The notify scripts for `state` had not been started yet.
+    /// Whether the notify scripts for `state` had not been started yet.
     pub hooks_wait: bool,
     /// The replay-protection state.
     pub memory: ReplayState,

@@ -20,7 +20,7 @@ impl Routing {
         matches!(self, Self::Route(_))
     }
 
-    /// Whether a deletion of the entry by another program must be handled, which `no_track` turns off.
+    /// Whether vrrpd reacts when another program deletes this route or rule; false with `no_track`.
     pub fn is_tracked(&self) -> bool {
         match self {
             Self::Route(placed) => !placed.route.no_track,
@@ -28,8 +28,8 @@ impl Routing {
         }
     }
 
-    /// Whether the kernel may have dropped the entry while `interface` was down: a route over that interface,
-    /// or one that names no interface.
+    /// Whether the kernel may have dropped this route while `interface` was down: it uses that interface, or
+    /// names none. Always false for a rule.
     pub fn may_depend_on(&self, interface: IfIndex) -> bool {
         match self {
             Self::Route(placed) => {

@@ -4,7 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// Identifies an instance or a sync group. An ID is not reused after a reload has removed its owner.
+/// Identifies an instance or a sync group. An ID is not reused after a reload has removed its instance or
+/// group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct InstanceId(pub u32);
 

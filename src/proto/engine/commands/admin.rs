@@ -17,9 +17,9 @@ use crate::vrrp::{AdminState, InstanceId};
 pub(in crate::engine) struct AdminStates {
     /// Instances in the default state have no entry.
     by_id: FxHashMap<InstanceId, AdminOverride>,
-    /// The states must be saved again.
+    /// Whether an administrative state has changed since the states were last saved.
     has_changed: bool,
-    /// When the first state with a time limit expires, since the Unix epoch.
+    /// When the first administrative state with a time limit expires, since the Unix epoch.
     first_expiry: Option<Duration>,
 }
 
@@ -40,7 +40,8 @@ impl AdminStates {
         self.has_changed
     }
 
-    /// Returns when the first state expires. `unix_at_zero` is the wall clock at [`Instant::ZERO`].
+    /// Returns when the first administrative state expires. `unix_at_zero` is the wall clock at
+    /// [`Instant::ZERO`].
     pub(in crate::engine) fn deadline(&self, unix_at_zero: Duration) -> Option<Instant> {
         self.first_expiry.map(|expiry| Instant::ZERO + expiry.saturating_sub(unix_at_zero))
     }
@@ -56,21 +57,22 @@ impl AdminStates {
         self.first_expiry = self.first_expiry.into_iter().chain(expiry).min();
     }
 
-    /// Ends the hold of an instance that has become MASTER, which it does only when the other node is gone.
+    /// Clears [`AdminState::Hold`] for an instance that has become MASTER, which means that its peer is gone.
     pub(in crate::engine) fn end_hold(&mut self, id: InstanceId) {
         if self.state(id) == AdminState::Hold {
             self.set(id, &AdminOverride::default());
         }
     }
 
-    /// Drops the state of an instance that a reload has removed.
+    /// Drops the administrative state of an instance that a reload has removed.
     pub(in crate::engine) fn remove(&mut self, id: InstanceId, name: &str) {
         if let Some(state) = self.by_id.remove(&id) {
             self.discard(name, &state);
         }
     }
 
-    /// Resets the states whose time limit has passed, and returns the slots of their instances.
+    /// Resets the administrative states whose time limit has passed, and returns the slots of their
+    /// instances.
     pub(in crate::engine) fn expire(
         &mut self,
         unix_time: Duration,
@@ -95,7 +97,7 @@ impl AdminStates {
         expired
     }
 
-    /// Applies the states that an earlier worker saved.
+    /// Applies the administrative states that the previous worker saved.
     pub(in crate::engine) fn restore(&mut self, saved: &[(InstanceKey, AdminOverride)], routers: &Routers) {
         let mut saved: HashMap<_, _> = saved.iter().map(|(key, state)| (key, state)).collect();
         for (id, instance) in routers.ids().zip(routers.instances()) {
@@ -110,7 +112,8 @@ impl AdminStates {
         self.update_first_expiry(routers);
     }
 
-    /// Returns the states that outlive the worker, if any state has changed since the last call.
+    /// Returns the administrative states to save across worker restarts, if any has changed since the last
+    /// call.
     pub(in crate::engine) fn take_changed(
         &mut self,
         routers: &Routers,

@@ -17,11 +17,11 @@ use crate::vrrp::{AdminState, Announcement, InstanceId, State};
 /// Minimum time between two `announce` commands for one instance.
 const ANNOUNCE_GAP: Duration = Duration::from_secs(1);
 
-/// The commands in progress, and the replies that have not been fetched yet.
+/// The operator commands in progress, and the replies that have not been fetched yet.
 #[derive(Debug, Default)]
 pub(in crate::engine) struct Commands {
     replies: Vec<(u32, OperatorReply)>,
-    /// The `announce` commands of the last [`ANNOUNCE_GAP`].
+    /// The instances that ran `announce` within the last [`ANNOUNCE_GAP`], and when.
     announced: Vec<(InstanceId, Instant)>,
     switchovers: Vec<Switchover>,
     /// Commands that wait for an etcd probe, each with its instances. A probe always ends, by its timeout if necessary.
@@ -38,7 +38,7 @@ pub(in crate::engine) struct Target {
 /// The result of [`Commands::begin`]. Some outcomes can be determined only after the effects have been applied.
 #[derive(Debug)]
 pub(in crate::engine) enum Begun {
-    /// The target is not reported, or is reported when its switchover ends.
+    /// The target is left out of the reply, or added to it when its switchover ends.
     NoOutcome,
     Ended(TargetOutcome),
     EnteredMaintenance,
@@ -82,14 +82,16 @@ impl Commands {
         self.switchovers.iter().filter(move |switchover| switchover.includes(id))
     }
 
-    /// Records that the instance `id` has acted, so that its switchover is checked again.
+    /// Marks the switchover of the instance `id` to be checked again, because the instance may have changed
+    /// state.
     pub(in crate::engine) fn touch(&mut self, id: InstanceId) {
         for switchover in &mut self.switchovers {
             switchover.touch(id);
         }
     }
 
-    /// Returns the VIPs of all moves with services. The peer's announcements of them confirm the move.
+    /// Returns the VIPs of all switchovers with services. The peer confirms such a switchover by announcing
+    /// these VIPs.
     pub(in crate::engine) fn moving_vips<'a>(
         &self,
         routers: &'a Routers,
@@ -100,7 +102,7 @@ impl Commands {
             .flat_map(|slot| routers.instance(slot).announceable())
     }
 
-    /// Passes another host's announcement to the moves that wait for a peer.
+    /// Passes another host's VIP announcement to the switchovers that are waiting for a peer.
     pub(in crate::engine) fn record_announcement(
         &mut self,
         interface: IfIndex,
@@ -176,8 +178,8 @@ impl Commands {
         Ok(targets)
     }
 
-    /// Whether an earlier command for the instance `id` blocks a new one. With `cancels_wait`, a command that only waits
-    /// for the peer does not.
+    /// Whether an earlier command for the instance `id` blocks a new command. With `cancels_wait`, a command
+    /// that only waits for the peer's services does not block.
     fn is_busy(&self, id: InstanceId, cancels_wait: bool) -> bool {
         self.switchovers_of(id).any(|switchover| !(cancels_wait && switchover.awaits_peer()))
             || self.deferred.iter().any(|(_, ids)| ids.contains(&id))
@@ -238,7 +240,8 @@ impl Commands {
         self.track(begun).map_or(Begun::NoOutcome, Begun::Ended)
     }
 
-    /// Returns the outcome for a target, unless it has none or a switchover will report it.
+    /// Returns a command's outcome for `target`; `None` if there is none, or if a switchover will report it
+    /// later.
     pub(in crate::engine) fn conclude(
         &mut self,
         now: Instant,
@@ -266,7 +269,7 @@ impl Commands {
         Some((target.name, outcome))
     }
 
-    /// Stores a switchover that has begun, or returns the outcome of one that ended at once.
+    /// Stores a switchover that has begun, or returns its outcome if it ended at once.
     fn track(&mut self, begun: Result<Switchover, TargetOutcome>) -> Option<TargetOutcome> {
         begun.map(|switchover| self.switchovers.push(switchover)).err()
     }
@@ -301,9 +304,11 @@ impl Commands {
         }
     }
 
-    /// Removes the first switchover at or after `start` that must be advanced, and returns it with its index.
+    /// Removes the first switchover at or after index `start` that must be advanced, and returns it with its
+    /// index.
     ///
-    /// The caller passes it to [`Self::put_back`] or [`Self::finish`]. Meanwhile its own effects do not touch it.
+    /// The caller passes it to [`Self::put_back`] or [`Self::finish`]. While it is out of the list, its own
+    /// effects cannot mark it as due again.
     pub(in crate::engine) fn take_due(&mut self, now: Instant, start: usize) -> Option<(usize, Switchover)> {
         let index = (start..self.switchovers.len()).find(|index| self.switchovers[*index].take_due(now))?;
         Some((index, self.switchovers.remove(index)))
@@ -313,7 +318,7 @@ impl Commands {
         self.switchovers.insert(index, switchover);
     }
 
-    /// Reports the outcome of a switchover that has been removed from the list.
+    /// Reports the outcome of a switchover that is no longer in the list of those in progress.
     pub(in crate::engine) fn finish(
         &mut self,
         switchover: Switchover,
@@ -327,7 +332,8 @@ impl Commands {
     }
 }
 
-/// Whether `command` undoes a move. It may then end the wait for a peer's services, which can take minutes.
+/// Whether `command` undoes a switchover or maintenance. Such a command may cancel the wait for a peer's
+/// services, which can take minutes.
 fn cancels_wait(command: &OperatorCommand) -> bool {
     matches!(command.task, OperatorAction::Return | OperatorAction::LeaveMaintenance)
 }

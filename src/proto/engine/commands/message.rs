@@ -17,7 +17,7 @@ use crate::vrrp::{AdminState, State};
 /// An operator command for instances, sync groups or services.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperatorCommand {
-    /// Matches the reply to this command; 0 if no reply is awaited.
+    /// The ID that matches the reply to this command; 0 if no reply is awaited.
     pub number: u32,
     /// Names of instances and sync groups. An empty list means all instances.
     pub names: Vec<String>,
@@ -47,7 +47,7 @@ pub struct CommandInfo {
     /// When the command's effect expires, in seconds since the Unix epoch.
     #[serde(default)]
     pub until: Option<u64>,
-    /// The command's effect ends at the next boot.
+    /// Whether the command's effect ends at the next boot.
     #[serde(default)]
     pub until_boot: bool,
 }
@@ -55,21 +55,21 @@ pub struct CommandInfo {
 /// The operation of an operator command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OperatorAction {
-    /// Announce the VIPs again.
+    /// Send gratuitous ARP or neighbour advertisements for the VIPs again.
     Announce,
     /// Move the VIPs to a peer and leave them there.
     SwitchOver {
         /// Remove the VIPs before a peer has become MASTER. A peer with `nopreempt` does not take over otherwise.
         release: bool,
     },
-    /// Like [`Self::SwitchOver`], even if a service fails to stop.
+    /// Like [`Self::SwitchOver`], but proceed even if a service fails to stop.
     ForceSwitchOver {
         /// Remove the VIPs before a peer has become MASTER.
         release: bool,
     },
     /// Undo a switchover, so that the configured priorities decide again.
     Return,
-    /// Move the VIPs to a peer and stay out of the election.
+    /// Enter maintenance mode: move the VIPs to a peer and stay out of the election.
     EnterMaintenance {
         /// Remove the VIPs before a peer has become MASTER.
         release: bool,
@@ -78,9 +78,9 @@ pub enum OperatorAction {
     },
     /// Confirm manually that the named nodes are powered off, so that they need not be fenced.
     ConfirmFenced,
-    /// Take part in the election again.
+    /// Leave maintenance mode and take part in the election again.
     LeaveMaintenance,
-    /// Act on the one service that the command names.
+    /// Run a `vrrpd service` subcommand on the named service.
     Service(ServiceAction),
 }
 
@@ -107,72 +107,80 @@ pub enum TargetOutcome {
     Announced,
     /// The VIPs were not announced, because the last `announce` was less than a second ago.
     TooSoon,
-    /// The instance is not MASTER but in this state, and this peer is MASTER.
+    /// The command requires MASTER. The fields are the instance's actual state and the current master.
     NotMaster(State, CurrentMaster),
-    /// This peer holds the VIP and has started its services, after an outage of this length.
+    /// A peer holds the VIP and has started its services. The fields are that peer, the length of the outage,
+    /// and how to move the VIP back.
     HandedOver(CurrentMaster, Duration, WayBack),
     /// A peer has advertised for longer than the timeouts of its services, but has not confirmed that they started.
     Unconfirmed {
         /// The source address of the peer's adverts.
         peer: IpAddr,
-        /// A failed start would have made the peer release the VIP by now. `on_fail retry` prevents that.
+        /// Whether a failed service start would have made the peer release the VIP by now; false with
+        /// `on_fail retry`.
         is_conclusive: bool,
-        /// How to move the VIP back.
+        /// The command that moves the VIP back to this node.
         way_back: WayBack,
     },
-    /// The command was undone for this reason; the flag is set if the VIP and all services are up here again.
+    /// The command was rolled back for the given reason. The flag is set if this node has the VIP and all
+    /// services again.
     Undone(Abort, bool),
     /// `maintenance --force` is in effect although no peer completed the takeover.
     ForcedOut(Abort),
-    /// Precedes the outcome of a move that went on after a failed stop: the service may still run here.
+    /// A warning that precedes the final outcome: the switchover continued after a service failed to stop, so
+    /// the service may still run on this node.
     LeftRunning {
-        /// The service that failed to stop; `None` stands for one that a reload has removed.
+        /// The service that failed to stop; `None` if a reload has removed it from the configuration.
         error: Option<FailedService>,
-        /// `--force` was given, or the peer fences this node.
+        /// Whether the failed stop is acceptable, because `--force` was given or the peer fences this node.
         is_accepted: bool,
     },
     /// This node became MASTER, but its services did not start.
     NotStarted(Option<FailedService>),
     /// A later command ended the wait for the peer's services.
     Cancelled,
-    /// The instance is in maintenance and this peer advertises; the state of the peer's services is unknown.
+    /// The instance is in maintenance mode and the given peer advertises, but the state of the peer's
+    /// services is unknown.
     InMaintenanceUnverified(IpAddr),
-    /// No peer took over within this time, so this node is MASTER. The flag is set if it had released the VIPs meanwhile.
+    /// No peer took over within the given time, so this node is MASTER. The flag is set if it had released
+    /// the VIPs meanwhile.
     NoPeerTookOver(Duration, bool),
     /// A peer could not take over because etcd is unreachable, so nothing was changed.
     NoStore,
-    /// etcd would not grant a peer the lease, for this reason, so nothing was changed.
+    /// Nothing was changed, because etcd would not grant a peer the lease. The field is the reason.
     NoGrant(String),
-    /// Nothing was changed, because this service is unmanaged.
+    /// Nothing was changed, because the named service is unmanaged.
     Unmanaged(String),
-    /// The instance is in maintenance, and this peer is MASTER.
+    /// The instance is in maintenance mode. The field is the current master.
     InMaintenance(CurrentMaster),
-    /// The instance takes part in the election again: its priority, whether it preempts, and the current master.
+    /// The instance takes part in the election again. The fields are its priority, whether it preempts, and
+    /// the current master.
     Rejoined(Priority, bool, CurrentMaster),
     /// The instance is MASTER.
     IsMaster,
-    /// The instance, with this priority, stays BACKUP: it was not on hold, or it did not preempt this master in time.
+    /// The instance stays BACKUP: there was no switchover to undo, or it did not preempt the master in time.
+    /// The fields are its priority and the current master.
     StaysBackup(Priority, CurrentMaster),
-    /// The result of the manual fence confirmation for this node.
+    /// The result of manually confirming that the named node has been fenced.
     Fenced(Arc<str>, ConfirmationResult),
-    /// No takeover has fencing configured.
+    /// No `vrrp_takeover` block has fencing configured.
     NoFence,
-    /// A reload removed the target while the command was in progress.
+    /// A reload removed the instance or sync group while the command was in progress.
     Gone,
 }
 
 /// Why a switchover or maintenance command was undone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Abort {
-    /// A service failed to stop here. `None` stands for a service that a reload has removed.
+    /// A service failed to stop on this node; `None` if a reload has removed it from the configuration.
     StopFailed(Option<FailedService>),
     /// The services were still stopping when all their timeouts had expired.
     StopTimedOut,
     /// No peer took over.
     NoPeer,
-    /// This peer took over, but released the VIP or stopped advertising before its services had started.
+    /// The given peer took over, but released the VIP or stopped advertising before its services had started.
     PeerFailed(IpAddr),
-    /// This peer advertises, but has not announced the VIP within the timeouts of its services.
+    /// The given peer advertises, but has not announced the VIP within the timeouts of its services.
     PeerStalled(IpAddr),
 }
 
@@ -183,7 +191,8 @@ pub enum WayBack {
     MaintenanceOff,
     /// `switchover --back` on this node, which then preempts the peer.
     SwitchoverBack,
-    /// `switchover` on the peer, because this node cannot preempt it, or not without running services on both nodes.
+    /// `switchover` on the peer, because this node cannot preempt it, or preempting would run the services on
+    /// both nodes.
     SwitchoverOnPeer,
 }
 
@@ -196,7 +205,7 @@ pub struct AdminOverride {
     pub remark: Arc<CommandInfo>,
 }
 
-/// The unmanaged services by name, each with the command that made it so.
+/// The unmanaged services by name, each with the details of its `unmanage` command.
 pub type Unmanaged = BTreeMap<String, Arc<CommandInfo>>;
 
 /// The subcommands of `vrrpd service NAME`.
@@ -214,7 +223,7 @@ pub enum ServiceAction {
 }
 
 impl ServiceAction {
-    /// Every action.
+    /// All subcommands of `vrrpd service`.
     pub const ALL: [Self; 4] = [Self::Cleanup, Self::Restart, Self::Unmanage, Self::Manage];
 
     /// Returns the subcommand name.
@@ -248,36 +257,36 @@ pub struct ServiceAnswer {
 /// How a command for a service ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ServiceOutcome {
-    /// There is no such service; this similar name exists.
+    /// There is no such service. The field is a similar name that exists.
     Unknown(Option<String>),
-    /// The failures are cleared.
+    /// `cleanup` has cleared the service's failures.
     CleanedUp {
-        /// The state after the probe.
+        /// The state of the service after it was probed again.
         state: ServiceState,
         /// Another failed service that keeps the node's priority low.
         also_failed: Option<String>,
     },
-    /// These services are running again.
+    /// `restart` succeeded, and the listed services are running again.
     Restarted(Vec<String>),
-    /// Monitoring is suspended.
+    /// `unmanage` has suspended the monitoring of the service.
     Unmanaged {
-        /// Whether the services are to run on this node.
+        /// Whether this node is the one that should currently run the services.
         is_active: bool,
     },
-    /// Monitoring has resumed.
+    /// `manage` has resumed the monitoring of the service.
     Managed,
     /// The service is not active on this node, so nothing was done.
     NotActive,
-    /// This unmanaged service prevents the restart.
+    /// The restart was rejected, because the named service is unmanaged.
     BlockedByUnmanaged(String),
-    /// The failed stop of this service prevents the restart.
+    /// The restart was rejected, because the named service failed to stop earlier.
     BlockedByFailedStop(String),
-    /// An agent call for this service failed while the command was in progress.
+    /// An agent call for the named service failed while the command was in progress.
     Failed(String, Failure),
-    /// The node began to release its VIPs during the restart.
+    /// The node began to release its VIPs while the service was being restarted.
     Interrupted,
     /// A reload removed the service while the command was in progress.
     Removed,
-    /// There was no result within this time.
+    /// The command had no result within the given time.
     TimedOut(Duration),
 }

@@ -1,7 +1,8 @@
 //! Operator commands: `announce`, `switchover`, `maintenance`, `service` and manual fence confirmation.
 //!
-//! [`Commands`] reads the instances and takeovers through a [`CommandView`] and returns [`CommandEffect`]s, which
-//! the engine applies. The lasting result of a command is recorded in [`AdminStates`] or [`ServiceCommands`].
+//! [`Commands`] reads the instances and `vrrp_takeover` blocks through a [`CommandView`] and returns
+//! [`CommandEffect`]s, which the engine applies. The lasting result of a command is recorded in
+//! [`AdminStates`] or [`ServiceCommands`].
 
 mod admin;
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]

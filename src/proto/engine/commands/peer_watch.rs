@@ -1,11 +1,13 @@
-//! What a node that has released the VIP knows about the peers that take over and start their services.
+//! Tracks, after this node has released the VIP in a switchover, which peer takes over and whether its
+//! services start.
 
 use std::net::IpAddr;
 
 use crate::packet::ClaimKind;
 use crate::vrrp::InstanceId;
 
-/// Changes of the master after which a handover has failed. It bounds the wait when masters alternate, as in a split brain.
+/// Maximum number of master changes before a switchover counts as failed. It bounds the wait when masters
+/// alternate, as in a split brain.
 const MAX_ATTEMPTS: u32 = 8;
 
 /// Tracks the advertising peer and the announcements received since it began to advertise.
@@ -15,7 +17,7 @@ pub(super) struct PeerWatch {
     attempts: u32,
     /// Peers that released the VIP or stopped advertising, oldest first.
     failed: Vec<IpAddr>,
-    /// Instances for which a VIP was announced, and how.
+    /// The instances for which the peer has announced a VIP, each with the kind of announcement.
     announced: Vec<(InstanceId, ClaimKind)>,
 }
 
@@ -24,9 +26,10 @@ pub(super) struct PeerWatch {
 pub(super) enum PeerChange {
     /// A peer has begun to advertise and is starting its services.
     Began,
-    /// The peer released the VIP or stopped advertising. Another one may still take over.
+    /// The peer released the VIP or stopped advertising. Another peer may still take over.
     Failed,
-    /// A peer that has failed is trying again, or the master has changed too often.
+    /// The switchover has failed: a peer that already failed is trying again, or the master has changed too
+    /// often.
     Exhausted,
 }
 
@@ -57,8 +60,9 @@ impl PeerWatch {
         }
     }
 
-    /// Whether an announcement proves that all services of `instance` have started. An ordinary one does so only if no
-    /// service starts after the VIP is added.
+    /// Whether the peer's announcements prove that all services of `instance` have started. A plain
+    /// gratuitous ARP or neighbour advertisement proves that only if no service starts after the VIP is added
+    /// (`vip_is_last`).
     pub(super) fn is_confirmed(&self, instance: InstanceId, vip_is_last: bool) -> bool {
         let received = |kind| self.announced.contains(&(instance, kind));
         received(ClaimKind::Ready) || (vip_is_last && received(ClaimKind::Announcement))
@@ -69,12 +73,13 @@ impl PeerWatch {
         self.announced.iter().any(|(_, kind)| matches!(kind, ClaimKind::Announcement | ClaimKind::Ready))
     }
 
-    /// The peer that failed last.
+    /// Returns the peer that most recently failed to take over.
     pub(super) fn last_failed(&self) -> Option<IpAddr> {
         self.failed.last().copied()
     }
 
-    /// Whether more than one peer has tried, so that the current one may have to fence another first.
+    /// Whether more than one peer has tried to take over, so that the current peer may have to fence an
+    /// earlier peer first.
     pub(super) fn has_changed_peer(&self) -> bool {
         self.attempts > 1
     }

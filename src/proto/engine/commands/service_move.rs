@@ -15,17 +15,17 @@ use super::view::{CommandEffect, Unit};
 use crate::takeover::coordinator::needs_readiness_announcement;
 use crate::vrrp::AdminState;
 
-/// The progress of one command that moves services.
+/// The progress of a switchover or maintenance command that moves services to another node.
 #[derive(Debug)]
 pub(super) struct ServiceMove {
     phase: Phase,
-    /// When the command began, and with it the outage.
+    /// When the command began, which is also the start of the outage.
     since: Instant,
-    /// Deadline of the phase.
+    /// The deadline of the current phase.
     until: Instant,
-    /// The administrative state after a successful move.
+    /// The administrative state to set once the services have moved.
     final_state: AdminOverride,
-    /// `--force`: a failed stop does not block the move.
+    /// `--force`: the switchover continues even if a service fails to stop.
     force: bool,
 }
 
@@ -33,14 +33,14 @@ pub(super) struct ServiceMove {
 enum Phase {
     /// This node is MASTER and stops its services.
     Stopping,
-    /// This node has released the VIP.
+    /// This node has released the VIP, and waits for a peer to start its services.
     AwaitingPeer(PeerWatch),
     /// This node is MASTER and starts its services: after an abort, or for `switchover --back`.
     Starting(Option<Abort>),
 }
 
 impl ServiceMove {
-    /// Begins a move away from `unit`, which is MASTER.
+    /// Begins to move the services of `unit`, which is MASTER, to a peer.
     pub(super) fn away(now: Instant, unit: Unit<'_>, final_state: AdminOverride, force: bool) -> Self {
         let until = now + unit.takeovers().time_to_stop() + unit.election_timeout();
         Self { phase: Phase::Stopping, since: now, until, final_state, force }
@@ -62,7 +62,7 @@ impl ServiceMove {
         self.until
     }
 
-    /// Whether the services must stop.
+    /// Whether the switchover is in the phase in which this node's services must stop.
     pub(super) fn is_stopping(&self) -> bool {
         matches!(self.phase, Phase::Stopping)
     }
@@ -71,7 +71,7 @@ impl ServiceMove {
         self.force
     }
 
-    /// Returns the record of the peers, once the VIP has been released.
+    /// Returns the tracker of the peers that take over; `None` unless the switchover is waiting for a peer.
     pub(super) fn watch(&mut self) -> Option<&mut PeerWatch> {
         match &mut self.phase {
             Phase::AwaitingPeer(watch) => Some(watch),
@@ -88,7 +88,7 @@ impl ServiceMove {
         self.force && self.final_state.duty == AdminState::Maintenance
     }
 
-    /// Advances the move, and returns its outcome when it is over.
+    /// Advances the switchover of the services, and returns its outcome when it is over.
     pub(super) fn advance(
         &mut self,
         now: Instant,
@@ -118,7 +118,7 @@ impl ServiceMove {
         let takeovers = unit.takeovers();
         // A node that has lost its link or its lease meanwhile has released the VIP already.
         if unit.is_master() {
-            // A service that a reload has removed does not block its takeover, but may still run too.
+            // A service that a reload has removed does not set `is_blocked`, but may still be running too.
             let is_blocked =
                 takeovers.is_blocked() || (takeovers.is_stopped() && takeovers.has_failed_stop());
             if is_blocked && !self.force && !takeovers.can_be_fenced() {
@@ -201,7 +201,8 @@ impl ServiceMove {
         })
     }
 
-    /// Begins to start the services here again. The members are MASTER and have no administrative state.
+    /// Rolls the switchover back by starting the services on this node again. The instances are still MASTER,
+    /// in the default administrative state.
     fn undo(&mut self, now: Instant, unit: Unit<'_>, abort: Abort) {
         if let Some(takeover) = unit.takeovers().with_services().next() {
             let name = takeover.name();
@@ -221,7 +222,7 @@ impl ServiceMove {
     }
 }
 
-/// Whether the peer has confirmed the services of every takeover of `unit`.
+/// Whether the peer has confirmed that it started the services of every `vrrp_takeover` block of `unit`.
 fn is_confirmed(watch: &PeerWatch, unit: Unit<'_>) -> bool {
     unit.takeovers().with_services().all(|takeover| {
         let vip_is_last = !needs_readiness_announcement(takeover.services().settings());
@@ -229,8 +230,8 @@ fn is_confirmed(watch: &PeerWatch, unit: Unit<'_>) -> bool {
     })
 }
 
-/// Whether a peer's gratuitous ARP or NA for `unit` must reach this node. Unicast VRRP is common on networks without
-/// broadcast.
+/// Whether a peer's gratuitous ARP or neighbour advertisement for `unit` is expected to reach this node. It
+/// is not with unicast VRRP, which is common on networks without broadcast.
 fn expects_announcement(unit: Unit<'_>) -> bool {
     unit.instances().any(|instance| {
         matches!(instance.settings().transport, Transport::Multicast { .. })
@@ -238,7 +239,8 @@ fn expects_announcement(unit: Unit<'_>) -> bool {
     })
 }
 
-/// Returns the time until a backup advertises. With a lease, that of a dead master has to expire first.
+/// Returns how long a backup may need to start advertising. This includes the lease TTL, because a dead
+/// master's lease has to expire first.
 fn time_to_elect(unit: Unit<'_>) -> Duration {
     unit.election_timeout() + unit.takeovers().lease_ttl()
 }

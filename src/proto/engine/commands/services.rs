@@ -1,4 +1,5 @@
-//! `vrrpd service`: applies a command to its takeover, waits for the result, and tracks which services are unmanaged.
+//! `vrrpd service`: applies a command to a service, waits for the result, and tracks which services are
+//! unmanaged.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,10 +13,11 @@ use super::message::{CommandInfo, OperatorCommand, ServiceAction, ServiceAnswer,
 use crate::takeover::coordinator::{Coordinator, GaveUp};
 use crate::takeover::services::{Condition, Failure, ServiceError, ServiceState, ServiceStatus, Takeover};
 
-/// Added to the timeouts of each service when a command's time limit is computed. It covers killing a late agent.
+/// Margin added to each service's timeouts when a command's time limit is computed. It covers killing an
+/// agent that timed out.
 const SLACK: Duration = Duration::from_secs(5);
 
-/// The commands in progress, and the lasting effect of `unmanage`.
+/// The `vrrpd service` commands in progress, and the services that are unmanaged.
 #[derive(Debug, Default)]
 pub(in crate::engine) struct ServiceCommands {
     waiting: Vec<Waiting>,
@@ -24,7 +26,7 @@ pub(in crate::engine) struct ServiceCommands {
     has_changed: bool,
 }
 
-/// A command that has been accepted and not yet answered.
+/// A `vrrpd service` command that has been accepted and not yet answered.
 #[derive(Debug)]
 struct Waiting {
     number: u32,
@@ -39,7 +41,7 @@ struct Waiting {
 }
 
 impl ServiceCommands {
-    /// The command that made a service unmanaged, if it is.
+    /// Returns the details of the `unmanage` command for `service`; `None` if the service is managed.
     pub(in crate::engine) fn unmanaged(&self, service: &str) -> Option<&Arc<CommandInfo>> {
         self.unmanaged.get(service)
     }
@@ -58,7 +60,8 @@ impl ServiceCommands {
         self.unmanaged = unmanaged;
     }
 
-    /// Marks the unmanaged services in takeovers that a start or a reload has created, and forgets those that are gone.
+    /// Marks the unmanaged services as such after a start or a reload, and drops those that are no longer
+    /// configured.
     pub(in crate::engine) fn apply_unmanaged(&mut self, takeovers: &mut Coordinator) {
         self.unmanaged.retain(|service, _| {
             let exists = takeovers.set_managed(service, false);
@@ -70,7 +73,8 @@ impl ServiceCommands {
         });
     }
 
-    /// When an `unmanage --for` or a command in progress expires. `unix_at_zero` is the wall clock at [`Instant::ZERO`].
+    /// Returns when the first `unmanage --for` or command in progress expires. `unix_at_zero` is the wall
+    /// clock at [`Instant::ZERO`].
     pub(in crate::engine) fn deadline(&self, unix_at_zero: Duration) -> Option<Instant> {
         let expiries = self.unmanaged.values().filter_map(|remark| expiry(remark, unix_at_zero));
         expiries.chain(self.waiting.iter().map(Waiting::deadline)).min()
@@ -94,7 +98,8 @@ impl ServiceCommands {
         });
     }
 
-    /// Applies a command. Returns its reply, unless [`Self::take_replies`] will.
+    /// Begins a `vrrpd service` command. Returns its reply, or `None` if [`Self::take_replies`] will return
+    /// it later.
     pub(in crate::engine) fn begin(
         &mut self,
         now: Instant,
@@ -148,7 +153,8 @@ impl ServiceCommands {
         None
     }
 
-    /// Returns the replies to the commands that have ended, with their numbers. Must run after the takeovers have advanced.
+    /// Returns the replies to the commands that have ended, each with its command's ID. Must run after the
+    /// coordinator has processed the current event.
     pub(in crate::engine) fn take_replies(
         &mut self,
         now: Instant,
@@ -199,7 +205,7 @@ impl Waiting {
         if !takeover.is_active() {
             return self.new_failure(takeover, |_| true).or(Some(ServiceOutcome::Interrupted));
         }
-        // Unlike the state, the condition is not `Running` for a service that is about to be stopped.
+        // Unlike its `ServiceState`, a service's `Condition` is not `Running` when it is about to be stopped.
         let mut affected = takeover.conditions().filter(|(name, _)| self.affects(name));
         if takeover.permits_vips() && affected.all(|(_, condition)| condition == Condition::Running) {
             return Some(ServiceOutcome::Restarted(self.affected.clone()));
@@ -223,21 +229,23 @@ impl Waiting {
     }
 }
 
-/// Begins a restart, and returns the services that it covers.
+/// Begins to restart the service `name`, and returns all services that the restart affects.
 fn restart(now: Instant, takeover: &mut Takeover, name: &str) -> Result<Vec<String>, ServiceOutcome> {
     if !takeover.is_active() {
         return Err(ServiceOutcome::NotActive);
     }
     let mut affected: Vec<ServiceStatus> =
         takeover.statuses().skip_while(|service| service.name != name).collect();
-    // A service that is being retried in place neither takes its dependents down nor follows another one's restart.
+    // A service that is being retried in place does not stop its dependents, and is not restarted with other
+    // services.
     let is_retrying = |service: &ServiceStatus| service.state == ServiceState::Retrying;
     if affected.first().is_some_and(is_retrying) {
         affected.truncate(1);
     } else {
         affected.retain(|service| !is_retrying(service));
     }
-    // Its next probe may find it running, which would pass for a restart.
+    // The next probe of a service that failed to stop may find it running, which would be mistaken for a
+    // restart.
     if let Some(service) = affected.iter().find(|service| service.state == ServiceState::StopFailed) {
         return Err(ServiceOutcome::BlockedByFailedStop(service.name.clone()));
     }
@@ -250,7 +258,8 @@ fn restart(now: Instant, takeover: &mut Takeover, name: &str) -> Result<Vec<Stri
     Ok(affected)
 }
 
-/// An unmanaged service is neither restarted nor started for those that depend on it.
+/// Returns the outcome if `service` blocks a restart: an unmanaged service is neither restarted nor started
+/// for the services that depend on it.
 fn blocks_restart(service: ServiceStatus, is_affected: impl Fn(&str) -> bool) -> Option<ServiceOutcome> {
     let is_needed = !matches!(service.state, ServiceState::Running | ServiceState::Retrying);
     let blocks = !service.is_managed && (is_needed || is_affected(&service.name));

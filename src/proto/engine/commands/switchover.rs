@@ -13,7 +13,7 @@ use crate::engine::routers::Routers;
 use crate::packet::ReceivedClaim;
 use crate::vrrp::{AdminState, Announcement, Instance, InstanceId, State};
 
-/// How long the lease holder may take to see a preemption request in etcd.
+/// How long the node that holds the lease may take to notice a preemption request in etcd.
 const PREEMPTION_NOTICE_TIME: Duration = Duration::from_secs(3);
 
 /// How a command moves the VIPs away from this node.
@@ -21,13 +21,13 @@ const PREEMPTION_NOTICE_TIME: Duration = Duration::from_secs(3);
 pub(super) struct SwitchoverOptions {
     /// `--release`: remove the VIPs before a peer has become MASTER.
     pub(super) release: bool,
-    /// `--force`: override a failed stop and an unmanaged service.
+    /// `--force`: proceed even if a service fails to stop or is unmanaged.
     pub(super) force: bool,
-    /// The administrative state after a successful move.
+    /// The administrative state to set once the VIPs have moved.
     pub(super) state: AdminState,
 }
 
-/// A command in progress for one instance or sync group.
+/// A switchover or maintenance command in progress for one instance or sync group.
 #[derive(Debug)]
 pub(in crate::engine) struct Switchover {
     number: u32,
@@ -35,23 +35,25 @@ pub(in crate::engine) struct Switchover {
     members: Vec<InstanceId>,
     stage: Stage,
     since: Instant,
-    /// The deadline of the stage, except for [`Stage::Services`].
+    /// The deadline of the current stage. Unused in [`Stage::Services`], which has its own deadlines.
     until: Instant,
-    /// The administrative state after a successful move.
+    /// The administrative state to set once the VIPs have moved.
     final_state: AdminOverride,
     /// `maintenance --force`: the VIPs are released even if no peer takes over.
     is_final: bool,
-    /// A member has acted since the switchover was last advanced.
+    /// Whether one of the instances may have changed state since the switchover was last advanced.
     is_touched: bool,
-    /// Outcomes of other targets of the same command.
+    /// The outcomes for the other instances and sync groups that the same command named.
     outcomes: Vec<(Arc<str>, TargetOutcome)>,
 }
 
 #[derive(Debug)]
 enum Stage {
-    /// The instances have services; the move has its own phases and deadlines.
+    /// The instances have services, so a [`ServiceMove`] with its own phases and deadlines runs the
+    /// switchover.
     Services(ServiceMove),
-    /// This node is MASTER and waits for its takeover, which has no services, to stop.
+    /// This node is MASTER and waits for its `vrrp_takeover` block, which has no services, to become
+    /// inactive.
     Stopping,
     /// This node is MASTER with the lowest priority until a backup preempts it.
     Yielding,
@@ -109,7 +111,8 @@ impl Switchover {
         })
     }
 
-    /// Begins to wait for `unit`, which is no longer held, to become MASTER. Returns the outcome if the command ends at once.
+    /// Begins to wait for `unit` to become MASTER after `switchover --back`. Returns the outcome if the
+    /// command ends at once.
     pub(super) fn back(
         now: Instant,
         command: &OperatorCommand,
@@ -160,7 +163,7 @@ impl Switchover {
         self.members.contains(&id)
     }
 
-    /// Returns the slots of the members that are still configured.
+    /// Returns the slots of the switchover's instances that are still configured.
     pub(super) fn slots(&self, routers: &Routers) -> Vec<usize> {
         routers.slots_of(&self.members)
     }
@@ -178,17 +181,17 @@ impl Switchover {
         self.service_move().is_some_and(ServiceMove::awaits_peer)
     }
 
-    /// Whether the members' takeover must stop, so that a peer can take over.
+    /// Whether the instances' `vrrp_takeover` blocks must stop their services, so that a peer can take over.
     pub(in crate::engine) fn is_stopping(&self) -> bool {
         matches!(self.stage, Stage::Stopping) || self.service_move().is_some_and(ServiceMove::is_stopping)
     }
 
-    /// Whether a command with `--force` is stopping the members' services.
+    /// Whether a command with `--force` is stopping the instances' services.
     pub(in crate::engine) fn is_forcing_stop(&self) -> bool {
         self.service_move().is_some_and(|services| services.is_stopping() && services.is_forced())
     }
 
-    /// Whether the command waits for the members to become MASTER again.
+    /// Whether the command waits for the instances to become MASTER again.
     pub(in crate::engine) fn is_returning(&self) -> bool {
         matches!(self.stage, Stage::Returning)
     }
@@ -204,9 +207,9 @@ impl Switchover {
         self.is_touched |= self.includes(id);
     }
 
-    /// Returns whether the switchover must be advanced, and resets the record of [`Self::touch`].
+    /// Returns whether the switchover must be advanced, and clears the flag that [`Self::touch`] sets.
     pub(super) fn take_due(&mut self, now: Instant) -> bool {
-        // Progress of services does not touch a switchover.
+        // A switchover with services is always due, because their progress does not call `touch`.
         std::mem::take(&mut self.is_touched) || now >= self.deadline() || self.has_services()
     }
 
@@ -228,7 +231,8 @@ impl Switchover {
         }
     }
 
-    /// Enters the next stage if the current one is complete. [`Self::advance`] must see the effects applied.
+    /// Enters the switchover's next stage if the current stage is complete. The effects must be applied
+    /// before [`Self::advance`] is called.
     pub(in crate::engine) fn next_stage(
         &mut self,
         now: Instant,
@@ -321,8 +325,8 @@ impl Switchover {
         }
     }
 
-    /// Updates the advice in `outcome` after the final state has been applied: only then does a node that was yielding
-    /// have its own priority again.
+    /// Recomputes the command that `outcome` suggests for moving the VIPs back. Must follow the final
+    /// administrative state, because only that restores the priority of a node that was yielding.
     pub(in crate::engine) fn update_way_back(&self, outcome: &mut TargetOutcome, view: CommandView<'_>) {
         if let TargetOutcome::HandedOver(.., way_back) | TargetOutcome::Unconfirmed { way_back, .. } = outcome
         {
@@ -334,7 +338,7 @@ impl Switchover {
         self.outcomes.extend(outcomes);
     }
 
-    /// Returns the collected outcomes, followed by the switchover's own `outcome`.
+    /// Returns the outcomes of the command's other targets, followed by the switchover's own `outcome`.
     pub(super) fn into_outcomes(mut self, outcome: TargetOutcome) -> Vec<(Arc<str>, TargetOutcome)> {
         self.outcomes.push((self.name, outcome));
         self.outcomes

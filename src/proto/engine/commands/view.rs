@@ -1,4 +1,4 @@
-//! What operator commands read of the engine, and the changes that they request from it.
+//! The engine state that operator commands read, and the changes that they request from the engine.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ pub(in crate::engine) enum CommandEffect {
     Announce(usize),
     /// Let other backups become MASTER before the instance does.
     DeferToBackups(usize),
-    /// The set of VIPs for which announcements of peers must be received has changed.
+    /// Rebuild the filter for peers' announcements, because the set of VIPs to watch has changed.
     RefreshClaimFilter,
 }
 
@@ -74,7 +74,8 @@ impl<'a> Unit<'a> {
         CommandEffect::SetState(self.slots.to_vec(), state)
     }
 
-    /// Returns the effect that releases the VIPs of all members and leaves the members in `state`.
+    /// Returns the effect that releases the VIPs of all members and sets their administrative state to
+    /// `state`.
     pub(super) fn hand_over(self, state: AdminOverride) -> CommandEffect {
         CommandEffect::HandOver(self.slots.to_vec(), state)
     }
@@ -95,7 +96,7 @@ impl<'a> Unit<'a> {
         self.ids().map(|id| self.view.admin.state(id)).max().unwrap_or_default()
     }
 
-    /// Returns the master that a member follows or is about to preempt.
+    /// Returns the current master, as seen by a member that accepts it or is about to preempt it.
     pub(super) fn current_master(self) -> CurrentMaster {
         self.instances()
             .find_map(Instance::master)
@@ -137,7 +138,8 @@ impl<'a> Unit<'a> {
         self.settings().map(timeout).max().unwrap_or_default() + self.takeovers().handover_extension()
     }
 
-    /// Returns the command that moves the VIPs back to the members, which have handed them over and are now in `state`.
+    /// Returns the command that moves the VIPs back to this node after a switchover that ended in the
+    /// administrative state `state`.
     pub(super) fn way_back(self, state: AdminState) -> WayBack {
         let outranks_peer = self.current_master().is_some_and(|(_, theirs)| theirs < self.priority());
         // Only a lease makes a preempting node wait until the peer has stopped its services.
