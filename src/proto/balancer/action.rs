@@ -1,4 +1,4 @@
-//! The outputs of the balancer.
+//! The actions that the load balancer requests: IPVS changes, health check probes and notifications.
 
 use std::sync::Arc;
 
@@ -11,11 +11,12 @@ pub enum Action {
     Change(Change),
     /// Run one health check probe against a real server.
     Check(CheckId, Arc<Probe>),
-    /// Abort the running probe of this check and discard its result.
+    /// Abort the running probe of this health check and discard its result.
     Cancel(CheckId),
     /// Queue a notify script in the [`super::HookQueue`], without waiting for it to exit.
     Run(Hook),
-    /// Start no UP script until the DOWN scripts so far have exited ([`super::HookQueue::await_down_scripts`]).
+    /// Delay `notify_up` and `quorum_up` scripts until the `notify_down` and `quorum_down` scripts queued so
+    /// far have exited ([`super::HookQueue::await_down_scripts`]).
     AwaitDownScripts,
     /// Write a newline-terminated line to `lvs_notify_fifo` and `notify_fifo`.
     FifoLine(String),
@@ -23,9 +24,9 @@ pub enum Action {
     Transition(ServerTransition),
     /// Send an email alert.
     Mail {
-        /// The subject, without the `router_id` prefix.
+        /// The email subject, without the `router_id` prefix.
         subject: String,
-        /// The body: one line, or one line per server in a digest.
+        /// The email body: one line, or one line per server in a digest.
         body: String,
     },
 }

@@ -28,13 +28,14 @@ pub(super) enum InitialState {
 /// What the result of one probe means for its health check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// One of several probes (URLs) has passed; the check is not complete yet.
+    /// One of the health check's URLs has passed, and others remain to be probed.
     Partial(Arc<Probe>),
     /// The check has passed.
     Passed { was_up: bool, is_first: bool },
     /// The probe has failed, but retries remain.
     Retrying(String),
-    /// A failure of a check that has never succeeded and has no effect until it does.
+    /// The probe has failed, but the health check has never succeeded and its failures are ignored until it
+    /// does.
     Ignored { why: String, is_first: bool },
     /// The check has failed.
     Failed {
@@ -58,7 +59,7 @@ pub(super) struct Check {
     pub(super) id: CheckId,
     pub(super) plan: CheckPlan,
     pub(super) is_up: bool,
-    /// The first failure takes effect without retries.
+    /// The health check's first failure takes effect without retries.
     is_provisional: bool,
     /// The check has never succeeded, and its failures are ignored until it does.
     pub(super) is_unproven: bool,
@@ -66,7 +67,7 @@ pub(super) struct Check {
     pub(super) has_result: bool,
     /// Number of consecutive failed probes.
     pub(super) failures: u32,
-    /// Index of the next probe to run.
+    /// Index of the next probe to run, for a health check with several URLs.
     pub(super) step: usize,
     /// Start time of the probe in progress.
     since: Option<Instant>,
@@ -84,7 +85,7 @@ pub(super) struct Check {
 pub(super) struct ProbeRecord {
     pub(super) began: Instant,
     pub(super) ended: Instant,
-    /// Index of the probe within its check.
+    /// Index of the probe within its health check, which has one probe per URL.
     pub(super) step: usize,
     pub(super) outcome: Outcome,
 }
@@ -93,9 +94,9 @@ pub(super) struct ProbeRecord {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum WeightEffect {
     Nothing,
-    /// Replaces the configured weight.
+    /// This value replaces the real server's configured weight.
     Weight(u32),
-    /// Is added to the configured weight.
+    /// This value is added to the real server's configured weight.
     Adjustment(i64),
 }
 
@@ -107,7 +108,7 @@ impl Check {
             if matches!(probes.first.kind, ProbeKind::Smtp { .. }));
         Self {
             id,
-            // An unproven check cannot be why its server was down, and waiting for it to pass might take forever.
+            // A check whose failures are ignored cannot be why its server was down, and it might never pass.
             is_up: (birth != InitialState::Down || is_unproven) && !alpha,
             is_unproven,
             is_provisional: birth == InitialState::Provisional && !may_retry,

@@ -30,7 +30,7 @@ pub(super) struct Timing {
     /// The check starts down and must pass before the server gets traffic.
     pub(super) alpha: bool,
     pub(super) log_all_failures: bool,
-    /// Failures are ignored until the first success, because keepalived would disable the check.
+    /// Failures are ignored until the first success. Set for a `MISC_CHECK` that keepalived would disable.
     pub(super) unproven: bool,
 }
 
@@ -76,8 +76,8 @@ impl CheckPlan {
 }
 
 impl Subject {
-    /// Whether results for `self` remain valid for `other` after a reload. The timeout of a `MISC_CHECK` is
-    /// ignored.
+    /// Whether two health checks test the same thing, so that results carry over a reload. The timeout of a
+    /// `MISC_CHECK` is ignored.
     pub(super) fn is_same(&self, other: &Self) -> bool {
         match (self.program(), other.program()) {
             (Some(one), Some(other)) => one == other,
@@ -104,7 +104,7 @@ pub(super) struct CheckContext<'m> {
 /// The default retry settings of a check type.
 struct RetryDefaults {
     retry: u32,
-    /// `None` means `delay_loop`.
+    /// The default delay before a retry; `None` means the value of `delay_loop`.
     delay_before_retry: Option<Duration>,
 }
 
@@ -114,8 +114,8 @@ const DNS: RetryDefaults = RetryDefaults { retry: 3, delay_before_retry: None };
 const MISC: RetryDefaults = RetryDefaults { retry: 0, delay_before_retry: Some(Duration::from_secs(1)) };
 
 impl CheckContext<'_> {
-    /// Resolves `checker`. Returns `None` for a `FILE_CHECK` of an undefined `track_file` and for an
-    /// `HTTP_GET` without URLs.
+    /// Applies the defaults to the health check `checker`. Returns `None` for a `FILE_CHECK` of an undefined
+    /// `track_file` and for an `HTTP_GET` without URLs.
     pub(super) fn plan(&self, checker: &Checker) -> Option<CheckPlan> {
         let one = |schedule, defaults, connection, kind| {
             let first = Arc::new(Probe { target: self.target(connection), kind });

@@ -68,7 +68,7 @@ impl Check {
                 ("BFD_CHECK", name.clone(), unprobed(if self.is_up { "" } else { "the session is down" }))
             }
             Subject::Probes { probes, .. } => {
-                // A check with several URLs shows the one that was probed last.
+                // A check with several URLs shows the URL that was probed last.
                 let step = self.last.as_ref().map_or(0, |last| last.step);
                 let probe = probes.get(step).unwrap_or(&probes.first);
                 let finding = |last: &super::check::ProbeRecord| LastResult {

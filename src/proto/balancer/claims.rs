@@ -1,10 +1,12 @@
-//! The claims of virtual servers on one entry of the IPVS table.
+//! The settings that virtual servers request for a shared entry of the IPVS table. Each request is called a
+//! claim.
 
-/// The owner of a claim: the index of a virtual server, and that of a real server within it.
+/// Identifies the server that needs an IPVS entry: the index of a virtual server, and of a real server within
+/// it.
 pub(super) type Holder = (usize, usize);
 
-/// The desired settings of one IPVS entry, by holder. The first claim is stored inline, since few of tens of
-/// thousands of entries have a second.
+/// The settings that each server requests for one IPVS entry. The first request is stored inline, since few
+/// of tens of thousands of entries have a second.
 #[derive(Debug)]
 pub(super) struct Claims<S> {
     first: Option<(Holder, S)>,
@@ -18,7 +20,7 @@ impl<S> Default for Claims<S> {
 }
 
 impl<S> Claims<S> {
-    /// Sets the claim of `holder`, or withdraws it if `settings` is `None`.
+    /// Sets the settings that the server `holder` requests for this IPVS entry. `None` withdraws its request.
     pub(super) fn set(&mut self, holder: Holder, settings: Option<S>) {
         let Some(settings) = settings else { return self.remove(holder) };
         let mut all = self.first.iter_mut().chain(&mut self.others);
@@ -42,7 +44,7 @@ impl<S> Claims<S> {
         self.first.is_none()
     }
 
-    /// The claimed settings, oldest claim first.
+    /// Iterates over the requested settings of this IPVS entry, oldest request first.
     pub(super) fn iter(&self) -> impl Iterator<Item = &S> {
         self.first.iter().chain(&self.others).map(|(_, settings)| settings)
     }

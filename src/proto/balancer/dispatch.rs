@@ -35,21 +35,23 @@ pub struct Balancer {
     factory: CheckFactory,
     overrides: Overrides,
     mails: MailLimiter,
-    /// This is the daemon's first checker process, so nothing in the table has been reported yet.
+    /// This is the daemon's first checker process, so no notification has been sent yet for the servers in
+    /// the IPVS table.
     is_daemon_start: bool,
     /// What happens to the IPVS table at shutdown.
     at_stop: TableAtStop,
-    /// The notifications of the start. They wait for the next event, so that the IPVS table is filled first.
+    /// The startup notifications. They wait for the next event, so that the IPVS table is filled first.
     unreported_start: Option<Start>,
     /// The number of reloads so far.
     reloads: u32,
-    /// The kernel's most recent traffic counters; empty unless a client has asked for them.
+    /// The kernel's most recent traffic counters; empty unless a status client has requested them.
     counters: TrafficCounters,
 }
 
 #[derive(Debug)]
 enum Phase {
-    /// Not started yet. Inputs are collected until the first [`Event::Due`] at or after this time.
+    /// The load balancer has not started yet. It collects events until the first [`Event::Due`] at or after
+    /// this time.
     New(Vec<FullPlan>, Instant),
     Running,
     Stopped,
@@ -92,13 +94,14 @@ impl Balancer {
         }
     }
 
-    /// Makes the start report every quorum, even of services that are already in the table. Without this, they
-    /// are assumed to have been reported by an earlier checker process of the same daemon.
+    /// Makes startup send a quorum notification for every virtual server, even if it is already in the IPVS
+    /// table. By default, an earlier checker process of the same daemon is assumed to have sent those.
     pub fn mark_daemon_start(&mut self) {
         self.is_daemon_start = true;
     }
 
-    /// Whether the report of a quorum that was found in the table still waits for `alpha` checks.
+    /// Whether a virtual server that was already in the IPVS table is delaying its quorum notification until
+    /// its `alpha` health checks pass.
     pub fn has_unreported_quorum(&self) -> bool {
         self.pools.iter().any(|pool| pool.is_unconfirmed)
     }
@@ -118,7 +121,8 @@ impl Balancer {
         }
     }
 
-    /// One service that the kernel should have. If it is missing, another program has changed the table.
+    /// Returns one IPVS service that the kernel should have. If it is missing, another program has changed
+    /// the table.
     pub fn service_in_table(&self) -> Option<ServiceId> {
         self.table.any_service()
     }
@@ -128,18 +132,18 @@ impl Balancer {
         self.table.expected_entries()
     }
 
-    /// The virtual IPs whose services the kernel has all rejected. A rejection counts once it has been
-    /// repeated, so that a transient error does not cause a failover.
+    /// Returns the virtual IPs for which the kernel has rejected every IPVS service. Only repeated rejections
+    /// count, so that a transient error does not cause a failover.
     pub fn outage(&self) -> Option<Outage> {
         self.table.outage()
     }
 
-    /// Makes the rejections so far count toward [`Self::outage`] without waiting for a retry.
+    /// Makes the IPVS changes rejected so far count toward [`Self::outage`] without waiting for a retry.
     pub fn confirm_rejections(&mut self) {
         self.table.rejections_mut().confirm_all();
     }
 
-    /// Records the kernel's current table for status reports, without changing it.
+    /// Records the kernel's current IPVS table for status output, without changing the table.
     pub fn observe_table(&mut self, entries: &[TableEntry]) {
         reconcile::observe(&mut self.table, &self.pools, entries);
     }
@@ -149,12 +153,13 @@ impl Balancer {
         self.counters = counters;
     }
 
-    /// The `MISC_CHECK` commands that have taken effect by succeeding.
+    /// Returns the `MISC_CHECK` commands that have succeeded at least once, so that their failures are no
+    /// longer ignored.
     pub fn proven(&mut self) -> &mut Proven {
         self.factory.proven()
     }
 
-    /// The page of the status that starts at `from`, with at most `limit` items.
+    /// Returns the status page that starts at `from`, with at most `limit` items.
     pub fn status_page(&self, from: StatusCursor, limit: usize) -> StatusPage {
         StatusView::new(&self.pools, &self.table, &self.counters).page(from, limit, self.reloads)
     }
@@ -164,9 +169,10 @@ impl Balancer {
         BalancerSnapshot::new(&self.pools, self.factory.file_values())
     }
 
-    /// Describes a real server in reply to an override; `None` if the names are unknown.
+    /// Describes a real server's state in reply to an operator's drain or weight override; `None` if the
+    /// names are unknown.
     pub fn describe_real_server(&self, server: &str, real: &str) -> Option<String> {
-        // The IPv4 and the IPv6 service of a fwmark have the same title.
+        // The IPv4 and the IPv6 service of a fwmark have the same display name.
         self.pools.iter().filter(|pool| pool.plan.title() == server).find_map(|pool| {
             let index = (0..pool.reals.len()).find(|index| pool.name_of(*index) == real)?;
             Some(overrides::describe(pool, index))
@@ -194,7 +200,7 @@ impl Balancer {
         }
         let before = out.len();
         self.dispatch(now, event, out);
-        // Look before splitting: a start produces tens of thousands of changes and no mail.
+        // Test for emails before splitting `out`: startup produces tens of thousands of changes and no email.
         if out[before..].iter().any(|action| matches!(action, Action::Mail { .. })) {
             for action in out.split_off(before) {
                 match action {
@@ -284,7 +290,8 @@ impl Balancer {
         self.factory.record_file_value(path, value);
     }
 
-    /// Handles a BFD session report. Reports repeat; a change takes effect at once, without retries.
+    /// Handles a BFD session update. The same state may be reported repeatedly; a change takes effect at
+    /// once, without retries.
     fn session_reported(&mut self, now: Instant, update: bfd::SessionUpdate, out: &mut Vec<Action>) {
         let bfd::SessionUpdate { name, up, sent } = update;
         let (state, delay) = (if up { "Up" } else { "Down" }, now.since(sent).as_micros());
@@ -293,7 +300,8 @@ impl Balancer {
         self.factory.record_session(name, up);
     }
 
-    /// Applies the known BFD sessions again, so that newly created `BFD_CHECK`s log and notify their state.
+    /// Applies the known BFD session states again, so that newly created `BFD_CHECK`s log their state and
+    /// send notifications.
     fn replay_sessions(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self
             .pools
@@ -348,7 +356,8 @@ impl Balancer {
         self.activate_checks(now, out);
     }
 
-    /// Like [`Self::reload`] when only `servers` differ, and each keeps its identity.
+    /// Like [`Self::reload`], for a reload that changes only the virtual servers in `servers`, each of which
+    /// keeps its index and IPVS service.
     fn reload_some(
         &mut self,
         now: Instant,

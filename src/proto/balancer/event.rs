@@ -1,4 +1,4 @@
-//! The inputs of the balancer.
+//! The events that the load balancer processes.
 
 use std::net::IpAddr;
 
@@ -18,7 +18,7 @@ pub enum Event {
     Refused(Change, String),
     /// The kernel's current IPVS table, which other programs may have changed.
     Table(Vec<TableEntry>),
-    /// The kernel's table after a reload. Every configured entry that differs is corrected.
+    /// The kernel's IPVS table, read after a reload. Every configured entry that differs is corrected.
     Reconcile(Vec<TableEntry>),
     /// Whether an address is now configured on any interface of this host, for `ha_suspend`.
     AddressHeld(IpAddr, bool),
@@ -30,12 +30,12 @@ pub enum Event {
     },
     /// The state of a `bfd_instance`.
     Bfd(SessionUpdate),
-    /// The complete set of operator overrides, which replaces the previous set.
+    /// The operator's drain and weight overrides of real servers. They replace all previous overrides.
     Overrides(Vec<RealServerOverride>),
-    /// Switch to this configuration.
+    /// Reload with this configuration.
     Reload(Box<Model>),
-    /// A reload that changes only the listed virtual servers, each of which keeps its index and service. The model provides the
-    /// global settings and groups.
+    /// A reload that changes only the listed virtual servers, each of which keeps its index and IPVS service.
+    /// The [`Model`] provides the global settings and groups.
     ReloadSome(Box<Model>, Vec<(usize, VirtualServer)>),
     /// Remove the virtual servers and shut down.
     Stop,

@@ -1,4 +1,5 @@
-//! Creates health checks, and keeps the inputs that determine the initial state of a new check.
+//! Creates health checks, and keeps the tracked file values and BFD session states from which a new check
+//! starts.
 
 use std::collections::HashMap;
 
@@ -26,7 +27,8 @@ impl CheckFactory {
         id
     }
 
-    /// Creates a check. A `FILE_CHECK` or `BFD_CHECK` starts from the last known state of its input.
+    /// Creates a health check. A `FILE_CHECK` or `BFD_CHECK` starts from the last known state of its file or
+    /// session.
     pub(super) fn new_check(&mut self, plan: CheckPlan, initial: InitialState) -> Check {
         let id = CheckId(self.new_id());
         let is_unproven = self.proven.is_unproven(&plan);

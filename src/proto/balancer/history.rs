@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::Instant;
 
-/// Maximum number of transitions kept per virtual server, and in total.
+/// Maximum number of state changes kept per virtual server, and in total.
 const MAX_PER_SERVER: usize = 32;
 const MAX_TOTAL: usize = 4096;
 
@@ -49,11 +49,11 @@ impl Serving {
 /// The cause of a real server's or quorum's state change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Cause {
-    /// A health check result.
+    /// The state changed because of a health check result.
     Check,
-    /// A change in the total weight of the real servers that are up.
+    /// The state changed because the total weight of the real servers that are up has changed.
     Quorum,
-    /// A configuration reload.
+    /// The state changed because of a configuration reload.
     Reload,
     /// An operator override was set or removed.
     Override,
@@ -99,7 +99,7 @@ pub(super) struct History {
 }
 
 impl History {
-    /// Drops the oldest transitions beyond this virtual server's share of the total.
+    /// Drops the oldest state changes that exceed this virtual server's share of the total history limit.
     pub(super) fn truncate(&mut self, pool_count: usize) {
         let capacity = (MAX_TOTAL / pool_count.max(1)).clamp(1, MAX_PER_SERVER);
         self.transitions.drain(..self.transitions.len().saturating_sub(capacity));

@@ -1,7 +1,9 @@
-//! The queue of notify scripts, which keeps ten thousand failing real servers from starting ten thousand processes.
+//! The queue of notify scripts, which keeps ten thousand failing real servers from starting ten thousand
+//! processes.
 //!
-//! The scripts of one server run in sequence, and a waiting one is replaced by a newer one, so the last state is always
-//! reported. A script that runs longer than [`HookQueue::WAIT_TIMEOUT`] may never exit and no longer delays others.
+//! The scripts of one server run in sequence, and a newer script replaces a queued script, so the last state
+//! is always reported. A script that runs longer than [`HookQueue::WAIT_TIMEOUT`] might never exit, so other
+//! scripts stop waiting for it.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
@@ -19,18 +21,18 @@ pub struct Hook {
     pub command: Command,
 }
 
-/// Identifies a virtual server, or one of its real servers.
+/// Identifies the virtual or real server that a notify script is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct HookSubject {
     pub(super) pool: u32,
     pub(super) real: Option<(IpAddr, u16)>,
 }
 
-/// Identifies a started script; never reused.
+/// Identifies one run of a notify script; never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct HookId(u64);
 
-/// A running script that still delays others.
+/// A running notify script that queued scripts still wait for.
 #[derive(Debug)]
 struct Awaited {
     id: HookId,
@@ -39,17 +41,17 @@ struct Awaited {
     until: Instant,
 }
 
-/// Decides when each script starts.
+/// The queue that decides when each notify script starts.
 #[derive(Debug, Default)]
 pub struct HookQueue {
-    /// The keys of `waiting`, oldest first.
+    /// The servers that have a script in `waiting`, oldest first.
     order: VecDeque<HookSubject>,
     waiting: HashMap<HookSubject, Hook>,
-    /// The number of DOWN scripts in `waiting`.
+    /// The number of `notify_down` and `quorum_down` scripts in `waiting`.
     waiting_down: usize,
-    /// The running scripts that still delay others, oldest first; at most [`Self::MAX_AWAITED`].
+    /// The running scripts that queued scripts still wait for, oldest first; at most [`Self::MAX_AWAITED`].
     awaited: VecDeque<Awaited>,
-    /// Until this time, UP scripts wait for DOWN scripts.
+    /// Until this time, `notify_up` and `quorum_up` scripts wait for `notify_down` and `quorum_down` scripts.
     down_first_until: Option<Instant>,
     /// From this time on, scripts no longer wait for each other, because the process is stopping.
     drain_at: Option<Instant>,
@@ -58,18 +60,19 @@ pub struct HookQueue {
 }
 
 impl HookQueue {
-    /// Limit for running scripts that are younger than [`Self::WAIT_TIMEOUT`].
+    /// Maximum number of running notify scripts, not counting those older than [`Self::WAIT_TIMEOUT`].
     pub const MAX_AWAITED: usize = 64;
-    /// How long a running script delays others.
+    /// How long queued notify scripts wait for a running script to exit.
     pub const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
-    /// Limit for all running scripts.
+    /// Maximum number of running notify scripts, including those that hang.
     pub const MAX_RUNNING: usize = 1024;
-    /// How long a reload delays UP scripts in total. A DOWN script may first have to wait for its own predecessor.
+    /// The longest time that a reload delays UP notify scripts for DOWN scripts. A DOWN script may first have
+    /// to wait for an earlier script of the same server.
     const DOWN_FIRST_TIMEOUT: Duration = Self::WAIT_TIMEOUT.saturating_mul(2);
     /// How long scripts still wait for each other at shutdown.
     const STOP_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-    /// Queues a script. Returns the waiting script of the same server that it replaces.
+    /// Queues a notify script. If it replaces a queued script of the same server, returns that script.
     pub fn push(&mut self, hook: Hook) -> Option<Hook> {
         let subject = hook.subject;
         self.waiting_down += usize::from(!hook.is_up);
@@ -81,7 +84,8 @@ impl HookQueue {
         replaced
     }
 
-    /// Holds UP scripts back until the waiting and running DOWN scripts have exited.
+    /// Delays `notify_up` and `quorum_up` scripts until the queued and running `notify_down` and
+    /// `quorum_down` scripts have exited.
     pub fn await_down_scripts(&mut self, now: Instant) {
         self.down_first_until = self.has_down_scripts().then(|| now + Self::DOWN_FIRST_TIMEOUT);
     }

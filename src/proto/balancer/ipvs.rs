@@ -50,7 +50,8 @@ pub struct ServiceSettings {
 }
 
 impl ServiceSettings {
-    /// The settings as they are read back from the kernel, where a full-length granularity equals the default.
+    /// Returns the IPVS settings as the kernel would report them: a persistence granularity that covers the
+    /// whole address becomes the default.
     pub(super) fn normalized(self, family: Family) -> Self {
         let full_length = match family {
             Family::V4 => u32::MAX,
@@ -91,15 +92,15 @@ pub struct TableEntry {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     AddService(ServiceId, ServiceSettings),
-    /// Change the settings of an existing service.
+    /// Change the settings of an existing IPVS service.
     SetService(ServiceId, ServiceSettings),
-    /// Remove a service with all its destinations.
+    /// Remove an IPVS service with all its destinations.
     RemoveService(ServiceId),
     AddDestination(ServiceId, DestinationId, DestinationSettings),
-    /// Change the settings of an existing destination, which keeps its connections.
+    /// Change the settings of an existing IPVS destination, which keeps its connections.
     SetDestination(ServiceId, DestinationId, DestinationSettings),
-    /// Remove a destination, which breaks its connections.
+    /// Remove an IPVS destination, which breaks its connections.
     RemoveDestination(ServiceId, DestinationId),
-    /// Remove all services, including those of other programs.
+    /// Remove all IPVS services, including those of other programs.
     Flush,
 }

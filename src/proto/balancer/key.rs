@@ -6,27 +6,28 @@ use std::net::IpAddr;
 use vrrpd_model::config::virtual_server::{Protocol, Service};
 use vrrpd_model::config::{Model, VirtualServer};
 
-/// The parts of a virtual server's name. Its IPv4 and IPv6 variants can have the same key.
+/// The address, firewall mark or group that identifies a virtual server. An IPv4 and an IPv6 virtual server
+/// can have the same key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Key {
     Address(IpAddr, u16, Option<Protocol>),
     Fwmark(u32),
-    /// A group name, and the number of earlier virtual servers that use the group.
+    /// The name of a `virtual_server_group`, and the number of earlier virtual servers that use it.
     Group(String, usize),
 }
 
-/// The key of each virtual server in `model`.
+/// Returns the identifying [`Key`] of each virtual server in `model`.
 pub(super) fn keys(model: &Model) -> impl Iterator<Item = Key> {
     let mut groups = Groups::default();
     model.virtual_servers.iter().map(move |server| groups.key(server))
 }
 
-/// How many virtual servers have used each group so far.
+/// How many virtual servers have used each `virtual_server_group` so far.
 #[derive(Default)]
 pub(super) struct Groups(HashMap<String, usize>);
 
 impl Groups {
-    /// The key of the next virtual server.
+    /// Returns the identifying [`Key`] of `server`. Call it for each virtual server in configuration order.
     pub(super) fn key(&mut self, server: &VirtualServer) -> Key {
         match &server.service {
             Service::Address { address, port } => Key::Address(*address, *port, server.protocol),

@@ -18,9 +18,9 @@ const MAX_DIGEST_LINES: usize = 500;
 #[derive(Debug)]
 pub(super) struct MailLimiter {
     sent: usize,
-    /// End of the current period, when the digest is sent.
+    /// End of the current rate limit period, when the email digest is sent.
     end: Instant,
-    /// The length of a period, which grows while alerts keep coming.
+    /// The length of a rate limit period, which grows while alerts keep coming.
     periods: Backoff,
     /// Subjects of the delayed alerts without their `UP` or `DOWN` suffix. `delayed` maps each to that suffix
     /// and the body.
@@ -36,8 +36,8 @@ impl Default for MailLimiter {
 }
 
 impl MailLimiter {
-    /// Sends an alert, or delays it for the digest. A delayed alert replaces an earlier one about the same
-    /// server.
+    /// Sends an email alert, or delays it for the digest. A delayed alert replaces any earlier delayed alert
+    /// about the same server.
     pub(super) fn post(&mut self, now: Instant, subject: String, body: String, out: &mut Vec<Action>) {
         if now >= self.end && self.order.is_empty() {
             self.sent = 0;
@@ -59,7 +59,7 @@ impl MailLimiter {
         (!self.order.is_empty()).then_some(self.end)
     }
 
-    /// Sends the digest if the period has ended.
+    /// Sends the digest of delayed email alerts if the rate limit period has ended.
     pub(super) fn due(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.deadline().is_some_and(|end| end <= now) {
             self.flush(out);

@@ -1,4 +1,4 @@
-//! Pairs the virtual servers of a reloaded configuration with the running ones.
+//! Matches the virtual servers of a reloaded configuration with those of the running configuration.
 
 use std::collections::HashMap;
 
@@ -8,10 +8,10 @@ use vrrpd_model::units::Family;
 use super::key::Key;
 use super::plan::Plan;
 
-/// For each plan in `new`, the index of the same virtual server in `old`.
+/// For each virtual server in `new`, returns the index of the same virtual server in `old`.
 ///
-/// A fwmark or a group can be used once per family and protocol, so both are part of the identity. The position in the
-/// configuration only decides between exact duplicates.
+/// A fwmark or a group can be used once per family and protocol, so both are part of the identity. The
+/// position in the configuration only decides between exact duplicates.
 pub(super) fn predecessors(old: &[&Plan], new: &[&Plan]) -> Vec<Option<usize>> {
     let mut unmatched: HashMap<Key, Vec<usize>> = HashMap::with_capacity(old.len());
     for (index, plan) in old.iter().enumerate() {
@@ -44,7 +44,8 @@ fn identity(plan: &Plan) -> (Option<Protocol>, [bool; 2]) {
     (plan.protocol, [Family::V4, Family::V6].map(has))
 }
 
-/// Editing a group can add a second family, or a protocol if it had only fwmarks, while its other services continue.
+/// Whether two virtual servers are the same although their group was edited. An edit can add a second address
+/// family, or a protocol if the group had only fwmarks, while its other services continue.
 fn is_same_edited_group(old: &Plan, new: &Plan) -> bool {
     let ((old_protocol, old_families), (new_protocol, new_families)) = (identity(old), identity(new));
     let shares_family = old_families.into_iter().zip(new_families).any(|(old, new)| old && new);

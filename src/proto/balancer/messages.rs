@@ -42,7 +42,7 @@ pub(super) fn log(names: Names<'_>, check: &Check, verdict: &Verdict) {
                 log_attempt(names, check, probe, why);
             }
             log_reason(names, probe, why);
-            // keepalived logs the configured count for a program, even if its first run decided.
+            // For a `MISC_CHECK`, keepalived logs the configured retry count even if there were no retries.
             let retries = if check.is_misc_check() { check.plan.timing.retry } else { *retries };
             log_failure(names, probe, why, retries);
         }
@@ -119,7 +119,8 @@ fn log_failure(names: Names<'_>, probe: &Probe, why: &str, retries: u32) {
     }
 }
 
-/// Logs a failed run of a `MISC_CHECK`. `retries` describes its retries and follows the verb directly.
+/// Logs a failed run of a `MISC_CHECK`. The text `retries` is inserted directly after "failed" or "timed
+/// out".
 fn log_program_failure(Names { real, server }: Names<'_>, command: &Command, why: &str, retries: &str) {
     let path = &command.argv[0];
     if why.starts_with("exited") || why.starts_with("killed") {
@@ -142,12 +143,13 @@ fn log_reason(names: Names<'_>, probe: &Probe, why: &str) {
     }
 }
 
-/// Whether keepalived logs a failed attempt with other wording than the final failure.
+/// Whether keepalived has a separate log message for a failed probe, besides the message for a failed health
+/// check.
 fn has_attempt_message(probe: &Probe) -> bool {
     !matches!(probe.kind, ProbeKind::Dns { .. } | ProbeKind::Smtp { .. } | ProbeKind::Misc { .. })
 }
 
-/// Logs one failed attempt, whether or not retries remain.
+/// Logs one failed health check probe, whether or not retries remain.
 fn log_attempt(names: Names<'_>, check: &Check, probe: &Probe, why: &str) {
     let Names { real, server } = names;
     match &probe.kind {
@@ -167,7 +169,8 @@ fn log_attempt(names: Names<'_>, check: &Check, probe: &Probe, why: &str) {
     }
 }
 
-/// The body of the email alert for this verdict; `None` if the state of the check has not changed.
+/// Returns the body of the email alert for a health check result; `None` if the state of the check has not
+/// changed.
 pub(super) fn alert(check: &Check, verdict: &Verdict) -> Option<String> {
     match verdict {
         Verdict::Passed { was_up: false, .. } => Some(mail(check, None)),

@@ -1,7 +1,7 @@
-//! The notifications of one reload, ordered so that every DOWN precedes every UP.
+//! The notifications of one reload, ordered so that all DOWN notifications precede all UP notifications.
 //!
-//! The scripts of a removed virtual server and of its replacement often act on the same object, such as an anycast
-//! address. If `quorum_down` finished last, it would undo `quorum_up`.
+//! The scripts of a removed virtual server and of its replacement often act on the same object, such as an
+//! anycast address. If `quorum_down` finished last, it would undo `quorum_up`.
 
 use std::collections::{BTreeMap, HashSet};
 use std::net::IpAddr;
@@ -18,14 +18,16 @@ pub(super) struct Notifications {
     up: Vec<Action>,
     /// Address and `notify_down` of each removed real server.
     removed: HashSet<(IpAddr, Command)>,
-    /// Whether each FIFO name of a renumbered virtual server was up before the reload.
+    /// For virtual servers that the reload renames and their real servers: each old name in the notify FIFO,
+    /// and whether it was up.
     old_names: BTreeMap<String, bool>,
-    /// Whether each FIFO name of a renumbered virtual server is up after the reload.
+    /// For virtual servers that the reload renames and their real servers: each new name in the notify FIFO,
+    /// and whether it is up.
     new_names: BTreeMap<String, bool>,
 }
 
 impl Notifications {
-    /// The list that collects UP or DOWN notifications.
+    /// Returns the list of UP notifications if `is_up`, otherwise the list of DOWN notifications.
     pub(super) fn of_state(&mut self, is_up: bool) -> &mut Vec<Action> {
         if is_up { &mut self.up } else { &mut self.down }
     }
@@ -35,7 +37,8 @@ impl Notifications {
         self.removed.extend(reals.iter().filter_map(down_script));
     }
 
-    /// Whether `real` takes over from a removed server with the same `notify_down`, whose effect must be undone.
+    /// Whether `real` replaces a removed real server with the same address and `notify_down` script, whose
+    /// effect must be undone.
     pub(super) fn replaces_removed(&self, real: &Real) -> bool {
         down_script(real).is_some_and(|script| self.removed.contains(&script))
     }

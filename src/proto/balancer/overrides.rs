@@ -12,7 +12,7 @@ use super::pool::{Pool, emit_changes};
 use super::table::Table;
 use super::{Action, RealServerOverride};
 
-/// The overrides in effect, by the display names of the virtual and the real server.
+/// The operator's drain and weight overrides, by the display names of the virtual and the real server.
 #[derive(Debug, Default)]
 pub(super) struct Overrides(HashMap<(String, String), Arc<RealServerOverride>>);
 
@@ -38,7 +38,7 @@ impl Overrides {
         true
     }
 
-    /// Attaches the overrides to virtual servers that are not running yet.
+    /// Attaches the operator overrides to the configuration of virtual servers that are not running yet.
     pub(super) fn assign(&self, plans: &mut [FullPlan]) {
         for (plan, reals) in plans {
             for (real, _) in reals {
@@ -77,7 +77,8 @@ impl Overrides {
     }
 }
 
-/// Describes the state of real server `index` and the quorum, as the reply to an override.
+/// Describes the state of real server `index` and of the quorum, in reply to an operator's drain or weight
+/// override.
 pub(super) fn describe(pool: &Pool, index: usize) -> String {
     let (server, name, real) = (pool.plan.title(), pool.name_of(index), &pool.reals[index]);
     let state = if real.plan.is_drained() {

@@ -28,9 +28,9 @@ const MAX_ADDRESSES: usize = 65_536;
 #[derive(Debug)]
 pub(super) struct Plan {
     pub(super) key: Key,
-    /// The name in logs, FIFOs and emails.
+    /// The virtual server's name in logs, FIFOs and emails.
     pub(super) name: String,
-    /// `None` if the virtual server matches only firewall marks.
+    /// The transport protocol; `None` if the virtual server matches only firewall marks.
     pub(super) protocol: Option<Protocol>,
     /// The default forwarding method of the real servers.
     pub(super) forwarding: Forwarding,
@@ -52,8 +52,8 @@ pub(super) struct Plan {
 /// A real or sorry server, which becomes an IPVS destination.
 #[derive(Clone, Debug)]
 pub(super) struct Member {
-    /// The protocol and port in the log name. The name is formatted on demand, since few of thousands are
-    /// ever logged.
+    /// The protocol and port in the server's name in logs. The name is formatted on demand, since few of
+    /// thousands of servers are ever logged.
     protocol_and_port: (Option<Protocol>, u16),
     pub(super) address: IpAddr,
     /// The configured port; 0 means the port of the service.
@@ -72,19 +72,19 @@ pub(super) struct Member {
 pub(super) struct RealPlan {
     pub(super) member: Member,
     pub(super) smtp_alert: bool,
-    /// Send an alert also when a check changes state but the real server does not.
+    /// Also send an email alert when a health check changes state but the real server does not.
     pub(super) alerts_on_checks: bool,
-    /// `rs_init_notifies`: notify about the initial state.
+    /// `rs_init_notifies`: send a notification for the real server's initial state.
     pub(super) notifies_at_start: bool,
     /// The operator override in effect, if any.
     pub(super) active_override: Option<Arc<RealServerOverride>>,
-    /// Boxed because few real servers have notify scripts.
+    /// The `notify_up` script. It is boxed because few real servers have notify scripts.
     pub(super) notify_up: Option<Box<Command>>,
     pub(super) notify_down: Option<Box<Command>>,
 }
 
 impl Plan {
-    /// The display name in status output and commands.
+    /// The virtual server's display name in status output and commands.
     pub(super) fn title(&self) -> String {
         names::title_of_virtual_server(&self.key)
     }
@@ -111,7 +111,7 @@ impl RealPlan {
 }
 
 impl Member {
-    /// The name in logs, FIFOs and emails.
+    /// The real or sorry server's name in logs, FIFOs and emails.
     pub(super) fn name(&self) -> String {
         let (protocol, port) = self.protocol_and_port;
         names::endpoint(self.address, protocol, port)
@@ -140,7 +140,7 @@ impl Member {
 /// A virtual server with its real servers and their health checks.
 pub(super) type FullPlan = (Plan, Vec<(RealPlan, Vec<CheckPlan>)>);
 
-/// Resolves all virtual servers of `model`, in configuration order.
+/// Returns all virtual servers of `model` with their defaults applied, in configuration order.
 pub(super) fn plans(model: &Model) -> Vec<FullPlan> {
     plans_of(model, model.virtual_servers.iter())
 }
@@ -159,7 +159,7 @@ pub(super) fn plans_of(
     servers.map(plan).collect()
 }
 
-/// Resolves one virtual server.
+/// Applies the defaults to one virtual server, its real servers and their health checks.
 pub(super) fn full_plan(model: &Model, server: &VirtualServer, key: Key) -> FullPlan {
     let name = names::of_virtual_server(&key);
     let services = services(model, server, &name);
@@ -196,7 +196,8 @@ fn settings(server: &VirtualServer) -> ServiceSettings {
     }
 }
 
-/// The addresses and marks of a virtual server as group entries, whether or not it uses a group.
+/// Returns the addresses and firewall marks of a virtual server as `virtual_server_group` entries, whether or
+/// not it uses a group.
 fn entries(model: &Model, server: &VirtualServer) -> Vec<GroupEntry> {
     match &server.service {
         Service::Address { address, port } => {
@@ -259,7 +260,8 @@ fn services(model: &Model, server: &VirtualServer, name: &str) -> Vec<ServiceId>
     addresses
 }
 
-/// The services of a group whose packets get a firewall mark from nftables: one per address family.
+/// Returns one IPVS service per address family for a `virtual_server_group` whose packets get a firewall mark
+/// from nftables.
 fn marked(mark: u32, entries: &[GroupEntry]) -> Vec<ServiceId> {
     let ranges = ranges(entries);
     let has = |family: &Family| ranges.iter().any(|(first, _)| Family::of(*first) == *family);

@@ -11,21 +11,22 @@ use super::plan::{Member, Plan, RealPlan};
 use super::table::Table;
 use super::{Action, Hook, HookSubject};
 
-/// The index that stands for the sorry server in a claim on the IPVS table.
+/// The placeholder real server index under which the sorry server's IPVS entries are recorded.
 const SORRY: usize = usize::MAX;
 
 /// A running virtual server with its real servers.
 #[derive(Debug)]
 pub(super) struct Pool {
-    /// Identifies the virtual server in the script queue, also across reloads. Its name is neither unique nor
-    /// stable.
+    /// Identifies the virtual server in the notify script queue, also across reloads. Its name is neither
+    /// unique nor stable.
     pub(super) id: u32,
     /// The index of the virtual server in the configuration.
     pub(super) index: usize,
     pub(super) plan: Plan,
     pub(super) reals: Vec<Real>,
     pub(super) has_quorum: bool,
-    /// The quorum comes from an existing table, and is not reported until `alpha` checks confirm it.
+    /// The quorum was derived from an existing IPVS table, and no notification is sent until the `alpha`
+    /// health checks confirm it.
     pub(super) is_unconfirmed: bool,
     /// The health checks are suspended by `ha_suspend`, because this host has none of the virtual IPs.
     pub(super) is_suspended: bool,
@@ -40,17 +41,17 @@ pub(super) struct Real {
     pub(super) is_alive: bool,
     /// The effective weight: the base weight plus the adjustments of the checks.
     pub(super) weight: u32,
-    /// Notify scripts have been informed of the current state, or assume it by default.
+    /// The notify scripts have been run for the real server's current state, or assume that state by default.
     pub(super) is_reported: bool,
     pub(super) last_state: LastState,
 }
 
-/// A gain or loss of the quorum. It is formatted later, so that thousands of messages do not delay the IPVS
-/// table at startup.
+/// A gain or loss of a virtual server's quorum. Its message is formatted later, so that thousands of messages
+/// do not delay filling the IPVS table at startup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum QuorumChange {
     Evaluated(QuorumTest),
-    /// The state is reported again, because an earlier checker process may not have reported it.
+    /// The quorum notification is repeated, because an earlier checker process may not have sent it.
     Repeated {
         alive: u64,
     },
@@ -58,15 +59,15 @@ pub(super) enum QuorumChange {
     Ended(&'static str),
 }
 
-/// The result of comparing the weight that is up with the quorum.
+/// The result of comparing the total weight of the real servers that are up with the quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct QuorumTest {
     is_enough: bool,
-    /// The virtual server has not been reported before.
+    /// No quorum notification has been sent for the virtual server yet.
     is_new: bool,
     /// Total weight of the real servers that are up.
     alive: u64,
-    /// The hysteresis that applied on top of the quorum.
+    /// The hysteresis that was added to the quorum threshold.
     margin: u64,
 }
 
@@ -90,13 +91,13 @@ impl Real {
         self.checks.iter().any(|check| check.plan.timing.alpha)
     }
 
-    /// Whether the server is reported when it is added in the up state. With `alpha`, scripts assume that it
-    /// starts down.
+    /// Whether adding this real server triggers an UP notification. With `alpha` it does, because notify
+    /// scripts assume that the server starts down.
     pub(super) fn reports_arrival(&self) -> bool {
         self.is_alive && self.is_reported && (self.plan.notifies_at_start || self.has_alpha_check())
     }
 
-    /// Whether all health checks have passed, and that has not been reported yet.
+    /// Whether all health checks have passed, and the real server's UP notification has not been sent yet.
     pub(super) fn is_up_report_due(&self) -> bool {
         !self.is_reported && self.is_alive && self.checks.iter().all(|check| check.has_result)
     }
@@ -114,7 +115,7 @@ impl Real {
         self.plan.member.name()
     }
 
-    /// The state shown to operators.
+    /// The real server's state as shown to operators.
     pub(super) fn serving(&self) -> Serving {
         match (self.is_alive, self.plan.is_drained()) {
             (true, true) => Serving::Drained,
@@ -123,7 +124,8 @@ impl Real {
         }
     }
 
-    /// The reason for the state: the first failed check, or else the check with the latest result.
+    /// Explains the real server's state by its first failed health check, or else by the check with the
+    /// latest result.
     pub(super) fn reason(&self) -> String {
         let failed = self.checks.iter().find(|check| !check.is_up);
         let last = || self.checks.iter().max_by_key(|check| check.last.as_ref().map(|last| last.ended));
@@ -138,7 +140,7 @@ impl Real {
 }
 
 impl Pool {
-    /// A virtual server whose quorum has not been evaluated yet.
+    /// Creates a virtual server whose quorum has not been evaluated yet.
     pub(super) fn new(id: u32, place: usize, plan: Plan, reals: Vec<Real>) -> Self {
         let history = History::default();
         Self {
@@ -194,7 +196,7 @@ impl Pool {
         self.is_sorry_active().then_some(sorry.weight).or(sorry.inhibit.then_some(0))
     }
 
-    /// Updates the claim of one real server on the IPVS table.
+    /// Updates the desired IPVS destinations of one real server.
     pub(super) fn claim_real(&self, index: usize, table: &mut Table) {
         let real = &self.reals[index];
         self.claim_member(index, &real.plan.member, self.table_weight(real), table);
@@ -207,7 +209,7 @@ impl Pool {
         }
     }
 
-    /// Claims the services and all their destinations in the IPVS table.
+    /// Adds the virtual server's services and all their destinations to the desired IPVS table.
     pub(super) fn claim_all(&self, table: &mut Table) {
         for service in &self.plan.services {
             table.reserve(service, self.reals.len());
@@ -223,7 +225,7 @@ impl Pool {
         }
     }
 
-    /// Withdraws all claims on the IPVS table.
+    /// Removes the virtual server's services and destinations from the desired IPVS table.
     pub(super) fn withdraw(&self, table: &mut Table) {
         if let Some(sorry) = &self.plan.sorry {
             self.claim_member(SORRY, sorry, None, table);
@@ -236,8 +238,8 @@ impl Pool {
         }
     }
 
-    /// Applies the verdict of check `check` of real server `index`: first to the IPVS table, then to notify
-    /// scripts and the history. The email alert comes last, since it is the least urgent.
+    /// Applies the result of health check `check` of real server `index`: first to the IPVS table, then to
+    /// notify scripts and the history. The email alert comes last, since it is the least urgent.
     pub(super) fn apply_verdict(
         &mut self,
         now: Instant,
@@ -346,8 +348,8 @@ impl Pool {
         before != weight
     }
 
-    /// Adds or removes a real server according to its checks, and notifies about it. Returns whether its
-    /// state changed.
+    /// Adds or removes a real server according to its health checks, and sends notifications. Returns whether
+    /// its state changed.
     fn apply_state(&mut self, index: usize, table: &mut Table, out: &mut Vec<Action>) -> bool {
         let has_changed = self.update_state(index);
         if has_changed {
@@ -376,7 +378,7 @@ impl Pool {
         true
     }
 
-    /// Reports the state of a real server to its script and the FIFOs.
+    /// Reports the state of a real server to its notify script and the notify FIFOs.
     pub(super) fn notify_real(&mut self, index: usize, out: &mut Vec<Action>) {
         self.reals[index].is_reported = true;
         let Real { plan, is_alive, .. } = &self.reals[index];
@@ -386,7 +388,7 @@ impl Pool {
         out.push(fifo_line(&self.fifo_name_of(&self.reals[index]), *is_alive));
     }
 
-    /// Reports a new real server that is up, if `rs_init_notifies` or `alpha` requires it.
+    /// Sends the UP notification for a new real server, if `rs_init_notifies` or `alpha` requires it.
     pub(super) fn notify_initial_state(&mut self, index: usize, out: &mut Vec<Action>) {
         if self.reals[index].reports_arrival() {
             self.notify_real(index, out);
@@ -401,7 +403,8 @@ impl Pool {
         format!("RS {} {}", real.name(), self.plan.name)
     }
 
-    /// The FIFO names of the virtual server and its reported real servers, and whether each is up.
+    /// Returns the names that the notify FIFO has used for the virtual server and its real servers, and
+    /// whether each is up.
     pub(super) fn fifo_states(&self) -> impl Iterator<Item = (String, bool)> {
         let reals = self.reals.iter().filter(|real| real.is_reported);
         let reals = reals.map(|real| (self.fifo_name_of(real), real.is_alive));
@@ -440,8 +443,8 @@ impl Pool {
         Some(change)
     }
 
-    /// Evaluates the quorum of a new virtual server, and returns what must be logged and reported. `had_quorum` is the
-    /// previous state of its kernel services, which decides within the hysteresis.
+    /// Evaluates the quorum of a new virtual server, and returns the change to log and notify. `had_quorum`
+    /// is the previous state of its IPVS services, which is kept while the weight is within the hysteresis.
     pub(super) fn begin_quorum(&mut self, had_quorum: bool) -> Option<QuorumChange> {
         self.has_quorum = had_quorum;
         self.has_quorum = self.test_quorum(false).is_enough;
@@ -449,8 +452,9 @@ impl Pool {
         (self.has_quorum || had_quorum || self.plan.sorry.is_some()).then(|| self.initial_change())
     }
 
-    /// Like [`Self::begin_quorum`] for a daemon that starts over an existing table. Real servers with `alpha` keep their
-    /// traffic, but are neither reported up nor counted towards `quorum_up` until they pass their checks.
+    /// Like [`Self::begin_quorum`], for a daemon that finds the virtual server already in the IPVS table.
+    /// Real servers with `alpha` keep their traffic, but are neither reported up nor counted towards
+    /// `quorum_up` until they pass their checks.
     pub(super) fn begin_over_table(&mut self, has_sorry: bool) -> Option<QuorumChange> {
         for real in &mut self.reals {
             real.is_reported = real.is_alive && !real.has_alpha_check();
@@ -475,7 +479,8 @@ impl Pool {
         }
     }
 
-    /// Compares the weight that is up with the threshold for the current state, or for a start if `is_new`.
+    /// Compares the total weight of the real servers that are up with the quorum, adjusted by the hysteresis.
+    /// With `is_new`, uses the threshold for gaining the quorum.
     fn test_quorum(&self, is_new: bool) -> QuorumTest {
         let (alive, quorum, hysteresis) = (self.alive_weight(), self.plan.quorum, self.plan.hysteresis);
         // The upper threshold is capped at the total weight, so that it can be reached.
@@ -508,7 +513,8 @@ impl Pool {
         format!("{quorum}+{more}={} <= {alive}", quorum + more)
     }
 
-    /// keepalived's phrase for a missed quorum, and the threshold that it prints.
+    /// Returns keepalived's log wording for a quorum that is not met, and the threshold that keepalived
+    /// prints.
     fn missed(&self, QuorumTest { is_new, .. }: QuorumTest) -> (&'static str, u64) {
         let (quorum, hysteresis) = (self.plan.quorum, self.plan.hysteresis);
         if is_new {
@@ -528,7 +534,7 @@ impl Pool {
                 format!("{up} {}", self.needed(judgement))
             }
             QuorumChange::Evaluated(judgement) => {
-                // keepalived's emails use the operators of a gained quorum here too.
+                // keepalived's emails print `+` and `<=` for a lost quorum too.
                 let (phrase, sum) = self.missed(judgement);
                 format!("{phrase} {quorum}+{hysteresis}={sum} <= {}", judgement.alive)
             }
@@ -538,8 +544,8 @@ impl Pool {
     }
 
     /// Restores the quorum state after a restart of the checker process; `has_sorry` is whether the sorry
-    /// server was active. Without a configured sorry server, the table does not show the state within the
-    /// hysteresis, so it is reported again.
+    /// server was active. If there is no sorry server and the weight is within the hysteresis, the IPVS table
+    /// does not reveal the previous state, so the notification is repeated.
     pub(super) fn resume(&mut self, has_sorry: bool) -> Option<QuorumChange> {
         if self.plan.sorry.is_some() {
             self.has_quorum = !has_sorry;
@@ -577,7 +583,7 @@ impl Pool {
         }
     }
 
-    /// Evaluates the quorum, and on a change switches the sorry server and notifies.
+    /// Evaluates the quorum. On a change, adds or removes the sorry server and sends notifications.
     pub(super) fn apply_quorum(&mut self, table: &mut Table, out: &mut Vec<Action>) {
         if let Some(change) = self.assess() {
             if self.plan.sorry.is_some() {
@@ -588,8 +594,8 @@ impl Pool {
         }
     }
 
-    /// Marks all real servers and the quorum as down. `notifies` is set after removal by a reload, and at
-    /// shutdown with `omega`.
+    /// Marks all real servers and the quorum as down. `notifies` enables notifications; it is set when a
+    /// reload removes the virtual server, and at shutdown with `omega`.
     pub(super) fn end(&mut self, phrase: &'static str, notifies: bool, out: &mut Vec<Action>) {
         for index in 0..self.reals.len() {
             self.end_real(index, phrase, notifies, out);

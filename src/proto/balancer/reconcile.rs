@@ -6,7 +6,7 @@ use super::pool::{Pool, emit_changes};
 use super::table::Table;
 use super::{Action, TableEntry};
 
-/// Records the kernel's table without changing it.
+/// Records the contents of the kernel's IPVS table without changing it.
 pub(super) fn observe(table: &mut Table, pools: &[Pool], entries: &[TableEntry]) {
     let configured = pools.iter().flat_map(|pool| {
         let services = pool.plan.services.iter();
@@ -15,8 +15,8 @@ pub(super) fn observe(table: &mut Table, pools: &[Pool], entries: &[TableEntry])
     table.observe(entries, configured);
 }
 
-/// Refills the table if none of the configured services is left. Smaller changes are assumed to be deliberate, and last
-/// until the next reload.
+/// Refills the IPVS table if none of the configured services is left. Smaller changes are assumed to be
+/// deliberate, and last until the next reload.
 pub(super) fn refill(table: &mut Table, out: &mut Vec<Action>) {
     if table.is_flushed() {
         warn!("The IPVS table was flushed; restoring the virtual servers");

@@ -8,23 +8,26 @@ use super::{DestinationId, ServiceId};
 /// An entry of the IPVS table: a service, or a destination within it.
 pub(super) type Entry = (ServiceId, Option<DestinationId>);
 
-/// The rejected entries. Success is not reported, so a retry has succeeded unless it is rejected again.
+/// The IPVS entries that the kernel has rejected. Only failures are reported, so a retry has succeeded unless
+/// it is rejected again.
 #[derive(Debug, Default)]
 pub(super) struct Rejections {
     current: FxHashMap<Entry, Rejection>,
-    /// Entries whose retry has been sent. They are kept to recognize a repeated rejection.
+    /// Rejected IPVS entries that have been sent again. They are kept to recognize a repeated rejection.
     retried: FxHashMap<Entry, Rejection>,
 }
 
 #[derive(Debug)]
 struct Rejection {
     reason: String,
-    /// The rejection is not a transient error, such as a lost netlink reply.
+    /// The kernel's rejection counts as permanent rather than as a transient error, such as a lost netlink
+    /// reply.
     is_confirmed: bool,
 }
 
 impl Rejections {
-    /// Records a rejection, and logs it unless the previous attempt failed for the same reason.
+    /// Records that the kernel rejected an IPVS entry, and logs it unless the previous attempt failed for the
+    /// same reason.
     pub(super) fn record(&mut self, entry: Entry, reason: &str) {
         let previous = self.retried.remove(&entry).or_else(|| self.current.remove(&entry));
         if previous.as_ref().is_none_or(|previous| previous.reason != reason) {
@@ -33,19 +36,19 @@ impl Rejections {
         self.current.insert(entry, Rejection { reason: reason.to_owned(), is_confirmed: previous.is_some() });
     }
 
-    /// Clears the rejections of entries that are about to be sent again or are no longer needed.
+    /// Clears the rejections of IPVS entries that are about to be sent again or are no longer needed.
     pub(super) fn begin_retries(&mut self, entries: &[Entry]) {
         if !self.current.is_empty() {
             self.retried.extend(entries.iter().filter_map(|entry| self.current.remove_entry(entry)));
         }
     }
 
-    /// Treats every retry that has not been rejected by now as successful.
+    /// Treats every retried IPVS change that the kernel has not rejected by now as successful.
     pub(super) fn end_retries(&mut self) {
         self.retried.clear();
     }
 
-    /// Confirms the current rejections without waiting for a retry.
+    /// Treats all rejected IPVS changes as permanent failures without waiting for a retry.
     pub(super) fn confirm_all(&mut self) {
         for rejection in self.current.values_mut() {
             rejection.is_confirmed = true;
@@ -57,7 +60,7 @@ impl Rejections {
         self.current.get(entry).map(|rejection| &*rejection.reason)
     }
 
-    /// The services with a confirmed rejection, and the reasons.
+    /// Returns the IPVS services that the kernel has rejected permanently, with the reasons.
     pub(super) fn confirmed_services(&self) -> impl Iterator<Item = (&ServiceId, &str)> {
         self.current
             .iter()

@@ -1,4 +1,5 @@
-//! Applies a new configuration. Servers that are in both keep their traffic, connections and check results.
+//! Reloads the load balancer. Servers that are in both the old and the new configuration keep their traffic,
+//! connections and health check results.
 
 use std::collections::HashMap;
 
@@ -17,11 +18,13 @@ use super::pool::{Pool, Real, emit_changes};
 use super::table::Table;
 use super::{Action, ServiceId};
 
-/// State taken from other virtual servers that had the same kernel service, for example before a group was renamed.
+/// State that a virtual server inherits in a reload from others that had the same IPVS service, for example
+/// before a group was renamed.
 #[derive(Default)]
 struct Inherited {
     had_quorum: bool,
-    /// By index of the new real server: how additional checks start, and copies of the previous checks.
+    /// For each real server, by its new index: the initial state of added health checks, and copies of its
+    /// previous checks.
     reals: HashMap<usize, (InitialState, Vec<Check>)>,
 }
 
@@ -40,7 +43,7 @@ enum Origin {
 }
 
 /// One reload in progress. The IPVS table changes in a single step, so that an entry that stays is never
-/// removed in between. The notifications follow.
+/// removed in between. Notifications are sent afterwards.
 pub(super) struct Reload<'b> {
     now: Instant,
     factory: &'b mut CheckFactory,
@@ -61,7 +64,7 @@ impl<'b> Reload<'b> {
         Self { now, factory, table, notifications: Notifications::default(), transitions: Vec::new(), out }
     }
 
-    /// Replaces the virtual servers `old` by those of `plans`.
+    /// Replaces the running virtual servers `old` with the newly configured `plans`.
     pub(super) fn replace_all(mut self, old: Vec<Pool>, plans: Vec<FullPlan>) -> Vec<Pool> {
         for pool in old.iter().rev() {
             pool.withdraw(self.table);
@@ -89,7 +92,8 @@ impl<'b> Reload<'b> {
         pools
     }
 
-    /// Replaces only the virtual servers at the indices in `changed`, each of which keeps its identity.
+    /// Replaces only the virtual servers at the indices in `changed`, each of which keeps its index and IPVS
+    /// service.
     pub(super) fn replace_some(
         mut self,
         old: Vec<Pool>,
@@ -109,7 +113,7 @@ impl<'b> Reload<'b> {
         pools.into_iter().flatten().collect()
     }
 
-    /// Evaluates a rebuilt virtual server and claims its entries in the IPVS table.
+    /// Evaluates the state of a reloaded virtual server and adds its entries to the desired IPVS table.
     fn activate(&mut self, rebuilt: Rebuilt, pool_count: usize) -> Pool {
         let mut pool = rebuilt.evaluate(&mut self.notifications);
         pool.claim_all(self.table);
@@ -129,7 +133,8 @@ impl<'b> Reload<'b> {
         self.out.append(&mut self.transitions);
     }
 
-    /// Builds a virtual server from its plan and its previous state, and reports the real servers that it has lost.
+    /// Builds a virtual server from its new configuration and its previous state, and sends notifications for
+    /// its removed real servers.
     fn rebuild(
         &mut self,
         place: usize,
@@ -195,14 +200,15 @@ impl<'b> Reload<'b> {
     ) -> Real {
         let (birth, mut copies) = inherited.unwrap_or((InitialState::Added, Vec::new()));
         for copy in &mut copies {
-            // The original may still exist, and a probe in progress belongs to it.
+            // The original check may still exist, and a probe in progress belongs to it.
             copy.id.0 = self.factory.new_id();
             copy.suspend();
         }
         Real::new(plan, self.carry_checks(copies, checks, birth))
     }
 
-    /// Creates the checks for `plans`. Those with the same subject as one in `previous` continue from its state.
+    /// Creates the health checks configured in `plans`. A check that tests the same thing as a check in
+    /// `previous` keeps that check's state.
     fn carry_checks(
         &mut self,
         mut previous: Vec<Check>,
@@ -265,7 +271,8 @@ impl Rebuilt {
     }
 }
 
-/// For each of `plans`, the state of its kernel services in virtual servers other than its predecessor in `matches`.
+/// For each virtual server in `plans`, collects the state of the old virtual servers that had one of its IPVS
+/// services, other than its own predecessor in `matches`.
 fn inherit_from_others(old: &[Pool], plans: &[FullPlan], matches: &[Option<usize>]) -> Vec<Inherited> {
     let mut owners: FxHashMap<ServiceId, usize> = FxHashMap::default();
     for (index, pool) in old.iter().enumerate() {
@@ -295,7 +302,8 @@ fn inherit_from_others(old: &[Pool], plans: &[FullPlan], matches: &[Option<usize
     plans.iter().zip(matches).map(inherit).collect()
 }
 
-/// Copies the checks that send probes. The others get their state from the tracked file or the BFD session.
+/// Copies the health checks that send probes. `FILE_CHECK` and `BFD_CHECK` get their state from their file or
+/// session instead.
 fn copy_probed(real: &Real) -> Vec<Check> {
     real.checks.iter().filter(|check| check.has_probes()).cloned().collect()
 }

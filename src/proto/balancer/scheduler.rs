@@ -12,10 +12,10 @@ use super::check::{Check, Verdict};
 use super::pool::Pool;
 use super::{Action, CheckId, Outcome};
 
-/// The delay from a start or reload to the beginning of a new check's warm-up period.
+/// The delay from startup or a reload until the `warmup` period of a new health check begins.
 const FIRST_RUN_DELAY: Duration = Duration::from_secs(1);
 
-/// The position of a health check: the indices of its virtual server, its real server and itself.
+/// The position of a health check as three indices: virtual server, real server, check.
 pub(super) type Location = [usize; 3];
 
 /// The timer queue of all health checks.
@@ -26,7 +26,8 @@ pub(super) struct Scheduler {
     due: BTreeSet<(Instant, CheckId)>,
     /// The addresses that are configured on this host, for `ha_suspend`.
     held: HashSet<IpAddr>,
-    /// The number of checks activated so far, which determines the next one's offset in its warm-up period.
+    /// The number of health checks activated so far, which determines where in its `warmup` period the next
+    /// check starts.
     activations: u32,
 }
 
@@ -40,7 +41,7 @@ impl Scheduler {
         self.locations.get(&id).copied()
     }
 
-    /// Replaces the registered checks by those of `pools`.
+    /// Replaces the registered health checks with those of the virtual servers in `pools`.
     pub(super) fn register_all(&mut self, now: Instant, pools: &mut [Pool], out: &mut Vec<Action>) {
         self.locations.clear();
         self.due.clear();
@@ -64,7 +65,7 @@ impl Scheduler {
         }
     }
 
-    /// Reverts [`Self::register`].
+    /// Removes the health checks of one virtual server from the timer queue.
     pub(super) fn unregister(&mut self, pool: &Pool) {
         for check in pool.checks() {
             self.locations.remove(&check.id);
@@ -81,7 +82,7 @@ impl Scheduler {
         }
     }
 
-    /// Records the outcome of a probe and schedules the next one. Returns `None` for a cancelled probe.
+    /// Records the result of a probe and schedules the next probe. Returns `None` for a cancelled probe.
     pub(super) fn complete(
         &mut self,
         now: Instant,
@@ -144,8 +145,8 @@ impl Scheduler {
         }
     }
 
-    /// Schedules the first probe of each idle check in the warm-up period that begins at `from`. The golden
-    /// ratio spreads any number of checks evenly over it.
+    /// Schedules the first probe of each idle health check within the `warmup` period that begins at `from`.
+    /// Golden ratio offsets spread any number of checks evenly over the period.
     fn activate(&mut self, from: Instant, pool: &mut Pool) {
         const GOLDEN_RATIO: f64 = 0.618_033_988_749_895;
         for real in &mut pool.reals {

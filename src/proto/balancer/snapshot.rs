@@ -28,7 +28,7 @@ impl BalancerSnapshot {
 /// The state of a virtual server, for dump files.
 #[derive(Clone, Debug)]
 pub struct VirtualServerSnapshot {
-    /// The name in keepalived's log format.
+    /// The virtual server's name in keepalived's log format.
     pub name: String,
     pub has_quorum: bool,
     /// The health checks are suspended by `ha_suspend`.
@@ -43,7 +43,7 @@ pub struct VirtualServerSnapshot {
 /// The state of a real server, for dump files.
 #[derive(Clone, Debug)]
 pub struct RealServerSnapshot {
-    /// The name in keepalived's log format.
+    /// The real server's name in keepalived's log format.
     pub name: String,
     /// All health checks are up.
     pub is_alive: bool,
@@ -73,7 +73,7 @@ pub struct CheckSnapshot {
     pub log_all_failures: bool,
     /// Number of consecutive failed probes.
     pub failures: u32,
-    /// Index of the URL that has failed.
+    /// Index of the URL that has failed in an `HTTP_GET` or `SSL_GET` check.
     pub failed_url: Option<usize>,
     /// The probed endpoint. It is unused by `MISC_CHECK`, and `None` for checks without probes.
     pub target: Option<Target>,

@@ -1,5 +1,6 @@
-//! The start of a balancer. Every virtual server is put into the IPVS table first, and reported afterwards.
-//! Where the table already has a virtual server, the state of its real servers is recovered from there.
+//! Load balancer startup. Every virtual server is put into the IPVS table first, and notifications are sent
+//! afterwards. If the table already has a virtual server, the state of its real servers is recovered from
+//! there.
 
 use vrrpd_model::units::Instant;
 
@@ -12,25 +13,25 @@ use super::plan::{FullPlan, Member, Plan, RealPlan};
 use super::pool::{Pool, QuorumChange, Real, emit_changes};
 use super::table::Table;
 
-/// The pending notifications of a start.
+/// The load balancer's startup notifications, which are delayed until the IPVS table is filled.
 #[derive(Debug)]
 pub(super) struct Start {
     since: Instant,
-    /// One report for each virtual server.
+    /// The pending notifications of each virtual server.
     reports: Vec<InitialReport>,
 }
 
 /// The pending notifications for one virtual server.
 #[derive(Debug)]
 struct InitialReport {
-    /// An earlier checker process of this daemon has already reported the virtual server.
+    /// An earlier checker process of this daemon has already sent the virtual server's startup notifications.
     is_resumed: bool,
     quorum: Option<QuorumChange>,
 }
 
 impl Start {
-    /// Creates the virtual servers and puts them into the table. `is_daemon_start` is false after a restart of
-    /// the checker process.
+    /// Creates the virtual servers and puts them into the IPVS table. `is_daemon_start` is false after a
+    /// restart of the checker process.
     pub(super) fn begin(
         now: Instant,
         plans: Vec<FullPlan>,
@@ -65,12 +66,12 @@ impl Start {
         (Self { since: now, reports }, pools)
     }
 
-    /// When the start began, and so since when [`Self::report`] is due.
+    /// Returns the startup time, from which [`Self::report`] is due.
     pub(super) fn since(&self) -> Instant {
         self.since
     }
 
-    /// Logs the initial state and sends its notifications.
+    /// Logs the initial state of the virtual servers and sends their notifications.
     pub(super) fn report(self, pools: &mut [Pool], out: &mut Vec<Action>) {
         for (pool, report) in pools.iter().zip(&self.reports) {
             if let (false, Some(change)) = (report.is_resumed, report.quorum) {
@@ -88,10 +89,10 @@ impl Start {
     }
 }
 
-/// Whether the table shows the state of this virtual server.
+/// Whether the state of this virtual server can be recovered from the IPVS table.
 ///
-/// At daemon start the table may be a restored, outdated one. It is used only if a configured server receives
-/// traffic.
+/// At daemon startup the table may have been restored from an outdated copy, so it is used only if a
+/// configured server receives traffic.
 fn can_inherit((plan, reals): &FullPlan, table: &Table, is_daemon_start: bool) -> bool {
     if !is_daemon_start {
         return plan.services.iter().any(|service| table.has(service));
@@ -100,8 +101,8 @@ fn can_inherit((plan, reals): &FullPlan, table: &Table, is_daemon_start: bool) -
     members.any(|member| weight_in(table, plan, member).is_some_and(|weight| weight > 0))
 }
 
-/// Fills `pool` with its real servers in the state that the table shows. Returns whether the sorry server is
-/// active.
+/// Fills `pool` with its real servers in the state that the IPVS table shows. Returns whether the sorry
+/// server is active.
 fn inherit(
     pool: &mut Pool,
     reals: Vec<(RealPlan, Vec<CheckPlan>)>,
@@ -121,13 +122,14 @@ fn inherit(
     is_sorry
 }
 
-/// The highest weight of a server in the services of `plan`; `None` if it is in none of them.
+/// Returns a real or sorry server's highest weight among the IPVS services of its virtual server; `None` if
+/// it is in none of them.
 fn weight_in(table: &Table, plan: &Plan, member: &Member) -> Option<u32> {
     plan.services.iter().filter_map(|service| table.weight(service, &member.destination_in(service))).max()
 }
 
-/// Creates a real server from its `weight` in the table. If the previous process had removed or inhibited it,
-/// it must pass its checks first.
+/// Creates a real server from its `weight` in the IPVS table. If the previous checker process had removed it
+/// or set its weight to 0 on failure, it must pass its health checks first.
 fn inherited_real(
     plan: RealPlan,
     checks: Vec<CheckPlan>,

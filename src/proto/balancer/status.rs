@@ -18,7 +18,8 @@ const SORRY_SERVER_MISSING: &str = "the sorry server is missing from the IPVS ta
 /// The position at which the next status page starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StatusCursor {
-    /// The number of reloads so far. After another reload, reading restarts from the beginning.
+    /// The reload count when this cursor was created. After another reload, paging restarts from the
+    /// beginning.
     reloads: u32,
     server: usize,
     item: usize,
@@ -27,11 +28,11 @@ pub struct StatusCursor {
 /// One page of the balancer's status, in configuration order.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct StatusPage {
-    /// The cursor that was requested.
+    /// The cursor for which this status page was requested.
     pub requested: StatusCursor,
-    /// This is the first page, so the reader must discard any earlier ones.
+    /// This is the first status page, so the receiver must discard any earlier pages.
     pub is_first: bool,
-    /// Each virtual server is followed by its real servers and its transitions.
+    /// The page's items: each virtual server, followed by its real servers and its recent state changes.
     pub items: Vec<StatusItem>,
     /// The cursor of the next page; `None` on the last page.
     pub next: Option<StatusCursor>,
@@ -43,9 +44,10 @@ pub struct StatusPage {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum StatusItem {
     Server(ServerStatus),
-    /// A real server of the preceding virtual server.
+    /// A real server of the virtual server that precedes it in the status page.
     Real(RealStatus),
-    /// A recent transition of the preceding virtual server; the oldest comes first.
+    /// A recent state change of the virtual server that precedes it in the status page; the oldest comes
+    /// first.
     Transition(ServerTransition),
 }
 
@@ -67,11 +69,12 @@ pub struct ServerStatus {
     pub hysteresis: u64,
     /// The health checks are suspended by `ha_suspend`.
     pub is_suspended: bool,
-    /// The kernel's counters; `None` if they are not collected.
+    /// The kernel's traffic counters for the virtual server; `None` if they are not collected.
     pub traffic: Option<Traffic>,
     /// The display name of the sorry server, and whether it is active.
     pub sorry: Option<(String, bool)>,
-    /// The kernel's counters for the sorry server; `None` if they are not collected or it is not in the table.
+    /// The kernel's traffic counters for the sorry server; `None` if they are not collected or it is not in
+    /// the IPVS table.
     pub sorry_traffic: Option<Traffic>,
     /// None of the virtual server's services is in the IPVS table.
     pub is_missing: bool,
@@ -85,7 +88,7 @@ pub struct RealStatus {
     /// The display name, such as `10.0.0.5:80`.
     pub name: String,
     pub serving: Serving,
-    /// When `serving` last changed.
+    /// When the real server last became up, down or drained.
     pub since: Instant,
     /// Every health check has had a result.
     pub is_checked: bool,
@@ -95,7 +98,8 @@ pub struct RealStatus {
     pub weight: Option<u32>,
     /// The server should be in the IPVS table, but is not.
     pub is_missing: bool,
-    /// The kernel's counters; `None` if they are not collected or the server is not in the table.
+    /// The kernel's traffic counters; `None` if they are not collected or the real server is not in the IPVS
+    /// table.
     pub traffic: Option<Traffic>,
     /// The configured weight.
     pub configured: u32,
@@ -117,7 +121,8 @@ impl<'b> StatusView<'b> {
         Self { pools, table, counters }
     }
 
-    /// At most `limit` items, starting at `from`, or at the beginning if `reloads` has changed since.
+    /// Returns a status page of at most `limit` items. It starts at `from`, or at the beginning if there has
+    /// been a reload since `from` was created.
     pub(super) fn page(&self, from: StatusCursor, limit: usize, reloads: u32) -> StatusPage {
         let begin = StatusCursor { reloads, ..StatusCursor::default() };
         let mut cursor = if from.reloads == reloads { from } else { begin };
@@ -138,7 +143,8 @@ impl<'b> StatusView<'b> {
         part
     }
 
-    /// The item with this index: first the virtual server, then its real servers, then its transitions.
+    /// Returns one status item by index: first the virtual server, then its real servers, then its state
+    /// changes.
     fn item(&self, pool: &Pool, piece: usize) -> Option<StatusItem> {
         let Some(index) = piece.checked_sub(1) else { return Some(StatusItem::Server(self.server(pool))) };
         match pool.reals.get(index) {
@@ -149,7 +155,7 @@ impl<'b> StatusView<'b> {
         }
     }
 
-    /// The sum of the counters over all services of a virtual server.
+    /// Sums the traffic counters over all IPVS services of a virtual server.
     fn traffic(
         &self,
         pool: &Pool,
@@ -188,7 +194,8 @@ impl<'b> StatusView<'b> {
         }
     }
 
-    /// What is wrong with one service of `pool` in the kernel. A missing real server is reported in its own status.
+    /// Returns the kernel's error or the discrepancy for one IPVS service of `pool`. A missing real server is
+    /// reported in its own status.
     fn ipvs_error(&self, pool: &Pool, service: &ServiceId) -> Option<&str> {
         let rejection = |destination| self.table.rejections().reason(&(*service, destination));
         let lacks_sorry = || {

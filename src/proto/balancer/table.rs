@@ -1,5 +1,5 @@
-//! A model of the kernel's IPVS table: its current entries, the desired entries, and the changes from one to
-//! the other.
+//! A model of the kernel's IPVS table: its current entries, the desired entries, and the changes that turn
+//! the former into the latter.
 
 use std::net::IpAddr;
 
@@ -10,19 +10,19 @@ use super::claims::{Claims, Holder};
 use super::rejections::{Entry, Rejections};
 use super::{Change, DestinationId, DestinationSettings, ServiceId, ServiceSettings, TableEntry};
 
-/// Capacity that the list of dirty entries keeps between uses.
+/// Capacity that the reusable list of changed IPVS entries keeps between uses.
 const DIRTY_CAPACITY: usize = 64;
 
-/// The IPVS table. An entry can have several claims: virtual servers may share it, and a real server may also
-/// be the sorry server.
+/// The current and the desired IPVS table. Several servers can request (claim) the same entry: virtual
+/// servers may share it, and a real server may also be the sorry server.
 #[derive(Debug)]
 pub(super) struct Table {
     services: FxHashMap<ServiceId, Service>,
-    /// Entries that may differ from their claims.
+    /// IPVS entries whose state in the kernel may differ from the desired state.
     dirty: Vec<Entry>,
-    /// Some dirty entries may have no claim left and need to be removed.
+    /// Some entries in `dirty` may no longer be needed by any server, and must then be removed.
     has_removals: bool,
-    /// Entries to send again at `retry_at`.
+    /// Rejected IPVS entries to send to the kernel again at `retry_at`.
     to_retry: Vec<Entry>,
     rejections: Rejections,
     retry_at: Option<Instant>,
@@ -30,12 +30,13 @@ pub(super) struct Table {
     refused_at: Instant,
 }
 
-/// Virtual IPs that cannot be served because the kernel rejects all of their services.
+/// Virtual IPs that cannot be load balanced because the kernel rejects all of their IPVS services.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outage {
-    /// The kernel's reason for one of the services.
+    /// The kernel's error message for one of the rejected IPVS services.
     pub reason: String,
-    /// The virtual IPs, sorted. `None` means all: no service works, and some match by firewall mark.
+    /// The affected virtual IPs, sorted. `None` means all addresses: no IPVS service works, and some match by
+    /// firewall mark.
     pub addresses: Option<Vec<IpAddr>>,
 }
 
@@ -65,7 +66,7 @@ impl<S> Default for Slot<S> {
     }
 }
 
-/// The operation that brings an entry to its desired settings.
+/// The operation that brings an IPVS entry to its desired settings.
 enum Step<S> {
     Add(S),
     Set(S),
@@ -88,12 +89,12 @@ impl<S: Clone + PartialEq> Slot<S> {
         self.presence = settings.cloned().map_or(Presence::Absent, Presence::Present);
     }
 
-    /// Whether the kernel's entry is different from `wanted`; `None` means that it should be absent.
+    /// Whether the kernel's IPVS entry differs from `wanted`; `None` means that it should be absent.
     fn differs_from(&self, wanted: Option<&S>) -> bool {
         self.presence == Presence::Unknown || self.settings() != wanted
     }
 
-    /// Records `wanted` as the entry's state, and returns the operation that the kernel needs, if any.
+    /// Records `wanted` as the IPVS entry's state, and returns the operation that the kernel needs, if any.
     fn step_to(&mut self, wanted: S) -> Option<Step<S>> {
         let before = std::mem::replace(&mut self.presence, Presence::Present(wanted.clone()));
         match before {
@@ -105,14 +106,15 @@ impl<S: Clone + PartialEq> Slot<S> {
 }
 
 impl Slot<DestinationSettings> {
-    /// The settings to apply. If several virtual servers use the destination, the highest weight wins.
+    /// Returns the desired settings of an IPVS destination. If several virtual servers use it, the highest
+    /// weight wins.
     fn heaviest(&self) -> Option<&DestinationSettings> {
         self.claims.iter().reduce(|one, other| if other.weight > one.weight { other } else { one })
     }
 }
 
 impl Table {
-    /// Creates the model from the entries that the kernel currently has.
+    /// Creates the model of the IPVS table from the entries that the kernel currently has.
     pub(super) fn new(entries: &[TableEntry]) -> Self {
         let service = |entry: &TableEntry| {
             let there = |(id, settings): &(DestinationId, DestinationSettings)| {
@@ -134,7 +136,7 @@ impl Table {
         }
     }
 
-    /// Whether the kernel has the service.
+    /// Whether the kernel has the IPVS service.
     pub(super) fn has(&self, service: &ServiceId) -> bool {
         self.services.get(service).is_some_and(|service| service.slot.presence != Presence::Absent)
     }
@@ -164,8 +166,8 @@ impl Table {
         destinations.reserve(count.saturating_sub(destinations.len()));
     }
 
-    /// Sets or withdraws the claim of `holder` on a service. Unclaimed destinations in the service will be
-    /// removed.
+    /// Sets the settings that the server `holder` requests for an IPVS service; `None` withdraws its request.
+    /// Destinations in the service that no server requests will be removed.
     pub(super) fn claim_service(
         &mut self,
         holder: Holder,
@@ -181,7 +183,8 @@ impl Table {
         self.dirty.push((*service, None));
     }
 
-    /// Sets or withdraws the claim of `holder` on a destination.
+    /// Sets the settings that the server `holder` requests for an IPVS destination; `None` withdraws its
+    /// request.
     pub(super) fn claim_destination(
         &mut self,
         holder: Holder,
@@ -195,8 +198,8 @@ impl Table {
         self.dirty.push((*service, Some(destination)));
     }
 
-    /// Emits the changes that make the kernel's table match the claims, removals first. Entries that stay
-    /// keep their connections.
+    /// Emits the changes that bring the kernel's IPVS table to the desired state, removals first. Entries
+    /// that stay keep their connections.
     pub(super) fn emit_changes(&mut self, emit: &mut dyn FnMut(Change)) {
         let mut touched = std::mem::take(&mut self.dirty);
         self.rejections.begin_retries(&touched);
@@ -317,8 +320,8 @@ impl Table {
         self.services.iter().filter(|(_, service)| !service.slot.claims.is_empty())
     }
 
-    /// The virtual IPs that have no usable service. A firewall mark may match any address, so one usable service with a
-    /// mark means that there is no outage.
+    /// Returns the virtual IPs that have no usable IPVS service. A firewall mark may match any address, so a
+    /// single usable fwmark service means that there is no outage.
     pub(super) fn outage(&self) -> Option<Outage> {
         let rejected: FxHashMap<_, _> =
             self.rejections.confirmed_services().filter(|(service, _)| !self.has(service)).collect();
@@ -339,8 +342,8 @@ impl Table {
         Some(Outage { reason, addresses })
     }
 
-    /// A configured service whose absence suggests that the table was flushed. It is one that was present at the last
-    /// observation, if there is any.
+    /// Returns a configured IPVS service whose absence would suggest that the table was flushed. Prefers a
+    /// service that was present when the table was last read.
     pub(super) fn any_service(&self) -> Option<ServiceId> {
         let configured = || self.configured().map(|(id, _)| *id);
         configured().find(|id| self.has(id)).or_else(|| configured().find(|id| !self.is_rejected(id)))
@@ -351,8 +354,8 @@ impl Table {
         self.configured().all(|(id, _)| !self.has(id))
     }
 
-    /// Records the kernel's state of the known entries and of `members`, the configured destinations, which include those
-    /// that should be absent. Other entries belong to other programs and are ignored.
+    /// Records the kernel's state of the known IPVS entries and of the configured destinations in `members`,
+    /// including those that should be absent. Other entries belong to other programs and are ignored.
     pub(super) fn observe(
         &mut self,
         entries: &[TableEntry],
@@ -374,8 +377,8 @@ impl Table {
         }
     }
 
-    /// Makes the next [`Self::emit_changes`] correct every entry that differs from the configuration. Returns how many differ
-    /// for another reason than a rejection.
+    /// Makes the next [`Self::emit_changes`] correct every IPVS entry that differs from the configuration.
+    /// Returns how many differ, not counting those that the kernel has rejected.
     pub(super) fn restore(&mut self) -> usize {
         let mut differing = Vec::new();
         for (id, service) in self.configured() {

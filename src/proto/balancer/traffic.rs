@@ -17,7 +17,7 @@ pub struct Traffic {
 }
 
 impl Traffic {
-    /// The saturating sum of both sets of counters.
+    /// Adds two sets of traffic counters, saturating on overflow.
     #[must_use]
     pub fn saturating_add(mut self, other: &Self) -> Self {
         self.counts.iter_mut().zip(other.counts).for_each(|(one, more)| *one = one.saturating_add(more));
@@ -27,5 +27,6 @@ impl Traffic {
     }
 }
 
-/// The counters of all IPVS services (key with `None`) and their destinations.
+/// The traffic counters of all IPVS services and their destinations. A service's own counters have `None` as
+/// the destination.
 pub type TrafficCounters = HashMap<(ServiceId, Option<DestinationId>), Traffic>;

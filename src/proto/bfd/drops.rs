@@ -12,9 +12,9 @@ use super::packet::{MULTIHOP_PORT, PacketError, SINGLE_HOP_PORT, State};
 use super::scope::Arrival;
 use super::session::Session;
 
-/// Minimum time between two log lines about the same session and reason.
+/// Minimum time between two log lines about packets that one BFD session dropped for the same reason.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// Limit for the log lines of all sessions together, per second.
+/// Maximum number of log lines per second about dropped BFD packets, for all sessions together.
 const LINES_PER_SECOND: u32 = 20;
 
 /// Why a packet was dropped, and what the operator can do about it.
@@ -41,19 +41,20 @@ pub enum DropReason {
         "it uses BFD authentication, which vrrpd does not support; disable authentication on the neighbor"
     )]
     Authentication,
-    /// The packet arrived on this port, and the session uses the other one.
+    /// The BFD packet arrived on this port, which is the multihop port for a single-hop session or the
+    /// reverse.
     #[error("it was sent to port {0}; configure `multihop` at both ends or at neither")]
     Port(u16),
     /// The packet was sent to this address, which is not the session's `source_ip`.
     #[error("it was sent to {0}, not to `source_ip`; change `source_ip` or the neighbor's peer address")]
     Destination(IpAddr),
-    /// The packet arrived outside the session's scope.
+    /// The packet arrived on an interface or in a VRF that the BFD session does not use.
     #[error("it arrived on another interface or in another VRF; check `neighbor_ip ADDRESS%INTERFACE`")]
     Interface,
     /// The session is up with a neighbor that sends from another address.
     #[error("the session is up with another source address; make the neighbor send from one address only")]
     Source,
-    /// Your Discriminator does not identify the session.
+    /// The BFD packet's Your Discriminator field does not identify the session.
     #[error(
         "it is addressed to an unknown discriminator, which is normal shortly after a restart; \
          if it persists, check that the neighbor receives our packets"
@@ -82,12 +83,12 @@ impl DropReason {
         }
     }
 
-    /// The reason for a packet that arrived on the wrong port.
+    /// Returns the drop reason for a BFD packet that arrived on the wrong port.
     pub(super) fn port(arrival: &Arrival) -> Self {
         Self::Port(if arrival.multihop { MULTIHOP_PORT } else { SINGLE_HOP_PORT })
     }
 
-    /// The reason code in JSON output.
+    /// Returns the code for this drop reason in JSON output.
     pub fn code(self) -> &'static str {
         match self {
             Self::Malformed(_) => "malformed",

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// Length of a BFD control packet without authentication, which vrrpd does not support.
+/// Length of a BFD control packet. vrrpd does not support the optional authentication section.
 pub const LENGTH: usize = 24;
 /// UDP port of single-hop BFD sessions (RFC 5881 §4).
 pub const SINGLE_HOP_PORT: u16 = 3784;
@@ -121,7 +121,7 @@ pub struct Packet {
     pub required_rx: Duration,
 }
 
-/// Why a received BFD packet is discarded. The variants are in the order of the checks.
+/// Why a received BFD packet is discarded. The variants are in validation order.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, thiserror::Error,
 )]
@@ -184,7 +184,8 @@ impl Packet {
         if flags & (POLL | FINAL) == POLL | FINAL {
             return Err(PacketError::PollAndFinal);
         }
-        // The diagnostic is informational, and later RFCs add codes. `Diagnostic` is stored and cannot get new variants.
+        // The diagnostic is informational, and later RFCs add codes. `Diagnostic` is serialized and cannot
+        // get new variants.
         let known = Diagnostic::ALL.get(usize::from(first & 0x1f));
         let diagnostic = known.map_or(Diagnostic::None, |(diagnostic, _)| *diagnostic);
         let interval = |at| number(at).map(|micros| Duration::from_micros(micros.into()));

@@ -1,21 +1,23 @@
-//! The VRF and interface that a session is confined to.
+//! The VRF and interface that a BFD session is confined to.
 
 use std::net::IpAddr;
 
 use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::IfIndex;
 
-/// Where a session runs, or where a packet arrived. The default is any interface in the daemon's own routing domain.
+/// The VRF and interface of a BFD session or of a received packet. The default is any interface in the
+/// daemon's own VRF.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Scope {
-    /// `None` is the daemon's own routing domain: the default VRF, or the one given to `ip vrf exec`.
+    /// The VRF device. `None` is the daemon's own VRF: the default VRF, or the VRF given to `ip vrf exec`.
     pub vrf: Option<IfIndex>,
-    /// `None` if any interface will do, or if the kernel did not report the interface of a packet.
+    /// The interface; `None` if a session accepts any interface, or if the kernel did not report the
+    /// interface of a packet.
     pub interface: Option<IfIndex>,
 }
 
 impl Scope {
-    /// Whether a session with this scope may receive a packet that arrived in `arrival`.
+    /// Whether this BFD session's VRF and interface match `arrival`, where a packet was received.
     pub(super) fn contains(self, arrival: Self) -> bool {
         self.vrf == arrival.vrf
             && self.interface.zip(arrival.interface).is_none_or(|(own, other)| own == other)

@@ -14,7 +14,7 @@ use super::packet::{Diagnostic, Packet, State};
 /// slower direction's interval is used.
 const RECOVERY_INTERVALS: u32 = 4;
 
-/// What a BFD session requires its caller to do.
+/// An output of the BFD state machine: a packet to send or a state change to report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     /// Send this packet to the neighbor.
@@ -65,8 +65,8 @@ enum Grace {
     Recovering(Instant),
 }
 
-/// One BFD session. It is saved in the session store with postcard, so the order of its fields must not
-/// change.
+/// One BFD session. It is serialized with postcard to survive a restart of the BFD process, so the order of
+/// its fields must not change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Session {
     config: BfdInstance,
@@ -84,7 +84,8 @@ pub struct Session {
     is_reported_up: bool,
     grace: Grace,
     last_received: Option<Instant>,
-    /// The detection time has already been extended for a local stall since the last received packet.
+    /// Since the last received packet, the detection time has already been extended once because this process
+    /// was stalled.
     #[serde(skip)]
     is_stall_compensated: bool,
     last_sent: Option<Instant>,
@@ -117,7 +118,7 @@ impl Session {
         }
     }
 
-    /// Continues a session of a previous BFD process: restarts the detection time and sends a packet at once.
+    /// Resumes a session of a previous BFD process: restarts the detection timer and sends a packet at once.
     pub fn resume(&mut self, now: Instant) {
         self.last_received = self.last_received.map(|_| now);
         self.last_sent = None;
@@ -126,8 +127,8 @@ impl Session {
         }
     }
 
-    /// Extends the detection time by `late`, for which this process was not scheduled. Applies only if the
-    /// stall lasted a receive interval, and once per received packet. Returns whether it applied.
+    /// Extends the detection time by `late`, the time for which this process was stalled. Does so only if the
+    /// stall lasted at least one receive interval, and only once per received packet. Returns whether it did.
     pub(super) fn grace(&mut self, now: Instant, late: Duration) -> bool {
         let heard = self.last_received.filter(|_| late >= self.rx_interval() && !self.is_stall_compensated);
         if let Some(heard) = heard {
@@ -159,7 +160,7 @@ impl Session {
         &self.peer
     }
 
-    /// Returns the values whose change must be written to the session store.
+    /// Returns the fields whose change requires the BFD session to be saved again.
     pub(super) fn persistent_state(&self) -> impl PartialEq + use<> {
         (self.state, self.peer, self.is_polling, self.detection_time, self.is_reported_up)
     }
@@ -401,7 +402,7 @@ impl Session {
         }
     }
 
-    /// Reschedules the next packet if the transmit interval has changed since the last one.
+    /// Reschedules the next packet if the transmit interval has changed since the last packet was sent.
     fn reschedule_tx(&mut self) {
         let interval = self.tx_interval();
         if self.tx_delay.is_some_and(|pause| pause > interval || pause < interval - interval / 4) {
@@ -409,7 +410,7 @@ impl Session {
         }
     }
 
-    /// Applies new settings for the same neighbor.
+    /// Applies reloaded settings to a BFD session whose neighbor is unchanged.
     pub fn reload(&mut self, config: BfdInstance) {
         let intervals = |config: &BfdInstance| (config.min_tx, config.min_rx);
         let changed = intervals(&config) != intervals(&self.config);
@@ -428,7 +429,7 @@ impl Session {
     }
 
     /// Notifies the neighbor at once that the session is being removed. Sends Down rather than AdminDown,
-    /// which keepalived does not pass on to its trackers.
+    /// because keepalived does not report AdminDown to the instances that track a session.
     pub fn end(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.peer.discriminator == 0 {
             return;

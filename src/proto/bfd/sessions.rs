@@ -12,10 +12,11 @@ use super::packet::{Packet, PacketError, State};
 use super::scope::{Arrival, Scope, needs_interface};
 use super::session::{Action, Session};
 
-/// The path to a session's neighbor. It is not in the session store, so a new process determines it again.
+/// The VRF, interface and source address of a BFD session's neighbor. They are not saved, so a restarted BFD
+/// process determines them again.
 #[derive(Clone, Copy, Debug)]
 struct Path {
-    /// `None` while the configured interface does not exist.
+    /// The session's VRF and interface; `None` while the configured interface does not exist.
     scope: Option<Scope>,
     /// The source address of the last accepted packet.
     source: Option<IpAddr>,
@@ -32,7 +33,7 @@ impl Default for Path {
 /// Sessions that are due within this time are handled in the same wakeup.
 const BATCH_WINDOW: Duration = Duration::from_millis(1);
 
-/// An action, with the index of the session that requested it.
+/// A packet to send or a state change to report, with the index of its BFD session.
 pub type SessionAction = (usize, Action);
 
 /// All BFD sessions, in configuration order.
@@ -43,13 +44,13 @@ pub struct Sessions {
     deadlines: Vec<Instant>,
     /// The deadlines with their session indexes, sorted by time.
     next: BTreeSet<(Instant, usize)>,
-    /// The path of each session.
+    /// The VRF, interface and neighbor address of each session, by index.
     paths: Vec<Path>,
     by_discriminator: HashMap<u32, usize>,
     by_neighbor: HashMap<IpAddr, Vec<usize>>,
     discarded: BTreeMap<PacketError, u64>,
     drops: Drops,
-    /// The session store is out of date.
+    /// The sessions have changed since they were last saved for a restart.
     changed: bool,
     /// Reusable buffer for the actions of one session; empty between calls.
     actions: Vec<Action>,
@@ -97,7 +98,8 @@ impl Sessions {
         self.rebuild_indexes();
     }
 
-    /// Notifies the neighbors of all sessions that are not in `blocks`.
+    /// Notifies the neighbors of the BFD sessions that a reload removes, which are those missing from
+    /// `blocks`.
     pub fn end_removed(&mut self, now: Instant, blocks: &[BfdInstance], out: &mut Vec<SessionAction>) {
         let mut actions = Vec::new();
         for (index, session) in self.all.iter_mut().enumerate() {
@@ -143,7 +145,8 @@ impl Sessions {
         self.drops.take_changed()
     }
 
-    /// Confines the session at `index` to `scope`. With `None` it accepts no packets.
+    /// Confines the BFD session at `index` to the VRF and interface in `scope`. With `None` it accepts no
+    /// packets.
     pub fn set_scope(&mut self, index: usize, scope: Option<Scope>) {
         let path = &mut self.paths[index];
         path.scope = scope;
@@ -153,7 +156,8 @@ impl Sessions {
         }
     }
 
-    /// The scope of the session at `index`. A link-local session without an interface uses the one its neighbor sends to.
+    /// Returns the VRF and interface of the BFD session at `index`. A link-local session without a configured
+    /// interface uses the interface on which its neighbor's packets arrive.
     pub fn scope(&self, index: usize) -> Option<Scope> {
         let path = &self.paths[index];
         path.scope.map(|scope| Scope { interface: scope.interface.or(path.interface), ..scope })
@@ -180,8 +184,9 @@ impl Sessions {
         excused.then_some(late)
     }
 
-    /// Extends detection times by a stall of this process, which is no evidence against a neighbor. Often the
-    /// whole machine was paused, as with a throttled VM, and neighbors on the same host with it.
+    /// Extends the detection times after this process was stalled, because the stall is not a failure of the
+    /// neighbors. Often the whole machine was paused, as with a throttled VM, along with any neighbors on the
+    /// same host.
     fn compensate_stall(&mut self, now: Instant, late: Duration) -> bool {
         let mut any = false;
         for index in 0..self.all.len() {
@@ -281,7 +286,8 @@ impl Sessions {
         Some((index, mismatch.unwrap_or_else(|| DropReason::new(error, self.all[index].config(), arrival))))
     }
 
-    /// Finds a session by the packet's addresses. One that is bound to the receiving interface takes precedence.
+    /// Finds a BFD session by the packet's addresses. A session that is bound to the receiving interface
+    /// takes precedence.
     fn of_neighbor(&self, arrival: &Arrival) -> Option<usize> {
         let candidates = self.by_neighbor.get(&arrival.source)?.iter().copied();
         candidates
@@ -289,22 +295,24 @@ impl Sessions {
             .min_by_key(|index| self.paths[*index].scope.and_then(|scope| scope.interface).is_none())
     }
 
-    /// Checks a packet that is matched by its source address.
+    /// Returns why a BFD packet that was matched to a session by its source address must be dropped, if it
+    /// must.
     fn address_mismatch(&self, index: usize, arrival: &Arrival) -> Option<DropReason> {
         let is_misaddressed = self.all[index].config().source.is_some_and(|own| own != arrival.destination);
         self.socket_mismatch(index, arrival)
             .or(is_misaddressed.then_some(DropReason::Destination(arrival.destination)))
     }
 
-    /// Checks a packet that is matched by its discriminator. The neighbor may send from any of its addresses, but may not
-    /// change the address while the session is up.
+    /// Returns why a BFD packet that was matched to a session by its discriminator must be dropped, if it
+    /// must. The neighbor may send from any of its addresses, but may not change the address while the
+    /// session is up.
     fn path_mismatch(&self, index: usize, arrival: &Arrival) -> Option<DropReason> {
         let has_moved = self.all[index].state() == State::Up
             && self.paths[index].source.is_some_and(|source| source != arrival.source);
         self.socket_mismatch(index, arrival).or(has_moved.then_some(DropReason::Source))
     }
 
-    /// Checks the port, VRF and interface that received a packet.
+    /// Returns the drop reason if a BFD packet arrived on the wrong port, VRF or interface for its session.
     fn socket_mismatch(&self, index: usize, arrival: &Arrival) -> Option<DropReason> {
         let session = &self.all[index];
         // While the session is up, a host with the same link-local address on another link must not take it over.
@@ -315,12 +323,12 @@ impl Sessions {
         (session.config().multihop != arrival.multihop).then(|| DropReason::port(arrival))
     }
 
-    /// Whether the session store must be rewritten because of changes since the last call.
+    /// Whether the BFD sessions have changed since the last call and must be saved again.
     pub fn take_changed(&mut self) -> bool {
         std::mem::take(&mut self.changed)
     }
 
-    /// Applies `event` to one session, collects its actions, notes changes for the session store and
+    /// Applies `event` to one BFD session, collects its actions, records whether it must be saved again, and
     /// reschedules it.
     fn update_session(
         &mut self,

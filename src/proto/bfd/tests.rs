@@ -414,7 +414,7 @@ fn states(sessions: &Sessions) -> Vec<State> {
 #[test]
 fn sessions_with_the_same_neighbor_address_are_separated_by_interface_and_vrf() {
     let scope = |vrf, interface| Scope { vrf: IfIndex::new(vrf), interface: IfIndex::new(interface) };
-    // The scope of each session, and where its neighbor's packets arrive.
+    // The VRF and interface of each session, and those on which its neighbor's packets arrive.
     let paths = [(scope(0, 0), scope(0, 2)), (scope(0, 3), scope(0, 3)), (scope(9, 0), scope(9, 4))];
     for (receiver, (_, arrives_in)) in paths.into_iter().enumerate() {
         let mut sessions = sessions_of(["any", "port", "vrf", "missing"].map(|name| block(name, 2)).into());
@@ -491,7 +491,7 @@ struct Path {
     in_flight: VecDeque<(Instant, usize, Packet)>,
     reports: [Vec<(Instant, bool)>; 2],
     delay: Duration,
-    /// Whether packets to each end are delivered.
+    /// Whether the simulated path delivers packets to each of the two sessions.
     carries: [bool; 2],
     /// Every nth packet is lost.
     loses: u64,

@@ -14,11 +14,11 @@ use super::password::AUTH_DATA_LEN;
 pub enum Authentication {
     /// No authentication (type 0).
     None,
-    /// Type 1, simple text password, padded with zeros (RFC 2338 §5.3.6.2).
+    /// VRRP authentication type 1: a plain text password, padded with zeros (RFC 2338 §5.3.6.2).
     Pass([u8; AUTH_DATA_LEN]),
-    /// Type 2, an authentication header between the IP header and the message (RFC 2338 §5.3.6.3).
+    /// VRRP authentication type 2: an IP authentication header before the VRRP message (RFC 2338 §5.3.6.3).
     Header(HeaderSeal),
-    /// A trailer after the message (`auth_hmac`); the type is 0.
+    /// An `auth_hmac` trailer after the VRRP message. The authentication type is 0.
     Trailer(Arc<TrailerKey>, Stamp),
 }
 
@@ -29,7 +29,8 @@ pub enum Proof<'d> {
     None,
     /// The advert must have authentication type 1 and this password.
     Pass([u8; AUTH_DATA_LEN]),
-    /// The advert must have type 2 and a valid IP authentication header with a new sequence number.
+    /// The advert must have authentication type 2 and a valid IP authentication header with a new sequence
+    /// number.
     Header {
         /// The HMAC key, padded with zeros.
         password: [u8; AUTH_DATA_LEN],
@@ -40,7 +41,7 @@ pub enum Proof<'d> {
     Trailer(TrailerProof<'d>),
 }
 
-/// The verified replay protection value of a received advert.
+/// The verified sequence number or timestamp of a received advert, for replay protection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Freshness {
     /// The advert has no replay protection.
@@ -81,7 +82,7 @@ impl Proof<'_> {
     }
 }
 
-/// Omits passwords and keys.
+/// Formats the authentication settings without passwords and keys.
 impl fmt::Debug for Authentication {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -93,7 +94,7 @@ impl fmt::Debug for Authentication {
     }
 }
 
-/// Omits passwords and keys.
+/// Formats the required authentication without passwords and keys.
 impl fmt::Debug for Proof<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

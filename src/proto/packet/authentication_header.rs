@@ -36,7 +36,7 @@ pub struct HeaderSeal {
     pub sequence: u32,
 }
 
-/// Omits the password.
+/// Formats the authentication header settings without the password.
 impl fmt::Debug for HeaderSeal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Header(.., sequence {})", self.sequence)
@@ -78,16 +78,17 @@ pub enum HeaderError {
     /// The authentication header is missing, or is present although `auth_type AH` is not configured.
     #[error("is missing or not wanted")]
     Presence,
-    /// The header does not announce VRRP or a 96-bit integrity check value.
+    /// The authentication header's Next Header is not VRRP, or its length does not fit a 96-bit integrity
+    /// check value.
     #[error("is malformed")]
     Malformed,
     /// The integrity check value is wrong.
     #[error("has a wrong check value")]
     CheckValue,
-    /// The security parameters index is not the source address.
+    /// The authentication header's Security Parameters Index differs from the packet's source address.
     #[error("has a foreign security parameters index")]
     Index,
-    /// The sequence number is not above the highest one accepted so far.
+    /// The packet may be a replay: its sequence number is not above the highest accepted so far.
     #[error("repeats sequence number {got}, last was {last}")]
     Replayed {
         /// The packet's sequence number.

@@ -1,4 +1,4 @@
-//! Golden packets come from captures of keepalived 2.4.3.
+//! Tests of the IP authentication header, against packets captured from keepalived 2.4.3.
 
 use std::net::IpAddr;
 

@@ -10,7 +10,7 @@ pub(super) const VRRP: u8 = 112;
 pub(super) struct Sum(u64);
 
 impl Sum {
-    /// Adds `bytes`; only the last addition may be of odd length.
+    /// Adds `bytes` to the checksum. Only the last slice that is added may have an odd length.
     #[inline]
     pub(super) fn add(mut self, bytes: &[u8]) -> Self {
         // Adding 32 bits at a time gives the same result after folding.

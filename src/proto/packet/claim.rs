@@ -5,33 +5,34 @@ use std::net::IpAddr;
 use pnet::packet::icmpv6::ndp::NeighborAdvertFlags;
 use vrrpd_model::units::MacAddr;
 
-/// Another host's statement that an IP address is at its link-layer address.
+/// The mapping of an IP address to a link-layer address, as another host announced it by ARP or neighbor
+/// advertisement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Claim {
-    /// The claimed IP address.
+    /// The IP address that the host announced.
     pub address: IpAddr,
-    /// The link-layer address of the claiming host.
+    /// The link-layer address of the announcing host.
     pub mac: MacAddr,
 }
 
-/// The form of the message that carried a [`Claim`].
+/// The kind of ARP message or neighbor advertisement by which a host announced an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClaimKind {
     /// A gratuitous ARP request, or an unsolicited neighbour advertisement with the Override flag.
     Announcement,
-    /// A gratuitous ARP reply, or an unsolicited neighbour advertisement without the Override flag. vrrpd sends these
-    /// when its last service has started.
+    /// A gratuitous ARP reply, or an unsolicited neighbour advertisement without the Override flag. A vrrpd
+    /// master sends these once all services of its VIP have started.
     Ready,
-    /// Ordinary address resolution, which a proxy may have answered.
+    /// An ordinary ARP or neighbor discovery exchange, which a proxy may have answered.
     Other,
 }
 
-/// A claim and the form in which it was received.
+/// An address that another host announced, and the kind of message that announced it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReceivedClaim {
-    /// The address and its link-layer address.
+    /// The announced IP address and its link-layer address.
     pub claim: Claim,
-    /// The form of the message.
+    /// The kind of ARP message or neighbor advertisement that was received.
     pub kind: ClaimKind,
 }
 

@@ -28,15 +28,15 @@ pub enum DecodeError {
         /// The length that follows from the version and address count.
         want: usize,
     },
-    /// A multicast packet that was forwarded (RFC 9568 §5.1.1.3).
+    /// A multicast advert has a TTL or hop limit below 255, so a router forwarded it (RFC 9568 §5.1.1.3).
     #[error("TTL/hop limit {0}, expected 255")]
     HopLimit(u8),
     /// The packet's VRRP version differs from the instance's.
     #[error("version {got}, expected {want}")]
     Version {
-        /// Version of the packet.
+        /// The packet's VRRP version.
         got: u8,
-        /// Version of the instance.
+        /// The instance's VRRP version.
         want: u8,
     },
     /// The packet has an undefined authentication type.
@@ -65,7 +65,7 @@ pub enum DecodeError {
     Interval {
         /// The packet's interval, in the unit of its VRRP version.
         got: u16,
-        /// The configured interval, in the same unit.
+        /// The configured advert interval, in the same unit as the received interval.
         want: u16,
     },
     /// The packet type is not ADVERTISEMENT.
@@ -79,7 +79,7 @@ pub enum DecodeError {
         /// Payload bytes received.
         got: usize,
     },
-    /// The checksum is wrong in every form that is accepted.
+    /// The checksum is wrong under every accepted checksum method.
     #[error("checksum {got:#06x}, computed {want:#06x}")]
     Checksum {
         /// The checksum in the packet.

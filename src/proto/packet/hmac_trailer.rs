@@ -15,7 +15,7 @@ use sha2::Sha256;
 
 /// Length of the `auth_hmac` trailer.
 pub const LEN: usize = 28;
-/// The only defined trailer type.
+/// The type field of the `auth_hmac` trailer. Only this value is defined.
 const KIND: u8 = 1;
 /// Length of the trailer fields that precede the HMAC.
 const HEAD: usize = 12;
@@ -124,7 +124,7 @@ impl PartialEq for TrailerKey {
 
 impl Eq for TrailerKey {}
 
-/// Omits the secret.
+/// Formats the HMAC key without its secret.
 impl fmt::Debug for TrailerKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "TrailerKey({}, ..)", self.id)
@@ -134,7 +134,7 @@ impl fmt::Debug for TrailerKey {
 /// The requirements for the `auth_hmac` trailer of a received advert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TrailerProof<'d> {
-    /// The accepted keys.
+    /// The HMAC keys with which a received advert may be signed.
     pub keys: &'d [std::sync::Arc<TrailerKey>],
     /// The current time since the Unix epoch.
     pub unix: Duration,
@@ -158,13 +158,13 @@ pub enum TrailerError {
     /// The timestamp is this many seconds behind the local clock, which is outside the window.
     #[error("is {0} s away from our time")]
     Stale(i64),
-    /// No configured key has this ID.
+    /// No configured `auth_hmac` key has this ID.
     #[error("names unknown key {0}")]
     UnknownKey(u8),
     /// The HMAC is wrong.
     #[error("has a wrong hash")]
     Hash,
-    /// The timestamp is not later than the last one from this sender.
+    /// The packet may be a replay: its timestamp is not later than the last accepted from this sender.
     #[error("is a replay")]
     Replayed,
 }

@@ -1,4 +1,5 @@
-//! Golden packets come from keepalived: the vectors of its own test, and captures of 2.4.3.
+//! Tests of the `auth_hmac` trailer, against keepalived's own test vectors and packets captured from
+//! keepalived 2.4.3.
 
 use std::sync::Arc;
 

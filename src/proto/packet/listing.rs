@@ -33,7 +33,7 @@ impl<'a> Listing<'a> {
     }
 }
 
-/// Formats addresses for a log line: the first eight, and the number of further ones.
+/// Formats addresses for a log line: the first eight, and a count of the rest.
 pub fn in_words(mut addresses: impl Iterator<Item = IpAddr>) -> String {
     const SHOWN: usize = 8;
     let mut text = String::new();

@@ -34,7 +34,8 @@ pub fn gratuitous_arp(mac: MacAddr, address: Ipv4Addr) -> [u8; ARP_FRAME] {
     arp_frame(mac, address, ArpOperations::Request, MacAddr::BROADCAST)
 }
 
-/// The reply form of a gratuitous ARP (RFC 5944 §4.6), by which a master reports that its last service has started.
+/// Builds a gratuitous ARP reply (RFC 5944 §4.6), with which a master announces that all services of its VIP
+/// have started.
 pub fn readiness_arp(mac: MacAddr, address: Ipv4Addr) -> [u8; ARP_FRAME] {
     arp_frame(mac, address, ArpOperations::Reply, mac)
 }
@@ -63,7 +64,8 @@ pub fn unsolicited_na(mac: MacAddr, address: Ipv6Addr, router: bool) -> [u8; NA_
     na_frame(mac, address, router, NeighborAdvertFlags::Override)
 }
 
-/// An [`unsolicited_na`] without the Override flag, by which a master reports that its last service has started.
+/// Builds an [`unsolicited_na`] without the Override flag, with which a master announces that all services of
+/// its VIP have started.
 pub fn readiness_na(mac: MacAddr, address: Ipv6Addr, router: bool) -> [u8; NA_FRAME] {
     na_frame(mac, address, router, 0)
 }

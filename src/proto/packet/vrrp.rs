@@ -21,9 +21,9 @@ use super::password::{AUTH_DATA_LEN, constant_time_eq};
 
 /// Length of the VRRP header before the address list, in both versions.
 pub const HEADER_LEN: usize = 8;
-/// Length of an IPv4 header without options, which keepalived's padding rule includes.
+/// Length of an IPv4 header without options. keepalived includes it when it checks a packet for padding.
 const IPV4_HEADER_LEN: usize = 20;
-/// The only packet type (RFC 9568 §5.2.2).
+/// ADVERTISEMENT, the only VRRP packet type (RFC 9568 §5.2.2).
 const ADVERTISEMENT: u8 = 1;
 /// Offset of the checksum in the VRRP header.
 const CHECKSUM_AT: usize = 6;
@@ -197,12 +197,12 @@ pub struct Demands<'d> {
     pub family: Family,
     /// The instance's advert interval and VRRP version. A VRRPv2 sender must use the same interval.
     pub interval: AdvertInterval,
-    /// Configured authentication.
+    /// The authentication that received adverts must have.
     pub proof: Proof<'d>,
     /// Whether the instance uses multicast. If so, packets need TTL 255 and a multicast destination;
     /// otherwise a unicast destination.
     pub multicast: bool,
-    /// The multicast group for [`ChecksumForm::GroupHeader`], or `None` if that checksum form is rejected.
+    /// The multicast group for [`ChecksumForm::GroupHeader`], or `None` to reject that legacy checksum.
     pub old_group: Option<Ipv4Addr>,
 }
 
@@ -215,7 +215,7 @@ pub struct Heard<'a> {
     pub priority: WirePriority,
     /// The sender's advert interval.
     pub interval: AdvertInterval,
-    /// The checksum form that the sender used. It is always [`ChecksumForm::PseudoHeader`] except for IPv4
+    /// The checksum method that the sender used. It is always [`ChecksumForm::PseudoHeader`] except for IPv4
     /// VRRPv3.
     pub form: ChecksumForm,
     /// The advert's verified sequence number or timestamp, for replay protection.
@@ -232,7 +232,8 @@ struct Header {
     vrid: u8,
     priority: u8,
     count: u8,
-    /// VRRPv2: authentication type and seconds; VRRPv3: reserved nibble and centiseconds.
+    /// Bytes 4 and 5 of the VRRP header. In VRRPv2 they are the authentication type and the interval in
+    /// seconds; in VRRPv3, four reserved bits and the interval in centiseconds.
     fifth_and_sixth: u16,
     checksum: u16,
 }
@@ -285,8 +286,8 @@ pub fn glance<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)
     (header.kind == ADVERTISEMENT).then_some((WirePriority::from_byte(header.priority), listing))
 }
 
-/// Whether a packet has the right length but a checksum that is wrong in every multicast form, so that no
-/// instance would accept it.
+/// Whether a VRRP packet has the right length but a checksum that is wrong under every method used for
+/// multicast, so that no instance would accept it.
 pub fn is_garbled(datagram: &Datagram<'_>) -> bool {
     let Datagram { source, destination, payload, .. } = *datagram;
     let alone = Sum::default().add(payload);
@@ -295,8 +296,8 @@ pub fn is_garbled(datagram: &Datagram<'_>) -> bool {
         && header(payload).is_ok_and(|(_, header)| header.message_len(Family::of(source)) == payload.len())
 }
 
-/// Validates a packet against `demands`. The checks run in keepalived's order, so a packet with several
-/// errors increments the same counter.
+/// Parses a VRRP packet and validates it against an instance's requirements. The checks run in keepalived's
+/// order, so a packet with several errors increments the same error counter as in keepalived.
 ///
 /// # Errors
 /// The first check that fails.
@@ -345,8 +346,8 @@ pub fn decode<'a>(datagram: &Datagram<'a>, demands: &Demands<'_>) -> Result<Hear
     })
 }
 
-/// Checks that an authentication header is present exactly if it is configured. keepalived would receive
-/// other packets on a different socket.
+/// Checks that an IP authentication header is present if and only if `auth_type AH` is configured. keepalived
+/// would receive mismatching packets on a different socket.
 fn check_presence(datagram: &Datagram<'_>, demands: &Demands<'_>) -> Result<(), DecodeError> {
     let wanted = matches!(demands.proof, Proof::Header { .. });
     if datagram.sealed.is_some() == wanted { Ok(()) } else { Err(DecodeError::Header(HeaderError::Presence)) }
@@ -372,7 +373,8 @@ fn message<'a>(
     }
 }
 
-/// Short Ethernet and VLAN frames may carry padding inside the IP length: 2 bytes over a multiple of 4.
+/// Whether a packet's excess bytes are padding. Short Ethernet and VLAN frames may carry padding inside the
+/// IP length: a multiple of 4 bytes, plus 2.
 fn is_padding(got: usize, want: usize, demands: &Demands<'_>) -> bool {
     let ip_header = if demands.family == Family::V4 { IPV4_HEADER_LEN } else { 0 };
     let header = if matches!(demands.proof, Proof::Header { .. }) { authentication_header::LEN } else { 0 };
@@ -451,8 +453,8 @@ fn interval(field: u16, own: AdvertInterval) -> Result<AdvertInterval, DecodeErr
     }
 }
 
-/// Verifies the checksum. IPv4 VRRPv3 is accepted in every form in use, because routers interpret RFC 5798 in
-/// two ways.
+/// Verifies the VRRP checksum. For IPv4 VRRPv3 every checksum method in use is accepted, because routers
+/// interpret RFC 5798 in two ways.
 fn check_checksum(
     covered: &[u8],
     header: &Header,

@@ -1,4 +1,5 @@
-//! Golden packets come from captures of keepalived 2.4.3 and FRR 8.4.4, never from our own encoder.
+//! Tests of the VRRP codec. The expected packets were captured from keepalived 2.4.3 and FRR 8.4.4, and never
+//! come from our own encoder.
 
 use proptest::prelude::*;
 use vrrpd_model::units::Priority;

@@ -1,4 +1,5 @@
-//! Guarded takeover: the services that follow a VIP, the etcd lease that permits holding it, and fencing.
+//! The `vrrp_takeover` block: the services that follow a VIP, the etcd lease required to hold it, and
+//! fencing.
 
 pub(crate) mod coordinator;
 pub mod fence;

@@ -1,4 +1,5 @@
-//! Debounces the alerts of takeovers (`notify_alert`): only a lasting failure is reported, and so is its end.
+//! Debounces `notify_alert` for `vrrp_takeover` blocks: an alert is raised only for a lasting failure, and
+//! cleared when the failure ends.
 
 use std::time::Duration;
 
@@ -9,10 +10,11 @@ use super::entry::TakeoverEntry;
 use super::view::InstanceView;
 use crate::vrrp::{InstanceId, TakeoverAlert};
 
-/// How long a change must last before it is reported. An etcd leader election or a lost packet takes less.
+/// How long a failure must last, or be absent, before its alert is raised or cleared. An etcd leader election
+/// or a lost packet takes less.
 const DEBOUNCE: Duration = Duration::from_secs(3);
-/// How long a fencing failure must be absent before its alert is cleared. Between two attempts of this node, the
-/// other nodes make theirs.
+/// How long a fencing failure must be absent before its alert is cleared. It covers the pause between two
+/// attempts of this node, while other nodes try to fence.
 const FENCE_CLEAR_DELAY: Duration = Duration::from_secs(60);
 
 /// The alerts that are raised or about to be raised.
@@ -23,11 +25,11 @@ pub(super) struct Alerts {
 
 #[derive(Clone, Copy, Debug)]
 struct Alert {
-    /// The first member of the takeover, whose notify script reports the alert.
+    /// The first instance of the `vrrp_takeover` block, whose notify script reports the alert.
     member: InstanceId,
     kind: TakeoverAlert,
     is_present: bool,
-    /// When `is_present` last changed.
+    /// When the failure last began or ended.
     since: Instant,
     is_raised: bool,
 }

@@ -1,4 +1,5 @@
-//! The owner of all takeovers: start, reload and shutdown, and the routing of agent results and etcd responses.
+//! Starts, reloads and shuts down all `vrrp_takeover` blocks, and dispatches agent results and etcd responses
+//! to them.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -21,13 +22,14 @@ use crate::takeover::lease::{Intent, QueryReply};
 use crate::takeover::services::{CallId, CallResult, Condition, Takeover};
 use crate::vrrp::{Instance, InstanceConditions, InstanceId, ResumeState, State};
 
-/// All takeovers of the running configuration.
+/// The state of all `vrrp_takeover` blocks in the running configuration.
 #[derive(Debug, Default)]
 pub(crate) struct Coordinator {
     entries: Vec<TakeoverEntry>,
     inherited: Inherited,
     removed: Removed,
-    /// During the start: slots of the members that continue as MASTER after a restart of the worker.
+    /// During startup, the indices of the instances that continue as MASTER after a restart of the VRRP
+    /// worker.
     resuming: Vec<usize>,
     /// The instances that needed a lease before the last reload.
     leased: Vec<InstanceId>,
@@ -38,29 +40,31 @@ pub(crate) struct Coordinator {
     next_query: u32,
     /// The daemon exits as soon as all services have stopped.
     is_shutting_down: bool,
-    /// The state that a restarted worker needs has changed.
+    /// The state that is saved for a restart of the VRRP worker is out of date.
     is_dirty: bool,
-    /// The takeovers were replaced, and [`Self::clean_up`] has yet to release what they no longer cover.
+    /// A reload has happened, and [`Self::clean_up`] has yet to release the leases and fencing that it
+    /// removed.
     needs_cleanup: bool,
 }
 
-/// The state of the previous worker, kept until the start.
+/// The state inherited from the previous VRRP worker, kept until [`Coordinator::start`].
 #[derive(Debug, Default)]
 struct Inherited {
-    /// The condition of each service, by name.
+    /// The last known state of each service, by name.
     conditions: HashMap<String, Condition>,
     takeovers: Vec<SavedTakeover>,
     leases: Vec<SavedLease>,
 }
 
-/// The remains of leases and fencing that a reload has removed.
+/// Pending cleanup for the etcd leases and fencing settings that a reload has removed.
 #[derive(Debug, Default)]
 struct Removed {
-    /// Leases to release, each with whether its services were stopped. If they were not, the fencing record stays.
+    /// etcd leases to release, each with whether its services were stopped. If they were not, this node's
+    /// fencing record stays in etcd.
     leases: Vec<(Permit, bool)>,
-    /// Aborts of the fence agents that were running.
+    /// Commands that kill the fence agents that were running.
     fence_orders: Vec<fence::FenceCommand>,
-    /// Manual fence confirmations in progress: command number and takeover name.
+    /// The `vrrpd fenced` commands in progress, each as its ID and the name of a `vrrp_takeover` block.
     confirmations: Vec<(u32, Arc<str>)>,
 }
 
@@ -79,22 +83,22 @@ impl Removed {
 }
 
 impl Coordinator {
-    /// Returns the takeovers in configuration order.
+    /// Returns the `vrrp_takeover` blocks in configuration order.
     pub(crate) fn entries(&self) -> &[TakeoverEntry] {
         &self.entries
     }
 
-    /// Returns the takeover of the instance in `slot`.
+    /// Returns the `vrrp_takeover` block that the instance at index `slot` belongs to.
     pub(crate) fn of_member(&self, slot: usize) -> Option<&TakeoverEntry> {
         self.entries.iter().find(|entry| entry.members().contains(&slot))
     }
 
-    /// Returns the takeovers of the instances in `slots`.
+    /// Returns the `vrrp_takeover` blocks that the instances at the indices `slots` belong to.
     pub(crate) fn select<'a>(&'a self, slots: &'a [usize]) -> Selection<'a> {
         Selection::new(&self.entries, slots)
     }
 
-    /// Whether there are no takeovers and nothing is left of earlier ones.
+    /// Whether no `vrrp_takeover` block is configured, and no removed block still needs cleanup.
     #[inline]
     pub(crate) fn is_unused(&self) -> bool {
         self.entries.is_empty()
@@ -109,22 +113,23 @@ impl Coordinator {
         entries.chain(removed).chain(self.alerts.deadline()).chain(self.readiness.deadline()).min()
     }
 
-    /// Adds the restrictions of its takeover to the conditions of `instance`, which is in `slot`.
+    /// Adjusts the election inputs (`conditions`) of `instance`, at index `slot`, to the state of its
+    /// services.
     pub(crate) fn restrict(&self, slot: usize, instance: &Instance, conditions: &mut InstanceConditions) {
         if let Some(entry) = self.of_member(slot) {
             entry.restrict(instance, self.is_resuming(slot), conditions);
         }
     }
 
-    /// Returns the slots of the members whose VIPs must wait for services.
+    /// Returns the indices of the instances whose VIPs must wait for services to start.
     pub(crate) fn withheld_members(&self) -> impl Iterator<Item = usize> {
         let closed = self.entries.iter().filter(|entry| !entry.services().permits_vips());
         closed.flat_map(|entry| entry.members().iter().copied())
     }
 
-    /// Applies a configuration. A takeover whose name is unchanged keeps its state.
+    /// Applies a configuration. A `vrrp_takeover` block whose name is unchanged keeps its state.
     ///
-    /// `state` returns the state of the instance in a slot of `model`.
+    /// `state` returns the VRRP state of the instance at an index of `model`.
     pub(crate) fn configure(&mut self, model: &Model, state: impl Fn(usize) -> State) {
         if self.entries.is_empty() && model.takeovers.is_empty() {
             return;
@@ -162,14 +167,15 @@ impl Coordinator {
         }
     }
 
-    /// Applies the leases to their members during a reload, before any instance acts on the new configuration.
+    /// Passes the state of each etcd lease to its instances during a reload, before any instance acts on the
+    /// new configuration.
     pub(crate) fn reapply_leases(&self, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) {
         for entry in &self.entries {
             entry.reapply_lease(view, out);
         }
     }
 
-    /// Records the condition in which the previous worker left each service.
+    /// Records the state in which the previous VRRP worker left each service.
     pub(crate) fn inherit_conditions(&mut self, conditions: Vec<(String, Condition)>) {
         self.inherited.conditions = conditions.into_iter().collect();
     }
@@ -182,7 +188,8 @@ impl Coordinator {
         self.inherited.leases = leases;
     }
 
-    /// Records the removed services that the previous worker could not stop: takeover name and service number.
+    /// Records the removed services that the previous VRRP worker could not stop, each as the name of its
+    /// `vrrp_takeover` block and a hash of its settings.
     pub(crate) fn inherit_left_running(&mut self, services: &[(String, u64)]) {
         for entry in &mut self.entries {
             let own = services.iter().filter(|(takeover, _)| takeover == entry.name());
@@ -191,7 +198,8 @@ impl Coordinator {
         }
     }
 
-    /// Resumes the inherited state before the first instance starts. `previous` is indexed by slot.
+    /// Resumes the inherited leases and services before the first instance starts. `previous` has the saved
+    /// state of each instance, by index.
     pub(crate) fn start(
         &mut self,
         now: Instant,
@@ -211,17 +219,18 @@ impl Coordinator {
         }
     }
 
-    /// Whether the instance in `slot` continues as MASTER. Only meaningful until [`Self::finish_start`].
+    /// Whether the instance at index `slot` continues as MASTER after a restart of the VRRP worker. Only
+    /// meaningful until [`Self::finish_start`].
     pub(crate) fn is_resuming(&self, slot: usize) -> bool {
         self.resuming.contains(&slot)
     }
 
-    /// Must be called when all instances have started.
+    /// Ends the startup phase. Must be called when all instances have started.
     pub(crate) fn finish_start(&mut self) {
         self.resuming.clear();
     }
 
-    /// Returns whether the state that a restarted worker needs has changed since the last call.
+    /// Returns whether the state to save for a restart of the VRRP worker has changed since the last call.
     pub(crate) fn take_dirty(&mut self) -> bool {
         std::mem::take(&mut self.is_dirty)
     }
@@ -237,7 +246,8 @@ impl Coordinator {
         })
     }
 
-    /// Releases what a reload has removed: VIPs that wait for services, leases and fencing.
+    /// After a reload, releases removed leases, aborts removed fencing, and unblocks the VIPs of instances
+    /// that no longer have services.
     pub(crate) fn clean_up(&mut self, now: Instant, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) {
         if std::mem::take(&mut self.needs_cleanup) {
             let free = (0..view.count()).filter(|slot| self.of_member(*slot).is_none());
@@ -261,7 +271,8 @@ impl Coordinator {
         }
     }
 
-    /// Aborts the agents of removed fencing, and replies to the confirmations that no other takeover will answer.
+    /// Kills the fence agents whose configuration was removed, and replies to the `vrrpd fenced` commands
+    /// that no remaining `vrrp_takeover` block will answer.
     fn end_removed_fencing(&mut self, out: &mut Vec<TakeoverEffect>) {
         let orders = std::mem::take(&mut self.removed.fence_orders);
         out.extend(self.fence_calls.merge(orders).map(TakeoverEffect::Fence));
@@ -292,7 +303,8 @@ impl Coordinator {
         });
     }
 
-    /// Runs one step for the takeover at `index`. Returns whether it made progress that another round may build on.
+    /// Runs one step for the `vrrp_takeover` block at `index`. Returns whether it made progress, so that the
+    /// steps must be repeated.
     pub(crate) fn advance(
         &mut self,
         now: Instant,
@@ -319,13 +331,15 @@ impl Coordinator {
         }
     }
 
-    /// Replies to finished fence confirmations, and raises or clears alerts. Runs after all takeovers have advanced.
+    /// Replies to finished `vrrpd fenced` commands, and raises or clears alerts. Call it after
+    /// [`Self::advance`] has run for all blocks.
     pub(crate) fn report(&mut self, now: Instant, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) {
         self.reply_to_confirmations(out);
         self.alerts.update(now, &self.entries, view, out);
     }
 
-    /// Sends the readiness announcements that are due.
+    /// Sends the gratuitous ARPs or neighbor advertisements that are due to announce that all services have
+    /// started.
     pub(crate) fn announce_readiness(
         &mut self,
         now: Instant,
@@ -335,7 +349,7 @@ impl Coordinator {
         self.readiness.announce(now, &self.entries, view, out);
     }
 
-    /// Ends the leases that have expired. If `is_running`, their members leave MASTER.
+    /// Ends the etcd leases that have expired. If `is_running`, their instances leave MASTER.
     pub(crate) fn expire_leases(
         &mut self,
         now: Instant,
@@ -357,7 +371,7 @@ impl Coordinator {
         }
     }
 
-    /// Probes whether etcd would grant a peer the leases that the instances in `slots` hold.
+    /// Tests whether etcd would grant a peer the leases held by the instances at the indices `slots`.
     pub(crate) fn probe_leases(
         &mut self,
         now: Instant,
@@ -389,7 +403,8 @@ impl Coordinator {
         }
     }
 
-    /// Passes the result of a service or fence agent to its caller. It is dropped if a reload has removed the caller.
+    /// Passes the result of a resource agent or fence agent to the component that started it. The result is
+    /// dropped if a reload has removed that component.
     pub(crate) fn handle_call_result(&mut self, now: Instant, id: CallId, result: CallResult) {
         if let Some(entry) = self.entries.iter_mut().find(|entry| entry.services().has_call(id)) {
             entry.services_mut().handle_exit(now, id, result);
@@ -407,7 +422,8 @@ impl Coordinator {
         }
     }
 
-    /// Records the operator's confirmation that `nodes` are powered off. Returns `false` if no takeover has fencing.
+    /// Records the operator's confirmation that `nodes` are powered off. Returns `false` if fencing is not
+    /// configured.
     pub(crate) fn confirm_fenced(&mut self, now: Instant, number: u32, nodes: &[String]) -> bool {
         for fencing in self.fencings_mut() {
             for node in nodes {
@@ -417,7 +433,7 @@ impl Coordinator {
         self.fencings().next().is_some()
     }
 
-    /// Replies to each manual fence confirmation that all takeovers have processed.
+    /// Replies to each `vrrpd fenced` command that all `vrrp_takeover` blocks have processed.
     fn reply_to_confirmations(&mut self, out: &mut Vec<TakeoverEffect>) {
         let is_pending =
             |number: u32| self.fencings().flat_map(Fencing::unconfirmed).any(|other| other == number);
@@ -433,7 +449,8 @@ impl Coordinator {
                     entry.fencing_mut().into_iter().flat_map(|fencing| fencing.take_confirmed(number));
                 results.extend(confirmed.map(|(node, result)| (name.clone(), node.into(), result)));
             }
-            // A node need not be listed in every takeover, so it is reported as unknown only if none lists it.
+            // A node need not be listed in every `vrrp_takeover` block, so it is reported as unknown only if
+            // none lists it.
             let is_unknown = |result: &ConfirmationResult| matches!(result, ConfirmationResult::Unknown(_));
             let known: Vec<Arc<str>> = results
                 .iter()
@@ -445,12 +462,12 @@ impl Coordinator {
         }
     }
 
-    /// Returns the takeover that lists `service`.
+    /// Returns the services of the `vrrp_takeover` block that lists `service`.
     pub(crate) fn of_service(&self, service: &str) -> Option<&Takeover> {
         self.index_of_service(service).map(|index| self.entries[index].services())
     }
 
-    /// Returns the takeover that lists `service`, for a `vrrpd service` command.
+    /// Like [`Self::of_service`], but mutable, for a `vrrpd service` command.
     pub(crate) fn of_service_mut(&mut self, service: &str) -> Option<&mut Takeover> {
         let index = self.index_of_service(service)?;
         self.is_dirty = true;

@@ -1,4 +1,4 @@
-//! The changes that the coordinator requests from the engine.
+//! The changes that `vrrp_takeover` blocks request from the VRRP engine.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -12,12 +12,13 @@ use crate::takeover::lease::{Query, QueryId, Timeouts};
 use crate::takeover::services;
 use crate::vrrp::{Announcement, InstanceId, TakeoverAlert};
 
-/// A change that the engine must make on behalf of a takeover. A `usize` is the slot of an instance.
+/// A change that the VRRP engine must make for a `vrrp_takeover` block. Each `usize` is the index of an
+/// instance.
 #[derive(Debug)]
 pub(crate) enum TakeoverEffect {
-    /// Start or abort a call of a service agent.
+    /// Start or abort a service's resource agent.
     Service(services::ServiceCommand),
-    /// Start or abort a call of a fence agent.
+    /// Start or abort a fence agent.
     Fence(fence::FenceCommand),
     /// Send a request to etcd.
     Query(EtcdQuery),
@@ -25,7 +26,8 @@ pub(crate) enum TakeoverEffect {
     Expire(InstanceId, Option<Instant>),
     /// Announce on the link that all services of a VIP have started.
     AnnounceReady(Announcement),
-    /// Record in the instance whether its lease is valid, and whether it runs without etcd (`on_store_loss`).
+    /// Record in the instance whether its etcd lease is valid, and whether it holds its VIPs without etcd
+    /// (`on_store_loss`).
     SetLease { slot: usize, is_valid: bool, is_alone: bool },
     /// Record in the instance that it no longer needs a lease.
     ClearLease(usize),
@@ -35,22 +37,24 @@ pub(crate) enum TakeoverEffect {
     Member(usize, MemberCommand),
     /// Recompute the instance's priority and faults.
     Reassess(usize),
-    /// Notify the state of the instance's sync group if it has changed.
+    /// Send notifications for the instance's sync group if its state has changed.
     NotifyGroup(usize),
-    /// Notify the state of every sync group whose state has changed.
+    /// Send notifications for every sync group whose state has changed.
     NotifyAllGroups,
-    /// Reply to the manual fence confirmation with this number: takeover name, node name and result.
+    /// Reply to the `vrrpd fenced` command with this ID. Each entry is a `vrrp_takeover` name, a node name
+    /// and the result for that node.
     FenceConfirmed(u32, Vec<(Arc<str>, Arc<str>, ConfirmationResult)>),
-    /// Reply to the manual fence confirmation with this number that a reload removed this takeover's fencing.
+    /// Fail the `vrrpd fenced` command with this ID, because a reload removed fencing from the named
+    /// `vrrp_takeover` block.
     FenceRemoved(u32, Arc<str>),
 }
 
-/// A command for one member of a takeover.
+/// A command for one VRRP instance of a `vrrp_takeover` block.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum MemberCommand {
     /// Become MASTER, because the lease has been granted.
     Claim,
-    /// Keep the state, but let a pending operator command check the member again.
+    /// Keep the VRRP state, but re-evaluate any operator command that is waiting for the instance.
     Refresh,
     /// Leave MASTER, because the lease has ended.
     LoseLease,
@@ -75,13 +79,14 @@ pub struct EtcdQuery {
     pub takeover: String,
     /// The etcd endpoints and the lease TTL.
     pub store: Arc<LeaseStore>,
-    /// The name under which this node holds the lease: the source address of its adverts.
+    /// This node's name as the lease holder in etcd: the source address of its adverts.
     pub node: String,
-    /// Matches the response to this request.
+    /// The ID that matches etcd's response to this request.
     pub id: QueryId,
-    /// The operation to perform.
+    /// The etcd operation to perform.
     pub question: Query,
-    /// This node's fencing name, if its fencing record is to be created and deleted together with the lease.
+    /// This node's name in its fencing record, if that record is to be created and deleted together with the
+    /// lease.
     pub mark: Option<String>,
     /// How long etcd may take to respond.
     pub timeouts: Timeouts,

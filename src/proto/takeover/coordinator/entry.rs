@@ -1,5 +1,5 @@
-//! One takeover with its lease and fencing: whether its services should run, and what their progress means for the
-//! election of its members.
+//! One `vrrp_takeover` block with its lease and fencing: decides whether its services should run, and how
+//! their state affects the VRRP election of its instances.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -21,28 +21,29 @@ use crate::vrrp::{AdminState, Instance, InstanceConditions, ResumeState, State, 
 /// MASTER at the same time, and the loser must receive the winner's advert first.
 const TIE_BREAK_DELAY: Duration = Duration::from_millis(100);
 
-/// One step of advancing a takeover. Each step must see the instances after the effects of the previous step.
+/// One step in updating a `vrrp_takeover` block. The effects of each step must be applied to the instances
+/// before the next step runs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum TakeoverStep {
     /// Fence the nodes that may still run the services.
     Fence,
-    /// Apply the state of the lease to the members.
+    /// Pass the state of the etcd lease to the VRRP instances.
     SyncLease,
     /// Acquire, renew or release the lease, and probe etcd.
     QueryStore,
     /// Start, monitor or stop the services.
     Services,
-    /// Apply the state of the services to the election.
+    /// Update the priority and eligibility of the instances from the state of their services.
     Election,
 }
 
 impl TakeoverStep {
-    /// The steps in order. They are repeated until none makes progress.
+    /// The update steps in execution order. They are repeated until none makes progress.
     pub(crate) const ROUND: [Self; 6] = [
         Self::Fence,
         Self::SyncLease,
         Self::QueryStore,
-        // Members leave MASTER as soon as the lease is being released.
+        // The instances leave MASTER as soon as the lease is being released.
         Self::SyncLease,
         Self::Services,
         Self::Election,
@@ -53,14 +54,14 @@ impl TakeoverStep {
 #[derive(Debug)]
 pub(crate) struct TakeoverEntry {
     services: Takeover,
-    /// Slots of the member instances.
+    /// The indices of the block's VRRP instances.
     members: Vec<usize>,
     permit: Option<Permit>,
-    /// The state of the lease that was last applied to the members.
+    /// The state of the etcd lease that was last passed to the instances.
     applied: AppliedLease,
     preemption: LeasePreemption,
     fencing: Option<Fencing>,
-    /// Fencing from this node has failed. Until this time the members have the lowest priority.
+    /// Until when the instances have the lowest priority because this node failed to fence a peer.
     fence_penalty_until: Option<Instant>,
     election: Election,
     /// The target state of the services in the last [`TakeoverStep::Services`].
@@ -71,11 +72,11 @@ pub(crate) struct TakeoverEntry {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct AppliedLease {
     valid_until: Option<Instant>,
-    /// The members may be MASTER without etcd (`on_store_loss`).
+    /// The instances may be MASTER without etcd (`on_store_loss`).
     is_alone: bool,
 }
 
-/// Whether another node may have won the same election.
+/// Whether this node has won the VRRP election, or a peer with equal priority may have become MASTER too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Election {
     NotMaster,
@@ -83,19 +84,20 @@ enum Election {
     Won,
 }
 
-/// The limits that a takeover puts on its members in the election.
+/// The restrictions that a `vrrp_takeover` block puts on its instances in the VRRP election.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Restrictions {
-    /// The members stay in INIT until services left by an earlier run of the daemon have been stopped.
+    /// The instances stay in INIT until services left by an earlier run of the daemon have been stopped.
     awaits_cleanup: bool,
-    /// The members have the lowest priority.
+    /// The instances have the lowest priority because a service or fencing has failed.
     is_penalized: bool,
-    /// The members are not MASTER and stay out of the election.
+    /// The instances are not MASTER and stay out of the election.
     abstains: bool,
 }
 
 impl TakeoverEntry {
-    /// `has_vips` is set if a member is already MASTER; it then keeps its VIPs.
+    /// Creates the state of a `vrrp_takeover` block. Set `has_vips` if one of its instances is already MASTER
+    /// and must keep its VIPs.
     pub(super) fn new(settings: &VrrpTakeover, members: Vec<usize>, has_vips: bool) -> Self {
         let mut entry = Self {
             services: Takeover::new(settings.clone(), has_vips, |_| Condition::Unknown),
@@ -113,7 +115,8 @@ impl TakeoverEntry {
         entry
     }
 
-    /// Applies a reload. The caller must first take a lease or fencing that `settings` no longer has.
+    /// Applies a reload. If `settings` has no lease or no fencing, the caller must first call
+    /// [`Self::take_permit`] or [`Self::take_fencing`].
     pub(super) fn reconfigure(&mut self, settings: &VrrpTakeover, members: Vec<usize>) {
         match &mut self.permit {
             Some(permit) => permit.reconfigure(settings),
@@ -141,7 +144,7 @@ impl TakeoverEntry {
         self.permit.take()
     }
 
-    /// Removes the fencing, and lifts the penalty for a failed fencing.
+    /// Removes the fencing state, and ends any priority penalty for a failure to fence.
     pub(super) fn take_fencing(&mut self) -> Option<Fencing> {
         self.fence_penalty_until = None;
         self.fencing.take()
@@ -152,7 +155,7 @@ impl TakeoverEntry {
         &self.services.settings().name
     }
 
-    /// Returns the slots of the member instances.
+    /// Returns the indices of the block's VRRP instances.
     pub(crate) fn members(&self) -> &[usize] {
         &self.members
     }
@@ -181,7 +184,7 @@ impl TakeoverEntry {
         self.fencing.as_mut()
     }
 
-    /// Whether the members may be MASTER only while they hold a lease.
+    /// Whether the instances may be MASTER only while this node holds an etcd lease.
     pub(crate) fn needs_lease(&self) -> bool {
         self.permit.is_some()
     }
@@ -196,7 +199,7 @@ impl TakeoverEntry {
         self.permit()?.store_error()
     }
 
-    /// Whether a priority 0 advert from a member would let a peer start services that still run here.
+    /// Whether a priority 0 advert would let a peer start services that still run on this node.
     pub(crate) fn must_keep_advertising(&self) -> bool {
         self.services.settings().lease.is_none() && !self.services.is_stopped()
     }
@@ -206,13 +209,13 @@ impl TakeoverEntry {
         self.fencing().is_some_and(|fencing| fencing.self_check_problem().is_none())
     }
 
-    /// Whether the members hold their VIPs and all services have started.
+    /// Whether the instances hold their VIPs and all services have started.
     pub(super) fn is_fully_up(&self, view: &dyn InstanceView) -> bool {
         self.instances(view).any(|member| member.reported_state() == State::Master)
             && self.services.is_complete()
     }
 
-    /// Whether the condition for `alert` holds at the moment.
+    /// Whether the failure that `alert` reports is present.
     pub(super) fn has_alert(&self, alert: TakeoverAlert) -> bool {
         let lease = self.permit().map(Permit::lease);
         match alert {
@@ -241,9 +244,9 @@ impl TakeoverEntry {
         ])
     }
 
-    /// Adds the takeover's restrictions to the conditions of `member`.
+    /// Adjusts the election inputs (`conditions`) of the instance `member` to the state of its services.
     ///
-    /// `is_resuming` is set while the member continues as MASTER after a restart of the worker.
+    /// `is_resuming` is set while the instance continues as MASTER after a restart of the VRRP worker.
     pub(super) fn restrict(&self, member: &Instance, is_resuming: bool, conditions: &mut InstanceConditions) {
         conditions.waiting |= self.restrictions.awaits_cleanup;
         if self.restrictions.is_penalized {
@@ -266,12 +269,13 @@ impl TakeoverEntry {
         }
     }
 
-    /// Returns the state that a restarted worker needs.
+    /// Returns the state to save for a restart of the VRRP worker.
     pub(super) fn save(&self, view: &dyn InstanceView) -> SavedTakeover {
         SavedTakeover::of(&self.services, self.is_master(view))
     }
 
-    /// Continues with the lease of the previous worker. Members without a valid lease will give up their VIPs.
+    /// Resumes the etcd lease of the previous VRRP worker. Instances without a valid lease will give up their
+    /// VIPs.
     pub(super) fn resume_lease(
         &mut self,
         now: Instant,
@@ -290,9 +294,11 @@ impl TakeoverEntry {
         }
     }
 
-    /// Continues with the services of the previous worker, and returns the members that continue as MASTER.
+    /// Resumes the services of the previous VRRP worker, and returns the indices of the instances that
+    /// continue as MASTER.
     ///
-    /// `previous` is indexed by slot, and `conditions` by service name.
+    /// `previous` has the saved state of each instance by index, and `conditions` that of each service by
+    /// name.
     pub(super) fn resume_services(
         &mut self,
         now: Instant,
@@ -328,7 +334,8 @@ impl TakeoverEntry {
         self.members.iter().copied().filter(|slot| is_withheld || (has_vips && was_master(slot))).collect()
     }
 
-    /// Applies the lease to the members during a reload, before any of them acts on the new configuration.
+    /// Passes the state of the etcd lease to the instances during a reload, before any of them acts on the
+    /// new configuration.
     ///
     /// A MASTER without a valid lease continues until the reload has finished.
     pub(super) fn reapply_lease(&self, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) {
@@ -343,7 +350,8 @@ impl TakeoverEntry {
         }
     }
 
-    /// Advances fencing. Returns whether the result changes what this node may do.
+    /// Advances fencing. Returns whether that has changed this node's permission to start services or to
+    /// acquire the lease.
     pub(super) fn advance_fencing(
         &mut self,
         now: Instant,
@@ -376,7 +384,8 @@ impl TakeoverEntry {
         has_changed
     }
 
-    /// Applies a change of the lease to the members. Returns whether they gained or lost the right to be MASTER.
+    /// Passes a change of the etcd lease to the instances. Returns whether they gained or lost the right to
+    /// be MASTER.
     pub(super) fn sync_lease(&mut self, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) -> bool {
         let Some(lease) = self.permit().map(Permit::lease) else { return false };
         let current =
@@ -412,7 +421,7 @@ impl TakeoverEntry {
         }
     }
 
-    /// Sends the etcd queries of the lease and of the probe that are due.
+    /// Sends the lease queries and health probes that are due to etcd.
     pub(super) fn query_store(
         &mut self,
         now: Instant,
@@ -488,7 +497,7 @@ impl TakeoverEntry {
     /// Decides whether to acquire, keep or release the lease.
     fn lease_intent(&self, view: &dyn InstanceView) -> Intent {
         let is_master = self.is_master(view);
-        // After a failed fencing, other nodes get their turn.
+        // After this node has failed to fence, other nodes get their turn.
         let is_backing_off = self.fencing().is_some_and(Fencing::is_backing_off);
         // A node that is still stopping its services must keep its old lease, which prevents peers from fencing it.
         let is_stopping = self.fencing.is_some() && !self.services.is_stopped();
@@ -509,18 +518,20 @@ impl TakeoverEntry {
         }
     }
 
-    /// Returns the request for the lease of a lower-priority master, if a member receives adverts from one.
+    /// Returns the preemption request to write to etcd, if an instance receives adverts from a lower-priority
+    /// master.
     fn preemption_claim(&self, view: &dyn InstanceView) -> Option<Challenge> {
-        // Each of these members outranks its peer, so their minimum outranks the minimum of the peers. Members that
-        // receive no adverts have no peer to compare with.
+        // Each of these instances outranks its peer, so their minimum outranks the minimum of the peers.
+        // Instances that receive no adverts have no peer to compare with.
         let preempting = self.instances(view).filter(|member| member.preempted_master().is_some());
         let priority = preempting.map(Instance::priority).min()?;
         Some(Challenge { priority, is_manual: self.members.iter().any(|slot| view.is_moving_back(*slot)) })
     }
 
-    /// Advances the services towards their target state. `is_dirty` is set if their saved state is now out of date.
+    /// Starts or stops services to reach their target state, and sets `is_dirty` if their saved state is now
+    /// out of date.
     ///
-    /// Returns whether the VIPs were allowed or withheld.
+    /// Returns whether the VIPs must be added or removed as a result.
     pub(super) fn advance_services(
         &mut self,
         now: Instant,
@@ -590,7 +601,8 @@ impl TakeoverEntry {
         if target == Goal::Run && self.election != Election::Won { Goal::Hold } else { target }
     }
 
-    /// Applies the state of the services to the members' election. Returns whether anything changed.
+    /// Updates the priority and eligibility of the instances from the state of their services. Returns
+    /// whether anything changed.
     pub(super) fn update_election(&mut self, now: Instant, out: &mut Vec<TakeoverEffect>) -> bool {
         let is_stopped = self.services.is_stopped();
         let has_given_up = is_stopped && self.services.is_giving_up();
@@ -603,7 +615,7 @@ impl TakeoverEntry {
             abstains: self.target == Goal::Stop && self.services.abstains(),
         };
         let has_changed = std::mem::replace(&mut self.restrictions, restrictions) != restrictions;
-        // Members in maintenance or with a deferred fault leave once the services have stopped.
+        // Instances in maintenance or with a deferred fault leave MASTER once the services have stopped.
         let may_leave = is_stopped && matches!(self.target, Goal::Leave | Goal::Move);
         if has_changed || may_leave {
             out.extend(self.members.iter().copied().map(TakeoverEffect::Reassess));
@@ -618,7 +630,8 @@ impl TakeoverEntry {
         has_changed || has_given_up || has_yielded
     }
 
-    /// Completes a preemption if the challenger still requests the lease. Returns whether the members leave MASTER.
+    /// Completes a preemption if the higher-priority node still requests the lease. Returns whether the
+    /// instances leave MASTER.
     fn yield_to_challenger(&mut self, now: Instant, out: &mut Vec<TakeoverEffect>) -> bool {
         if self.permit().and_then(|permit| permit.lease().challenger()).is_none() {
             return false;
@@ -649,7 +662,7 @@ impl TakeoverEntry {
         self.fencing().is_some_and(|fencing| !fencing.is_clear())
     }
 
-    /// Returns this node's name in etcd: the source address of the first member's adverts.
+    /// Returns this node's name in etcd: the source address of the first instance's adverts.
     fn node_name(&self, view: &dyn InstanceView) -> String {
         let source = self.instances(view).next().and_then(Instance::source);
         source.map_or_else(|| "a node without an address".to_owned(), |source| source.to_string())

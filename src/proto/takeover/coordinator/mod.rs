@@ -1,7 +1,8 @@
-//! Coordinates each `vrrp_takeover`'s services, etcd lease and fencing with the election of its members.
+//! Coordinates the services, etcd lease and fencing of each `vrrp_takeover` block with the VRRP election of
+//! its instances.
 //!
-//! The [`Coordinator`] reads the VRRP instances through an [`InstanceView`] and never changes them. It returns
-//! [`TakeoverEffect`]s, which the engine applies in order.
+//! The [`Coordinator`] reads the VRRP instances through an [`InstanceView`] and never changes them. It
+//! returns [`TakeoverEffect`]s, which the engine applies in order.
 
 mod alerts;
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]

@@ -5,10 +5,10 @@ use vrrpd_model::units::Instant;
 
 use crate::takeover::services::{ServiceState, Takeover};
 
-/// Why and for how long a node leaves its VIPs to other nodes.
+/// The priority penalty of a node whose services have failed: its cause and its duration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GaveUp {
-    /// The service that caused the penalty, unless a reload has removed that service.
+    /// The service whose failure lowered the node's priority, unless a reload has removed that service.
     pub service: Option<String>,
     /// When the configured priority is restored; `None` while the services are still stopping.
     pub until: Option<Instant>,
@@ -17,7 +17,7 @@ pub struct GaveUp {
 }
 
 impl GaveUp {
-    /// Returns `None` if the node has its configured priority.
+    /// Returns the priority penalty for failed services, or `None` if the node has its configured priority.
     pub(crate) fn of(takeover: &Takeover) -> Option<Self> {
         let until = takeover.unfit_until();
         if until.is_none() && !takeover.is_giving_up() {

@@ -1,4 +1,4 @@
-//! The etcd lease of one takeover together with its health probe, and the queries that both send.
+//! The etcd lease of one `vrrp_takeover` block, the etcd health probe, and the queries that both send.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,22 +9,24 @@ use vrrpd_model::units::{Instant, stable_hash};
 use super::effect::EtcdQuery;
 use crate::takeover::lease::{Intent, Lease, LeaseId, Probe, Query, QueryId, QueryReply, Timeouts};
 
-/// The lease of a takeover as a restarted worker needs it: takeover name, lease ID, and until when the VIPs may be held.
+/// An etcd lease as saved for a restart of the VRRP worker: the `vrrp_takeover` name, the lease ID, and until
+/// when the VIPs may be held.
 pub type SavedLease = (String, LeaseId, Option<Instant>);
 
-/// A takeover's lease, which permits its members to be MASTER.
+/// The etcd lease that permits the instances of a `vrrp_takeover` block to be MASTER.
 #[derive(Debug)]
 pub(super) struct Permit {
     takeover: String,
     store: Arc<LeaseStore>,
     lease: Lease,
     probe: Probe,
-    /// This node's fencing name. It outlives a reload that removes fencing, so that the fencing record is still deleted.
+    /// This node's name in its fencing record. The name is kept after a reload removes fencing, so that the
+    /// record is still deleted.
     fencing_name: Option<String>,
 }
 
 impl Permit {
-    /// Returns `None` if the takeover has no lease configured.
+    /// Creates the lease state, or returns `None` if `settings` configures no etcd lease.
     pub(super) fn new(settings: &VrrpTakeover) -> Option<Self> {
         let store = settings.lease.clone()?;
         let mut permit = Self {
@@ -68,9 +70,9 @@ impl Permit {
         Instant::earliest(&[self.lease.deadline(), self.probe.deadline(&self.lease)])
     }
 
-    /// Advances the lease towards `intent`, and returns the query that this requires.
+    /// Acquires, keeps or releases the lease according to `intent`, and returns the etcd query to send.
     ///
-    /// `is_clean` is as for [`Self::query`].
+    /// See [`Self::query`] for `is_clean`.
     pub(super) fn advance_lease(
         &mut self,
         now: Instant,
@@ -85,7 +87,8 @@ impl Permit {
         Some(self.query(request, node, is_clean))
     }
 
-    /// Returns the probe's query if one is due. `has_master` is set while a member follows another master.
+    /// Returns the etcd health probe to send, if one is due. `has_master` is set while an instance receives
+    /// adverts from a master.
     pub(super) fn advance_probe(
         &mut self,
         now: Instant,
@@ -101,7 +104,7 @@ impl Permit {
         Some(self.query(request, node, true))
     }
 
-    /// Makes a probe due now.
+    /// Schedules an etcd health probe immediately.
     pub(super) fn request_probe(&mut self, now: Instant) {
         self.probe.request(now);
     }
@@ -111,9 +114,10 @@ impl Permit {
         self.probe.handle_reply(now, &self.takeover, response)
     }
 
-    /// Builds the query for a request.
+    /// Adds the endpoints, names and timeouts that the etcd client process needs to run a query.
     ///
-    /// Unless `is_clean`, a service may still run here, and revoking the lease leaves the fencing record in etcd.
+    /// Unless `is_clean`, a service may still run here, and revoking the lease leaves the fencing record in
+    /// etcd.
     pub(super) fn query(&self, (id, question): (QueryId, Query), node: &str, is_clean: bool) -> EtcdQuery {
         let mark = self.fencing_name.clone().filter(|_| is_clean || !matches!(question, Query::Release(_)));
         let timeouts = match question {
@@ -124,7 +128,7 @@ impl Permit {
         EtcdQuery { takeover, store: self.store.clone(), node: node.to_owned(), id, question, mark, timeouts }
     }
 
-    /// Returns the timeouts for queries on which no held lease depends.
+    /// Returns the timeouts for etcd queries other than acquiring or renewing the lease.
     pub(super) fn timeouts(&self) -> Timeouts {
         Timeouts::for_ttl(self.store.ttl)
     }

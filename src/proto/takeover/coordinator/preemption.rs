@@ -1,5 +1,5 @@
-//! Preemption under a lease: a higher-priority node (the challenger) requests the lease in etcd, and the holder
-//! stops its services before it releases the VIPs.
+//! Preemption with an etcd lease: a higher-priority node (the challenger) requests the lease in etcd, and the
+//! lease holder stops its services before it releases the VIPs.
 
 use std::time::Duration;
 
@@ -10,36 +10,40 @@ use crate::takeover::lease::Challenger;
 use crate::takeover::services::{Takeover, Task};
 use crate::vrrp::{Instance, State};
 
-/// Minimum time as MASTER after an earlier preemption. It keeps an unstable challenger from causing flapping.
+/// Minimum time that a previously preempted node stays MASTER before it can be preempted again. It keeps an
+/// unstable higher-priority node from causing flapping.
 const DAMPING: Duration = Duration::from_secs(60);
 
 /// A preemption is cancelled when the challenger's request has been missing from etcd for this long, which is more
 /// than an etcd leader election takes.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// The lease holder's side of a preemption.
+/// The state of a lease holder that a higher-priority node may preempt.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct LeasePreemption {
-    /// The challenger for which the services are stopping, and when its request was last seen.
+    /// The higher-priority node for which the services are stopping, and when its request was last seen in
+    /// etcd.
     challenger: Option<(Challenger, Instant)>,
-    /// Start of the [`DAMPING`] period. It advances with the clock while this node is not MASTER.
+    /// Start of the [`DAMPING`] period, in which preemption is refused. It advances with the clock while this
+    /// node is not MASTER.
     damped_since: Option<Instant>,
     /// The highest priority that this node has had since it became MASTER.
     highest: Option<Priority>,
-    /// A failed stop has aborted an attempt. Each attempt interrupts the services, so there is none until a cleanup.
+    /// A preemption was aborted because a service failed to stop. Each attempt interrupts the services, so
+    /// preemption is refused until `vrrpd service NAME cleanup`.
     is_blocked: bool,
 }
 
 impl LeasePreemption {
-    /// Whether the services must stop for a challenger.
+    /// Whether the services must stop because a higher-priority node is preempting this node.
     pub(super) fn is_in_progress(&self) -> bool {
         self.challenger.is_some()
     }
 
     /// Begins, continues or cancels a preemption, given the `request` that is now in etcd.
     ///
-    /// If the challenger dies or loses etcd while the services are stopping, this node stays MASTER.
-    /// `is_fencing` is set while this node has yet to fence another.
+    /// If the requesting node dies or loses etcd while the services are stopping, this node stays MASTER.
+    /// `is_fencing` is set while this node has yet to fence a peer.
     pub(super) fn update<'a>(
         &mut self,
         now: Instant,
@@ -84,7 +88,8 @@ impl LeasePreemption {
         if (self.is_blocked || takeover.has_failed_stop()) && !can_be_fenced {
             return;
         }
-        // If this node's own priority has dropped, a check has failed here, and the challenger is not the unstable one.
+        // If this node's priority has dropped, a local health check has failed, so the challenger is not
+        // flapping.
         let is_urgent = request.challenge.is_manual || own < self.highest;
         let is_damped = !is_urgent && self.damped_since.is_some_and(|since| now.since(since) < DAMPING);
         // A handover during fencing would make the challenger start the fencing again.
@@ -97,7 +102,7 @@ impl LeasePreemption {
         }
     }
 
-    /// Ends the preemption after the services have stopped. Returns the challenger, if there is one.
+    /// Ends the preemption after the services have stopped. Returns the preempting node, if any.
     pub(super) fn finish(&mut self, now: Instant) -> Option<Challenger> {
         let (challenger, _) = self.challenger.take()?;
         self.damped_since = Some(now);
@@ -105,7 +110,8 @@ impl LeasePreemption {
     }
 }
 
-/// Whether the last failure of a service was a stop, and no cleanup has cleared it.
+/// Whether a service's most recent failure was a failure to stop, and `vrrpd service NAME cleanup` has not
+/// cleared it.
 fn has_stop_failure(takeover: &Takeover) -> bool {
     takeover.statuses().filter_map(|status| status.last_failure).any(|failure| failure.task == Task::Stop)
 }

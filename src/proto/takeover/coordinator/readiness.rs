@@ -14,17 +14,19 @@ use super::entry::TakeoverEntry;
 use super::view::InstanceView;
 use crate::vrrp::InstanceId;
 
-/// Number of announcements after each start. They are not acknowledged, and one may be lost.
+/// How many times a master announces that its services have started. The announcements are not acknowledged
+/// and may be lost.
 const REPEAT: u32 = 4;
-/// Time between two announcements.
+/// Time between two announcements that the services have started.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Whether the VIP can be assigned while a service is not running: one that starts after it, or has `on_fail retry`.
+/// Whether the VIP can be assigned while a service is not running, because that service starts after the VIP
+/// or has `on_fail retry`.
 pub(crate) fn needs_readiness_announcement(settings: &VrrpTakeover) -> bool {
     !settings.below.is_empty() || settings.services().any(|service| service.on_fail == OnFail::Retry)
 }
 
-/// The announcement schedules of all takeovers whose services are up.
+/// Schedules the announcements that all services of a `vrrp_takeover` block have started.
 #[derive(Debug, Default)]
 pub(super) struct Readiness {
     schedules: Vec<Schedule>,
@@ -32,7 +34,7 @@ pub(super) struct Readiness {
 
 #[derive(Clone, Copy, Debug)]
 struct Schedule {
-    /// The first member of the takeover, which identifies it across reloads.
+    /// The first instance of the `vrrp_takeover` block, which identifies the block across reloads.
     member: InstanceId,
     remaining: u32,
     next_at: Instant,
@@ -44,7 +46,8 @@ impl Readiness {
         self.schedules.iter().filter(|schedule| schedule.remaining > 0).map(|schedule| schedule.next_at).min()
     }
 
-    /// Sends the readiness announcements that are due, for the first VIP of each member.
+    /// Sends the announcements that are due to report that all services have started, for the first VIP of
+    /// each instance.
     pub(super) fn announce(
         &mut self,
         now: Instant,

@@ -1,4 +1,5 @@
-//! The state of a takeover that passes from one VRRP worker to the next, and how the new worker resumes it.
+//! The state of a `vrrp_takeover` block that survives a restart of the VRRP worker, and how the new worker
+//! resumes it.
 
 use std::sync::Arc;
 
@@ -9,18 +10,22 @@ use vrrpd_model::units::Instant;
 use crate::takeover::services::{Condition, FailureRecord, RunningCall, Takeover};
 use crate::vrrp::{ResumeState, State};
 
-/// The state of one takeover, saved for the next VRRP worker. Stored as JSON, so new fields need a default.
+/// The state of one `vrrp_takeover` block, saved for the next VRRP worker. Stored as JSON, so new fields need
+/// a default.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SavedTakeover {
     name: String,
-    /// The services before and after `address`. The next worker's configuration may list others.
+    /// The services that start before (`above`) and after (`below`) the VIPs are added. The next worker's
+    /// configuration may list others.
     above: Vec<Arc<VrrpService>>,
     below: Vec<Arc<VrrpService>>,
-    /// Services that a reload removed and that have not stopped yet, and whether each was listed before `address`.
+    /// Services that a reload removed and that have not stopped yet, each with whether it starts before the
+    /// VIPs are added.
     former: Vec<(Arc<VrrpService>, bool)>,
     call: Option<RunningCall>,
     failures: FailureRecord,
-    /// The members were advertising. Their recorded state does not show this while the VIPs wait for services.
+    /// The instances were MASTER and advertising. Their own saved state does not show this while the VIPs
+    /// wait for services.
     is_master: bool,
 }
 
@@ -38,7 +43,7 @@ impl SavedTakeover {
         }
     }
 
-    /// Returns the state of a takeover that no earlier worker has run.
+    /// Returns the initial state of a `vrrp_takeover` block that no earlier VRRP worker has run.
     pub(super) fn blank(settings: &VrrpTakeover) -> Self {
         Self {
             name: settings.name.clone(),
@@ -51,8 +56,9 @@ impl SavedTakeover {
         }
     }
 
-    /// Returns the state of a previous worker that saved none, but left a start or stop running. It counts as
-    /// MASTER if it has advertised recently: the opposite error would let a peer start the service too.
+    /// Reconstructs the state of a previous VRRP worker that saved none, but was starting or stopping a
+    /// service. That worker is assumed to have been MASTER if it advertised recently, because wrongly
+    /// assuming BACKUP would let a peer start the service too.
     pub fn inferred(settings: &VrrpTakeover, call: RunningCall) -> Self {
         Self { call: Some(call), is_master: true, ..Self::blank(settings) }
     }
@@ -62,12 +68,13 @@ impl SavedTakeover {
         &self.name
     }
 
-    /// The start or stop in progress. The next worker expects its result under the same id.
+    /// The service start or stop in progress. The next VRRP worker expects its result under the same ID.
     pub fn call(&self) -> Option<&RunningCall> {
         self.call.as_ref()
     }
 
-    /// Drops the call because its agent exited while no worker ran. The service is probed instead.
+    /// Forgets the service start or stop in progress, because its agent exited while no VRRP worker ran. The
+    /// service is probed instead.
     pub fn forget_call(&mut self) {
         self.call = None;
     }
@@ -85,7 +92,8 @@ impl SavedTakeover {
             && now.since(past.last_advert) < peers_wait
     }
 
-    /// Rebuilds the takeover, then applies `settings` as a reload would. `left_running` is [`Takeover::left_running`].
+    /// Rebuilds the services from the saved state, then applies `settings` as a reload would. For
+    /// `left_running`, see [`Takeover::left_running`].
     pub(super) fn resume(
         self,
         settings: &VrrpTakeover,

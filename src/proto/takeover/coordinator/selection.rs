@@ -1,4 +1,4 @@
-//! Queries about the takeovers of a set of instances, as operator commands need them.
+//! The combined state of the services, leases and fencing of a set of instances, for operator commands.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::takeover::services::{Failure, ServiceState, ServiceStatus, Takeover, 
 /// Time to terminate an agent after its timeout, plus slack.
 const KILL_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Queries between the start of a handover and the peer's grant: a return, a read and the grant itself.
+/// Number of etcd queries that move a lease to a peer: release, read and acquire.
 const QUERIES_PER_HANDOVER: u32 = 3;
 
 /// A failed action of a service on this node.
@@ -24,7 +24,7 @@ pub struct FailedService {
     pub failure: Failure,
 }
 
-/// The takeovers that have a member in one of the given slots.
+/// The `vrrp_takeover` blocks that contain one of the selected instances.
 #[derive(Clone, Copy)]
 pub(crate) struct Selection<'a> {
     all: &'a [TakeoverEntry],
@@ -40,7 +40,8 @@ impl<'a> Selection<'a> {
         self.entries().next().is_none()
     }
 
-    /// Returns the selected takeovers that have at least one service, as opposed to only a lease.
+    /// Returns the selected `vrrp_takeover` blocks that have at least one service, as opposed to only a
+    /// lease.
     pub(crate) fn with_services(self) -> impl Iterator<Item = &'a TakeoverEntry> {
         self.entries().filter(|entry| entry.services().settings().services().next().is_some())
     }
@@ -59,7 +60,7 @@ impl<'a> Selection<'a> {
         self.takeovers().all(Takeover::is_complete)
     }
 
-    /// Whether a failed stop keeps the remaining services from stopping.
+    /// Whether a service that failed to stop keeps the remaining services from stopping.
     pub(crate) fn is_blocked(self) -> bool {
         self.takeovers().any(Takeover::is_blocked)
     }
@@ -69,7 +70,8 @@ impl<'a> Selection<'a> {
         self.takeovers().any(Takeover::has_failed_stop)
     }
 
-    /// Whether the services now wait for a retry or for the operator, which can take any time.
+    /// Whether starting the services is stalled until a retry or an operator action, which can take
+    /// indefinitely.
     pub(crate) fn is_start_stalled(self) -> bool {
         let is_held = |status: ServiceStatus| {
             matches!(status.state, ServiceState::StopFailed | ServiceState::Retrying) || !status.is_managed
@@ -87,7 +89,8 @@ impl<'a> Selection<'a> {
         self.with_services().all(TakeoverEntry::can_be_fenced)
     }
 
-    /// Returns an unmanaged service. The node could not start it again if a move failed.
+    /// Returns the name of an unmanaged service, if any. This node could not start it again after a failed
+    /// switchover.
     pub(crate) fn unmanaged_service(self) -> Option<String> {
         self.takeovers()
             .flat_map(Takeover::statuses)
@@ -125,7 +128,7 @@ impl<'a> Selection<'a> {
         self.permits().any(Permit::peer_needs_grant)
     }
 
-    /// Whether the etcd probe of every lease that a peer would need has ended.
+    /// Whether the etcd health probe has finished for every lease that a peer would need to take over.
     pub(crate) fn is_probed(self) -> bool {
         self.permits()
             .filter(|permit| permit.peer_needs_grant())
@@ -138,24 +141,25 @@ impl<'a> Selection<'a> {
         held.find_map(|permit| permit.probe().result()?.as_ref().err()).map(ToString::to_string)
     }
 
-    /// Returns how much longer than at the default TTL a slow etcd may take to move the lease.
+    /// Returns the extra time that moving the lease to a peer may take because its TTL is longer than the
+    /// default.
     pub(crate) fn handover_extension(self) -> Duration {
         self.permits().map(|permit| permit.timeouts().extension()).max().unwrap_or_default()
             * QUERIES_PER_HANDOVER
     }
 
-    /// Returns the longest TTL of a lease that guards services, or zero.
+    /// Returns the longest lease TTL among the selected `vrrp_takeover` blocks with services, or zero.
     pub(crate) fn lease_ttl(self) -> Duration {
         let leases = self.takeovers().filter_map(|takeover| takeover.settings().lease.as_ref());
         leases.map(|lease| lease.ttl).max().unwrap_or_default()
     }
 
-    /// Returns an upper bound for stopping all services.
+    /// Returns the longest time that stopping all services can take.
     pub(crate) fn time_to_stop(self) -> Duration {
         self.entries().map(|entry| entry.services().settings().longest_stop()).sum()
     }
 
-    /// Returns an upper bound for probing, stopping and starting every service.
+    /// Returns the longest time that probing, stopping and starting every service can take.
     pub(crate) fn time_to_restart(self) -> Duration {
         let each = |service: &VrrpService| {
             service.timeout + service.start_timeout + service.stop_timeout + KILL_TIMEOUT * 3

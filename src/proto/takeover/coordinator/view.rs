@@ -1,4 +1,4 @@
-//! The coordinator's read-only view of the VRRP instances.
+//! The read-only view of the VRRP instances that `vrrp_takeover` blocks use.
 
 use std::time::Duration;
 

@@ -13,31 +13,31 @@ use crate::takeover::lease::LeaseId;
 use crate::takeover::services::CallId;
 use crate::track::Outcome;
 
-/// Number of tries before fencing is left to another node.
+/// How many times this node tries to fence a peer before it leaves fencing to another node.
 const TRIES: u32 = 2;
-/// Time between `status` calls that verify a power-off.
+/// Time between the fence agent's `status` calls that verify a power-off.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The fencing of one node.
+/// An attempt to fence one node, including its retry.
 #[derive(Clone, Debug)]
 pub(super) struct Attempt {
     node: Arc<FenceNode>,
     /// The lease ID in the fencing record of the target node.
     pub(super) lease: LeaseId,
     failures: u32,
-    /// When the current try times out.
+    /// When the current try to fence the node times out.
     deadline: Instant,
     step: Step,
 }
 
 #[derive(Clone, Debug)]
 enum Step {
-    /// The next try is due.
+    /// The fence agent is due to be started.
     Ready,
     Calling(Call),
-    /// The agent has reported a power-off, which a `status` call verifies at this time.
+    /// The fence agent has reported a power-off, which a `status` call verifies at this time.
     Verifying(Instant),
-    /// The agent could not be started for lack of resources, and is called again at this time.
+    /// The fence agent could not be started for lack of resources, and is retried at this time.
     Postponed(Instant, AgentAction),
     Over(AttemptResult),
 }
@@ -47,7 +47,7 @@ enum Step {
 pub(super) enum AttemptResult {
     /// The node is fenced.
     Fenced,
-    /// Every try has failed, so the node may still be running.
+    /// Every try to fence the node has failed, so the node may still be running.
     Failed,
 }
 
@@ -60,7 +60,7 @@ impl Attempt {
         if let Step::Over(ending) = self.step { Some(ending) } else { None }
     }
 
-    /// Abandons the attempt and returns its running call, if any.
+    /// Abandons the fencing attempt and returns the fence agent call in progress, if any.
     pub(super) fn into_call(self) -> Option<Call> {
         if let Step::Calling(call) = self.step { Some(call) } else { None }
     }
@@ -97,7 +97,7 @@ impl Attempt {
         self.step = Step::Calling(Call::begin(&self.node, task, self.deadline, next, out));
     }
 
-    /// Processes the exit of a fence agent. Returns whether it was this attempt's call.
+    /// Processes the exit of a fence agent. Returns whether this fencing attempt had started the agent.
     pub(super) fn handle_exit(&mut self, now: Instant, takeover: &str, id: CallId, outcome: Outcome) -> bool {
         let Step::Calling(call) = &self.step else { return false };
         if !call.is(id) {
@@ -108,7 +108,8 @@ impl Attempt {
         true
     }
 
-    /// Repeats call `id` later without counting a failed attempt. Returns `false` if it is not the current call.
+    /// Schedules a retry of a fence agent that could not be started, without counting a failure. Returns
+    /// `false` if `id` is not the agent call in progress.
     pub(super) fn postpone(&mut self, now: Instant, id: CallId) -> bool {
         match &self.step {
             Step::Calling(call) if call.is(id) => {

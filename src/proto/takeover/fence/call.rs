@@ -10,7 +10,7 @@ use super::{AgentAction, FenceCommand};
 use crate::takeover::services::{AgentSignal, CallId, CallTimeout};
 use crate::track::Outcome;
 
-/// Delay before a call that could not be started for lack of resources is repeated.
+/// Delay before retrying a fence agent that could not be started for lack of resources.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A running invocation of a fence agent.
@@ -24,13 +24,13 @@ pub(super) struct Call {
 /// The result of a fence agent invocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CallResult {
-    /// The action succeeded. For `status` this means that the node is powered on.
+    /// The fence agent's action succeeded. For `status` this means that the node is powered on.
     Succeeded,
-    /// `status` reported that the node is powered off.
+    /// The fence agent's `status` action reported that the node is powered off.
     Off,
-    /// The agent failed or could not be run.
+    /// The fence agent failed or could not be run.
     Failed,
-    /// The agent timed out or was cancelled.
+    /// The fence agent timed out or was cancelled.
     TimedOut,
 }
 
@@ -47,7 +47,7 @@ impl Call {
         Self { id, task, timeout: CallTimeout::new(until) }
     }
 
-    /// Returns when the invocation must be terminated, killed or abandoned next.
+    /// Returns when [`Self::enforce_timeout`] is due.
     pub(super) fn deadline(&self) -> Instant {
         self.timeout.deadline()
     }
@@ -68,7 +68,8 @@ impl Call {
         out.push(FenceCommand::Signal(self.id, AgentSignal::Kill));
     }
 
-    /// Enforces the timeout. Returns true once the invocation is abandoned.
+    /// Signals a fence agent that has timed out. Returns `true` once it has survived `SIGKILL` and is no
+    /// longer waited for.
     pub(super) fn enforce_timeout(&mut self, now: Instant, out: &mut Vec<FenceCommand>) -> bool {
         self.timeout.enforce(now, |how| {
             out.push(if how == AgentSignal::Term {

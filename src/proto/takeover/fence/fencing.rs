@@ -1,4 +1,5 @@
-//! Decides for one takeover which nodes must be fenced, and whether services may start on this node.
+//! Decides for one `vrrp_takeover` block which nodes must be fenced, and whether services may start on this
+//! node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,11 +18,11 @@ use crate::takeover::lease::{FencingRecord, LeaseId, Query, QueryId, QueryReply,
 use crate::takeover::services::CallId;
 use crate::track::Outcome;
 
-/// How long a node that failed to fence leaves the lease to others, which may succeed.
+/// How long a node that failed to fence a peer does not acquire the lease, so that other nodes can try.
 const BACKOFF: Duration = Duration::from_secs(10);
 /// Delay before a failed query for fencing records is repeated while a takeover or startup is waiting for it.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
-/// Delay before a query for fencing records is repeated when it is not urgent.
+/// Delay before a non-urgent etcd query for fencing records is repeated.
 const SLOW_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Time after which a query to etcd counts as failed, at the default TTL.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(4);
@@ -33,24 +34,24 @@ const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct NodeState {
     /// The lease that this node holds, if any.
     pub lease: Option<LeaseId>,
-    /// etcd may know a lease of this node that is unconfirmed or being released.
+    /// etcd may still have a lease of this node that is unconfirmed or being released.
     pub has_unconfirmed_lease: bool,
-    /// No service of the takeover can be running on this node.
+    /// No service of the `vrrp_takeover` block can be running on this node.
     pub is_clean: bool,
 }
 
 /// The result of an operator's confirmation (`vrrpd fenced`) that a node is powered off.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConfirmationResult {
-    /// The node's fencing record has been deleted.
+    /// The node's fencing record has been deleted from etcd.
     Done,
-    /// The node had no fencing record.
+    /// The node had no fencing record in etcd, so it did not need to be fenced.
     Unmarked,
-    /// No `fence` block has that name. Holds the most similar name, if any.
+    /// No `fence` block has the given node name. Contains the most similar name, if any.
     Unknown(Option<String>),
-    /// The node holds the lease, or held it until a moment ago.
+    /// The node that was reported as powered off holds the lease, or held it until a moment ago.
     Serves,
-    /// The named node is this node.
+    /// The operator named the local node, which cannot be powered off.
     Itself,
     /// etcd did not respond in time.
     Silence,
@@ -63,15 +64,15 @@ struct Confirmation {
     node: String,
     /// A query that deletes the node's fencing record is in flight.
     is_in_flight: bool,
-    /// A deletion has been sent at least once and may have taken effect.
+    /// A query that deletes the node's fencing record has been sent at least once and may have taken effect.
     was_sent: bool,
     deadline: Instant,
 }
 
-/// The fencing state of one takeover.
+/// The fencing state of one `vrrp_takeover` block.
 #[derive(Clone, Debug)]
 pub struct Fencing {
-    /// Takeover name, used in log messages.
+    /// Name of the `vrrp_takeover` block, used in log messages.
     takeover: String,
     settings: Arc<Fences>,
     self_check: SelfCheck,
@@ -83,18 +84,19 @@ pub struct Fencing {
     has_read_records: bool,
     in_flight: Option<(QueryId, Query, Instant)>,
     next_query_at: Instant,
-    /// The lease under which no other node was found to be running services.
+    /// The ID of the lease with which this node may start services, because no other node was found to be
+    /// running them.
     cleared: Option<LeaseId>,
     attempt: Option<Attempt>,
-    /// An agent that is still running although its result is no longer needed.
+    /// A fence agent that is still running although its result is no longer needed.
     abandoned: Option<Call>,
     /// The lease IDs in the fencing records of nodes that have been fenced.
     fenced: Vec<LeaseId>,
-    /// Until when this node leaves the lease to others, after it failed to fence.
+    /// Until when this node does not acquire the lease, because it failed to fence a peer.
     backoff_until: Option<Instant>,
-    /// This node has failed to fence the node that blocks its services.
+    /// This node has failed to fence a peer that may still run the services.
     has_failed: bool,
-    /// The node must abandon the takeover that it has not started yet.
+    /// Fencing has failed, so this node must leave MASTER without starting its services.
     resigns: bool,
     /// The node that may still run services, with the lease ID in its fencing record. A different ID means a
     /// new failure of that node.
@@ -133,12 +135,12 @@ impl Fencing {
         }
     }
 
-    /// Waits for etcd as long as a lease with this TTL allows.
+    /// Scales the timeout of etcd queries with the lease TTL.
     pub fn set_lease_ttl(&mut self, ttl: Duration) {
         self.query_timeout = QUERY_TIMEOUT + Timeouts::for_ttl(ttl).extension();
     }
 
-    /// Applies a reload. An attempt in progress finishes with its old settings.
+    /// Applies reloaded `fence` blocks. A fencing attempt in progress finishes with its old settings.
     pub fn reconfigure(&mut self, settings: &Arc<Fences>) {
         if self.settings != *settings {
             self.self_check.check_now();
@@ -146,12 +148,13 @@ impl Fencing {
         }
     }
 
-    /// Records that a previous VRRP process ran services under `lease`, so no fencing is needed for it.
+    /// Records that a previous VRRP worker already ran the services with `lease`, so they may continue
+    /// without fencing.
     pub fn resume(&mut self, lease: LeaseId) {
         self.cleared = Some(lease);
     }
 
-    /// Returns the name in this node's fencing record.
+    /// Returns this node's name in its fencing record.
     pub fn node(&self) -> &str {
         &self.settings.own
     }
@@ -161,13 +164,13 @@ impl Fencing {
         self.cleared.is_some() && self.cleared == self.node_state.lease
     }
 
-    /// Whether this node leaves the lease to others for a while, after it failed to fence.
+    /// Whether this node temporarily does not acquire the lease, because it failed to fence a peer.
     pub fn is_backing_off(&self) -> bool {
         self.backoff_until.is_some()
     }
 
-    /// Returns true once after fencing has failed: the node must abandon the takeover that it has not started
-    /// yet.
+    /// Returns `true` once after fencing has failed: this node must leave MASTER without starting its
+    /// services.
     pub fn take_resignation(&mut self) -> bool {
         std::mem::take(&mut self.resigns)
     }
@@ -191,7 +194,8 @@ impl Fencing {
         self.self_check.problem()
     }
 
-    /// Starts processing operator command `number`, which confirms that `node` is powered off.
+    /// Starts processing the `vrrpd fenced` command with ID `number`, which confirms that `node` is powered
+    /// off.
     pub fn confirm(&mut self, now: Instant, number: u32, node: &str) {
         if node == self.settings.own {
             return self.confirmed.push((number, node.to_owned(), ConfirmationResult::Itself));
@@ -209,17 +213,17 @@ impl Fencing {
         (self.records, self.in_flight, self.next_query_at) = (None, None, now);
     }
 
-    /// Returns the numbers of the `vrrpd fenced` commands that are waiting for etcd.
+    /// Returns the IDs of the `vrrpd fenced` commands that are waiting for etcd.
     pub fn unconfirmed(&self) -> impl Iterator<Item = u32> {
         self.confirmations.iter().map(|one| one.number)
     }
 
-    /// Returns the numbers of the `vrrpd fenced` commands that have a result.
+    /// Returns the IDs of the `vrrpd fenced` commands that have a result.
     pub fn confirmed(&self) -> impl Iterator<Item = u32> {
         self.confirmed.iter().map(|(number, ..)| *number)
     }
 
-    /// Removes and returns the result of command `number` for each node that it named.
+    /// Removes and returns the per-node results of the `vrrpd fenced` command with ID `number`.
     pub fn take_confirmed(&mut self, number: u32) -> Vec<(String, ConfirmationResult)> {
         let theirs = self.confirmed.extract_if(.., |(known, ..)| *known == number);
         theirs.map(|(_, node, outcome)| (node, outcome)).collect()
@@ -273,7 +277,7 @@ impl Fencing {
         true
     }
 
-    /// Handles a failed query. It may have taken effect, so the records must be read again.
+    /// Handles a failed etcd query. It may have taken effect, so the fencing records must be read again.
     fn record_query_failure(&mut self, now: Instant) {
         let pause = if self.node_state.lease.is_some() || !self.has_read_records {
             RETRY_INTERVAL
@@ -284,8 +288,8 @@ impl Fencing {
         self.confirmations.iter_mut().for_each(|one| one.is_in_flight = false);
     }
 
-    /// Processes the exit of a fence agent, and returns whether this takeover had started it. The caller must
-    /// call [`Self::poll`] afterwards.
+    /// Processes the exit of a fence agent, and returns whether this `vrrp_takeover` block had started it.
+    /// The caller must call [`Self::poll`] afterwards.
     pub fn handle_exit(&mut self, now: Instant, id: CallId, outcome: Outcome) -> bool {
         let Self { takeover, settings, self_check: own, attempt: shot, abandoned: unwanted, .. } = self;
         unwanted.take_if(|call| call.is(id)).is_some()
@@ -295,7 +299,8 @@ impl Fencing {
                 .is_some_and(|node| own.handle_exit(now, takeover, node, id, outcome))
     }
 
-    /// An agent could not be started for lack of resources, and is called again later. Returns whether it was called here.
+    /// Schedules a retry of a fence agent that could not be started for lack of resources. Returns whether
+    /// this `vrrp_takeover` block had requested the agent.
     pub fn postpone(&mut self, now: Instant, id: CallId) -> bool {
         self.abandoned.take_if(|call| call.is(id)).is_some()
             || self.attempt.as_mut().is_some_and(|shot| shot.postpone(now, id))
@@ -387,8 +392,8 @@ impl Fencing {
         }
     }
 
-    /// Permits services to start, or fences the next node that prevents it. Returns whether another step
-    /// follows at once.
+    /// Fences the next node that may still run the services, or permits them to start if there is none.
+    /// Returns whether to call this again at once.
     fn step(&mut self, now: Instant, next_call: &mut u32, out: &mut Vec<FenceCommand>) -> bool {
         let Some(lease) = self.node_state.lease.filter(|_| !self.is_clear() && !self.is_backing_off()) else {
             return false;
@@ -457,8 +462,8 @@ impl Fencing {
         }
     }
 
-    /// Abandons the attempt in progress. While this node holds the lease a reboot runs to completion, because
-    /// an interrupted one can leave the machine off.
+    /// Abandons the fencing attempt in progress. While this node holds the lease, a reboot runs to
+    /// completion, because interrupting it can leave the machine off.
     fn abandon_attempt(&mut self, now: Instant, has_lease: bool, out: &mut Vec<FenceCommand>) {
         self.abandoned = self.attempt.take().and_then(Attempt::into_call).or_else(|| self.abandoned.take());
         if let Some(call) =

@@ -19,7 +19,7 @@ fn mark(node: &str, lease: u64) -> FencingRecord {
     FencingRecord { node: node.to_owned(), lease: LeaseId(lease) }
 }
 
-/// Node `a` with its peers `b`, which is fenced by a reboot, and `c`, which is fenced by power-off.
+/// A test fixture for node `a`. Its peer `b` is fenced by a reboot, and its peer `c` by a power-off.
 struct Fixture {
     fencing: Fencing,
     situation: NodeState,
@@ -124,7 +124,7 @@ impl Fixture {
         self.go_on();
     }
 
-    /// Lets the agent of `call` exit with `status`.
+    /// Simulates the exit of the fence agent labelled `call` with `status`.
     fn end(&mut self, call: &str, status: i32) {
         let id = self.open.remove(call).unwrap_or_else(|| panic!("`{call}` was not ordered: {}", self.trace));
         assert!(self.fencing.handle_exit(at(self.now), id, Outcome::Exited(status)));

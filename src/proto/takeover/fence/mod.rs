@@ -55,7 +55,8 @@ pub enum FenceCommand {
     Call(CallId, Arc<FenceNode>, AgentAction),
     /// Send a signal to a running fence agent.
     Signal(CallId, AgentSignal),
-    /// Terminate a fence agent that has exceeded its timeout, even if other takeovers are waiting for it too.
+    /// Terminate a fence agent that has exceeded its timeout, even if other `vrrp_takeover` blocks are
+    /// waiting for it too.
     TimedOut(CallId),
 }
 

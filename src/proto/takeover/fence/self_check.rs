@@ -1,5 +1,5 @@
-//! Checks periodically that this node's own `fence` block reports it as powered on. With a wrong block, peers
-//! would fence another machine or none.
+//! Checks periodically that the fence agent configured for this node reports it as powered on. With a wrong
+//! `fence` block, peers would fence another machine or none.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,7 @@ impl SelfCheck {
         Self { call: None, next_check_at: Instant::ZERO, problem: None }
     }
 
-    /// Schedules a check at once, because the `fence` block has changed.
+    /// Schedules a check of the fence device at once, because its `fence` block has changed.
     pub(super) fn check_now(&mut self) {
         self.next_check_at = Instant::ZERO;
     }
@@ -38,7 +38,7 @@ impl SelfCheck {
         self.call.as_ref().map_or(self.next_check_at, |call| call.deadline())
     }
 
-    /// Returns the running `status` call, if any.
+    /// Returns the fence agent's `status` call in progress, if any.
     pub(super) fn call(&self) -> Option<&Call> {
         self.call.as_ref()
     }
@@ -65,7 +65,7 @@ impl SelfCheck {
         }
     }
 
-    /// Processes the exit of a fence agent. Returns whether it was this check's call.
+    /// Processes the exit of a fence agent. Returns whether this self-check had started the agent.
     pub(super) fn handle_exit(
         &mut self,
         now: Instant,
@@ -79,7 +79,8 @@ impl SelfCheck {
         true
     }
 
-    /// Repeats call `id` later and keeps the last result. Returns `false` if it is not the current call.
+    /// Schedules a retry of a fence agent that could not be started, and keeps the last check result. Returns
+    /// `false` if `id` is not the agent call in progress.
     pub(super) fn postpone(&mut self, now: Instant, id: CallId) -> bool {
         let is_current = self.call.take_if(|call| call.is(id)).is_some();
         if is_current {

@@ -1,5 +1,5 @@
-//! Merges identical fence agent calls from several takeovers. A machine should be fenced only once, and some
-//! PDUs allow only one login.
+//! Merges identical fence agent calls from several `vrrp_takeover` blocks. A machine should be fenced only
+//! once, and some PDUs allow only one login.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::track::Outcome;
 /// The result reported for an agent that was cancelled: killed by `SIGTERM`.
 const TERMINATED: Outcome = Outcome::Killed(15);
 
-/// The running fence agents of all takeovers.
+/// The running fence agents of all `vrrp_takeover` blocks.
 #[derive(Debug, Default)]
 pub struct SharedCalls(Vec<SharedCall>);
 
@@ -20,13 +20,14 @@ pub struct SharedCalls(Vec<SharedCall>);
 struct SharedCall {
     node: Arc<FenceNode>,
     task: AgentAction,
-    /// The calls that wait for this agent, each with the signal that it has requested. The agent runs under
-    /// the first call's ID.
+    /// The IDs of the calls that share this fence agent process, each with the signal that its caller has
+    /// requested, if any. The process runs under the first ID.
     callers: Vec<(CallId, Option<AgentSignal>)>,
 }
 
 impl SharedCalls {
-    /// Filters the commands of one takeover down to those that must be executed.
+    /// Returns the fence agent commands that must be executed. Duplicates of a running call are dropped, as
+    /// are signals to an agent that another caller still needs.
     pub fn merge(&mut self, orders: Vec<FenceCommand>) -> impl Iterator<Item = FenceCommand> {
         orders.into_iter().filter_map(|order| self.take(order))
     }
@@ -67,23 +68,24 @@ impl SharedCalls {
                     // A caller that joined later may have had less time left than the agent needs.
                     return self.take(FenceCommand::Signal(id, AgentSignal::Term));
                 };
-                // The agent is hung for all callers. If one kept waiting, it would stay alive beside the next
-                // attempt.
+                // The agent is hung for all callers. If any caller kept waiting, the agent would still run
+                // during the next attempt.
                 one.callers.iter_mut().for_each(|(_, signal)| *signal = Some(AgentSignal::Kill));
                 Some(order)
             }
         }
     }
 
-    /// Returns the result of an exited agent for each waiting call. A signalled agent can exit with 0, so it
-    /// is reported as killed.
+    /// Returns the result of an exited fence agent for each call that shared it. An agent can exit with 0
+    /// after a signal, so a signalled agent is reported as killed.
     pub fn handle_exit(&mut self, id: CallId, outcome: Outcome) -> Vec<(CallId, Outcome)> {
         let result =
             |(caller, signal): (_, Option<AgentSignal>)| (caller, signal.map_or(outcome, |_| TERMINATED));
         self.remove(id).into_iter().map(result).collect()
     }
 
-    /// The agent could not be started for lack of resources. Returns the calls that were waiting for it.
+    /// Forgets a fence agent that could not be started for lack of resources. Returns the IDs of the calls
+    /// that shared it.
     pub fn postponed(&mut self, id: CallId) -> Vec<CallId> {
         self.remove(id).into_iter().map(|(caller, _)| caller).collect()
     }

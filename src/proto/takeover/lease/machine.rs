@@ -1,7 +1,8 @@
-//! Acquires, renews and releases the lease of one instance or sync group.
+//! Acquires, renews and releases the etcd lease of one instance or sync group.
 //!
-//! A higher-priority node preempts the holder by a challenge in etcd, not by adverts. A node that may not hold the VIP therefore
-//! never advertises, so switches and peers are not misled, and a node that cannot reach etcd cannot preempt.
+//! A higher-priority node preempts the lease holder by writing a request (a challenge) to etcd, not by
+//! sending adverts. A node that may not hold the VIP therefore never advertises, so switches and peers are
+//! not misled, and a node that cannot reach etcd cannot preempt.
 
 use std::fmt;
 use std::mem::discriminant;
@@ -22,11 +23,11 @@ const MAX_TTL: Duration = Duration::from_secs(LeaseStore::LONGEST as u64);
 /// The VIP is removed this long before etcd can grant the lease to another node.
 const SAFETY_MARGIN: Duration = Duration::from_secs(2);
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
-/// Delay before the next query after a response that did not yield the lease.
+/// Delay before the next etcd query after a response that did not grant the lease.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
-/// Delay between queries while a live node holds the VIP, so that no failover is waiting for them.
+/// Delay between etcd queries while a live node holds the VIP, when no failover depends on them.
 const SLOW_RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// Interval at which a challenge is repeated. It is shorter than the challenge's lifetime in etcd.
+/// Interval at which a preemption request is rewritten to etcd. It is shorter than the request's TTL.
 const CHALLENGE_INTERVAL: Duration = Duration::from_secs(2);
 /// How long after its TTL etcd may still keep an expired lease.
 const EXPIRY_SLACK: Duration = Duration::from_secs(5);
@@ -35,20 +36,22 @@ const LOCAL_EXTENSION_INTERVAL: Duration = Duration::from_millis(1_200);
 /// Minimum lifetime of a VIP that is kept without etcd by `on_store_loss keep`. No other node can take over then, so the VIP
 /// should survive a stall of this host for a few seconds.
 const MIN_KEPT_LIFETIME: Duration = Duration::from_secs(8);
-/// With `on_store_loss vrrp`, how long etcd must fail before a node takes the VIP without it. A leader election is over by then.
+/// With `on_store_loss vrrp`, how long etcd must fail before a node takes the VIP without a lease. An etcd
+/// leader election is over by then.
 const LEADER_ELECTION_TIME: Duration = Duration::from_secs(2);
 
-/// The error for a query that has timed out.
+/// The error message for an etcd query that has timed out.
 pub(super) const NO_RESPONSE: &str = "the etcd client process does not respond";
 
-/// What the node needs from its lease.
+/// Whether this node should acquire, keep or release its etcd lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Intent {
     /// Acquire and hold the lease. When it becomes free, first wait this long, so that higher-priority nodes get it.
     Acquire(Duration),
-    /// Acquire the lease from a lower-priority master, which is challenged to step down first.
+    /// Acquire the lease from a lower-priority master, after requesting through etcd that it step down.
     Preempt(Duration, Challenge),
-    /// Keep renewing a held or lapsed lease while services are still running here, but do not acquire it.
+    /// Keep renewing the lease while services are still running here, even if it is too late to keep the VIP,
+    /// but do not acquire a new lease.
     Keep,
     /// Release the lease, so that other nodes can acquire it.
     Release,
@@ -68,7 +71,7 @@ pub enum BlockedBy {
     FirstQuery,
     /// The named node holds the lease.
     Holder(String),
-    /// The named lower-priority node holds the lease and has been challenged to step down.
+    /// The named lower-priority node holds the lease and has been requested to step down.
     ChallengedHolder(String),
     /// A lower-priority node is MASTER although the lease is free. The flag is true if this node takes over after a delay.
     UnleasedMaster(bool),
@@ -96,7 +99,7 @@ impl fmt::Display for BlockedBy {
     }
 }
 
-/// The progress of a node that needs the lease and has no grant.
+/// The state of a node that is waiting for etcd to grant it the lease.
 #[derive(Clone, Debug)]
 struct Wait {
     since: Instant,
@@ -121,10 +124,10 @@ struct InFlight {
     sent: Instant,
 }
 
-/// The state machine for the etcd lease of one takeover.
+/// The state machine for the etcd lease of one `vrrp_takeover` block.
 #[derive(Clone, Debug)]
 pub struct Lease {
-    /// Takeover name, used in log messages.
+    /// Name of the `vrrp_takeover` block, used in log messages.
     name: String,
     /// The configured TTL, used for the next lease that is acquired.
     ttl: Duration,
@@ -140,7 +143,8 @@ pub struct Lease {
     timeouts: Timeouts,
     /// When the latest successful renewal was sent, or the latest attempt while the VIP is held without etcd.
     renewed: Instant,
-    /// Since when requests to etcd have failed, and the latest error. A read alone does not end it: etcd may be full.
+    /// Since when requests to etcd have failed, and the latest error. A successful read alone does not end
+    /// the outage, because etcd may be full.
     outage: Option<(Instant, String)>,
     /// When the first of the consecutive failed queries was sent. `on_store_loss vrrp` counts its delay from then.
     failing_since: Option<Instant>,
@@ -171,8 +175,8 @@ impl Lease {
         }
     }
 
-    /// Applies a reload. `ttl` takes effect with the next lease and `on_loss` at once: a change to `release` ends any
-    /// permission that etcd has not granted.
+    /// Applies a reload. `ttl` takes effect with the next lease and `on_loss` at once: after a change to
+    /// `on_store_loss release`, the VIP may be held only as long as etcd has granted.
     pub fn reconfigure(&mut self, ttl: Duration, on_loss: StoreLoss) {
         if on_loss == StoreLoss::Release && self.on_loss != on_loss {
             match &mut self.state {
@@ -185,8 +189,9 @@ impl Lease {
         self.on_loss = on_loss;
     }
 
-    /// Adopts the lease of a previous VRRP process, which could hold the VIP until `until`. That time is capped by the TTL,
-    /// because the process may have extended it without etcd. The next renewal reveals the lease's real TTL.
+    /// Adopts the lease of a previous VRRP worker, which could hold the VIP until `until`. That time is
+    /// capped by the TTL, because the worker may have extended it without etcd. The next renewal reveals the
+    /// lease's real TTL.
     pub fn resume(&mut self, now: Instant, id: LeaseId, until: Option<Instant>) {
         self.granted_ttl = self.ttl.min(DEFAULT_TTL);
         let latest = now + self.ttl.saturating_sub(SAFETY_MARGIN);
@@ -211,7 +216,7 @@ impl Lease {
         self.valid_until().map(|until| until + SAFETY_MARGIN)
     }
 
-    /// Returns the lease ID and validity that a replacement VRRP process passes to [`Self::resume`].
+    /// Returns the lease ID and expiry time that the next VRRP worker passes to [`Self::resume`].
     pub fn resume_state(&self) -> Option<(LeaseId, Option<Instant>)> {
         self.state.id().map(|id| (id, self.valid_until()))
     }
@@ -246,8 +251,8 @@ impl Lease {
         matches!(self.blocked_by(), Some((_, BlockedBy::UnleasedMaster(_))))
     }
 
-    /// Returns the higher-priority node that requests the lease. None is reported during an etcd outage, when it could not
-    /// acquire the lease.
+    /// Returns the higher-priority node that requests the lease. Returns `None` during an etcd outage, when
+    /// that node could not acquire it.
     pub fn challenger(&self) -> Option<Challenger> {
         self.challenger.filter(|_| self.is_granted() && !self.is_failing())
     }
@@ -292,7 +297,8 @@ impl Lease {
         self.failing_since = None;
     }
 
-    /// Lets the lease lapse if it was not renewed in time. Returns true if the VIP must be removed at once.
+    /// Marks the lease as expired if it was not renewed in time. Returns `true` if the VIP must be removed at
+    /// once.
     pub fn expire_if_due(&mut self, now: Instant) -> bool {
         let is_due = self.valid_until().is_some_and(|until| until <= now);
         if is_due {
@@ -303,8 +309,9 @@ impl Lease {
         is_due
     }
 
-    /// Stops waiting for the query in flight, so that the next one is sent at once. At shutdown no more replies are read; the
-    /// etcd client runs queries in order, so a release still follows a grant that is under way.
+    /// Stops waiting for the etcd query in flight, so that the next query is sent at once. At shutdown no
+    /// more replies are read; the etcd client runs queries in order, so a release still follows an
+    /// acquisition that is under way.
     pub fn abandon_query(&mut self, now: Instant) {
         self.in_flight = None;
         self.next_query_at = now;
@@ -407,7 +414,7 @@ impl Lease {
         }
     }
 
-    /// Returns the lifetime that a local extension gives the VIP.
+    /// Returns the lifetime that the VIP gets each time it is extended without etcd.
     fn local_lifetime(&self) -> Duration {
         let lifetime = self.granted_ttl.saturating_sub(SAFETY_MARGIN);
         if self.is_held_without_etcd() && self.on_loss == StoreLoss::Keep {
@@ -542,7 +549,8 @@ impl Lease {
         }
     }
 
-    /// Schedules the acquisition of a free lease. The first query needs no priority delay: the VRRP timers have just applied it.
+    /// Schedules the acquisition of a free lease, after a delay that lets higher-priority nodes go first. The
+    /// first query needs no such delay, because the VRRP skew time has just applied it.
     fn record_free(&mut self, now: Instant) {
         let delay = match self.intent {
             Intent::Acquire(delay) if self.wait.blocked_by != BlockedBy::FirstQuery => delay,
@@ -563,7 +571,7 @@ impl Lease {
         self.outage = None;
     }
 
-    /// Records that etcd has stored this node's challenge to `node`.
+    /// Records that etcd has stored this node's request to preempt the lease holder `node`.
     fn record_challenge(&mut self, now: Instant, node: String) {
         if !matches!(self.wait.blocked_by, BlockedBy::ChallengedHolder(_)) {
             info!("({}) {node} has the lease, and is asked to leave", self.name);
@@ -574,8 +582,9 @@ impl Lease {
         self.next_query_at = now + CHALLENGE_INTERVAL;
     }
 
-    /// Handles a lower-priority master that has no lease. It may have just lost the lease, be cut off from etcd, or use another
-    /// takeover name or cluster. It is preempted only with `on_store_loss vrrp`, which tolerates a brief overlap.
+    /// Handles a lower-priority master that has no lease. It may have just lost the lease, be cut off from
+    /// etcd, or use another `vrrp_takeover` name or etcd cluster. It is preempted only with
+    /// `on_store_loss vrrp`, which tolerates a brief split brain.
     fn record_unleased_master(&mut self, now: Instant) {
         let since = *self.wait.unleased_since.get_or_insert(now);
         let may_preempt = self.on_loss == StoreLoss::Vrrp;
@@ -589,7 +598,8 @@ impl Lease {
         self.outage = None;
     }
 
-    /// Keeps the VIP and acquires a new lease, after the old one expired during an outage and no other node took it.
+    /// Keeps the VIP and acquires a new lease, after the old lease expired during an etcd outage and no other
+    /// node took over.
     fn reacquire(&mut self, now: Instant) {
         info!("({}) the lease has ended meanwhile: taking another one", self.name);
         if let Some(hold) = self.state.hold_mut() {
@@ -598,8 +608,9 @@ impl Lease {
         self.next_query_at = now;
     }
 
-    /// Handles etcd naming another holder while this node has the VIP. With `on_store_loss vrrp` that may be a master that died
-    /// during the outage, so this node yields only if it receives adverts or the other lease is being renewed.
+    /// Handles a reply from etcd that another node holds the lease while this node has the VIP. With
+    /// `on_store_loss vrrp` that node may have died during the etcd outage, so this node yields only if it
+    /// receives adverts or the other lease is being renewed.
     fn contest(&mut self, now: Instant, node: String) {
         let since = self.state.hold_mut().map_or(now, |hold| *hold.contested_since.get_or_insert(now));
         self.next_query_at = now + SLOW_RETRY_INTERVAL;

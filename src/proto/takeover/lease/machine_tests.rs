@@ -1,4 +1,5 @@
-//! Tests of which queries the lease sends, and until when it permits the VIP.
+//! Tests of the lease state machine: which etcd queries it sends, and until when it lets the node hold the
+//! VIP.
 
 use proptest::prelude::*;
 use vrrpd_model::units::Priority;
@@ -39,7 +40,7 @@ impl Fixture {
         })
     }
 
-    /// Polls at time `ms`, expects a query, and answers it with `finding` after 2 ms.
+    /// Polls the lease at time `ms`, expects an etcd query, and delivers the given response after 2 ms.
     fn respond(&mut self, ms: u64, wish: Intent, finding: Response) -> Query {
         let (to, question) = self.step(ms, wish).unwrap_or_else(|| panic!("nothing is asked at {ms}"));
         self.lease.handle_reply(at(ms + 2), QueryReply { query_id: to, sent: at(ms), response: finding });

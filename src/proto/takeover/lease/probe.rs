@@ -1,5 +1,5 @@
-//! Tests regularly that etcd would grant the lease, so that a wrong certificate, password, role or endpoint, or a full etcd,
-//! is reported before a failover depends on it.
+//! Tests regularly that etcd would grant the lease, so that a wrong certificate, password, etcd role or
+//! endpoint, or a full etcd, is reported before a failover depends on it.
 
 use std::time::Duration;
 
@@ -9,9 +9,9 @@ use vrrpd_model::units::Instant;
 use super::machine::NO_RESPONSE;
 use super::{BlockedBy, Lease, LeaseId, Query, QueryId, QueryReply, Response, Timeouts};
 
-/// Time between successful probes.
+/// Time between successful etcd health probes.
 const INTERVAL: Duration = Duration::from_secs(60);
-/// Time from a failed probe to the next. An etcd leader election is over by then.
+/// Delay before a failed etcd health probe is retried. An etcd leader election is over by then.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The reason why an etcd probe failed.
@@ -19,19 +19,21 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 #[error("{0}")]
 pub struct ProbeError(String);
 
-/// The probes of one lease. They run on a backup and on the holder, and pause while the node acquires or returns the lease.
+/// The periodic test that etcd would grant a lease. It runs on backups and on the lease holder, and pauses
+/// while the node acquires or releases the lease.
 #[derive(Clone, Debug)]
 pub struct Probe {
     /// The probe in progress and its deadline.
     pending: Option<(QueryId, Instant)>,
     next_at: Instant,
     is_paused: bool,
-    /// The previous attempt failed, so the next failure is reported.
+    /// The previous etcd probe failed, so the next failure is reported.
     has_failed: bool,
     error: Option<(Instant, String)>,
-    /// The latest result, unless [`Self::request`] has discarded it.
+    /// The result of the latest etcd probe, unless [`Self::request`] has discarded it.
     result: Option<Result<(), ProbeError>>,
-    /// Consecutive probes that found the lease free. A single one may have coincided with a failover.
+    /// Number of consecutive etcd probes that found the lease free. A single such probe may have coincided
+    /// with a failover.
     free: u8,
     /// This node receives adverts from a master.
     is_master_present: bool,
@@ -63,8 +65,8 @@ impl Probe {
         self.is_master_present && self.free > 1
     }
 
-    /// Records whether adverts from a master arrive. When they begin, earlier results that found the lease
-    /// free are discarded.
+    /// Records whether adverts from a master arrive. When the adverts begin, earlier probe results that found
+    /// the lease free are discarded.
     pub fn set_master_present(&mut self, now: Instant, follows: bool) {
         if !std::mem::replace(&mut self.is_master_present, follows) && follows && self.free > 0 {
             (self.free, self.next_at) = (0, now);
@@ -76,12 +78,12 @@ impl Probe {
         (self.pending, self.next_at) = (None, Instant::ZERO);
     }
 
-    /// Requests a new [`Self::result`]. A probe starts at once, unless one is in progress.
+    /// Discards [`Self::result`] and starts an etcd probe at once, unless one is in progress.
     pub fn request(&mut self, now: Instant) {
         (self.result, self.next_at) = (None, now);
     }
 
-    /// Returns the latest result, or `None` while a requested probe is outstanding.
+    /// Returns the result of the latest etcd probe, or `None` while a requested probe is outstanding.
     pub fn result(&self) -> Option<&Result<(), ProbeError>> {
         self.result.as_ref()
     }
@@ -123,7 +125,7 @@ impl Probe {
         Some((id, Query::Probe(fresh())))
     }
 
-    /// Processes a response. Returns whether it belongs to this probe.
+    /// Processes a reply from etcd. Returns whether it answers the probe in progress.
     pub fn handle_reply(&mut self, now: Instant, takeover: &str, answer: &QueryReply) -> bool {
         if self.pending.take_if(|(id, _)| *id == answer.query_id).is_none() {
             return false;
@@ -163,7 +165,7 @@ impl Probe {
     }
 }
 
-/// Whether the node holds the lease or does not need it.
+/// Whether etcd may be probed: this node either holds the lease or does not need it.
 fn may_probe(lease: &Lease) -> bool {
     lease.is_granted() || lease.deadline().is_none()
 }

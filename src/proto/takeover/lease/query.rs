@@ -6,11 +6,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::{Instant, Priority};
 
-/// The ID of an etcd lease. No node reuses one.
+/// The ID of an etcd lease. IDs are never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct LeaseId(pub u64);
 
-/// Matches a reply to its query. Unique within one VRRP process.
+/// The ID that matches an etcd reply to its query. Unique within one VRRP worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct QueryId(pub u32);
 
@@ -34,14 +34,14 @@ pub struct FencingRecord {
 pub struct Challenge {
     /// The challenger's VRRP priority.
     pub priority: Priority,
-    /// Whether an operator command is waiting for the takeover.
+    /// Whether an operator command (`switchover --back`) is waiting for the preemption.
     pub is_manual: bool,
 }
 
 /// A higher-priority node that has requested the lease holder to step down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Challenger {
-    /// The source address of the challenger's adverts.
+    /// The source address of the preempting node's adverts.
     pub address: IpAddr,
     pub challenge: Challenge,
 }
@@ -51,13 +51,15 @@ pub struct Challenger {
 pub enum Query {
     /// Reads which node holds the lease.
     ReadHolder,
-    /// Creates an etcd lease with this ID and makes this node the holder, unless another node is.
+    /// Creates an etcd lease with this ID and makes this node the lease holder, unless another node already
+    /// is.
     Acquire(LeaseId),
-    /// Extends the lease and verifies that this node is still its holder.
+    /// Renews the etcd lease and verifies that this node still holds it.
     Renew(LeaseId),
     /// Revokes the lease. The VIP must have been removed before.
     Release(LeaseId),
-    /// Requests the holder to step down. The request is attached to a short etcd lease with this ID, so it expires by itself.
+    /// Requests that the lease holder step down. The request is attached to a short etcd lease with this ID,
+    /// so it expires by itself.
     Challenge(LeaseId, Challenge),
     /// Lists the fencing records.
     ListRecords,
@@ -65,7 +67,8 @@ pub enum Query {
     WriteRecord(LeaseId),
     /// Deletes the fencing record that was written under this lease.
     DeleteRecord(LeaseId),
-    /// Reads the holder and tests that the lease could be acquired: grants a lease with this ID and revokes it again.
+    /// Reads which node holds the lease, and tests that it could be acquired by creating and revoking an etcd
+    /// lease with this ID.
     Probe(LeaseId),
 }
 
@@ -87,7 +90,7 @@ pub enum Response {
     Granted(Duration),
     /// This node holds the lease for this long, and a higher-priority node requests it.
     Challenged(Duration, Challenger),
-    /// All fencing records of the takeover.
+    /// All fencing records of the `vrrp_takeover` block.
     Records(Vec<FencingRecord>),
     /// The query failed with this error. It may have taken effect in etcd nevertheless, or may still do so.
     Failed(String),

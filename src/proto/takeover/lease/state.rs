@@ -1,35 +1,36 @@
-//! The states of a lease.
+//! The states of this node's etcd lease.
 
 use vrrpd_model::units::Instant;
 
 use super::LeaseId;
 
-/// Whether this node may hold the VIP, and which of its leases etcd may know.
+/// Whether this node may hold the VIP, and which lease it may have in etcd.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum State {
-    /// etcd knows no lease of this node. The node either does not need the lease or is waiting for it to become free.
+    /// This node has no lease in etcd. It either does not need the lease or is waiting for it to become free.
     Idle,
-    /// etcd may know this lease, but it does not permit the VIP. It is released, unless a query in flight confirms it.
+    /// This lease may exist in etcd, but does not entitle the node to the VIP. It is released unless a query
+    /// in flight confirms it.
     Unconfirmed(LeaseId),
-    /// The node may hold the VIP on the strength of a grant from etcd, which is valid until `grant_expires`.
+    /// The node may hold the VIP because etcd has granted the lease, which is valid until `grant_expires`.
     Held { hold: Hold, grant_expires: Instant },
-    /// The node holds the VIP without a valid grant, as `on_store_loss keep` and `vrrp` permit.
+    /// The node holds the VIP without a valid etcd lease, as `on_store_loss keep` and `vrrp` permit.
     HeldWithoutEtcd(Hold),
     /// The lease was not renewed in time, so the VIP is gone. Renewals continue while services stop, to keep other nodes out.
     Lapsed(LeaseId),
 }
 
-/// The permission to hold the VIP.
+/// The state of a node that may hold the VIP: until when, and how it extends that time.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Hold {
-    /// When the VIP must be removed unless the permission is extended.
+    /// When the VIP must be removed, unless the lease is renewed or `on_store_loss` extends the time.
     pub(super) until: Instant,
     pub(super) upkeep: Upkeep,
-    /// Since when etcd has named another node as the holder, without interruption.
+    /// Since when etcd has continuously reported another node as the lease holder.
     pub(super) contested_since: Option<Instant>,
 }
 
-/// The query by which a node that holds the VIP gets its next grant.
+/// The etcd query with which a node keeps its VIP: a renewal of its lease, or the acquisition of a new lease.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Upkeep {
     Renew(LeaseId),
@@ -38,13 +39,14 @@ pub(super) enum Upkeep {
 }
 
 impl State {
-    /// Returns the state after etcd has granted lease `id`, which permits the VIP until `until`.
+    /// Returns the state after etcd has granted lease `id`, with which the node may hold the VIP until
+    /// `until`.
     pub(super) fn granted(id: LeaseId, until: Instant) -> Self {
         let hold = Hold { until, upkeep: Upkeep::Renew(id), contested_since: None };
         Self::Held { hold, grant_expires: until }
     }
 
-    /// Returns the ID of this node's lease, if etcd may know one.
+    /// Returns the ID of this node's lease, if one may exist in etcd.
     pub(super) fn id(&self) -> Option<LeaseId> {
         match self {
             Self::Idle => None,
@@ -70,7 +72,8 @@ impl State {
         }
     }
 
-    /// Ends the permission to hold the VIP. A lease that etcd may know remains to be released.
+    /// Records that the node may no longer hold the VIP. Any lease that it has in etcd must still be
+    /// released.
     pub(super) fn give_up(&mut self) {
         *self = self.id().map_or(Self::Idle, Self::Unconfirmed);
     }

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// Time for one query at the default TTL and below: three endpoints at 500 ms each.
+/// Timeout for one etcd query at the default lease TTL and below: three endpoints at 500 ms each.
 const MIN_TOTAL: Duration = Duration::from_millis(1_500);
 
-/// The timeouts for one [query](super::Question), which consists of several HTTP requests.
+/// The timeouts for one [etcd query](super::Query), which consists of several HTTP requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timeouts {
     total: Duration,
@@ -25,17 +25,17 @@ impl Timeouts {
         Self { total: self.total.min(remaining / 2).max(MIN_TOTAL) }
     }
 
-    /// Time for the whole query, including logins and all endpoints.
+    /// Timeout for a whole etcd query, including logins and all endpoints.
     pub fn total(self) -> Duration {
         self.total
     }
 
-    /// Time for one endpoint to answer a read or a keepalive.
+    /// Timeout for one etcd endpoint to answer a read or a keepalive.
     pub fn read(self) -> Duration {
         self.total / 3
     }
 
-    /// Time for one endpoint to answer a write. Acquiring the lease takes two writes.
+    /// Timeout for one etcd endpoint to answer a write. Acquiring the lease takes two writes.
     pub fn write(self) -> Duration {
         self.total / 2
     }
@@ -51,7 +51,7 @@ impl Timeouts {
         self.total + Duration::from_millis(500)
     }
 
-    /// How much longer a query may take than at the default TTL.
+    /// How much longer an etcd query may take than at the default lease TTL.
     pub fn extension(self) -> Duration {
         self.total.saturating_sub(MIN_TOTAL)
     }

@@ -9,10 +9,10 @@ use vrrpd_model::units::Instant;
 const MIN_DELAY: Duration = Duration::from_secs(1);
 /// Upper limit of the delay, which bounds how long recovery takes once the cause is gone.
 const MAX_DELAY: Duration = Duration::from_secs(60);
-/// A failure this long after the previous delay ended begins a new series.
+/// The backoff returns to its minimum if no failure occurs for this long after the previous delay ended.
 const RESET_AFTER: Duration = Duration::from_secs(300);
 
-/// Delays of 1, 2, 4 ... 60 s.
+/// Exponential backoff with delays of 1, 2, 4 ... 60 s.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Backoff {
     /// When the last failure happened, and the delay that followed it.

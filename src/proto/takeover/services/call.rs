@@ -1,4 +1,4 @@
-//! One call of a service's agent: its timeout, and what its exit status means.
+//! One call of a service's resource agent: its timeout, and what its exit status means.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,17 +10,17 @@ use super::ocf;
 use super::{AgentSignal, CallId, CallResult, CallTimeout, Failure, FailureCause, ServiceCommand, Task};
 use crate::track::Outcome;
 
-/// Delay before a postponed call is attempted again.
+/// Delay before retrying a resource agent that could not be started for lack of resources.
 const RELAUNCH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A call in progress.
+/// A resource agent call in progress.
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     id: CallId,
     task: Task,
     since: Instant,
     timeout: CallTimeout,
-    /// Set while the host lacks the resources to start the agent.
+    /// When to retry starting the agent; set while the host lacks the resources to start it.
     relaunch_at: Option<Instant>,
     is_cancelled: bool,
 }
@@ -57,7 +57,7 @@ impl Call {
         self.since
     }
 
-    /// Whether no agent process exists for this call yet.
+    /// Whether the agent could not be started for lack of resources and is waiting for a retry.
     pub(super) fn is_postponed(&self) -> bool {
         self.relaunch_at.is_some()
     }
@@ -67,8 +67,8 @@ impl Call {
         self.relaunch_at.unwrap_or(self.timeout.deadline())
     }
 
-    /// Kills a monitor whose result is no longer needed. A monitor changes nothing, so it needs no time to
-    /// clean up.
+    /// Kills an agent running `monitor` because its result is no longer needed. That action changes nothing,
+    /// so it needs no time to clean up.
     pub(super) fn cancel_monitor(&mut self, now: Instant, out: &mut Vec<ServiceCommand>) {
         if self.task == Task::Monitor && !self.timeout.was_signalled() {
             self.is_cancelled = true;
@@ -76,7 +76,8 @@ impl Call {
         }
     }
 
-    /// Enforces the timeout and relaunches a postponed call. Returns a verdict when the call is abandoned.
+    /// Enforces the agent's timeout, and retries an agent that could not be started. Returns the result if
+    /// the call is abandoned.
     pub(super) fn poll(
         &mut self,
         now: Instant,
@@ -102,7 +103,8 @@ impl Call {
         None
     }
 
-    /// Interprets the result of the agent. Returns `None` if the call was postponed and is still in progress.
+    /// Interprets the result of the agent. Returns `None` if the agent could not be started and will be
+    /// retried.
     pub(super) fn finish(&mut self, now: Instant, agent: &Agent, result: CallResult) -> Option<Verdict> {
         Some(match result {
             CallResult::Ended(_, reason) if self.timeout.was_signalled() => self.interrupted(now, reason),
@@ -126,8 +128,8 @@ impl Call {
         let failure = self.failure(now, FailureCause::ExitStatus(status), reason);
         match (self.task, agent, u8::try_from(status).unwrap_or(ocf::ERR_GENERIC)) {
             (_, _, ocf::SUCCESS) | (Task::Monitor | Task::Probe, _, ocf::DEGRADED) => Verdict::Success,
-            // Like Pacemaker, a probe takes these errors for "not running": what the agent misses is often provided by a
-            // service earlier in the list. Other programs exit with 2 for an action that they do not know.
+            // As in Pacemaker, a probe treats these errors as "not running": what the agent lacks is often
+            // provided by a service earlier in the list. Non-OCF programs exit with 2 for an unknown action.
             (Task::Probe, _, ocf::NOT_RUNNING | ocf::ERR_INSTALLED)
             | (Task::Probe, Agent::Ocf { .. }, ocf::ERR_ARGS) => Verdict::NotRunning,
             (_, _, ocf::ERR_ARGS..=ocf::ERR_CONFIGURED) => Verdict::FailedHard(failure),
@@ -135,7 +137,8 @@ impl Call {
         }
     }
 
-    /// The verdict on an agent that was sent a signal, whatever its exit status.
+    /// Returns the result for an agent that was sent a signal: cancelled or timed out, whatever its exit
+    /// status.
     fn interrupted(&self, now: Instant, reason: Option<String>) -> Verdict {
         if self.is_cancelled {
             Verdict::Cancelled

@@ -1,4 +1,5 @@
-//! The failures of a takeover on this node: `fail_limit`, and the penalties after it has given up.
+//! Counts service failures on this node against `fail_limit`, and tracks the election penalties that follow a
+//! failover caused by failed services.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -8,7 +9,7 @@ use vrrpd_model::units::Instant;
 
 use super::backoff::Backoff;
 
-/// Recent monitor failures, and what follows from too many.
+/// The recent failures of service monitoring, and the election penalties that follow from too many.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Failures {
     /// Time and service name of each failure that counts toward `fail_limit`.
@@ -17,7 +18,8 @@ pub(super) struct Failures {
     is_giving_up: bool,
     /// Until when the node advertises the lowest priority because its services failed.
     unfit_until: Option<Instant>,
-    /// The node stays out of the election until then, so that a service that starts nowhere is not retried in a tight loop.
+    /// Until when the node stays out of the election, so that a service that fails on every node is not
+    /// retried in a tight loop.
     abstains_until: Option<Instant>,
     backoff: Backoff,
 }
@@ -35,7 +37,8 @@ impl Failures {
         self.is_giving_up = true;
     }
 
-    /// The services have stopped. Returns how long the node stays out of the election.
+    /// Starts the election penalties after the failed services have stopped. Returns how long the node stays
+    /// out of the election.
     pub(super) fn finish_giving_up(&mut self, now: Instant, time: Duration) -> Duration {
         let until = self.backoff.record_failure(now);
         self.is_giving_up = false;
@@ -56,7 +59,8 @@ impl Failures {
         *self = Self { recent: std::mem::take(&mut self.recent), ..Self::default() };
     }
 
-    /// Ends the penalties whose time is over. Returns whether the normal priority has just been restored.
+    /// Ends the election penalties that have expired. Returns whether the configured priority has just been
+    /// restored.
     pub(super) fn expire(&mut self, now: Instant) -> bool {
         self.abstains_until.take_if(|until| *until <= now);
         self.unfit_until.take_if(|until| *until <= now).is_some()

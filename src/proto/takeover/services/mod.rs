@@ -76,9 +76,10 @@ impl fmt::Display for Task {
 pub enum CallResult {
     /// The agent ended, with the exit reason that it wrote to its standard error.
     Ended(Outcome, Option<String>),
-    /// The host lacks the processes, threads or descriptors to start the agent. The call is ordered again a second later.
+    /// The host lacks the processes, threads or descriptors to start the agent. The start is retried a second
+    /// later.
     Postponed,
-    /// An adopted agent ended, and its exit status is lost.
+    /// An agent that a previous VRRP worker had started has ended, and its exit status is lost.
     Unknown,
 }
 
@@ -88,26 +89,26 @@ impl From<Outcome> for CallResult {
     }
 }
 
-/// A start or stop in progress, which a successor process adopts.
+/// A service start or stop in progress, saved so that the next VRRP worker can wait for its result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunningCall {
     /// The ID under which the agent's result is reported.
     pub id: CallId,
-    /// The settings with which the agent was called.
+    /// The service settings with which the agent was called.
     pub service: Arc<VrrpService>,
     pub task: Task,
     /// When the agent was called; its timeout counts from then.
     pub since: Instant,
 }
 
-/// What a takeover requires its caller to do.
+/// A request to run or signal a resource agent, or to add or remove the VIPs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServiceCommand {
     /// Start the service's resource agent with this action.
     Call(CallId, Arc<VrrpService>, Task),
     /// Send a signal to a running resource agent.
     Signal(CallId, AgentSignal),
-    /// Assign the VIPs, because all services listed before `address` are running.
+    /// Assign the VIPs, because all services that must start before them are running.
     AssignVips,
     /// Remove the VIPs, or do not assign them yet.
     WithholdVips,
@@ -122,7 +123,7 @@ pub enum AgentSignal {
     Kill,
 }
 
-/// The resource agent call that a takeover is waiting for.
+/// The resource agent call that the services of a `vrrp_takeover` block are waiting for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pending {
     /// The service's name.

@@ -1,4 +1,4 @@
-//! The ordered services of one takeover: each runs only while all services before it do.
+//! The ordered services of one `vrrp_takeover` block: each runs only while all services before it do.
 
 use std::sync::Arc;
 
@@ -12,16 +12,17 @@ use super::failures::Failures;
 use super::service::{Context, Effect, Service, ServiceFailures};
 use super::{CallId, CallResult, Condition, Pending, RunningCall, ServiceCommand, ServiceStatus, Task};
 
-/// The state that a takeover works toward.
+/// The target state of the services of a `vrrp_takeover` block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Goal {
     /// The node is MASTER: run all services.
     Run,
     /// The node is MASTER, but start nothing yet: another node may still run the services or be about to start them.
     Hold,
-    /// Stop all services in reverse order while the node still advertises. A failed stop blocks the move.
+    /// Stop all services in reverse order while the node still advertises. A service that fails to stop
+    /// blocks the switchover.
     Move,
-    /// Like [`Self::Move`], but continue after a failed stop.
+    /// Stop all services like [`Self::Move`], but continue if one fails to stop.
     Leave,
     /// The node is not MASTER and its VIPs are gone: stop all services.
     Stop,
@@ -30,10 +31,10 @@ pub enum Goal {
 /// Why an operator's command for a service is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Error, Serialize, Deserialize)]
 pub enum ServiceError {
-    /// The takeover has no service of that name.
+    /// The `vrrp_takeover` block has no service of that name.
     #[error("no such service")]
     Unknown,
-    /// The service is not running here, or the node is giving it up.
+    /// The service is not running on this node, or is being stopped for a failover.
     #[error("the service is not active on this node")]
     NotActive,
     /// The restart would have to stop this unmanaged service.
@@ -41,7 +42,7 @@ pub enum ServiceError {
     Unmanaged(String),
 }
 
-/// The failures and penalties of a takeover, for a successor process.
+/// The service failures and election penalties of a `vrrp_takeover` block, saved for the next VRRP worker.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailureRecord {
     takeover: Failures,
@@ -55,8 +56,9 @@ pub struct Takeover {
     services: Vec<Service>,
     /// Services that a reload removed or changed, and that may still run.
     former: Vec<Former>,
-    /// [`VrrpService::number`] of each former service whose stop failed. It stays until a cleanup, or until the same service
-    /// is configured again and found stopped.
+    /// The hash ([`VrrpService::number`]) of each service that a reload removed or changed and that failed to
+    /// stop. An entry stays until `vrrpd service NAME cleanup`, or until the same service is configured again
+    /// and found stopped.
     left_running: Vec<u64>,
     /// Whether the VIPs may be assigned while the node is MASTER.
     permits_vips: bool,
@@ -69,13 +71,13 @@ pub struct Takeover {
 #[derive(Clone, Debug)]
 struct Former {
     service: Service,
-    /// The service was listed before `address`, so the VIPs depend on it.
+    /// The service was listed before the `address` keyword, so the VIPs depend on it.
     is_above: bool,
 }
 
 impl Takeover {
-    /// Creates a takeover. `known` returns the condition in which a previous VRRP process left the service of
-    /// that name.
+    /// Creates the services of a `vrrp_takeover` block. `known` returns the state in which a previous VRRP
+    /// worker left the service of that name.
     pub fn new(settings: VrrpTakeover, is_open: bool, known: impl Fn(&str) -> Condition) -> Self {
         let service = |service: &Arc<VrrpService>| Service::new(service.clone(), known(&service.name));
         Self {
@@ -94,8 +96,8 @@ impl Takeover {
         &self.settings
     }
 
-    /// Applies a reload. An unchanged service keeps running. A removed or changed one is stopped, and the services after it
-    /// are restarted.
+    /// Applies a reload. An unchanged service keeps running. A removed or changed service is stopped, and the
+    /// services after it are restarted.
     pub fn reconfigure(&mut self, settings: VrrpTakeover) {
         if settings == self.settings {
             return;
@@ -139,7 +141,7 @@ impl Takeover {
             && self.services.iter().all(Service::is_running)
     }
 
-    /// Whether nothing is left to stop, so that the node may release its mastership.
+    /// Whether no service is left to stop, so that the node may leave MASTER.
     pub fn is_stopped(&self) -> bool {
         let is_idle = |service: &Service| {
             // The retries of a failed stop may never end.
@@ -154,7 +156,7 @@ impl Takeover {
         self.is_stopped() && !self.is_busy()
     }
 
-    /// Whether no service can be running here, not even after a failed stop.
+    /// Whether all services have stopped and none of them failed to stop.
     pub fn is_clean(&self) -> bool {
         self.is_stopped() && !self.has_failed_stop()
     }
@@ -164,12 +166,13 @@ impl Takeover {
         !self.left_running.is_empty() || self.all().any(Service::is_unclean)
     }
 
-    /// Whether a failed stop keeps the node from handing over.
+    /// Whether a service that failed to stop keeps the node from handing over to a peer.
     pub fn is_blocked(&self) -> bool {
         !self.ignores_failed_stops() && self.services.iter().any(Service::is_stuck)
     }
 
-    /// Whether the node goes on leaving after a failed stop: it has no choice, or its successor will fence it.
+    /// Whether the node leaves MASTER even if a service fails to stop: either it must, or the next master
+    /// will fence it.
     fn ignores_failed_stops(&self) -> bool {
         match self.aim {
             Goal::Leave | Goal::Stop => true,
@@ -178,14 +181,15 @@ impl Takeover {
         }
     }
 
-    /// The numbers of former services that may still run, for a successor process. Release 788821e cannot stop them, so the
-    /// list includes those whose stop is in progress.
+    /// Returns the hashes of the services that a reload removed or changed and that may still run, for the
+    /// next VRRP worker. A worker of release 788821e cannot stop them, so the list includes services whose
+    /// stop is in progress.
     pub fn left_running(&self) -> impl Iterator<Item = u64> {
         let former = self.former.iter().map(|former| &former.service).filter(|service| service.may_run());
         self.left_running.iter().copied().chain(former.map(|service| service.settings().number()))
     }
 
-    /// Takes over [`Self::left_running`] from a predecessor process.
+    /// Restores the [`Self::left_running`] list that the previous VRRP worker saved.
     pub fn assume_left_running(&mut self, services: Vec<u64>) {
         self.left_running = services;
     }
@@ -194,12 +198,13 @@ impl Takeover {
         self.services.is_empty() && self.former.is_empty()
     }
 
-    /// Whether all services are being stopped because of their failures.
+    /// Whether all services are being stopped so that another node can take over, because a service has
+    /// failed.
     pub fn is_giving_up(&self) -> bool {
         self.failures.is_giving_up()
     }
 
-    /// Starts the penalties for failed services, once they have stopped and the node releases its mastership.
+    /// Starts the election penalties for failed services, once they have stopped and the node leaves MASTER.
     pub fn finish_giving_up(&mut self, now: Instant) {
         let delay = self.failures.finish_giving_up(now, self.settings.fail_time);
         info!("({}) waiting {} s before trying the services here again", self.settings.name, delay.as_secs());
@@ -215,7 +220,8 @@ impl Takeover {
         self.failures.abstains_until()
     }
 
-    /// Whether the node must not become MASTER: it is backing off, or it could not start an unmanaged service.
+    /// Whether the node must not become MASTER: it is backing off after a service failure, or it has an
+    /// unmanaged service, which it would be unable to start.
     pub fn abstains(&self) -> bool {
         self.backoff_until().is_some() || self.unmanaged().next().is_some()
     }
@@ -232,7 +238,7 @@ impl Takeover {
         self.former.iter_mut().map(|former| &mut former.service).chain(&mut self.services)
     }
 
-    /// The probe, start or stop that the takeover is waiting for.
+    /// Returns the service probe, start or stop in progress, which all other services wait for.
     pub fn pending(&self) -> Option<Pending> {
         self.all().find_map(|service| {
             let call = service.exclusive_call()?;
@@ -241,7 +247,7 @@ impl Takeover {
         })
     }
 
-    /// The start or stop in progress, for a successor process.
+    /// Returns the service start or stop in progress, to save for the next VRRP worker.
     pub fn running_call(&self) -> Option<RunningCall> {
         self.all().find_map(|service| {
             let call =
@@ -251,7 +257,7 @@ impl Takeover {
         })
     }
 
-    /// Waits for an agent call that a previous VRRP process started. Its result must be passed to
+    /// Waits for a resource agent that a previous VRRP worker started. Its result must be passed to
     /// [`Self::handle_exit`] under `call.id`.
     pub fn adopt(&mut self, call: RunningCall) {
         let RunningCall { id, service: settings, task, since } = call;
@@ -263,34 +269,36 @@ impl Takeover {
         self.former.push(Former { service, is_above: false });
     }
 
-    /// The former services that may still run, and whether each was listed before `address`, for a successor process.
+    /// Returns the services that a reload removed or changed and that may still run, to save for the next
+    /// VRRP worker. The flag is set for a service that the VIPs depend on.
     pub fn former_services(&self) -> impl Iterator<Item = (&Arc<VrrpService>, bool)> {
         let running = self.former.iter().filter(|former| former.service.may_run());
         running.map(|former| (former.service.settings(), former.is_above))
     }
 
-    /// Takes over one of [`Self::former_services`] from a predecessor process. It is probed, and stopped if it runs.
+    /// Restores one of the [`Self::former_services`] that the previous VRRP worker saved. The service is
+    /// probed, and stopped if it runs.
     pub fn add_former(&mut self, settings: Arc<VrrpService>, is_above: bool) {
         self.former.push(Former { service: Service::new(settings, Condition::Unknown), is_above });
     }
 
-    /// The condition of each service, for a successor process.
+    /// Returns the state of each service, to save for the next VRRP worker.
     pub fn conditions(&self) -> impl Iterator<Item = (&str, Condition)> {
         self.services.iter().map(|service| {
-            // What the probe of a changed service found may be its former self, which is about to be stopped.
+            // The probe of a changed service may have found its old version, which is about to be stopped.
             let has_former = self.former.iter().any(|former| former.service.name() == service.name());
             let is_doubtful = has_former && service.is_running();
             (service.name(), if is_doubtful { Condition::Unknown } else { service.saved_condition() })
         })
     }
 
-    /// The failures and penalties, for a successor process.
+    /// Returns the service failures and election penalties, to save for the next VRRP worker.
     pub fn failure_record(&self) -> FailureRecord {
         let services = self.services.iter().map(|one| (one.name().to_owned(), one.failures().clone()));
         FailureRecord { takeover: self.failures.clone(), services: services.collect() }
     }
 
-    /// Takes over [`Self::failure_record`] from a predecessor process.
+    /// Restores the [`Self::failure_record`] that the previous VRRP worker saved.
     pub fn restore(&mut self, record: FailureRecord) {
         self.failures = record.takeover;
         for (name, failures) in record.services {
@@ -309,7 +317,8 @@ impl Takeover {
         self.services.iter().position(|service| service.name() == name).ok_or(ServiceError::Unknown)
     }
 
-    /// Clears the failures of a service and checks it again. The node's penalties end unless another service is still failed.
+    /// Clears the failures of a service and checks it again. The node's election penalties end unless another
+    /// service is still failed.
     ///
     /// # Errors
     /// [`ServiceError::Unknown`].
@@ -359,13 +368,14 @@ impl Takeover {
 
     /// Returns when [`Self::poll`] is due.
     pub fn deadline(&self) -> Option<Instant> {
-        // Former services are not monitored.
+        // Services that a reload removed or changed are not monitored.
         let former = self.former.iter().filter_map(|former| former.service.deadline(false));
         let calls = former.chain(self.services.iter().filter_map(|one| one.deadline(self.is_active())));
         calls.chain(self.next_retry().map(|(at, _)| at)).chain(self.failures.deadline()).min()
     }
 
-    /// The time of the next retry and the index of its service. Retries must not delay a node that has to leave.
+    /// Returns the time of the next retry of a failed service, and that service's index. Retries must not
+    /// delay a node that has to leave MASTER.
     fn next_retry(&self) -> Option<(Instant, usize)> {
         let has_left = self.aim == Goal::Stop && self.is_stopped();
         if self.is_busy() || (self.ignores_failed_stops() && !has_left) {
@@ -382,7 +392,7 @@ impl Takeover {
         self.all().any(|service| service.exclusive_call().is_some())
     }
 
-    /// Whether `id` is a call in progress of this takeover.
+    /// Whether `id` identifies a resource agent call in progress for one of these services.
     pub fn has_call(&self, id: CallId) -> bool {
         self.all().filter_map(Service::call).any(|call| call.id() == id)
     }
@@ -399,7 +409,7 @@ impl Takeover {
         }
     }
 
-    /// Takes the next steps toward `goal`. `next_id` is the counter for call IDs.
+    /// Starts, stops or monitors services as `goal` requires. `next_id` is the counter for agent call IDs.
     pub fn poll(&mut self, now: Instant, goal: Goal, next_id: &mut u32, out: &mut Vec<ServiceCommand>) {
         self.aim = goal;
         if self.failures.expire(now) && !self.is_giving_up() {
@@ -446,12 +456,14 @@ impl Takeover {
         }
     }
 
-    /// Returns the next step, or `None` if there is nothing to do or an agent must finish first.
+    /// Returns the next action on the services or VIPs, or `None` if there is nothing to do or an agent must
+    /// finish first.
     fn next_step(&self, now: Instant) -> Option<Step> {
         if self.is_empty() {
             return (!self.permits_vips).then_some(Step::SetOpen(true));
         }
-        // Not even an unwanted start is interrupted: its agent may have asked another daemon, which would carry on.
+        // Not even an unwanted start is interrupted: its agent may have delegated it to another daemon, which
+        // would carry on.
         if self.is_busy() {
             return None;
         }
@@ -464,7 +476,7 @@ impl Takeover {
             && self.unmanaged().next().is_some()
             && self.former.iter().any(|one| one.service.needs_stop())
         {
-            // A reload takes effect after the manual work, and the VIPs stay until then.
+            // A reload takes effect only when no service is unmanaged, and the VIPs stay until then.
             return None;
         }
         let is_left = |service: &Service| {
@@ -490,7 +502,8 @@ impl Takeover {
         if is_active && self.aim == Goal::Run { self.start_step() } else { None }
     }
 
-    /// The index from which an active node must stop services before it starts any.
+    /// Returns the index of the first service that must be restarted. It and all later services are stopped
+    /// before any service is started.
     fn first_to_restart(&self) -> usize {
         let needs_restart = |service: &Service| match service.condition() {
             _ if service.is_retrying() => false,
@@ -548,7 +561,7 @@ impl Takeover {
     }
 
     fn drop_former(&mut self) {
-        // The probe of a changed or renamed service may have found the process of the former one.
+        // The probe of a changed or renamed service may have found the process of its old version.
         self.services.iter_mut().for_each(Service::probe_again);
         if let Some(Former { service, .. }) = self.former.pop()
             && service.is_unclean()
@@ -588,13 +601,13 @@ impl Takeover {
     }
 }
 
-/// One step toward a takeover's goal.
+/// One action that brings the services closer to their target state.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     /// Call the agent of the service at this index of [`Takeover::all`].
     Call(usize, Task),
     SetOpen(bool),
-    /// Forget the last former service, which needs no further call.
+    /// Forget the last of the services that a reload removed or changed, which needs no further agent call.
     DropFormer,
 }
 

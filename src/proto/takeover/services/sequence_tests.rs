@@ -44,7 +44,7 @@ fn settings(above: &[&str], below: &[&str]) -> VrrpTakeover {
     }
 }
 
-/// A takeover with a simulated clock and a trace of its commands.
+/// The services of a `vrrp_takeover` block, with a simulated clock and a trace of their commands.
 struct Node {
     takeover: Takeover,
     aim: Goal,
@@ -60,7 +60,7 @@ impl Node {
         Self { takeover, aim: Goal::Stop, now: 0, next: 0, calls: BTreeMap::new(), trace: String::new() }
     }
 
-    /// Polls the takeover and returns its commands as text.
+    /// Polls the services and returns their commands as text.
     fn orders(&mut self) -> Vec<String> {
         let mut orders = Vec::new();
         self.takeover.poll(at(self.now), self.aim, &mut self.next, &mut orders);
@@ -81,8 +81,8 @@ impl Node {
         orders.into_iter().map(label).collect()
     }
 
-    /// Plays one line of a scenario: a goal, elapsed milliseconds, an operator's command, or a call with its
-    /// result.
+    /// Runs one line of a test scenario: a target state, elapsed milliseconds, an operator's command, or an
+    /// agent call with its result.
     fn play(&mut self, line: &str) {
         let now = at(self.now);
         match line.rsplit_once(' ') {
@@ -116,7 +116,8 @@ impl Node {
         assert!(self.takeover.deadline().is_none_or(|deadline| deadline > at(self.now)), "{}", self.trace);
     }
 
-    /// Plays the left side of each line, and compares the orders with its right side.
+    /// Runs the event before the colon in each line, and compares the resulting commands with the text after
+    /// it.
     #[track_caller]
     fn expect(&mut self, scenario: &str) {
         self.trace.clear();
@@ -125,7 +126,7 @@ impl Node {
         assert_eq!(self.trace.lines().collect::<Vec<_>>(), lines);
     }
 
-    /// A MASTER whose services all run.
+    /// Returns a MASTER whose services are all running.
     fn serving(settings: VrrpTakeover) -> Self {
         let takeover = Takeover::new(settings.clone(), true, |_| Condition::Running);
         let mut node = Self { takeover, ..Self::new(settings) };

@@ -1,4 +1,4 @@
-//! One service: its condition, its failures, and the agent call in progress.
+//! One service: its state, its failures, and the resource agent call in progress.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::backoff::Backoff;
 use super::call::{Call, Verdict};
 use super::{CallId, CallResult, Failure, ServiceCommand, ServiceState, ServiceStatus, Task};
 
-/// What is known of a service on this node. Stored in the state file.
+/// The last known state of a service on this node. Stored in the state file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Condition {
     /// The service must be probed: an earlier run of the daemon may have left it in any state.
@@ -19,7 +19,7 @@ pub enum Condition {
     Unknown,
     /// The service is not running.
     Stopped,
-    /// The service was started or found running, and no monitor has failed since.
+    /// The service was started or found running, and no `monitor` action has failed since.
     Running,
     /// The service failed, started only in part, or is to be restarted. It must be stopped before it can
     /// start.
@@ -28,39 +28,40 @@ pub enum Condition {
     Unclean,
 }
 
-/// The failures of one service, which a successor process inherits.
+/// The failures of one service, which the next VRRP worker inherits.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ServiceFailures {
     count: u32,
     last: Option<Failure>,
-    /// The service has not run since its last failed start or monitor.
+    /// The service has not run since its last failed `start` or `monitor` action.
     is_failed: bool,
     backoff: Backoff,
 }
 
-/// What the result of a call means for the whole takeover.
+/// What the result of one service's agent call means for its whole `vrrp_takeover` block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
     None,
     Stopped,
     MonitorPassed,
-    /// The failure counts toward `fail_limit`.
+    /// A `monitor` action failed, which counts toward `fail_limit`.
     MonitorFailed,
-    /// A start failed, or a monitor reported a hard error.
+    /// The service cannot run on this node: `start` failed, or `monitor` reported a hard error.
     CannotRun,
     StopFailed,
 }
 
-/// The progress of the next attempt after a failed stop, or after a failure with `on_fail retry`.
+/// The next step in retrying a service that failed to stop, or that failed with `on_fail retry`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Retry {
-    /// A probe is due at this time. It precedes the retry because the cause may have gone away.
+    /// The service is probed at this time. The probe precedes the retry because the cause of the failure may
+    /// have gone away.
     ProbeAt(Instant),
-    /// The stop of an unclean service is due.
+    /// Another attempt is due to stop a service that failed to stop.
     Stop,
 }
 
-/// A service of a takeover.
+/// One service of a `vrrp_takeover` block.
 #[derive(Clone, Debug)]
 pub(super) struct Service {
     settings: Arc<VrrpService>,
@@ -112,7 +113,8 @@ impl Service {
         self.condition
     }
 
-    /// The condition for a successor process, which cannot know how a start or stop in progress will end.
+    /// Returns the service's state to save for the next VRRP worker, which cannot know how a start or stop in
+    /// progress will end.
     pub(super) fn saved_condition(&self) -> Condition {
         match self.call.as_ref().map(Call::task) {
             Some(Task::Start | Task::Stop) if !self.is_unclean() => Condition::Unknown,
@@ -125,7 +127,8 @@ impl Service {
         self.call.as_ref()
     }
 
-    /// The call in progress, unless it is a recurring monitor. A takeover has one such call at a time.
+    /// Returns the agent call in progress, unless it is a recurring `monitor`. Only one such call runs at a
+    /// time in a `vrrp_takeover` block.
     pub(super) fn exclusive_call(&self) -> Option<&Call> {
         self.call.as_ref().filter(|call| call.task() != Task::Monitor)
     }
@@ -152,7 +155,7 @@ impl Service {
         self.failures.is_failed && self.settings.on_fail == OnFail::Retry
     }
 
-    /// Whether a probe or a stop is outstanding before the node is free of this service.
+    /// Whether the service must still be probed or stopped before it counts as stopped on this node.
     pub(super) fn needs_stop(&self) -> bool {
         match self.condition {
             Condition::Unknown | Condition::Running | Condition::Broken => true,
@@ -171,7 +174,7 @@ impl Service {
         self.condition != Condition::Stopped || self.is_assumed_stopped || self.call.is_some()
     }
 
-    /// When the next retry is due. An inactive node retries only failed stops.
+    /// Returns when the failed service is retried next. Unless `is_active`, only a failed stop is retried.
     pub(super) fn retry_at(&self, is_active: bool) -> Option<Instant> {
         let Some(Retry::ProbeAt(at)) = self.retry else { return None };
         let applies = if is_active { self.is_managed } else { self.is_unclean() };
@@ -182,7 +185,8 @@ impl Service {
         self.condition == Condition::Unknown
     }
 
-    /// The next action that recovers a retrying service in place, if one is due.
+    /// Returns the next action, stop or start, that recovers a failed service with `on_fail retry`, if one is
+    /// due.
     pub(super) fn recovery_task(&self) -> Option<Task> {
         if !self.is_retrying() || !self.is_managed || matches!(self.retry, Some(Retry::ProbeAt(_))) {
             return None;
@@ -200,7 +204,8 @@ impl Service {
         self.is_running() && self.is_managed && !self.settings.interval.is_zero()
     }
 
-    /// Calls the agent. A monitor in progress is cancelled instead, and the caller tries again when it has ended.
+    /// Starts the service's agent. If a `monitor` action is in progress, cancels it instead, and the caller
+    /// tries again when it has ended.
     pub(super) fn begin(
         &mut self,
         now: Instant,
@@ -232,16 +237,16 @@ impl Service {
         }
     }
 
-    /// Prepares for the node becoming active or inactive.
+    /// Resets the service's retries when the services are about to start (`is_active`) or stop on this node.
     pub(super) fn change_direction(&mut self, now: Instant, is_active: bool) {
         self.call.take_if(|call| call.is_postponed() && matches!(call.task(), Task::Start | Task::Monitor));
         if self.is_unclean() {
             self.retry = Some(if is_active { Retry::ProbeAt(now) } else { Retry::Stop });
         } else if !is_active && !self.is_managed && self.condition == Condition::Stopped {
-            // The operator may have started it.
+            // The operator may have started the unmanaged service.
             self.condition = Condition::Unknown;
         } else if self.is_retrying() && self.condition == Condition::Stopped {
-            // The next takeover starts it in its place in the list again.
+            // When this node next becomes MASTER, the service starts in its configured order again.
             self.failures.is_failed = false;
         }
     }
@@ -264,20 +269,20 @@ impl Service {
     pub(super) fn set_managed(&mut self, is_managed: bool) {
         if is_managed && !self.is_managed && matches!(self.condition, Condition::Running | Condition::Stopped)
         {
-            // The operator may have started or stopped it meanwhile.
+            // The operator may have started or stopped the service while it was unmanaged.
             self.condition = Condition::Unknown;
         }
         self.is_managed = is_managed;
     }
 
-    /// Ends the backoff of a pending retry.
+    /// Makes a pending retry of the service due now, skipping its backoff.
     pub(super) fn retry_now(&mut self, now: Instant) {
         if let Some(Retry::ProbeAt(at)) = &mut self.retry {
             *at = now;
         }
     }
 
-    /// Forgets all failures and checks the service again.
+    /// Forgets all failures of the service and checks it again.
     pub(super) fn clean_up(&mut self, now: Instant) {
         // Without this flag, the recovery of a retrying service would take the VIP down.
         let is_failed = self.is_retrying() && self.may_run();
@@ -438,7 +443,8 @@ impl Service {
         self.failures.is_failed &= condition != Condition::Running;
     }
 
-    /// Records a failed start or monitor. With `on_fail retry` it has no effect on the takeover.
+    /// Records a failed `start` or `monitor` action. With `on_fail retry` it does not affect the VIPs or
+    /// other services.
     fn fail(&mut self, now: Instant, failure: Failure, effect: Effect) -> Effect {
         self.record(failure);
         self.set_condition(Condition::Broken);
@@ -456,10 +462,10 @@ impl Service {
     }
 }
 
-/// What a service needs to know of its takeover to interpret a result.
+/// The state of a `vrrp_takeover` block that a service needs to interpret its agent's result.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Context<'a> {
-    /// Name of the takeover, for log messages.
+    /// Name of the `vrrp_takeover` block, for log messages.
     pub(super) takeover: &'a str,
     /// Whether the services are to run on this node.
     pub(super) is_active: bool,

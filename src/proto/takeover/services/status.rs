@@ -12,13 +12,13 @@ use super::Task;
 pub struct ServiceStatus {
     /// Name of the `vrrp_service` block.
     pub name: String,
-    /// The current state; for an unmanaged service, the last known one.
+    /// The service's current state; for an unmanaged service, the last known state.
     pub state: ServiceState,
-    /// False while an operator has suspended monitoring and recovery.
+    /// False while an operator has suspended monitoring and recovery of the service.
     pub is_managed: bool,
-    /// Whether a start or monitor has failed and the service has not run since.
+    /// Whether a `start` or `monitor` action has failed and the service has not run since.
     pub is_failed: bool,
-    /// Failed agent calls since the daemon started or since the last cleanup.
+    /// Number of failed agent calls since the daemon started or since the last `vrrpd service NAME cleanup`.
     pub failure_count: u32,
     /// The most recent failed agent call.
     pub last_failure: Option<Failure>,
@@ -50,7 +50,7 @@ pub enum ServiceState {
 pub struct Failure {
     pub task: Task,
     pub cause: FailureCause,
-    /// The agent's own explanation, from its standard error.
+    /// The reason for the failure that the resource agent wrote to its standard error.
     pub exit_reason: Option<String>,
     /// When the agent call ended.
     pub at: Instant,

@@ -9,7 +9,7 @@ use super::AgentSignal;
 /// Time from `SIGTERM` to `SIGKILL`, and from `SIGKILL` until a process in uninterruptible sleep is abandoned.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// The timeout of one call.
+/// The timeout of one resource agent or fence agent call.
 #[derive(Clone, Debug)]
 pub(crate) struct CallTimeout {
     deadline: Instant,
@@ -39,7 +39,8 @@ impl CallTimeout {
         send(how);
     }
 
-    /// Sends the next signal if it is due. Returns whether the call is to be abandoned.
+    /// Sends `SIGTERM` to an agent that has timed out, and later `SIGKILL`. Returns `true` once the agent has
+    /// survived both and is no longer waited for.
     pub(crate) fn enforce(&mut self, now: Instant, send: impl FnOnce(AgentSignal)) -> bool {
         if now < self.deadline {
             return false;

@@ -14,14 +14,15 @@ use crate::takeover::lease::LeaseId;
 const RANGE: &str = "/v3/kv/range";
 const KEEP_ALIVE: &str = "/v3/lease/keepalive";
 
-/// The status and body of an HTTP response from etcd. A body that is not JSON is a string.
+/// The status and body of an HTTP response from etcd. A body that is not JSON is stored as a JSON string.
 pub type Reply = (u16, Value);
 
-/// Accepts a response if it comes from the etcd `cluster`, or reports an error on which all members agree. A null `cluster`
-/// is set by the first response.
+/// Accepts a response that comes from the etcd cluster with the ID `cluster`, or that contains an error that
+/// every endpoint would return. A null `cluster` is set from the first response.
 ///
 /// # Errors
-/// Another endpoint is worth trying: this one has no leader or no JSON gateway, or is not a member of the cluster.
+/// The endpoint has no leader or no JSON gateway, or belongs to another cluster. The caller should try the
+/// next endpoint.
 pub fn check_response((status, body): Reply, cluster: &mut Value) -> Result<Reply, Error> {
     match error::kind(&body) {
         None if status == 200 => {}
@@ -40,7 +41,7 @@ pub fn check_response((status, body): Reply, cluster: &mut Value) -> Result<Repl
     if cluster == theirs { Ok((status, body)) } else { Err(Error::OtherCluster) }
 }
 
-/// Whether a request to `path` must be committed to the disks of a quorum, which takes longer than a read.
+/// Whether an etcd request to `path` must be committed to disk by a quorum, which takes longer than a read.
 pub fn is_write(path: &str) -> bool {
     !matches!(path, RANGE | KEEP_ALIVE)
 }
@@ -83,7 +84,7 @@ impl Api<'_> {
         Ok(stream.result.ok_or(Error::NoKeepAliveResult)?.ttl())
     }
 
-    /// Revokes a lease. One that has expired counts as revoked.
+    /// Revokes an etcd lease. Also succeeds if the lease has already expired.
     pub(super) fn revoke(&mut self, id: LeaseId) -> Result<(), Error> {
         match self.call::<Value>("/v3/lease/revoke", &LeaseMessage { id: Some(id.into()), ttl: None }) {
             Err(error) if !error.is(Kind::LeaseNotFound) => Err(error),
@@ -92,7 +93,7 @@ impl Api<'_> {
     }
 }
 
-/// A key or value in base64.
+/// An etcd key or value in base64.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Base64(String);
 
@@ -123,7 +124,7 @@ impl From<LeaseId> for Decimal {
     }
 }
 
-/// The body of lease requests and of their responses.
+/// The JSON body of etcd's lease requests and responses.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
 struct LeaseMessage {
@@ -138,7 +139,7 @@ impl LeaseMessage {
     }
 }
 
-/// One key, or the keys from `key` up to but excluding `range_end`.
+/// An etcd key range: one key, or the keys from `key` up to but excluding `range_end`.
 #[derive(Clone, Serialize)]
 pub(super) struct Range {
     key: Base64,
@@ -151,7 +152,8 @@ impl Range {
         Self { key: Base64::encode(key), range_end: None }
     }
 
-    /// Returns the keys from `first` through all that begin with `prefix`, which ends in `/`.
+    /// Returns the etcd key range from `first` to the last key that begins with `prefix`, which must end in
+    /// `/`.
     pub(super) fn through_prefix(first: &str, prefix: &str) -> Self {
         // `0` follows `/` in ASCII.
         let end = prefix.strip_suffix('/').unwrap_or(prefix).to_owned() + "0";
@@ -171,7 +173,7 @@ pub(super) struct Txn {
     pub(super) failure: Vec<Op>,
 }
 
-/// A condition of a transaction.
+/// A comparison in an etcd transaction.
 #[derive(Serialize)]
 pub(super) struct Compare {
     key: Base64,
@@ -218,7 +220,7 @@ impl Compare {
     }
 }
 
-/// An operation in a transaction.
+/// An operation in an etcd transaction.
 #[derive(Serialize)]
 pub(super) enum Op {
     #[serde(rename = "request_range")]
@@ -249,7 +251,8 @@ pub(super) struct Header {
 
 #[derive(Deserialize)]
 pub(super) struct RangeResponse {
-    /// Required, so that an arbitrary JSON object is not mistaken for an empty range and thus for a free lease.
+    /// The response header. It is required, so that an arbitrary JSON object is not mistaken for an empty
+    /// range and thus for a free lease.
     #[serde(rename = "header")]
     _header: Header,
     #[serde(default)]

@@ -1,4 +1,5 @@
-//! Challenges in etcd: the keys by which higher-priority nodes request the lease holder to step down.
+//! Preemption requests (challenges): the etcd keys with which higher-priority nodes request that the lease
+//! holder step down.
 
 use std::time::Duration;
 
@@ -10,12 +11,12 @@ use super::holder;
 use super::subject::Subject;
 use crate::takeover::lease::{Challenge, Challenger, LeaseId, Response};
 
-/// Ends the value of a challenge for which an operator command is waiting.
+/// Suffix of a preemption request's value in etcd if an operator command is waiting for the preemption.
 const MANUAL_SUFFIX: &str = " ordered";
-/// How long etcd keeps a challenge that is not repeated.
+/// How long etcd keeps a preemption request that is not repeated.
 const CHALLENGE_TTL: Duration = Duration::from_secs(4);
 
-/// Writes this node's challenge if the lease has a holder, and returns the holder.
+/// Writes this node's preemption request to etcd if another node holds the lease. Returns the lease holder.
 pub(super) fn write(
     api: &mut Api<'_>,
     subject: Subject<'_>,
@@ -39,20 +40,21 @@ pub(super) fn write(
     Ok(if txn.succeeded { holder::response(&txn.into_range()?, subject) } else { Response::Free })
 }
 
-/// Returns the challenger in `range` that would win a VRRP election.
+/// Of the nodes with a preemption request in `range`, returns the node that would win a VRRP election.
 pub(super) fn strongest(range: &RangeResponse, subject: Subject<'_>) -> Option<Challenger> {
     parse(range, subject).max_by_key(|challenger| (challenger.challenge.priority, challenger.address))
 }
 
-/// Returns the challenger for which a free lease is reserved, unless this node is a challenger too. Without the reservation a
-/// `nopreempt` backup could acquire the lease first when the holder steps down. Challengers compete by priority.
+/// Returns the preempting node for which a free lease is reserved, or `None` if this node has requested
+/// preemption too; such nodes compete by priority. Without the reservation, a `nopreempt` backup could
+/// acquire the lease first when the lease holder steps down.
 pub(super) fn reservation(range: &RangeResponse, subject: Subject<'_>) -> Option<Challenger> {
     let is_challenger =
         parse(range, subject).any(|challenger| challenger.address.to_string() == subject.node);
     strongest(range, subject).filter(|_| !is_challenger)
 }
 
-/// Returns the challengers in `range`, ignoring malformed values.
+/// Returns the nodes that have a preemption request in `range`, ignoring malformed values.
 fn parse(range: &RangeResponse, subject: Subject<'_>) -> impl Iterator<Item = Challenger> {
     range.kvs.iter().filter(move |entry| holder::is_challenge(entry, subject)).filter_map(|entry| {
         let value = entry.value.decode()?;
@@ -142,7 +144,7 @@ mod tests {
         }
     }
 
-    /// The queries are those of node 10.0.0.2.
+    /// The queries in this test are sent by node 10.0.0.2.
     #[test]
     fn a_free_lease_is_reserved_for_challengers() {
         let request =
@@ -157,7 +159,8 @@ mod tests {
         }
     }
 
-    /// A role for only `/vrrpd/web/holder` was sufficient before challenges existed, and must keep working.
+    /// An etcd role with access to only `/vrrpd/web/holder` was sufficient before preemption requests
+    /// existed, and must keep working.
     #[test]
     fn a_role_for_the_holder_key_is_enough_to_hold_the_lease() {
         let denied = || (403, r#"{"error":"etcdserver: permission denied","code":7}"#.to_owned());

@@ -11,7 +11,7 @@ use serde_json::Value;
 const PERMISSION_DENIED: u64 = 7;
 const UNAUTHENTICATED: u64 = 16;
 
-/// Limit on the characters of an error text from the server.
+/// Maximum length of an error message from etcd, in characters.
 const MAX_MESSAGE_LENGTH: usize = 200;
 
 /// Why a request to etcd failed.
@@ -65,24 +65,24 @@ pub(super) fn sanitize(text: &str, max_length: usize) -> String {
     text.chars().filter(|c| !c.is_control()).take(max_length).collect()
 }
 
-/// The error responses that vrrpd distinguishes.
+/// The etcd error responses that vrrpd distinguishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// The lease has expired or was revoked.
     LeaseNotFound,
     /// A lease with this ID has been granted before.
     LeaseExists,
-    /// The request has no token, or one that has expired or was invalidated.
+    /// The request has no authentication token, or its token has expired or was invalidated.
     LoginRequired,
     /// The user name or the password is wrong.
     LoginRejected,
-    /// The cluster has no authentication, so it refuses logins.
+    /// Authentication is disabled in the etcd cluster, so it refuses logins.
     AuthDisabled,
-    /// The user's roles do not cover the keys.
+    /// The etcd user has no permission for the requested keys.
     PermissionDenied,
     /// The NOSPACE alarm is active: etcd renews and revokes leases, but grants none.
     NoSpace,
-    /// Any other error. It may concern only the member that responded.
+    /// Any other etcd error. It may concern only the endpoint that responded.
     Other,
 }
 

@@ -12,7 +12,7 @@ pub(super) fn list(api: &mut Api<'_>, subject: Subject<'_>) -> Result<Vec<Fencin
     parse(&api.range(&Range::prefix(&subject.record_prefix()))?, subject)
 }
 
-/// Returns the operation that writes this node's fencing record, if the takeover has fencing.
+/// Returns the etcd operation that writes this node's fencing record, if fencing is configured.
 pub(super) fn put_own(subject: Subject<'_>, id: LeaseId) -> Option<Op> {
     subject.fence_name.map(|node| Op::put(&(subject.record_prefix() + node), &id.0.to_string(), None))
 }
@@ -60,7 +60,8 @@ fn change(subject: Subject<'_>, compare: Vec<Compare>, op: Op) -> Txn {
     Txn { compare, success: vec![op, all()], failure: vec![all()] }
 }
 
-/// Parses fencing records. A malformed one is an error rather than ignored, because its node may need fencing.
+/// Parses fencing records. A malformed record is an error rather than ignored, because its node may need
+/// fencing.
 fn parse(range: &RangeResponse, subject: Subject<'_>) -> Result<Vec<FencingRecord>, Error> {
     let prefix = subject.record_prefix();
     let record = |entry: &KeyValue| {

@@ -1,14 +1,16 @@
-//! Reads and interprets the key that names the lease holder.
+//! Reads and interprets the etcd key that names the lease holder.
 
 use super::api::{Api, KeyValue, Range, RangeResponse};
 use super::error::{Error, Kind, sanitize};
 use super::subject::Subject;
 use crate::takeover::lease::Response;
 
-/// Limit on the characters of a holder's name. Any etcd client may have written it.
+/// Maximum length of the lease holder's name in characters. The name is untrusted: any etcd client may have
+/// written it.
 const MAX_NAME_LENGTH: usize = 64;
 
-/// Reads the holder key and all challenges. A role that covers only the holder key suffices for nodes that never challenge.
+/// Reads the lease holder and all preemption requests from etcd. If the etcd user may not read the requests,
+/// reads only the lease holder, which suffices for nodes that never preempt.
 pub(super) fn read(api: &mut Api<'_>, subject: Subject<'_>) -> Result<RangeResponse, Error> {
     let key = subject.holder_key();
     match api.range(&Range::through_prefix(&key, &subject.challenge_prefix())) {
@@ -21,7 +23,7 @@ pub(super) fn is_challenge(entry: &KeyValue, subject: Subject<'_>) -> bool {
     entry.key.decode().is_some_and(|key| key.starts_with(&subject.challenge_prefix()))
 }
 
-/// Returns the holder key's entry in a range that may also contain challenges.
+/// Returns the etcd key that names the lease holder, from a range that may also contain preemption requests.
 pub(super) fn entry<'r>(range: &'r RangeResponse, subject: Subject<'_>) -> Option<&'r KeyValue> {
     range.kvs.iter().find(|entry| !is_challenge(entry, subject))
 }

@@ -5,13 +5,13 @@ use serde_json::json;
 use super::api::Reply;
 use super::error::{self, Error, Kind};
 
-/// The path of the login request.
+/// The URL path of etcd's login request.
 pub const PATH: &str = "/v3/auth/authenticate";
 
 /// The result of a login to which etcd responded.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Login {
-    /// The token for further requests.
+    /// The authentication token for further etcd requests.
     Accepted(String),
     /// Authentication is disabled, so requests must carry no token.
     NotNeeded,
@@ -19,12 +19,12 @@ pub enum Login {
     Rejected(String),
 }
 
-/// Whether the request must be repeated with a new token.
+/// Whether etcd rejected a request because it needs a new authentication token.
 pub fn is_needed((_, body): &Reply) -> bool {
     error::kind(body) == Some(Kind::LoginRequired)
 }
 
-/// Logs in. `post` sends one request.
+/// Logs in to etcd, using `post` to send the HTTP request.
 ///
 /// # Errors
 /// etcd did not respond.

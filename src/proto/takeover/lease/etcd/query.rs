@@ -11,8 +11,9 @@ use crate::takeover::lease::{LeaseId, Query, Response};
 /// A query's response, with the fencing token if this node holds the lease.
 type Outcome = (Response, Option<u64>);
 
-/// Runs a query, using `post` to send each HTTP request. If this node holds the lease, also returns the fencing token: the
-/// revision that created the holder key, which increases with every change of holder.
+/// Runs an etcd query, using `post` to send each HTTP request. If this node holds the lease, also returns the
+/// fencing token: the etcd revision at which the lease was acquired, which increases with every change of
+/// lease holder.
 pub fn run(query: Query, subject: Subject<'_>, post: Post<'_>) -> Outcome {
     try_run(query, subject, &mut Api(post))
         .unwrap_or_else(|error| (Response::Failed(error.to_string()), None))
@@ -55,7 +56,7 @@ fn acquire(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Outco
     };
     txn.success.push(Op::Delete(Range::prefix(&subject.challenge_prefix())));
     let result = match api.txn(&txn) {
-        // The user's role may cover only the holder key.
+        // The etcd user may have permission only for the lease holder's key.
         Err(error) if error.is(Kind::PermissionDenied) => {
             txn.success.pop();
             api.txn(&txn)?
@@ -79,7 +80,8 @@ fn renew(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Outcome
     })
 }
 
-/// Reports a grant if lease `id` is alive for `ttl` and the holder key is attached to it, and the actual holder otherwise.
+/// Returns [`Response::Granted`] if lease `id` is alive for `ttl` and etcd's lease holder key is attached to
+/// it. Otherwise returns which node holds the lease, if any.
 fn confirm(range: &RangeResponse, subject: Subject<'_>, id: LeaseId, ttl: Option<Duration>) -> Outcome {
     match (holder::entry(range, subject), ttl) {
         (Some(entry), Some(ttl)) if entry.lease.get() == Some(id.0) => {
@@ -89,7 +91,7 @@ fn confirm(range: &RangeResponse, subject: Subject<'_>, id: LeaseId, ttl: Option
     }
 }
 
-/// Sends the requests that acquire the lease, without changing any key. Returns the current holder.
+/// Tests that the lease could be acquired, without changing any etcd key. Returns the current lease holder.
 fn probe(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Response, Error> {
     let holder = read_holder(api, subject)?;
     grant(api, id, subject.ttl)?;
@@ -102,13 +104,13 @@ fn probe(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Respons
     written.map(|_| holder)
 }
 
-/// Returns the operations that make this node the holder and write its fencing record.
+/// Returns the etcd operations that make this node the lease holder and write its fencing record.
 fn holder_writes(subject: Subject<'_>, id: LeaseId) -> Vec<Op> {
     let holder = Op::put(&subject.holder_key(), subject.node, Some(id));
     [holder].into_iter().chain(fencing_records::put_own(subject, id)).collect()
 }
 
-/// Grants a lease and returns its remaining time.
+/// Creates an etcd lease and returns its remaining TTL.
 fn grant(api: &mut Api<'_>, id: LeaseId, ttl: Duration) -> Result<Duration, Error> {
     match api.grant(id, ttl) {
         // An earlier attempt timed out but took effect, so the lease may be about to expire.

@@ -1,16 +1,16 @@
-//! The takeover and node that a query concerns, and their keys in etcd.
+//! The `vrrp_takeover` block and node that an etcd query is for, and their keys in etcd.
 
 use std::time::Duration;
 
-/// The takeover and node that an etcd query concerns.
+/// The `vrrp_takeover` block and node that an etcd query is for.
 #[derive(Clone, Copy, Debug)]
 pub struct Subject<'a> {
-    /// Takeover name, which is part of every key.
+    /// Name of the `vrrp_takeover` block, which is part of every etcd key.
     pub takeover: &'a str,
     /// This node's address, which is stored as the lease holder.
     pub node: &'a str,
     pub ttl: Duration,
-    /// The name in this node's fencing record, if the takeover has fencing.
+    /// This node's name in its fencing record, if fencing is configured.
     pub fence_name: Option<&'a str>,
 }
 
@@ -19,7 +19,8 @@ impl Subject<'_> {
         format!("/vrrpd/{}/holder", self.takeover)
     }
 
-    /// Challenges sort directly after the holder key, so that one range request reads both.
+    /// Returns the etcd key prefix of preemption requests. They sort directly after the lease holder's key,
+    /// so that one range request reads both.
     pub(super) fn challenge_prefix(self) -> String {
         self.holder_key() + "/"
     }
