@@ -34,8 +34,8 @@ use vrrpd_model::config::{ProcessOptions, Scheduling};
 /// keepalived's default umask, which restricts the files of the daemon and its scripts to their owner.
 const UMASK: u32 = 0o177;
 
-/// Applies the scheduling settings whose keywords begin with `prefix`, such as `vrrp_rt_priority`. A failure
-/// is only logged as a warning.
+/// Applies the process scheduling settings whose configuration keywords begin with `prefix`, such as
+/// `vrrp_rt_priority`. A failure is only logged as a warning.
 pub fn apply_scheduling(prefix: &str, wanted: &Scheduling) {
     let warn_on_error = |keyword: &str, result| warn_on_error(&format!("{prefix}_{keyword}"), result);
     if let Some(name) = &wanted.name {

@@ -15,7 +15,7 @@ pub(super) struct Client(Arc<Shared>);
 #[derive(Debug, Default)]
 struct Shared {
     files: TlsClient,
-    /// `None` until loading succeeds, so that unreadable files are tried again.
+    /// The TLS context; `None` until loading succeeds, so that unreadable files are tried again.
     context: Mutex<Option<Arc<TlsContext>>>,
 }
 

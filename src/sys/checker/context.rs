@@ -1,4 +1,4 @@
-//! The resources that all probes share.
+//! The resources that all health check probes share.
 
 use vrrpd_model::config::TlsClient;
 use vrrpd_proto::balancer::{Outcome, Target};
@@ -23,7 +23,8 @@ impl ProbeContext {
         Self { programs: Programs::new(permissions), client: Client::new(tls), vips: Vips::default() }
     }
 
-    /// Sets the addresses that a check may use as `bindto` although another node holds them.
+    /// Sets the VIPs, which a health check may use as its `bindto` address although another node may hold
+    /// them.
     #[must_use]
     pub fn with_vips(self, vips: Vips) -> Self {
         Self { vips, ..self }
@@ -37,7 +38,8 @@ impl ProbeContext {
         &self.client
     }
 
-    /// A check that is bound to a VIP has no result while this node does not hold the VIP.
+    /// Converts a probe's error to its outcome. A check that is bound to a VIP has no result while this node
+    /// does not hold the VIP.
     pub(super) fn outcome_of(&self, error: ProbeError, target: &Target) -> Outcome {
         match error {
             ProbeError::NoSource(message)

@@ -11,8 +11,8 @@ use super::deadline::Deadline;
 use super::error::{ProbeError, describe};
 use super::socket::connect;
 
-/// A whole dialogue may take this many times `connect_timeout`. keepalived limits only each step, so a server that
-/// trickles data never gets a result there.
+/// A whole HTTP, TLS or SMTP check may take this many times `connect_timeout`. keepalived limits only each
+/// step, so its check never ends if a server trickles data.
 const TOTAL_TIMEOUT_FACTOR: u32 = 10;
 
 /// The client side of a protocol, without the socket. Implementations buffer a bounded amount of input.
@@ -23,10 +23,10 @@ pub(super) trait Dialogue {
     /// Processes received bytes. They are never empty, and may be any part of a message.
     async fn receive(&mut self, bytes: &[u8]) -> Result<Step, ProbeError>;
 
-    /// The result after the server has closed the connection.
+    /// The result of the health check after the server has closed the connection.
     async fn closed(&mut self) -> Result<(), ProbeError>;
 
-    /// The result after the connection has failed with `cause`, such as a reset.
+    /// The result of the health check after the connection has failed with `cause`, such as a reset.
     async fn aborted(&mut self, cause: ProbeError) -> Result<(), ProbeError> {
         Err(cause)
     }
@@ -35,7 +35,7 @@ pub(super) trait Dialogue {
     fn missing(&self) -> &'static str;
 }
 
-/// The next step of a dialogue.
+/// What a health check does next on its connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     /// Keep reading.

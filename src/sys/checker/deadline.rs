@@ -10,7 +10,7 @@ use super::error::ProbeError;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Deadline {
     at: Instant,
-    /// The configured duration, for messages.
+    /// The configured timeout, for error messages.
     after: Duration,
 }
 
@@ -25,7 +25,7 @@ impl Deadline {
         timeout_at(self.at, work).await.ok()
     }
 
-    /// The failure for a timeout while waiting for `missing`: "no answer in 5 s".
+    /// The timeout error of a health check. `missing` names what did not arrive, as in "no answer in 5 s".
     pub(super) fn timeout_error(self, missing: &str) -> ProbeError {
         ProbeError::Server(format!("no {missing} in {} s", self.after.as_secs_f64()))
     }

@@ -15,7 +15,8 @@ pub(super) enum ProbeError {
     Server(String),
     /// A local error, which reveals nothing about the real server.
     Host(String),
-    /// The `bindto` address is not on this host. That is normal for a VIP on a backup, and a path failure otherwise.
+    /// The `bindto` address is not on this host. That is normal for a VIP on a backup node; otherwise the
+    /// check fails.
     NoSource(String),
 }
 
@@ -92,7 +93,7 @@ pub(super) fn unreachable(error: &io::Error) -> ProbeError {
             | Errno::EINTR,
         )
         | None => ProbeError::host("cannot connect", error),
-        // The kernel's errors for these two route types do not suggest a route.
+        // The kernel's error messages for these two route types do not mention routing.
         Some(Errno::EINVAL) => ProbeError::server("invalid argument (blackhole route?)"),
         Some(Errno::EACCES) => ProbeError::server("permission denied (prohibit route?)"),
         Some(_) => ProbeError::Server(describe(error)),

@@ -41,10 +41,10 @@ pub enum TlsError {
     /// OpenSSL does not accept this host name or address as the identity to verify.
     #[error("OpenSSL cannot verify a certificate for {0}")]
     ServerName(String),
-    /// The handshake or a record failed, for OpenSSL's reason.
+    /// The TLS handshake or a TLS record failed; contains OpenSSL's error text.
     #[error("TLS: {0}")]
     Protocol(String),
-    /// The server's certificate failed verification, for OpenSSL's reason.
+    /// The server's certificate failed verification; contains OpenSSL's error text.
     #[error("TLS: its certificate does not count: {0}")]
     Certificate(String),
     #[error("closed the connection before TLS began")]
@@ -97,8 +97,8 @@ macro_rules! library {
     };
 }
 
-/// The consequence of a missing library. Checks have no result then, since failing them would take all real
-/// servers down at once.
+/// The part of the error message that explains the effect of a missing library. Health checks have no result
+/// then, since failing them would take all real servers down at once.
 const CONSEQUENCE: &str =
     "until it is installed real servers are not judged by this, and stay in the table or out of it";
 

@@ -17,10 +17,11 @@ use crate::script::{Group, ScriptPermission, ScriptPermissions, Starter};
 
 /// How long a script may take to exit after SIGTERM.
 const GRACE: Duration = Duration::from_secs(2);
-/// The exit status by which shells and the JVM report SIGTERM. After a timeout it is not a dynamic weight.
+/// The exit status by which shells and the JVM report SIGTERM. After a timeout, `misc_dynamic` does not treat
+/// this status as a weight.
 const TERMINATED: i32 = 128 + Signal::SIGTERM as i32;
 
-/// The permissions and the process starter for `MISC_CHECK` scripts.
+/// Starts `MISC_CHECK` scripts, each as its configured user and only if it may run.
 #[derive(Clone, Debug)]
 pub(super) struct Programs {
     permissions: Arc<Mutex<ScriptPermissions>>,
@@ -28,12 +29,14 @@ pub(super) struct Programs {
 }
 
 impl Programs {
-    /// Commands that `permissions` does not know yet are resolved when they first run.
+    /// Creates the script starter. Commands that are not in `permissions` yet are validated when they first
+    /// run.
     pub(super) fn new(permissions: ScriptPermissions) -> Self {
         Self { permissions: Arc::new(Mutex::new(permissions)), starter: Starter::default() }
     }
 
-    /// Resolves the permission on a helper thread, since that may query name services and file servers.
+    /// Resolves the program and user of `command`, and checks that it may run. Uses a helper thread, since
+    /// that may query name services and file servers.
     async fn permission(&self, command: &Command) -> Result<ScriptPermission, ProbeError> {
         let (permissions, command) = (self.permissions.clone(), command.clone());
         let decide = move || {

@@ -59,8 +59,9 @@ impl Types {
         message
     }
 
-    /// Compares only the sequence number, because some hosts truncate the echoed data. A raw socket receives every ICMP
-    /// message from the target, for IPv4 with its IP header.
+    /// Whether a message is the reply to our echo request. The echoed data is not compared, because some
+    /// hosts truncate it. A raw socket receives every ICMP message from the target, for IPv4 with its IP
+    /// header.
     fn is_reply(self, request: &[u8], packet: &[u8]) -> bool {
         let header = match packet.first() {
             Some(first) if first >> 4 == 4 => usize::from(first & 0x0f) * 4,

@@ -18,8 +18,9 @@ pub(super) fn begin(target: &Target) -> Result<Socket, ProbeError> {
         Ok(()) => Ok(socket),
         Err(error) => match error.raw_os_error() {
             Some(libc::EINPROGRESS) => Ok(socket),
-            // Besides a prohibit route or a missing IPv6 source address, these can mean that a security module denies the
-            // port or that no local port is free. That would affect all real servers, and says nothing about any of them.
+            // Besides a prohibit route or a missing IPv6 source address, these errors can mean that a
+            // security module denies the port or that no local port is free. That would affect all real
+            // servers, and is not a failure of any of them.
             Some(libc::EACCES | libc::EPERM | libc::EADDRNOTAVAIL) if !is_unroutable(target) => {
                 Err(ProbeError::host("cannot connect", &error))
             }

@@ -34,8 +34,8 @@ pub(super) async fn check(
 }
 
 impl Expected<'_> {
-    /// As in keepalived, a reply may be shorter than the expected bytes, and the length limits apply only if bytes are
-    /// expected.
+    /// Validates a UDP reply. As in keepalived, it may be shorter than the expected bytes, and the length
+    /// limits apply only if bytes are expected.
     fn evaluate(self, reply: &[u8]) -> Result<(), ProbeError> {
         let Self { prefix: begin, min_len: least, max_len: most } = self;
         if begin.is_empty() {

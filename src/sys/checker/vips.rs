@@ -12,7 +12,8 @@ use vrrpd_model::config::virtual_server::{GroupEntry, Service};
 pub struct Vips(Arc<[RangeInclusive<IpAddr>]>);
 
 impl Vips {
-    /// Addresses of virtual servers are included because a `quorum_up` script or a separate VRRP daemon may manage them.
+    /// Collects the VIPs of a configuration. Addresses of virtual servers are included because a `quorum_up`
+    /// script or a separate VRRP daemon may manage them.
     pub fn of<'s>(model: &Model, services: impl Iterator<Item = &'s Service>) -> Self {
         let servers = services.filter_map(|service| match *service {
             Service::Address { address, .. } => Some(address),

@@ -23,7 +23,7 @@ const FIRST_POLL_DELAY: Duration = Duration::from_millis(10);
 
 /// TCP connections in progress, each with an ID and caller data of type `T`.
 pub struct Connections<T> {
-    /// Connections that have not been polled yet; `poll_at` is when they will be.
+    /// Connections that have not been polled yet; their first poll is at `poll_at`.
     unpolled: Vec<(u32, Opening<T>)>,
     poll_at: Option<Instant>,
     epoll: Watched<Epoll>,
@@ -64,7 +64,7 @@ impl<T> Connections<T> {
         }
     }
 
-    /// The latest time to call [`Self::take_completed`].
+    /// The time by which [`Self::take_completed`] must be called.
     pub fn deadline(&self) -> Option<Instant> {
         let late = self.timeouts.first().map(|(until, _)| *until);
         self.poll_at.into_iter().chain(late).min()

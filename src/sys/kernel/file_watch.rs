@@ -36,8 +36,8 @@ use super::{now, sleep_until};
 const MAX_BYTES: u64 = 127;
 /// Interval for polling files, and for retrying a directory that is missing or cannot be watched.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long to wait for the file system when all files are read or initialized. Slower files are reported
-/// when they respond.
+/// How long to wait for the file system when all tracked files are read or initialized at once. The value of
+/// a slower file is reported once it has been read.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A new value of a tracked file.
@@ -185,7 +185,8 @@ impl FileWatch {
         responsive
     }
 
-    /// Adds an inotify watch. The directory must have just responded, or this could block.
+    /// Adds an inotify watch on a directory. The caller must have just accessed it successfully, since this
+    /// blocks on a dead file server.
     fn watch_directory(&mut self, directory: usize) {
         let Some(inotify) = &self.inotify else { return };
         let flags = AddWatchFlags::IN_CLOSE_WRITE
@@ -286,7 +287,8 @@ impl FileWatch {
         self.apply_reading(file, reading);
     }
 
-    /// A missing or unreadable file counts as 0. A number beyond 32 bits or a resource shortage leaves the value unchanged.
+    /// Records the result of reading a tracked file. A missing or unreadable file counts as 0. A number
+    /// beyond 32 bits or a resource shortage leaves the value unchanged.
     fn apply_reading(&mut self, file: usize, Reading { needs_polling: is_untold, text }: Reading) {
         let known = &mut self.files[file];
         known.needs_polling = is_untold;

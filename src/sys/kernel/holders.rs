@@ -1,12 +1,13 @@
-//! Reference counting for addresses, routes and rules. Several instances may configure the same one, and it
-//! is removed when the last releases it.
+//! Reference counting for addresses, routes and rules. Several instances may configure the same object, which
+//! is removed when the last of them releases it.
 
 use vrrpd_proto::engine::InstanceId;
 
 /// The owner of an address, route or rule: an instance, or `None` for the `static_*` blocks.
 pub type Holder = Option<InstanceId>;
 
-/// The holders of one address, route or rule. The first is stored inline, since there is rarely a second.
+/// The owners (instances or `static_*` blocks) of one address, route or rule. The first is stored inline,
+/// since there is rarely a second.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Holders {
     first: Option<Holder>,
@@ -22,7 +23,7 @@ impl Holders {
         }
     }
 
-    /// Removes `holder` if it is present.
+    /// Removes `holder` from the owners, if it is among them.
     pub(super) fn remove(&mut self, holder: Holder) {
         if self.first == Some(holder) {
             self.first = self.others.pop();
@@ -39,7 +40,7 @@ impl Holders {
         self.first.is_none()
     }
 
-    /// Whether `holder` is the only holder.
+    /// Whether `holder` is the only owner of the address, route or rule.
     pub(super) fn is_only(&self, holder: Holder) -> bool {
         self.others.is_empty() && self.first == Some(holder)
     }

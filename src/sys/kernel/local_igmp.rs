@@ -5,7 +5,7 @@ use std::fs;
 use serde::{Deserialize, Serialize};
 use tracing::{debug, warn};
 
-/// The sysctl that controls these reports in this network namespace.
+/// The sysctl that controls link-local IGMP reports in this network namespace.
 const SETTING: &str = "/proc/sys/net/ipv4/igmp_link_local_mcast_reports";
 
 /// Remembers whether vrrpd has disabled link-local IGMP reports, so that it can restore them.
@@ -15,7 +15,7 @@ pub struct LocalIgmp {
 }
 
 impl LocalIgmp {
-    /// Disables the reports. If they are already disabled, [`Self::restore`] leaves them so.
+    /// Disables link-local IGMP reports. If they are already disabled, [`Self::restore`] leaves them so.
     pub fn disable(&mut self) {
         match fs::read_to_string(SETTING) {
             Ok(value) if value.trim() == "0" => {}
@@ -27,7 +27,7 @@ impl LocalIgmp {
         }
     }
 
-    /// Enables the reports again if [`Self::disable`] changed the setting.
+    /// Enables link-local IGMP reports again if [`Self::disable`] changed the setting.
     pub fn restore(&mut self) {
         if std::mem::take(&mut self.changed)
             && let Err(error) = fs::write(SETTING, "1")

@@ -37,9 +37,9 @@ type Contents = [Vec<Message>; 2];
 pub struct Marks {
     kernel: Transactions,
     removals: RemovalWatch,
-    /// The name and contents that the table should have.
+    /// The name and contents that the firewall mark table should have.
     wanted: Option<(String, Contents)>,
-    /// The name and contents that the table has in the kernel.
+    /// The name and contents that the firewall mark table has in the kernel.
     installed: Option<(String, Contents)>,
 }
 
@@ -113,7 +113,7 @@ impl Marks {
         Ok(())
     }
 
-    /// Deletes the table.
+    /// Deletes the firewall mark table.
     pub fn remove(&mut self) {
         if let Some((name, _)) = self.installed.take() {
             self.remove_table(&name);

@@ -49,7 +49,7 @@ impl Promotion {
         Self { changed, refused }
     }
 
-    /// The interfaces on which the sysctl could not be enabled.
+    /// The interfaces on which `promote_secondaries` could not be enabled.
     pub(super) fn refused(&self) -> &[IfIndex] {
         &self.refused
     }
@@ -67,7 +67,8 @@ fn path(interface: &str) -> String {
     format!("net/ipv4/conf/{interface}/promote_secondaries")
 }
 
-/// The user name under which the sysctl is registered. It cannot collide with an interface name.
+/// The owner name under which the change of `promote_secondaries` is recorded. It cannot collide with an
+/// interface name.
 fn user(interface: &IfName) -> String {
     format!("promote_secondaries of {interface}")
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vrrpd_model::units::{Backoff, Instant};
 
-/// After this time without interference, the backoff starts over.
+/// The backoff is reset once no other process has changed the kernel state for this long.
 const QUIET: Duration = Duration::from_secs(120);
 
 /// Schedules the next attempt to restore kernel state.
@@ -17,8 +17,8 @@ pub(super) struct Retry {
 }
 
 impl Retry {
-    /// Records interference by another process and schedules a repair. Returns whether it is the first after
-    /// a quiet period.
+    /// Records that another process changed the kernel state, and schedules a repair. Returns whether this is
+    /// the first such change after a quiet period.
     pub(super) fn lost(&mut self, now: Instant) -> bool {
         let is_first = self.last.is_none_or(|last| now >= last + self.backoff.pause() + QUIET);
         if is_first {

@@ -40,7 +40,7 @@ pub(super) fn message(rule: &Rule) -> RuleMessage {
     message
 }
 
-/// The netlink flags for adding a rule, which fail if it exists.
+/// The netlink flags for adding a rule. They make the request fail if the rule exists.
 pub(super) const ADD_FLAGS: u16 = NLM_F_CREATE | NLM_F_EXCL;
 
 /// Whether a request to remove `asked` would also match `rule` in the kernel.
@@ -63,12 +63,12 @@ pub(super) fn request(family: Family) -> RuleMessage {
     message
 }
 
-/// The key that the kernel will have for this rule.
+/// The address family and priority that this rule will have in the kernel.
 pub(super) fn key(rule: &Rule) -> RuleKey {
     RuleKey { family: rule.family, priority: rule.priority }
 }
 
-/// The key of a rule in a message from the kernel.
+/// The address family and priority of a rule in a message from the kernel.
 pub(super) fn key_of(message: &RuleMessage) -> Option<RuleKey> {
     let family = match message.header.family {
         AddressFamily::Inet => Family::V4,

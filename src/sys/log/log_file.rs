@@ -33,7 +33,7 @@ impl Sink for LogFile {
         self.open.as_mut().is_some_and(|(file, _)| file.write_all(line).is_ok())
     }
 
-    /// Does not wait: a file either has room, or will not have any soon.
+    /// Returns at once: if the log file cannot be written, waiting would not help.
     fn wait(&self, _: PollTimeout) {}
 }
 

@@ -134,21 +134,21 @@ struct Sinks {
     /// lines.
     caller: Option<(String, Lossy<Box<dyn Sink + Send>>)>,
     file: Option<Lossy<LogFile>>,
-    /// Replaces `file` while a dedicated thread writes to it.
+    /// The sink that replaces `file` while a dedicated thread writes the log file.
     threaded_file: Option<Lossy<ThreadedSink<LogFile>>>,
     stamp: Stamp,
     line: Line,
-    /// The buffered records, while output is deferred.
+    /// The buffered log records, while output is deferred.
     deferred: Option<Vec<Record>>,
     overflow: u64,
-    /// Whether records are buffered; readable without the lock.
+    /// Whether log records are buffered; readable without the lock.
     has_deferred: Arc<AtomicBool>,
 }
 
 impl Sinks {
     /// Maximum line length in bytes: longer than any of our messages, and below the limit of syslog daemons.
     const MAX: usize = 4000;
-    /// Maximum number of buffered records.
+    /// Maximum number of buffered log records.
     const MAX_DEFERRED: usize = 1000;
 
     fn log(&mut self, event: &Event<'_>, instance: Option<&str>) {
@@ -287,8 +287,8 @@ impl LogHandle {
         LogThread(self.clone())
     }
 
-    /// Copies errors to `console`, prefixed by `name`, until [`Self::detach_caller`]. It belongs to the
-    /// command that started the daemon.
+    /// Copies errors to `console`, prefixed by `name`, until [`Self::detach_caller`]. `console` belongs to
+    /// the command that started the daemon.
     pub fn attach_caller(&self, name: &str, console: OwnedFd) {
         let console: Box<dyn Sink + Send> = Box::new(Console::new(File::from(console)));
         self.sinks().caller = Some((name.to_owned(), Lossy::new(console)));
@@ -304,8 +304,8 @@ impl LogHandle {
         self.sinks().caller = None;
     }
 
-    /// Logs a panic and flushes the buffered records, since the process may exit before anything else does.
-    /// A captured `backtrace` follows line by line, because the length of a log line is limited.
+    /// Logs a panic and flushes the buffered records, since the process may exit before the next flush. A
+    /// captured `backtrace` follows line by line, because the length of a log line is limited.
     fn log_panic(&self, panic: &str, backtrace: &Backtrace) {
         let is_captured = backtrace.status() == BacktraceStatus::Captured;
         let frames = if is_captured { backtrace.to_string() } else { String::new() };
@@ -347,13 +347,13 @@ impl DeferredLog {
         self.has_lines.load(Ordering::Acquire) && !self.log.sinks().flush(SOME)
     }
 
-    /// See [`LogHandle::spawn_file_thread`].
+    /// Writes the log file from a dedicated thread; see [`LogHandle::spawn_file_thread`].
     pub fn spawn_file_thread(&self) -> LogThread {
         self.log.spawn_file_thread()
     }
 }
 
-/// Writes the buffered records and ends the deferral.
+/// Writes the buffered log records and stops deferring output.
 impl Drop for DeferredLog {
     fn drop(&mut self) {
         let mut outlets = self.log.sinks();
@@ -370,7 +370,7 @@ impl LogThread {
     const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 }
 
-/// Waits for the remaining lines. Later lines are written directly.
+/// Waits until the log thread has written the remaining lines. Later lines are written directly.
 impl Drop for LogThread {
     fn drop(&mut self) {
         let aside = self.0.sinks().threaded_file.take();

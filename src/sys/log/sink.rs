@@ -12,7 +12,7 @@ pub(super) trait Sink {
     /// Blocks for at most `timeout` until a line would be accepted.
     fn wait(&self, _timeout: PollTimeout) {}
 
-    /// The number of accepted lines that were lost later, since the last call.
+    /// The number of log lines that were accepted but then lost, since the last call.
     fn take_refused(&mut self) -> u64 {
         0
     }

@@ -13,7 +13,7 @@ pub(super) struct Stamp {
 }
 
 impl Stamp {
-    /// Updates both formats to `now`.
+    /// Updates the cached syslog and console timestamps to `now`.
     pub(super) fn set(&mut self, now: DateTime<Utc>) {
         if self.second == Some(now.timestamp()) {
             return;

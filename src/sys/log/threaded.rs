@@ -21,7 +21,7 @@ pub(super) struct ThreadedSink<O> {
     lines: SyncSender<Vec<u8>>,
     /// Number of queued lines that the inner sink rejected.
     refused: Arc<AtomicU64>,
-    /// Returns the inner sink once all lines have been written.
+    /// The channel on which the thread returns the inner sink once all lines have been written.
     over: Receiver<O>,
 }
 

@@ -27,7 +27,7 @@ pub struct Hooks {
     permissions: ScriptPermissions,
     queue: Queue<Call>,
     steps: Vec<Step<Call>>,
-    /// Scripts that may start, and since when.
+    /// Notify scripts that are ready to start, each with the time at which it became ready.
     ready: VecDeque<(Instant, HookId, Call)>,
     /// The number of scripts in `ready` for each instance.
     ready_of: HashMap<InstanceId, usize>,
@@ -39,7 +39,8 @@ pub struct Hooks {
     ended: JoinSet<HookId>,
 }
 
-/// A notify script has exited or no longer counts as starting. Pass it to [`Hooks::ended`].
+/// Event that a notify script has exited, or has run long enough for another to start. Pass it to
+/// [`Hooks::ended`].
 #[derive(Debug)]
 pub struct HookEvent(EventKind);
 
@@ -57,17 +58,19 @@ impl Default for Hooks {
 }
 
 impl Hooks {
-    /// Maximum number of scripts that are starting at once. The scripts of a thousand new MASTERs must not
-    /// take the CPU from their adverts. It also bounds the scripts lost in a worker crash, since the next
-    /// worker assumes that they ran.
+    /// Maximum number of notify scripts that are starting at once, so that a thousand instances that become
+    /// MASTER still have the CPU time to send adverts. The limit also bounds the scripts lost in a worker
+    /// crash, since the next worker assumes that they ran.
     const MAX_STARTING: usize = 4;
-    /// A script that runs longer than this is assumed to be waiting for something.
+    /// A notify script that runs longer than this is assumed to be blocked rather than using the CPU, so
+    /// another may start.
     const BUSY_TIME: Duration = Duration::from_millis(5);
     /// A spawn that takes longer than this, as on a dead file server, no longer delays other scripts.
     const SPAWN_TIMEOUT: Duration = Duration::from_secs(1);
     /// Number of scripts spawned in one step, so that adverts can be sent between steps.
     const BURST: usize = 2;
-    /// keepalived gives a script this long at shutdown, even with `child_wait_time 0`.
+    /// Minimum time that a notify script gets at shutdown. keepalived allows this much even with
+    /// `child_wait_time 0`.
     pub const MIN_TIME_AT_STOP: Duration = Duration::from_secs(1);
 
     /// Creates a runner for the scripts that `permissions` allows.
@@ -86,13 +89,13 @@ impl Hooks {
         }
     }
 
-    /// Applies the permissions of a new configuration. Running scripts continue.
+    /// Applies the script permissions of a new configuration. Running scripts continue.
     pub fn set_permissions(&mut self, permissions: ScriptPermissions) {
         self.permissions = permissions;
     }
 
-    /// Queues the scripts for a change of an instance, with `variable` in their environment. They start in a
-    /// later call of [`Self::due`].
+    /// Queues the notify scripts for an event of an instance, with `variable` in their environment. They
+    /// start in a later call of [`Self::due`].
     pub fn notice(
         &mut self,
         now: Instant,
@@ -161,7 +164,8 @@ impl Hooks {
         self.starting.len() < Self::MAX_STARTING
     }
 
-    /// Waits until a script exits or makes room for another; forever while none runs. Cancel-safe.
+    /// Waits until a notify script exits, or has run long enough for another to start; forever while none
+    /// runs. Cancel-safe.
     pub async fn next(&mut self) -> HookEvent {
         loop {
             tokio::select! {
@@ -191,12 +195,13 @@ impl Hooks {
         self.take_steps(now, "");
     }
 
-    /// The longest time that [`Self::stop`] can return.
+    /// The longest shutdown wait that [`Self::stop`] can return.
     pub fn longest_stop(child_wait_time: Duration) -> Duration {
         child_wait_time.max(Self::MIN_TIME_AT_STOP) + InstanceQueue::<Call>::STOP_WAIT_TIMEOUT
     }
 
-    /// Begins the shutdown. Returns how long to wait, so that a script that starts late also gets `child_wait_time`.
+    /// Begins the shutdown. Returns how long to wait for notify scripts, so that a script that starts late
+    /// also gets `child_wait_time`.
     pub fn stop(&mut self, now: Instant, child_wait_time: Duration) -> Duration {
         self.queue.stop_all(now, &mut self.steps);
         self.take_steps(now, "");
@@ -207,7 +212,8 @@ impl Hooks {
         }
     }
 
-    /// Whether a script has yet to be started, or a script of the shutdown is still running.
+    /// Whether a notify script has yet to be started, or a script that started during the shutdown is still
+    /// running.
     pub fn is_stopping(&self) -> bool {
         self.queue.is_stopping() || !self.ready.is_empty() || !self.starting.is_empty()
     }
@@ -239,8 +245,8 @@ impl Hooks {
         }
     }
 
-    /// Executes the steps that the queue has produced. `name` is the instance whose notice may have dropped
-    /// states.
+    /// Processes the output of the script queue: marks scripts as ready, and logs dropped state changes under
+    /// the instance name `name`.
     fn take_steps(&mut self, now: Instant, name: &str) {
         for step in self.steps.drain(..) {
             match step {
@@ -314,8 +320,8 @@ impl Hooks {
     }
 }
 
-/// The queue ID for the alert scripts of an instance, so that they wait for each other but never delay state
-/// scripts. Real IDs count up from 0.
+/// The queue ID for the alert scripts of an instance, so that they wait for each other but never delay the
+/// scripts for state changes. Real instance IDs count up from 0.
 fn alerts_of(instance: InstanceId) -> InstanceId {
     InstanceId(!instance.0)
 }

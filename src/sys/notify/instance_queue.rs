@@ -15,9 +15,10 @@ pub(super) struct Batch<H> {
 /// Why a batch of notify scripts may start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StartReason {
-    /// The scripts of the previous state have exited.
+    /// The notify scripts of the previous state change have exited, or the daemon is shutting down.
     Due,
-    /// The scripts of the previous state are still running, but their timeout has passed.
+    /// The notify scripts of the previous state change are still running, but the wait for them has timed
+    /// out.
     Overlapping,
 }
 
@@ -25,13 +26,13 @@ pub(super) enum StartReason {
 #[derive(Debug)]
 pub(super) struct InstanceQueue<H> {
     waiting: VecDeque<Batch<H>>,
-    /// Number of running scripts of the most recently started state.
+    /// Number of notify scripts in the most recently started batch that are still running.
     of_state: usize,
-    /// Number of all running scripts.
+    /// Number of running notify scripts of this instance, from all state changes.
     alive: usize,
-    /// Sequence number of the most recently started state.
+    /// Sequence number of the most recently started batch of notify scripts.
     state: u64,
-    /// When the most recent state was started.
+    /// When the most recent batch of notify scripts was started.
     started: Instant,
     /// At shutdown: the time after which scripts no longer wait for each other.
     ends_waiting: Option<Instant>,
@@ -55,16 +56,17 @@ impl<H> Default for InstanceQueue<H> {
 }
 
 impl<H> InstanceQueue<H> {
-    /// How long the scripts of a state wait for those of the previous state.
+    /// How long the notify scripts of a state change wait for those of the previous state change.
     pub(super) const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
     /// How long scripts still wait for earlier ones after the shutdown has begun.
     pub(super) const STOP_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
-    /// Maximum number of queued states.
+    /// Maximum number of state changes whose notify scripts are queued.
     pub(super) const MAX_WAITING: usize = 32;
-    /// Maximum number of running scripts; further ones wait until one exits.
+    /// Maximum number of running notify scripts per instance; further scripts wait until one exits.
     pub(super) const MAX_ALIVE: usize = 64;
 
-    /// Queues the scripts of a state. Returns how many of the oldest states were dropped to make room.
+    /// Queues the notify scripts of a state change. Returns how many of the oldest state changes were dropped
+    /// to make room.
     pub(super) fn push(&mut self, batch: Batch<H>) -> usize {
         self.waiting.push_back(batch);
         let excess = self.waiting.len().saturating_sub(Self::MAX_WAITING);
@@ -72,7 +74,7 @@ impl<H> InstanceQueue<H> {
         excess
     }
 
-    /// Whether any state is queued.
+    /// Whether any notify scripts are queued.
     pub(super) fn has_waiting(&self) -> bool {
         !self.waiting.is_empty()
     }
@@ -87,7 +89,7 @@ impl<H> InstanceQueue<H> {
         self.ends_waiting.is_some()
     }
 
-    /// Takes the next state whose scripts may start at `now`, with its sequence number.
+    /// Takes the next batch of notify scripts, with its sequence number, if it may start at `now`.
     pub(super) fn next(&mut self, now: Instant) -> Option<(u64, StartReason, Vec<H>)> {
         let turn = match self.due() {
             Some(due) if due <= now => self.start_reason(),
@@ -105,7 +107,7 @@ impl<H> InstanceQueue<H> {
         if self.of_state > 0 && !self.is_stopping() { StartReason::Overlapping } else { StartReason::Due }
     }
 
-    /// When the scripts of the next state may start; `None` if that depends on a script's exit.
+    /// When the next batch of notify scripts may start; `None` if that depends on a script's exit.
     pub(super) fn due(&self) -> Option<Instant> {
         let first = self.waiting.front()?;
         if let Some(end) = self.ends_waiting {
@@ -118,8 +120,8 @@ impl<H> InstanceQueue<H> {
         Some(self.started.max(first.queued_at) + wait)
     }
 
-    /// Adds a script to the current state. Returns `false` if a state is queued or too many scripts are
-    /// running.
+    /// Adds a notify script to the running batch. Returns `false` if another batch is queued or too many
+    /// scripts are running.
     pub(super) fn join(&mut self) -> bool {
         let joins = self.waiting.is_empty() && self.alive < Self::MAX_ALIVE;
         if joins {
@@ -129,12 +131,12 @@ impl<H> InstanceQueue<H> {
         joins
     }
 
-    /// Sequence number of the most recently started state.
+    /// Sequence number of the most recently started batch of notify scripts.
     pub(super) fn state(&self) -> u64 {
         self.state
     }
 
-    /// Records the exit of a script of the state with this sequence number.
+    /// Records the exit of a notify script from the batch with sequence number `state`.
     pub(super) fn ended(&mut self, state: u64) {
         self.alive = self.alive.saturating_sub(1);
         if state == self.state {

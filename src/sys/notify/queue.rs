@@ -1,7 +1,7 @@
 //! Decides the order in which notify scripts start.
 //!
-//! The scripts of one state start together. Those of the instance's next state wait for them for at most
-//! [`InstanceQueue::WAIT_TIMEOUT`], and then start anyway. At shutdown the limit is
+//! The scripts of one state change start together. Those of the instance's next state change wait for them
+//! for at most [`InstanceQueue::WAIT_TIMEOUT`], and then start anyway. At shutdown the limit is
 //! [`InstanceQueue::STOP_WAIT_TIMEOUT`]. Instances do not wait for each other.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -15,16 +15,16 @@ use super::instance_queue::{Batch, InstanceQueue, StartReason};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct HookId(pub(super) u64);
 
-/// An instruction from the queue to its owner.
+/// An action that the notify script queue returns for its caller to execute.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step<H> {
     /// Start this script, and report its exit to [`Queue::ended`].
     Start(HookId, StartReason, H),
-    /// Log that this many queued states of the instance were dropped.
+    /// Log that the queued notify scripts of this many state changes were dropped.
     Dropped(usize),
 }
 
-/// The instance and state that a running script belongs to.
+/// The instance and state change that a running notify script belongs to.
 #[derive(Clone, Copy, Debug)]
 struct Running {
     instance: InstanceId,
@@ -82,8 +82,8 @@ impl<H> Queue<H> {
         self.advance(now, instance, out);
     }
 
-    /// Shortens the wait in every queue, including those of alerts and of deleted instances, which get no
-    /// stop notice.
+    /// At shutdown, shortens the wait for earlier scripts in every queue, including the queues of alert
+    /// scripts and of deleted instances, which get no stop event.
     pub(super) fn stop_all(&mut self, now: Instant, out: &mut Vec<Step<H>>) {
         let instances: Vec<InstanceId> = self.instances.keys().copied().collect();
         for instance in instances {
@@ -96,8 +96,9 @@ impl<H> Queue<H> {
         self.instances.values().any(InstanceQueue::has_waiting)
     }
 
-    /// Starts `notify_master_rx_lower_pri` as part of the current state. Since a peer can trigger it at will,
-    /// it is skipped while the previous run continues or a state is queued.
+    /// Starts `notify_master_rx_lower_pri` alongside the scripts of the current state. Since a peer can
+    /// trigger this script at will, it is skipped while its previous run continues or other scripts are
+    /// queued.
     pub(super) fn lower_priority_advert(&mut self, instance: InstanceId, hook: H, out: &mut Vec<Step<H>>) {
         if self.lower_priority_scripts.contains_key(&instance) {
             return;
@@ -145,7 +146,7 @@ impl<H> Queue<H> {
             || self.instances.values().any(|queue| queue.is_stopping() && queue.has_waiting())
     }
 
-    /// Whether a state of this instance is queued.
+    /// Whether notify scripts of this instance are queued.
     pub(super) fn has_queued(&self, instance: InstanceId) -> bool {
         self.instances.get(&instance).is_some_and(InstanceQueue::has_waiting)
     }

@@ -35,16 +35,17 @@ pub const SERVICE_VARIABLE: &str = "OCF_RESOURCE_INSTANCE";
 /// Exit status with which a fence agent reports that a node is off.
 const NODE_IS_OFF: i32 = 2;
 
-/// The agent calls in progress.
+/// Runs resource agents and fence agents as child processes, and reports their results.
 #[derive(Debug)]
 pub struct Agents {
     calls: HashMap<CallId, Group>,
     starter: Starter,
     started: (UnboundedSender<AgentEvent>, UnboundedReceiver<AgentEvent>),
     ended: JoinSet<Finished>,
-    /// The outcome of the last status call for each node.
+    /// The outcome of the fence agent's last `status` action for each node.
     last_status: HashMap<String, Outcome>,
-    /// Locked, for each node, while the fence agent of a previous worker runs.
+    /// A lock for each node, held while a fence agent that a previous worker process started is still
+    /// running.
     fence_orphans: HashMap<String, Arc<Mutex<()>>>,
 }
 
@@ -61,16 +62,16 @@ impl Default for Agents {
     }
 }
 
-/// The progress of an agent call.
+/// An event in one run of a resource agent or fence agent.
 #[derive(Debug, PartialEq, Eq)]
 pub enum AgentEvent {
     /// The agent has started with this PID.
     Started(CallId, i32),
-    /// The call has completed.
+    /// The agent has exited or could not be started.
     Ended(CallId, CallResult),
 }
 
-/// The program, arguments and environment of an agent call.
+/// The program, arguments and environment for one run of a resource agent or fence agent.
 pub(super) struct Invocation {
     pub(super) label: Label,
     pub(super) program: PathBuf,
@@ -82,7 +83,7 @@ pub(super) struct Invocation {
     pub(super) node: Option<String>,
 }
 
-/// How a call appears in the log.
+/// How one run of a resource agent or fence agent appears in the log.
 #[derive(Debug)]
 pub(super) struct Label {
     /// The log prefix, such as "service db".
@@ -98,13 +99,15 @@ impl Label {
     }
 }
 
-/// Which results of a call are logged.
+/// Which results of a resource agent or fence agent are logged.
 #[derive(Debug)]
 pub(super) enum Logs {
-    /// No result is logged: most nonzero statuses of a probe are normal, and the takeover logs the others.
+    /// No result is logged: most nonzero statuses of an OCF probe are normal, and the service state machine
+    /// logs the others.
     Nothing,
     Failures,
-    /// A failure that differs from the outcome of the last status call for this node.
+    /// A failure is logged only if it differs from the outcome of the fence agent's last `status` action for
+    /// this node.
     Changes(String),
 }
 
@@ -116,8 +119,8 @@ struct Finished {
 }
 
 impl Agents {
-    /// Executes a takeover's command for a service agent. `variable` returns an extra environment variable
-    /// for a service name. Must be called within a runtime.
+    /// Starts or signals the resource agent of a service in a `vrrp_takeover` block. `variable` returns an
+    /// extra environment variable for a service name. Must be called within a runtime.
     pub fn perform(
         &mut self,
         command: ServiceCommand,
@@ -150,7 +153,7 @@ impl Agents {
         self.start(id, Invocation { label, program, args, variables, input: None, node: None });
     }
 
-    /// Starts an agent in the background. Must be called within a runtime.
+    /// Starts a resource agent or fence agent in the background. Must be called within a runtime.
     pub(super) fn start(&mut self, id: CallId, called: Invocation) {
         let Invocation { label, program, args, mut variables, input, node } = called;
         let group = Group::default();
@@ -178,13 +181,14 @@ impl Agents {
         });
     }
 
-    /// Ends a call whose agent cannot be started. Must be called within a runtime.
+    /// Reports, as the result of run `id`, that the agent cannot be started. Must be called within a runtime.
     pub(super) fn fail(&mut self, id: CallId, label: Label, error: &io::Error) {
         let result = not_started(&label, error);
         self.ended.spawn(async move { Finished { id, label, result } });
     }
 
-    /// Continues a start or stop of a previous worker as if this one had called it. Must be called within a runtime.
+    /// Adopts a resource agent whose start or stop action a previous worker process began, and reports its
+    /// result as usual. Must be called within a runtime.
     pub fn adopt(&mut self, call: &RunningCall, orphan: Orphan) {
         let (id, label) = (call.id, Label::of_service(&call.service, call.task));
         info!("{}: waiting for the {} that the previous worker began", label.subject, label.action);
@@ -192,8 +196,9 @@ impl Agents {
         self.ended.spawn(async move { Finished { id, label, result: orphan.result().await } });
     }
 
-    /// Lets a fence agent of a previous worker finish within `timeout`; further calls for `node` wait for it. Killing it could
-    /// leave the node powered off halfway through a reboot. Must be called within a runtime.
+    /// Lets a fence agent that a previous worker process started finish within `timeout`; further fence
+    /// agents for `node` wait for it. Killing it could leave the node powered off halfway through a reboot.
+    /// Must be called within a runtime.
     pub fn adopt_fence(&mut self, node: &str, orphan: Orphan, timeout: Duration) {
         info!("fence {node}: waiting for the agent that the previous worker started");
         let running = self.fence_orphans.entry(node.to_owned()).or_default().clone().try_lock_owned();
@@ -207,7 +212,8 @@ impl Agents {
         });
     }
 
-    /// Waits for the next start or end of an agent; for ever while no call is in progress. Cancel-safe.
+    /// Waits until a resource agent or fence agent starts or exits; forever while none is running.
+    /// Cancel-safe.
     pub async fn next(&mut self) -> AgentEvent {
         loop {
             tokio::select! {
@@ -241,8 +247,8 @@ impl Agents {
     }
 }
 
-/// The result of a call whose agent did not start. A local resource shortage is not a failure of the service
-/// or node, so the call is repeated.
+/// The result for an agent that could not be started. A local resource shortage is not a failure of the
+/// service or node, so the action is retried.
 fn not_started(label: &Label, error: &io::Error) -> CallResult {
     if shortage::is_shortage(error) {
         shortage::report(format_args!("{}: cannot start the agent, retrying", label.subject), error);

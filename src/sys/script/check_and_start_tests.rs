@@ -104,7 +104,8 @@ fn a_check_names_the_scripts_that_a_start_leaves_out() {
             let text: Vec<u8> =
                 (global.clone() + &text).bytes().map(|byte| if byte == 0 { 0xe9 } else { byte }).collect();
             fs::write(&file, text).unwrap();
-            // Offline nothing is taken out, so that a start judges whatever the file names.
+            // The offline level removes no scripts from the model, so the startup check sees every configured
+            // script.
             let all = ScriptPermissions::of(&reading(&file, Level::Offline).model.unwrap());
             let checked = reading(&file, Level::Host);
             let named =

@@ -7,14 +7,16 @@ const PREFIX: &[u8] = b"ocf-exit-reason:";
 /// Bytes that are kept from each end of a long line.
 const KEPT: usize = 1024;
 
-/// How well a line explains a failure. The last line of the highest rank wins.
+/// How well a line of an agent's standard error explains a failure. The last line of the highest rank is
+/// selected.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
     #[default]
     Other,
     /// The line contains `ERROR`, as those of `ocf_log err` do.
     Error,
-    /// The line has the prefix after other text: output without a final newline, or a shell trace.
+    /// The line has `ocf-exit-reason:` after other text, such as output without a final newline, or a shell
+    /// trace.
     EmbeddedReason,
     Reason,
 }
@@ -22,7 +24,7 @@ enum Rank {
 /// The line of an agent's standard error that best explains a failure so far.
 #[derive(Debug, Default)]
 pub(super) struct ExitReason {
-    /// The line that has not ended yet.
+    /// The incomplete last line of the output.
     current: Vec<u8>,
     best: Vec<u8>,
     rank: Rank,

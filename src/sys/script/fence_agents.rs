@@ -16,7 +16,7 @@ use super::agents::{Agents, Invocation, Label, Logs};
 pub const NODE_VARIABLE: &str = "VRRPD_FENCE";
 
 impl Agents {
-    /// Executes a command for a fence agent. Must be called within a runtime.
+    /// Starts or signals a fence agent. Must be called within a runtime.
     pub fn fence(&mut self, command: FenceCommand) {
         match command {
             FenceCommand::Call(id, node, task) => self.call_for(id, &node, task, options(&node, task)),

@@ -18,7 +18,7 @@ static FILES: OnceLock<u64> = OnceLock::new();
 /// Set if transparent huge pages were enabled originally.
 static HUGE_PAGES: OnceLock<()> = OnceLock::new();
 
-/// The argument that makes the script role enable huge pages again.
+/// The argument that makes `vrrpd __script` enable transparent huge pages again.
 const HUGE: &str = "huge-pages";
 
 /// Raises the soft limit of open files to the hard limit.

@@ -1,4 +1,5 @@
-//! An agent that a previous worker started, and that is therefore not a child of this process.
+//! A resource agent or fence agent that a previous worker process started, and that is therefore not a child
+//! of this process.
 
 use std::fs::File;
 use std::process::ExitStatus;
@@ -11,7 +12,7 @@ use super::runner::outcome;
 use super::spawn::Group;
 use super::stderr::{StderrCapture, wait_capturing};
 
-/// A running agent of a previous worker.
+/// A running resource agent or fence agent that a previous worker process started.
 pub struct Orphan {
     group: Group,
     stderr: Option<StderrCapture<ExitReason>>,
@@ -19,8 +20,8 @@ pub struct Orphan {
 }
 
 impl Orphan {
-    /// `stderr` is the agent's end of its pipe. `exit` completes when the agent has exited, with its status if the kernel
-    /// provides it. Needs the runtime.
+    /// Adopts the running agent with this PID. `stderr` is the agent's end of its standard error pipe. `exit`
+    /// completes when the agent has exited, with its status if the kernel provides it. Needs a tokio runtime.
     pub fn new(
         pid: i32,
         stderr: Option<File>,

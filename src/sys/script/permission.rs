@@ -15,7 +15,7 @@ use vrrpd_model::config::{
 /// The shell that runs scripts without a `#!` line.
 pub(super) const SHELL: &str = "/bin/sh";
 
-/// A command that may run: its resolved program and user.
+/// A script or agent that is allowed to run, with its resolved path and user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScriptPermission {
     /// The file to execute.
@@ -33,21 +33,21 @@ pub struct ScriptPermission {
 }
 
 impl ScriptPermission {
-    /// The permission for a service or fence agent, which runs as the daemon's user.
+    /// Allows a resource agent or fence agent to run as the daemon's user.
     pub(super) fn for_agent(program: PathBuf) -> Self {
         Self { called: program.clone(), program, identity: Identity::own(), is_agent: true }
     }
 }
 
-/// The permission decisions for all commands of a configuration.
+/// For each script of a configuration, its resolved path and user, or the reason why it is disabled.
 ///
-/// User databases such as LDAP may be slow, so the decisions are made in advance and sent to the workers with
-/// the model.
+/// User databases such as LDAP may be slow, so scripts are validated in advance and the results are sent to
+/// the workers with the configuration.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ScriptPermissions {
     /// The `script_user` setting.
     default_account: Option<Account>,
-    /// The identity for commands without their own user; `None` until one needs it.
+    /// The user and groups for scripts that configure no user; `None` until such a script is found.
     default: Option<Result<Identity, AccountError>>,
     script_security: bool,
     /// The `set_supplementary_groups` setting.
@@ -55,14 +55,14 @@ pub struct ScriptPermissions {
     /// `use_symlink_paths`: execute a script by its configured path instead of the resolved one.
     symlink_paths: bool,
     known: FxHashMap<Command, Result<ScriptPermission, BadProgram>>,
-    /// The decisions for `startup_script` and `shutdown_script`, which no worker runs.
+    /// The validation results for `startup_script` and `shutdown_script`, which no worker runs.
     of_daemon: FxHashMap<Command, Result<ScriptPermission, BadProgram>>,
     /// The resolved users of commands and owners of FIFOs.
     accounts: FxHashMap<Account, Result<Identity, AccountError>>,
 }
 
 impl ScriptPermissions {
-    /// Decides for every command in `model`, and resolves every account that it names.
+    /// Validates every script in `model`, and resolves every user account that `model` names.
     pub fn of(model: &Model) -> Self {
         Self::with_servers(model, &model.virtual_servers)
     }
@@ -119,7 +119,7 @@ impl ScriptPermissions {
         }
     }
 
-    /// The identity that a command runs as, or that owns a FIFO.
+    /// The user and groups that a script runs as, or that own a FIFO.
     ///
     /// # Errors
     /// The account does not exist on this host.
@@ -131,8 +131,9 @@ impl ScriptPermissions {
         .unwrap_or_else(|| self.look_up(account.or(self.default_account.as_ref())))
     }
 
-    /// Queries the user database. Scripts of other users always get their supplementary groups. Scripts of the daemon's
-    /// own user inherit the daemon's groups unless the configuration requests the listed ones.
+    /// Looks up an account in the user database. Scripts of other users always get their supplementary
+    /// groups. Scripts of the daemon's own user inherit the daemon's groups, unless the configuration
+    /// requests the groups from the database.
     fn look_up(&self, account: Option<&Account>) -> Result<Identity, AccountError> {
         let identity = match account {
             Some(account) => Identity::of(&account.user, account.group.as_deref())?,
@@ -147,7 +148,7 @@ impl ScriptPermissions {
         })
     }
 
-    /// The disabled commands with their reasons, in no particular order.
+    /// The disabled scripts with their reasons, in no particular order.
     pub fn refusals(&self) -> impl Iterator<Item = (&Command, &BadProgram)> {
         self.known.iter().filter_map(|(command, verdict)| Some((command, verdict.as_ref().err()?)))
     }
@@ -164,7 +165,7 @@ impl ScriptPermissions {
         !self.script_security && self.known.iter().any(as_root)
     }
 
-    /// Whether any command is permitted.
+    /// Whether any configured script is allowed to run.
     pub fn run_anything(&self) -> bool {
         self.known.values().any(Result::is_ok)
     }
@@ -185,10 +186,11 @@ impl ScriptPermissions {
         }
     }
 
-    /// The decision for one command. An unknown command is decided now, which may block.
+    /// The resolved path and user of a script. A script that has not been validated yet is validated now,
+    /// which may block.
     ///
     /// # Errors
-    /// Why the command is disabled.
+    /// Why the script is disabled.
     pub fn get(&mut self, command: &Command) -> Result<&ScriptPermission, &BadProgram> {
         if let Some(verdict) = self.of_daemon.get(command) {
             return verdict.as_ref();
@@ -212,7 +214,7 @@ impl ScriptPermissions {
     }
 }
 
-/// Runs commands as the current user by default, with no decisions made yet.
+/// Runs scripts as the current user by default, and validates each on first use.
 impl Default for ScriptPermissions {
     fn default() -> Self {
         Self { default: Some(Ok(Identity::own())), ..Self::without_commands(&GlobalDefs::default()) }

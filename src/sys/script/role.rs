@@ -21,7 +21,7 @@ use super::inherited::{Inherited, reset_oom_score};
 use super::permission::SHELL;
 use super::{Identity, ScriptPermission, agent_environment};
 
-/// The first argument that selects the script role.
+/// The first argument that makes vrrpd act as the wrapper that executes a script.
 pub const SCRIPT_ROLE: &str = "__script";
 
 /// Argument that marks the program as a service or fence agent.
@@ -32,9 +32,9 @@ const CANNOT_EXECUTE: u8 = 126;
 /// Exit status for invalid arguments.
 const USAGE_ERROR: u8 = 125;
 
-/// Runs the script role with the arguments after [`SCRIPT_ROLE`]. Returns an exit status only if the program
-/// did not replace this process: when it cannot be executed, and for the `monitor` action of an LSB init
-/// script.
+/// The entry point of `vrrpd __script`; `args` are the arguments after [`SCRIPT_ROLE`]. Returns an exit
+/// status only if the program did not replace this process: when it cannot be executed, and for the `monitor`
+/// action of an LSB init script.
 pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
     let Some(Request { identity, inherited, is_agent, command_line: words }) = parse(args) else {
         return USAGE_ERROR;
@@ -70,14 +70,16 @@ pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
     failed(&error, report)
 }
 
-/// For another user's program, standard output is a pipe to the daemon. Moves it to a descriptor that `execve` closes.
+/// Moves standard output to a close-on-exec descriptor. When a program runs as another user, standard output
+/// is a pipe on which this wrapper reports errors to the daemon.
 fn take_report_pipe() -> io::Result<File> {
     let pipe = io::stdout().as_fd().try_clone_to_owned()?;
     dup2_stdout(File::options().write(true).open("/dev/null")?)?;
     Ok(pipe.into())
 }
 
-/// Reports a resource shortage to the daemon, which cannot tell this role's exit status from the program's.
+/// Returns the exit status for a program that cannot be executed. A resource shortage is also written to
+/// `report`, because the daemon cannot distinguish this wrapper's exit status from the program's.
 fn failed(error: &io::Error, report: Option<impl Write>) -> u8 {
     if let Some(mut report) = report
         && let Some(errno) = error.raw_os_error().filter(|_| shortage::is_shortage(error))
@@ -88,7 +90,7 @@ fn failed(error: &io::Error, report: Option<impl Write>) -> u8 {
     CANNOT_EXECUTE
 }
 
-/// The parsed arguments of the script role.
+/// The parsed arguments of `vrrpd __script`.
 #[derive(Debug, PartialEq, Eq)]
 struct Request {
     identity: Identity,
@@ -98,7 +100,8 @@ struct Request {
     command_line: Vec<OsString>,
 }
 
-/// The arguments that make this role execute the program of `permission` with the `inherited` settings.
+/// The arguments that make `vrrpd __script` execute the program of `permission` with the `inherited`
+/// settings.
 pub(super) fn arguments(permission: &ScriptPermission, inherited: Inherited) -> Vec<OsString> {
     let ScriptPermission { program, called: name, identity, .. } = permission;
     let groups: Vec<String> = identity.groups.iter().map(u32::to_string).collect();

@@ -28,11 +28,11 @@ use super::{ScriptPermission, ScriptPermissions};
 /// The progress of one run of a track script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// The process has started.
+    /// The track script's process has started.
     Started(ScriptId),
     /// The host lacks the resources to start the script, so the run has no outcome.
     Postponed(ScriptId),
-    /// The run has completed.
+    /// The track script has finished with this outcome.
     Ended(ScriptId, Outcome),
 }
 
@@ -40,10 +40,10 @@ pub enum Progress {
 #[derive(Debug)]
 pub struct Runner {
     permissions: ScriptPermissions,
-    /// The process groups of the runs in progress.
+    /// The process groups of the running track scripts.
     runs: HashMap<ScriptId, Group>,
     starter: Starter,
-    /// Limits the number of first runs whose standard error is captured.
+    /// Limits how many track scripts have the standard error of their first run captured at once.
     capture_permits: Arc<Semaphore>,
     started: (UnboundedSender<ScriptId>, UnboundedReceiver<ScriptId>),
     ended: JoinSet<(ScriptId, Result<Outcome, NotStarted>)>,
@@ -76,14 +76,14 @@ impl Runner {
         }
     }
 
-    /// Applies the permissions of a new configuration. Runs in progress continue.
+    /// Applies the script permissions of a new configuration. Running track scripts continue.
     pub fn set_permissions(&mut self, permissions: ScriptPermissions) {
         self.permissions = permissions;
         self.logged.clear();
     }
 
-    /// Starts a run, whose result [`Self::next`] reports. If the `first` run fails, its standard error is
-    /// logged.
+    /// Starts a track script, whose result [`Self::next`] reports. If this is its `first` run and it fails,
+    /// its standard error is logged.
     ///
     /// While the previous run of the script is alive, nothing is started or reported. Must be called within a
     /// runtime.
@@ -134,18 +134,18 @@ impl Runner {
         }
     }
 
-    /// Kills all runs in progress, at shutdown.
+    /// Kills all running track scripts, at shutdown.
     pub fn kill_all(&self) {
         self.runs.values().for_each(|group| group.end(Number::SIGKILL));
     }
 
-    /// Whether no run is in progress and every result has been reported.
+    /// Whether no track script is running and every result has been reported.
     #[cfg(test)]
     pub fn is_idle(&self) -> bool {
         self.ready.is_empty() && self.runs.is_empty()
     }
 
-    /// Waits for the next start or end of a run; forever while none is in progress. Cancel-safe.
+    /// Waits until a track script starts or exits; forever while none is running. Cancel-safe.
     pub async fn next(&mut self) -> Progress {
         if let Some((id, outcome)) = self.ready.pop_front() {
             return Progress::Ended(id, outcome);
@@ -164,7 +164,8 @@ impl Runner {
         }
     }
 
-    /// Converts the result of a run. Logs why a script cannot be started, but not for every attempt.
+    /// Converts the result of a track script to an event. Logs why a script cannot be started, but not for
+    /// every attempt.
     fn progress_of(&mut self, id: ScriptId, ended: Result<Outcome, NotStarted>) -> Progress {
         match ended {
             Ok(outcome) => {
@@ -200,7 +201,7 @@ struct Run {
     permission: ScriptPermission,
     args: Vec<String>,
     name: String,
-    /// The channel on which the start is reported.
+    /// The script's ID, and the channel on which the start of its process is reported.
     started: (ScriptId, UnboundedSender<ScriptId>),
 }
 
@@ -242,7 +243,7 @@ impl Run {
     }
 }
 
-/// Reports the start of a run. A send error means that the runner has been dropped.
+/// Reports that a track script has started. A send error means that the runner has been dropped.
 fn report_start((id, runner): &(ScriptId, UnboundedSender<ScriptId>)) {
     let _ = runner.send(*id);
 }

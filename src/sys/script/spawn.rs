@@ -51,15 +51,15 @@ struct GroupState {
 }
 
 impl Group {
-    /// The group of a running process that is not our child.
+    /// The process group led by `pid`, a running process that is not our child.
     pub(super) fn led_by(pid: i32) -> Self {
         let group = Self::default();
         group.begin(pid);
         group
     }
 
-    /// Kills the rest of the group if it was sent a signal. Must directly follow the exit of the leader, before the group's id
-    /// can be reused.
+    /// Records that the process group's leader has exited, and kills the rest of the group if it was sent a
+    /// signal. Must directly follow the exit, before the group ID can be reused.
     pub(super) fn leader_exited(&self) {
         self.state.has_exited.store(true, Ordering::SeqCst);
         if self.end_signal().is_some() {
@@ -67,8 +67,8 @@ impl Group {
         }
     }
 
-    /// Sends `signal` to the group, or to its leader as soon as that starts. The rest of the group is killed
-    /// when the leader exits. Does nothing after that.
+    /// Sends `signal` to the process group, or to its leader as soon as that starts. The rest of the group is
+    /// killed when the leader exits. Does nothing once the leader has exited.
     pub fn end(&self, signal: Signal) {
         if !self.state.has_exited.load(Ordering::SeqCst) {
             self.state.end_signal.store(signal as i32, Ordering::SeqCst);
@@ -98,8 +98,8 @@ impl Group {
     }
 }
 
-/// Whether this thread blocks signals. A child would inherit the mask, so it must go through the script role,
-/// which clears it.
+/// Whether this thread blocks signals. A child would inherit the mask, so it must be started through
+/// `vrrpd __script`, which clears the mask.
 fn blocks_signals() -> bool {
     SigSet::thread_get_mask().is_ok_and(|mask| mask.iter().next().is_some())
 }
@@ -127,7 +127,7 @@ impl Leader {
         }
     }
 
-    /// Waits until the script role has executed the program of another user.
+    /// Waits until `vrrpd __script` has executed a program that runs as another user.
     ///
     /// # Errors
     /// A resource shortage made `execve` fail. That is where the kernel enforces the user's `RLIMIT_NPROC`.
@@ -166,7 +166,8 @@ impl Leader {
     ) -> io::Result<Child> {
         let inherited = Inherited::of_children();
         let differs = inherited != Inherited::default();
-        // `posix_spawn` cannot set an agent's umask. The executable of the unit tests has no script role.
+        // `posix_spawn` cannot set an agent's umask. The executable of the unit tests does not implement
+        // `__script`.
         let needs_environment = permission.is_agent && !cfg!(test);
         if !permission.identity.is_own() || blocks_signals() || differs || needs_environment {
             let argv = role::arguments(permission, inherited);
@@ -192,7 +193,8 @@ impl Leader {
         }
     }
 
-    /// Uses only options that `posix_spawn` supports: a fork would copy our page tables and delay adverts.
+    /// Spawns a program with only the options that `posix_spawn` supports: a fork would copy our page tables
+    /// and delay adverts.
     fn spawn(
         program: &Path,
         name: Option<&Path>,

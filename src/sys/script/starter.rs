@@ -17,7 +17,8 @@ use super::spawn::{Group, Leader};
 #[derive(Clone, Debug)]
 pub struct Starter {
     turn: Arc<Semaphore>,
-    /// Held by the script that is being retried. Later scripts queue for it, which preserves their order.
+    /// Lock held while the start of a notify script is being retried. Later scripts wait for the lock, which
+    /// preserves their order.
     retrying: Arc<Mutex<()>>,
 }
 
@@ -28,7 +29,7 @@ impl Default for Starter {
 }
 
 impl Starter {
-    /// How long a stalled start, as on a dead file server, delays the ones behind it.
+    /// The longest time for which a stalled process start, as on a dead file server, delays later starts.
     const TURN_TIMEOUT: Duration = Duration::from_secs(1);
 
     /// Starts the permitted program as the leader of `group`, with its standard error redirected to `errors`.

@@ -14,24 +14,25 @@ use nix::unistd::read;
 use tokio::net::unix::pipe::Receiver;
 use tokio::time::sleep;
 
-/// Permissions of the pipe. Other pipes have 0600, so a successor recognizes this one among the descriptors of an agent.
+/// File mode of the standard error pipe. Other pipes have 0600, so a later worker process can identify this
+/// pipe among the descriptors of a running agent.
 pub const STDERR_MODE: u32 = 0o666;
 /// Maximum number of characters shown from a line.
 const SHOWN: usize = 200;
 /// The capacity of a pipe in bytes.
 const PIPE: usize = 65_536;
-/// Pause after a full pipe was read, so that a flood does not take the processor from the adverts.
+/// Pause after a full pipe was read, so that a flood of output cannot use up the CPU and delay adverts.
 const PAUSE: Duration = Duration::from_millis(1);
 
 /// Selects one line from output of any length.
 pub(super) trait Excerpt: Default {
-    /// Takes the next bytes of the output.
+    /// Feeds in the next bytes of the child's output.
     fn push(&mut self, bytes: &[u8]);
     /// The selected line, made [`printable`].
     fn into_line(self) -> Option<String>;
 }
 
-/// The first line that is not empty.
+/// Keeps the first non-empty line of a child's output.
 #[derive(Debug, Default)]
 pub(super) struct FirstLine(Vec<u8>);
 
@@ -50,7 +51,8 @@ impl Excerpt for FirstLine {
 #[derive(Debug)]
 pub(super) struct StderrCapture<E> {
     reader: Receiver,
-    /// The child's end. It is open for reading too, so the pipe has a reader for as long as it has a writer.
+    /// The child's end of the pipe. It is open for reading too, so the pipe has a reader for as long as it
+    /// has a writer.
     child_end: File,
     excerpt: E,
 }
@@ -102,7 +104,8 @@ impl<E: Excerpt> StderrCapture<E> {
         }
     }
 
-    /// Reads the rest after the child has exited. Processes that it left behind may go on writing.
+    /// Reads the remaining output after the child has exited, and returns the selected line. Processes that
+    /// the child left behind may go on writing.
     fn finish(mut self) -> Option<String> {
         // Not `try_read`: the runtime may not have noticed the last write yet.
         drain(&mut self.excerpt, |buffer| Ok(read(&self.reader, buffer)?));

@@ -35,7 +35,7 @@ impl Body {
         matches!(self, Self::Length(0))
     }
 
-    /// Returns the content in the next received bytes.
+    /// Decodes the next received bytes of an HTTP body and returns their content.
     pub(super) fn decode(&mut self, mut bytes: &[u8]) -> Vec<u8> {
         let mut content = Vec::new();
         while !bytes.is_empty() && !self.is_complete() {
@@ -64,7 +64,7 @@ impl Body {
     }
 }
 
-/// Splits up to `remaining` bytes off the front of `bytes`, and subtracts their number.
+/// Splits up to `remaining` bytes off the front of `bytes`, and reduces `remaining` by that many.
 pub(super) fn take<'b>(bytes: &mut &'b [u8], remaining: &mut u64) -> &'b [u8] {
     let count = bytes.len().min(usize::try_from(*remaining).unwrap_or(usize::MAX));
     *remaining -= count as u64;

@@ -28,7 +28,7 @@ impl Digest {
         self.md5.update(bytes);
     }
 
-    /// Whether the declared length has been reached.
+    /// Whether the body has been hashed up to its declared length.
     pub(super) fn is_complete(&self) -> bool {
         self.remaining == 0
     }
@@ -53,7 +53,7 @@ pub(super) enum KeepalivedDigest {
 }
 
 impl KeepalivedDigest {
-    /// Takes the next bytes of the response, including its header.
+    /// Feeds in the next bytes of the HTTP response, including its header.
     pub(super) fn update(&mut self, bytes: &[u8]) {
         match self {
             Self::Body(digest) => digest.update(bytes),

@@ -10,7 +10,7 @@ const SUCCESS: (u16, u16) = (200, 299);
 /// keepalived's limit for the header section, in bytes.
 pub(super) const KEEPALIVED_MAX_HEAD: usize = 4096;
 
-/// A complete header section.
+/// The complete header section of an HTTP response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Head {
     pub(super) status: u16,
@@ -32,7 +32,8 @@ pub(super) fn check_start(bytes: &[u8]) -> Result<(), ProbeError> {
     if bytes.contains(&b'\r') { status(bytes).map(drop) } else { Ok(()) }
 }
 
-/// The offset after the first empty line that follows the status code. The first `known` bytes contain no such line.
+/// The offset after the empty line that ends an HTTP header section. The first `known` bytes contain no such
+/// line.
 pub(super) fn end(bytes: &[u8], known: usize) -> Option<usize> {
     let start = memchr::memchr(b' ', bytes)?.max(known);
     (start..bytes.len()).find_map(|at| match bytes.get(at..)? {
@@ -81,7 +82,7 @@ impl Head {
         matches!(self.status, 100 | 102..=199)
     }
 
-    /// Checks the status against `status_code`.
+    /// Checks the HTTP status against the configured `status_code` ranges.
     pub(super) fn check_status(self, url: &Url) -> Result<(), ProbeError> {
         let expected = if url.status_codes.is_empty() { &[SUCCESS][..] } else { &url.status_codes };
         if expected.iter().any(|(first, last)| (*first..=*last).contains(&self.status)) {
@@ -96,7 +97,8 @@ impl Head {
     }
 }
 
-/// The three digits after the first space. The protocol name is ignored, so `ICY`, `RTSP/1.0` and `SIP/2.0` work too.
+/// Parses the status code: the three digits after the first space. The protocol name is ignored, so `ICY`,
+/// `RTSP/1.0` and `SIP/2.0` work too.
 fn status(bytes: &[u8]) -> Result<u16, ProbeError> {
     let line = bytes.split(|byte| *byte == b'\r').next().unwrap_or_default();
     let rest = line.splitn(2, |byte| *byte == b' ').nth(1).unwrap_or_default();

@@ -72,7 +72,7 @@ pub(super) fn parts(response: &[u8]) -> (&[u8], &[u8]) {
     response.split_at(head::end(response, 0).unwrap_or(response.len()))
 }
 
-/// The dialogue of `--genhash`: records the response, and succeeds at its end whatever the digest is.
+/// The HTTP exchange of `--genhash`: records the response, and succeeds at its end whatever the digest is.
 #[derive(Debug)]
 struct Recorder<'p> {
     http: Http<'p>,
@@ -107,7 +107,7 @@ impl Dialogue for Recorder<'_> {
     }
 }
 
-/// One request and its response.
+/// The state of one HTTP request and its response.
 #[derive(Debug)]
 struct Http<'p> {
     probe: &'p HttpProbe,
@@ -116,8 +116,8 @@ struct Http<'p> {
     head: Vec<u8>,
     /// The final response, once its status has been accepted.
     page: Option<Page<'p>>,
-    /// Why the body did not pass at its declared end. keepalived also checks data after that end, so reading continues
-    /// until the connection is closed.
+    /// Why the body failed the check at its declared end. keepalived also checks data after that end, so
+    /// reading continues until the connection is closed.
     mismatch: Option<ProbeError>,
 }
 
@@ -126,7 +126,7 @@ impl<'p> Http<'p> {
         Self { probe, target, head: Vec::new(), page: None, mismatch: None }
     }
 
-    /// Takes bytes before the body. Returns the first body bytes once the final header section is complete.
+    /// Parses received header bytes. Returns the first body bytes once the final header section is complete.
     fn read_head(&mut self, bytes: &[u8]) -> Result<Option<Vec<u8>>, ProbeError> {
         let url = &self.probe.url;
         // The empty line may be split across two reads.

@@ -10,7 +10,7 @@ use super::head::Framing;
 use super::pattern::Matcher;
 use crate::checker::error::ProbeError;
 
-/// A response whose status has been accepted.
+/// An HTTP response whose status has been accepted and whose body is being checked.
 #[derive(Debug)]
 pub(super) struct Page<'u> {
     url: &'u Url,
@@ -20,8 +20,8 @@ pub(super) struct Page<'u> {
 }
 
 impl<'u> Page<'u> {
-    /// `head` is the header section, and `has_body` is whether body bytes arrived in the same read as its end.
-    /// `timeout` limits each regex search.
+    /// Starts checking a response body. `head` is the header section, and `has_body` is whether body bytes
+    /// arrived in the same read as the end of `head`. `timeout` limits each regex search.
     pub(super) fn new(
         url: &'u Url,
         head: &[u8],
@@ -53,7 +53,7 @@ impl<'u> Page<'u> {
         self.digests.as_ref().map(|(digest, _)| digest.hex())
     }
 
-    /// Takes the next bytes after the header.
+    /// Feeds the next body bytes to the digest and the regex search.
     pub(super) async fn update(&mut self, bytes: &[u8]) -> Result<(), ProbeError> {
         let content = self.body.decode(bytes);
         if let Some((digest, keepalived)) = &mut self.digests {
@@ -66,7 +66,8 @@ impl<'u> Page<'u> {
         }
     }
 
-    /// The result if the response ends here. As in keepalived, a body may be shorter than its header declares.
+    /// The result of the check if the response ends now. As in keepalived, a body may be shorter than its
+    /// header declares.
     pub(super) async fn evaluate(&mut self) -> Result<(), ProbeError> {
         if let (Some((digest, keepalived)), Some(expected)) = (&self.digests, &self.url.digest) {
             let (found, length) = (digest.hex(), digest.length());

@@ -49,11 +49,12 @@ const UTF: u32 = 0x8_0000;
 /// `PCRE2_MATCH_INVALID_UTF`: invalid UTF-8 never matches, but the text around it is still searched.
 const MATCH_INVALID_UTF: u32 = 0x400_0000;
 
-/// Searches one response.
+/// Searches one HTTP response for the configured `regex`.
 ///
-/// keepalived searches the undecoded body. It includes the header, also for `^` and the offsets, only if the first read of
-/// the body contains the end of the header. To pass every server that passes there, a required pattern may match with or
-/// without the header, and a forbidden pattern is searched in the header only where keepalived searches it.
+/// keepalived searches the undecoded body. It includes the header, also for `^` and the offsets, only if the
+/// first read of the body contains the end of the header. So that every server that passes keepalived's check
+/// passes this one, a required pattern may match with or without the header, and a forbidden pattern is
+/// searched in the header only when keepalived would do so.
 #[derive(Debug)]
 pub(super) struct Matcher<'u> {
     url: &'u Url,
@@ -62,19 +63,20 @@ pub(super) struct Matcher<'u> {
     found: bool,
 }
 
-/// One form of the response that is searched.
+/// One variant of the response text for the regex search: with or without the header, raw or decoded.
 #[derive(Debug)]
 struct Subject {
     /// Whether the body is appended without its framing.
     decoded: bool,
-    /// The current window.
+    /// The part of the response that is buffered for the next search.
     text: Vec<u8>,
-    /// Bytes that have been dropped before the window.
+    /// Number of bytes that have been searched and dropped from the front of `text`.
     offset: usize,
 }
 
 impl<'u> Matcher<'u> {
-    /// `None` if the URL has no `regex`. `has_body` is whether body bytes arrived together with the end of `head`.
+    /// Creates the regex matcher; `None` if the URL has no `regex`. `has_body` is whether body bytes arrived
+    /// together with the end of `head`.
     pub(super) fn new(
         url: &'u Url,
         head: &[u8],
@@ -92,7 +94,7 @@ impl<'u> Matcher<'u> {
         Some(Self { url, timeout, subjects, found: false })
     }
 
-    /// Takes the next body bytes, as received and without their framing.
+    /// Feeds in the next body bytes, both as received (`raw`) and without their framing (`content`).
     pub(super) async fn update(&mut self, raw: &[u8], content: &[u8]) -> Result<(), ProbeError> {
         for subject in &mut self.subjects {
             if self.found {
@@ -109,7 +111,7 @@ impl<'u> Matcher<'u> {
         Ok(())
     }
 
-    /// The result if the response ends here.
+    /// The result of the regex check if the response ends now.
     pub(super) async fn evaluate(&mut self) -> Result<(), ProbeError> {
         for subject in &self.subjects {
             self.found = self.found || subject.search(self.url, usize::MAX, self.timeout).await?;
@@ -123,7 +125,8 @@ impl<'u> Matcher<'u> {
 }
 
 impl Subject {
-    /// Whether a match starts in the window at `last` or before. Runs on another thread, because a pattern can be slow.
+    /// Whether a regex match starts in the buffered text at or before offset `last`. Runs on another thread,
+    /// because a pattern can be slow.
     async fn search(&self, url: &Url, last: usize, timeout: Duration) -> Result<bool, ProbeError> {
         let size = |offset: u32| usize::try_from(offset).unwrap_or(usize::MAX);
         let max_offset = url.regex_max_offset.map_or(usize::MAX, size);

@@ -19,7 +19,7 @@ const KERNEL_DELAY: Duration = Duration::from_millis(1_200);
 /// Number of addresses renewed in one step, so that adverts can be sent between steps.
 const SLICE: usize = 16;
 
-/// The expiry time of one holder's addresses, and those addresses.
+/// The virtual IPs of one instance, and the time at which they expire.
 #[derive(Debug, Default)]
 struct Limit {
     /// `None` means that the addresses never expire.
@@ -37,7 +37,7 @@ struct Placed {
 }
 
 impl Limit {
-    /// The lifetime to give an address now, in whole seconds.
+    /// The `valid_lft` to set on an address now, in whole seconds.
     fn lifetime(&self, now: Instant) -> Option<u32> {
         let left = self.ends?.since(now).saturating_sub(KERNEL_DELAY).as_secs();
         // The kernel rejects a lifetime of 0. A running vrrpd removes the address in time anyway.
@@ -45,7 +45,7 @@ impl Limit {
     }
 }
 
-/// The address lifetimes of each holder that has an expiry time.
+/// The virtual IPs with a limited lifetime, by the instance that owns them.
 #[derive(Debug, Default)]
 pub(super) struct Expiries(HashMap<Holder, Limit>);
 
@@ -92,7 +92,8 @@ impl Expiries {
         self.0.values().any(|limit| limit.pending > 0)
     }
 
-    /// Sends the lifetime of the next few pending addresses to the kernel. Returns the new errors.
+    /// Sends the lifetime of the next few pending addresses to the kernel. Returns the errors for addresses
+    /// whose previous update did not fail.
     pub(super) fn renew(&mut self, now: Instant, requests: &mut Requests) -> Vec<NetlinkError> {
         let next = self.0.iter_mut().find(|(_, limit)| limit.pending > 0);
         let Some((holder, limit)) = next else { return Vec::new() };

@@ -10,7 +10,7 @@ use vrrpd_proto::vrrp::InterfaceAddress;
 
 use crate::kernel::holders::{Holder, Holders};
 
-/// The addresses that vrrpd has added, with the holders of each.
+/// The addresses that vrrpd has added, each with the instances or `static_ipaddress` block that use it.
 #[derive(Debug, Default)]
 pub(super) struct HeldAddresses(HashMap<Key, HeldAddress>);
 
@@ -19,7 +19,7 @@ type Key = (IfIndex, IpAddr, Option<u8>);
 
 #[derive(Debug)]
 struct HeldAddress {
-    /// The prefix length of the first holder; later holders adopt the existing address.
+    /// The prefix length with which the address was first added; later owners adopt the existing address.
     length: u8,
     holders: Holders,
 }
@@ -32,8 +32,8 @@ impl HeldAddresses {
         self.0.entry(key(placed)).or_insert_with(new).holders.insert(holder);
     }
 
-    /// Releases the address for `holder`. Returns the address to remove from the kernel if no other holder
-    /// remains.
+    /// Drops the reference of `holder` to an address. Returns the address to remove from the kernel if that
+    /// was the last reference.
     pub(super) fn release(&mut self, holder: Holder, placed: &InterfaceAddress) -> Option<InterfaceAddress> {
         let key = key(placed);
         let mut gone = placed.clone();
@@ -49,7 +49,7 @@ impl HeldAddresses {
         Some(gone)
     }
 
-    /// Whether the address has a holder other than `holder`.
+    /// Whether the address is also used by an owner other than `holder`.
     pub(super) fn is_shared(&self, holder: Holder, placed: &InterfaceAddress) -> bool {
         self.0.get(&key(placed)).is_some_and(|held| held.holders.iter().any(|other| other != holder))
     }

@@ -51,7 +51,7 @@ pub struct Addresses {
     held: HeldAddresses,
     retries: RetryQueue<InterfaceAddress>,
     expiries: Expiries,
-    /// Wanted addresses that the kernel rejected or that another process removed.
+    /// Addresses that should be assigned, but that the kernel rejected or another process removed.
     missing: HashSet<(IfIndex, IpAddr)>,
 }
 
@@ -146,12 +146,13 @@ impl Addresses {
         failed
     }
 
-    /// Whether the kernel is known to lack this wanted address, which must then not be announced.
+    /// Whether an address that should be assigned is known to be missing from its interface. Such an address
+    /// must not be announced.
     pub fn is_missing(&self, interface: IfIndex, address: IpAddr) -> bool {
         self.missing.contains(&(interface, address))
     }
 
-    /// Records that the kernel lacks a wanted address, until it is added again or released.
+    /// Records that an address is missing from its interface, until it is added again or released.
     pub fn mark_missing(&mut self, interface: IfIndex, address: IpAddr) {
         self.missing.insert((interface, address));
     }
@@ -185,8 +186,8 @@ impl Addresses {
     /// Makes the kernel remove the addresses of `holder` shortly before `ends`, unless a later call extends
     /// the time. `None` cancels the expiry.
     ///
-    /// It applies to addresses added since the first call for this holder. [`Self::renew_lifetimes`] updates
-    /// those that already exist.
+    /// The expiry applies to addresses added since the first call for `holder`. [`Self::renew_lifetimes`]
+    /// updates those that already exist.
     pub fn expire(&mut self, holder: Holder, ends: Option<Instant>) {
         self.expiries.set(holder, ends);
     }
@@ -202,7 +203,8 @@ impl Addresses {
         self.expiries.renew(now, &mut self.requests).into_iter().map(AddressError::Add).collect()
     }
 
-    /// Releases `addresses[part]` for `holder`, and removes those that have no other holder.
+    /// Drops the references of `holder` to `addresses[part]`, and removes the addresses that have no other
+    /// owner.
     pub fn release(
         &mut self,
         holder: Holder,

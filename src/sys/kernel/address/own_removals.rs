@@ -24,13 +24,14 @@ pub struct OwnRemovals(Rc<RefCell<Pending>>);
 #[derive(Debug, Default)]
 struct Pending {
     removed: HashMap<AddressKey, u32>,
-    /// Addresses added but not yet notified. If notifications are lost, they may disappear without any trace.
+    /// Added addresses whose netlink notification has not arrived. If notifications are lost, the removal of
+    /// such an address would otherwise go unnoticed.
     added: HashSet<AddressKey>,
     foreign_port: Option<u32>,
 }
 
 impl OwnRemovals {
-    /// Records a removal, for which the kernel sends exactly one notification.
+    /// Records that this process has removed an address, for which the kernel sends exactly one notification.
     pub(super) fn record_removal(&self, interface: IfIndex, prefix: Prefix) {
         let (mut pending, key) = (self.0.borrow_mut(), (interface, prefix.address(), prefix.length()));
         *pending.removed.entry(key).or_default() += 1;
@@ -42,7 +43,7 @@ impl OwnRemovals {
         self.0.borrow_mut().added.insert((interface, prefix.address(), prefix.length()));
     }
 
-    /// Records that the kernel has notified this address. Returns whether its addition was still unconfirmed.
+    /// Records the kernel's notification of a new address. Returns whether this process was waiting for it.
     pub(crate) fn confirm_addition(&self, address: &LinkAddress) -> bool {
         self.0.borrow_mut().added.remove(&key_of(address))
     }

@@ -28,7 +28,7 @@ pub struct BfdEndpoint {
     pub vrf: Option<IfIndex>,
 }
 
-/// A socket that receives from all neighbors of one endpoint.
+/// A socket that receives BFD packets from all neighbors on one port, address family and VRF.
 pub struct BfdReceiver {
     socket: Socket,
     endpoint: BfdEndpoint,
@@ -36,7 +36,8 @@ pub struct BfdReceiver {
 }
 
 impl BfdReceiver {
-    /// Opens a receiver next to the `others` that this process already has.
+    /// Opens a BFD receive socket. `others` are the receivers that this process already has, which may share
+    /// the port.
     ///
     /// # Errors
     /// The kernel rejects the socket, for example because another program uses the port.
@@ -80,7 +81,7 @@ impl BfdReceiver {
         Ok(Self { socket, endpoint, buffer: [0; MAX_PACKET] })
     }
 
-    /// Adopts a receiver of the previous BFD process.
+    /// Adopts a receive socket inherited from the previous BFD process.
     ///
     /// # Errors
     /// The socket is not a BFD receiver, or its VRF has been deleted.
@@ -95,7 +96,7 @@ impl BfdReceiver {
         Ok(Self { socket, endpoint, buffer: [0; MAX_PACKET] })
     }
 
-    /// What this receiver listens on.
+    /// The port, address family and VRF that this receiver listens on.
     pub fn endpoint(&self) -> BfdEndpoint {
         self.endpoint
     }

@@ -20,25 +20,26 @@ use vrrpd_proto::track::{Link, LinkAddress};
 use super::device;
 use crate::kernel::netlink::{Requests, address_of, link_of, request_addresses, request_link};
 
-/// A link-local session with more candidate interfaces than this is ambiguous, without a query for each of them.
+/// Maximum number of candidate interfaces to query for a link-local BFD session. With more, the session
+/// counts as ambiguous.
 const MAX_CANDIDATES: usize = 16;
 
-/// Why the interface or VRF of a session is unknown.
+/// Why the interface or VRF of a BFD session is unknown.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ScopeError {
     /// The configured interface is missing.
     #[error("interface {0} does not exist; the session stays down until it is created")]
     NoInterface(IfName),
-    /// A link-local session fits several interfaces.
+    /// Several interfaces could reach the link-local neighbor of a BFD session.
     #[error(
         "the link-local session with {0} is ambiguous, because several interfaces could reach it; the first one that \
          receives a packet from the neighbor is used. To choose one, write `neighbor_ip {0}%INTERFACE`"
     )]
     AmbiguousInterface(IpAddr),
-    /// The addresses of a session fit several VRFs.
+    /// The addresses of a BFD session match several VRFs.
     #[error("the session with {0} is ambiguous, because it fits several VRFs; write `neighbor_ip {0}%VRF`")]
     AmbiguousVrf(IpAddr),
-    /// The kernel did not answer.
+    /// A netlink query failed.
     #[error("cannot determine the interface or VRF of the session: {0}")]
     Query(io::ErrorKind),
 }
@@ -53,7 +54,7 @@ impl ScopeError {
     }
 }
 
-/// A snapshot of the host's addresses, for resolving any number of sessions.
+/// A snapshot of the host's addresses, for finding the interface and VRF of any number of BFD sessions.
 pub struct ScopeResolver {
     requests: Requests,
     addresses: Vec<LinkAddress>,
@@ -86,10 +87,10 @@ impl ScopeResolver {
         Ok(Self { requests, addresses, links: HashMap::new(), process_vrf: device::process_vrf()? })
     }
 
-    /// The scope of `session`. `configured` is the interface or VRF after the `%` in `neighbor_ip`.
+    /// The interface and VRF of a BFD session. `configured` is the name after the `%` in `neighbor_ip`.
     ///
     /// # Errors
-    /// The configured interface does not exist, or none is configured and several fit.
+    /// The configured interface does not exist, or none is configured and several match.
     pub fn resolve(
         &mut self,
         session: &BfdInstance,
@@ -142,8 +143,8 @@ impl ScopeResolver {
         }
     }
 
-    /// Finds the VRF that has the source address, or else the subnet of a directly connected neighbor. The default VRF
-    /// wins wherever it fits, because keepalived uses no other.
+    /// Finds the VRF that has the source address, or else the subnet of a directly connected neighbor. The
+    /// default VRF is preferred whenever it matches, because keepalived uses no other.
     fn infer_vrf(&mut self, session: &BfdInstance) -> Result<Option<IfIndex>, ScopeError> {
         let mut indexes = self.interfaces_with(|own| Some(own.address) == session.source);
         let uses_subnet = indexes.is_empty() && !session.multihop && session.max_hops == 0;

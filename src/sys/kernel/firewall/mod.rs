@@ -40,26 +40,28 @@ pub struct FirewallTicket(u64);
 /// kernel.
 pub struct Firewall {
     settings: FirewallTable,
-    /// Changes for the next batch. An instance waits for its change, so there are at most two or three per
-    /// instance.
+    /// Firewall changes for the next batch. An instance waits for its change to be applied, so there are at
+    /// most two or three per instance.
     waiting: Vec<Change>,
     thread: Option<FirewallThread>,
-    /// Changes for which the thread could not be started, and when to retry. No instance waits for them.
+    /// Changes that are postponed because the firewall thread could not be started, and when to retry. No
+    /// instance waits for them.
     postponed: Option<(Instant, Vec<Change>)>,
     /// The socket that was used to look for leftover tables. It stays open because closing it would block on
     /// nftables.
     sweep_socket: Option<Tables>,
-    /// The set elements requested for each VMAC.
+    /// The nftables set elements requested for each VMAC.
     guarded: HashMap<IfName, Vec<Entry>>,
-    /// The number of batches submitted, and the number completed.
+    /// The number of batches of firewall changes submitted, and the number completed.
     begun: u64,
     done: u64,
-    /// A batch was postponed and counts as completed, and [`Self::progress`] has not reported that yet.
+    /// A batch of firewall changes was postponed and counts as completed, and [`Self::progress`] has not
+    /// reported that yet.
     has_unreported_progress: bool,
 }
 
 impl Firewall {
-    /// Creates the handle without touching the kernel.
+    /// Creates the firewall handle without accessing the kernel.
     pub fn new(settings: FirewallTable) -> Self {
         Self {
             settings,
@@ -96,7 +98,8 @@ impl Firewall {
         self.enqueue(Change::Vmac(own.name.clone(), entries))
     }
 
-    /// Calls [`Self::guard`] for each interface that is not guarded yet, whether or not it exists.
+    /// Calls [`Self::guard`] for each VMAC that has no firewall rules yet, whether or not the interface
+    /// exists.
     pub fn guard_all(&mut self, own: &[OwnInterface]) -> FirewallTicket {
         let is_new = |own: &&OwnInterface| !self.guarded.contains_key(&own.name);
         let new: Vec<&OwnInterface> = own.iter().filter(is_new).collect();
@@ -112,7 +115,7 @@ impl Firewall {
         }
     }
 
-    /// Switches to new table settings.
+    /// Applies new settings for the nftables tables.
     pub fn reconfigure(&mut self, settings: &FirewallTable) {
         if self.settings != *settings {
             self.settings = settings.clone();
@@ -143,13 +146,13 @@ impl Firewall {
         }
     }
 
-    /// Whether a batch has been submitted. The first batch replaces any leftover table, so it should contain
-    /// everything that must stay blocked.
+    /// Whether any firewall changes have been submitted. The first batch replaces any leftover table, so it
+    /// should contain every address that must stay blocked.
     pub fn has_begun(&self) -> bool {
         self.begun > 0
     }
 
-    /// Submits the queued changes, unless a batch is in progress.
+    /// Submits the queued changes to the firewall thread, unless a batch is in progress.
     pub fn begin(&mut self) {
         let is_retry_due = self.postponed.as_ref().is_some_and(|(at, _)| *at <= now());
         if (self.waiting.is_empty() && !is_retry_due) || self.begun > self.done {
@@ -169,7 +172,7 @@ impl Firewall {
         }
     }
 
-    /// Whether a change has been applied or rejected.
+    /// Whether a firewall change has been applied or rejected.
     pub fn is_applied(&self, ticket: FirewallTicket) -> bool {
         ticket.0 <= self.done
     }

@@ -32,7 +32,8 @@ const IPV6_ADDRESS: DataType = DataType { bytes: 16, type_id: 8, native: false }
 /// The concatenated key type `ipv6_addr . iface_index`.
 const IPV6_ADDRESS_AND_INTERFACE: DataType = DataType { bytes: 20, type_id: 8 << 6 | 20, native: false };
 
-/// The messages that replace the table of one family by one with these parts and entries.
+/// The messages that recreate the nftables table of one address family with these groups of rules and set
+/// elements.
 pub(super) fn replace<'a>(
     settings: &FirewallTable,
     family: Family,
@@ -55,17 +56,17 @@ pub(super) fn replace<'a>(
     messages
 }
 
-/// The query for the table of one family.
+/// The message that queries the nftables table of one address family.
 pub(super) fn get(settings: &FirewallTable, family: Family) -> Message {
     Table { family, name: &settings.name }.get()
 }
 
-/// The message that deletes the table of one family.
+/// The message that deletes the nftables table of one address family.
 pub(super) fn delete(settings: &FirewallTable, family: Family) -> Message {
     Table { family, name: &settings.name }.delete()
 }
 
-/// The messages that add entries to the table of one family.
+/// The messages that add set elements to the nftables table of one address family.
 pub(super) fn add<'a>(
     settings: &FirewallTable,
     family: Family,
@@ -75,7 +76,7 @@ pub(super) fn add<'a>(
     by_set(entries).iter().flat_map(|(set, members)| table.add(set, members)).collect()
 }
 
-/// The messages that remove entries from the table of one family.
+/// The messages that remove set elements from the nftables table of one address family.
 pub(super) fn remove<'a>(
     settings: &FirewallTable,
     family: Family,
@@ -94,7 +95,7 @@ fn by_set<'a>(entries: impl Iterator<Item = &'a Entry>) -> BTreeMap<&'static str
     sets
 }
 
-/// The set that an entry belongs to, and its encoding.
+/// The nftables set that an element belongs to, and the element's encoding.
 fn member(entry: &Entry) -> (&'static str, Member) {
     match entry {
         Entry::V4(address) => (ADDRESSES, address.octets().to_vec().into()),

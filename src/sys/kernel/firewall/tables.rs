@@ -20,14 +20,15 @@ pub(super) struct Tables {
     settings: FirewallTable,
     kernel: Option<Transactions>,
     pub(super) wanted: Wanted,
-    /// The families whose table exists, each with the parts that are known to be up to date.
+    /// The address families whose table exists, each with the groups of rules that are known to be up to
+    /// date.
     installed: HashMap<Family, HashSet<Part>>,
     /// The kernel lacks the nftables `dup` expression, so the VMAC rules cannot be installed.
     cannot_duplicate: bool,
 }
 
 impl Tables {
-    /// Creates the state without touching the kernel.
+    /// Creates an empty firewall state without accessing the kernel.
     pub(super) fn new(settings: FirewallTable) -> Self {
         Self {
             settings,
@@ -85,7 +86,7 @@ impl Tables {
         self.installed.values_mut().for_each(HashSet::clear);
     }
 
-    /// Switches to new table settings.
+    /// Recreates the nftables tables with new settings.
     ///
     /// # Errors
     /// The kernel rejected a table with the new settings; the old table remains.
@@ -131,7 +132,7 @@ impl Tables {
         found.is_ok_and(|answer| answer.is_ok())
     }
 
-    /// Deletes the tables.
+    /// Deletes vrrpd's firewall tables from the kernel.
     pub(super) fn remove(&mut self) -> Result<(), FirewallError> {
         self.wanted.clear();
         let mut outcome = Ok(());

@@ -39,7 +39,7 @@ pub(super) enum Change {
 /// The handle of the firewall thread. Dropping it ends the thread.
 pub(super) struct FirewallThread {
     batches: mpsc::Sender<Vec<Change>>,
-    /// The number of batches that have been processed.
+    /// The number of batches of changes that the firewall thread has processed.
     done: watch::Receiver<u64>,
 }
 
@@ -109,8 +109,8 @@ impl Thread {
                 biased;
                 batch = batches.recv() => {
                     let Some(batch) = batch else { return };
-                    // Sweep last: only after the needed tables have replaced leftover ones is it known which
-                    // are unused.
+                    // Delete leftover tables last: which are unused is known only after the needed ones have
+                    // been replaced.
                     let sweeps = batch.iter().any(|change| matches!(change, Change::Sweep));
                     batch.into_iter().for_each(|change| self.apply(change));
                     self.apply_tables();

@@ -19,7 +19,7 @@ pub(super) enum Owner {
 #[derive(Debug, Default)]
 pub(super) struct Wanted {
     owners: HashMap<Entry, Vec<Owner>>,
-    /// For each modified entry, whether it was desired at the last [`Self::take_changes`].
+    /// For each modified set element, whether it was desired at the last [`Self::take_changes`].
     touched: HashMap<Entry, bool>,
 }
 
@@ -48,7 +48,7 @@ impl Wanted {
         }
     }
 
-    /// Removes all entries of one owner.
+    /// Releases all nftables set elements of one instance or VMAC.
     pub(super) fn unwant_all(&mut self, owner: &Owner) {
         let of_owner = self.owners.iter().filter(|(_, owners)| owners.contains(owner));
         let entries: Vec<Entry> = of_owner.map(|(entry, _)| entry.clone()).collect();
@@ -60,7 +60,7 @@ impl Wanted {
         self.touched.clear();
     }
 
-    /// The net changes since the last call.
+    /// The set elements added and removed since the last call, without changes that cancel out.
     pub(super) fn take_changes(&mut self) -> Changes {
         let mut changes = Changes::default();
         for (entry, was_wanted) in mem::take(&mut self.touched) {

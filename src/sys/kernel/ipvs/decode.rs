@@ -12,7 +12,7 @@ use vrrpd_proto::balancer::{
 use super::constants;
 use super::generic::attribute;
 
-/// Decodes a service from the attributes of a reply.
+/// Decodes an IPVS service from the attributes of a netlink reply.
 pub(super) fn service(reply: &[u8]) -> Option<(ServiceId, ServiceSettings)> {
     let attributes = attribute(reply, constants::ABOUT_SERVICE)?;
     let family = family(attributes, constants::SVC_AF)?;
@@ -70,13 +70,14 @@ pub(super) fn destination(reply: &[u8], service: Family) -> Option<(DestinationI
     Some((id, settings))
 }
 
-/// Decodes the counters of a service. They are zero on kernels before 4.1, which lack 64-bit statistics.
+/// Decodes the counters of an IPVS service. They are zero on kernels before 4.1, which lack 64-bit
+/// statistics.
 pub(super) fn service_traffic(reply: &[u8]) -> Traffic {
     let attributes = attribute(reply, constants::ABOUT_SERVICE).unwrap_or_default();
     Traffic { counts: counts(attributes, constants::SVC_STATS64), connections: [0; 3] }
 }
 
-/// Decodes the counters of a destination.
+/// Decodes the counters of an IPVS destination.
 pub(super) fn destination_traffic(reply: &[u8]) -> Traffic {
     let attributes = attribute(reply, constants::ABOUT_DEST).unwrap_or_default();
     let kinds = [constants::DEST_ACTIVE_CONNS, constants::DEST_INACT_CONNS, constants::DEST_PERSIST_CONNS];

@@ -10,7 +10,7 @@ use vrrpd_proto::balancer::{DestinationId, DestinationSettings, Selector, Servic
 use super::{Timeouts, constants};
 use crate::kernel::netlink::Attributes;
 
-/// Appends the attributes that identify a service.
+/// Appends the attributes that identify an IPVS service.
 pub(super) fn service_id(list: Attributes, id: &ServiceId) -> Attributes {
     let family = list.value(constants::SVC_AF, address_family(id.family));
     match id.selector {
@@ -22,7 +22,7 @@ pub(super) fn service_id(list: Attributes, id: &ServiceId) -> Attributes {
     }
 }
 
-/// Appends the identity and the settings of a service.
+/// Appends the attributes that identify and configure an IPVS service.
 pub(super) fn whole_service(list: Attributes, id: &ServiceId, settings: &ServiceSettings) -> Attributes {
     let scheduled = service_id(list, id).text(constants::SVC_SCHED_NAME, &settings.scheduler);
     let with_engine = settings
@@ -56,14 +56,14 @@ fn granularity(family: Family, granularity: Option<u32>) -> [u8; 4] {
     }
 }
 
-/// Appends the attributes that identify a destination.
+/// Appends the attributes that identify an IPVS destination.
 pub(super) fn destination_id(list: Attributes, id: &DestinationId) -> Attributes {
     list.value(constants::DEST_ADDR_FAMILY, address_family(Family::of(id.address)))
         .value(constants::DEST_ADDR, address_bytes(id.address))
         .value(constants::DEST_PORT, id.port.to_be_bytes())
 }
 
-/// Appends the identity and the settings of a destination.
+/// Appends the attributes that identify and configure an IPVS destination.
 pub(super) fn whole_destination(
     list: Attributes,
     id: &DestinationId,
@@ -131,12 +131,12 @@ fn address_bytes(address: IpAddr) -> [u8; 16] {
     }
 }
 
-/// The attributes of a service command; `fill` describes the service.
+/// The attributes of an IPVS service command; `fill` appends those of the service.
 pub(super) fn of_service(fill: impl FnOnce(Attributes) -> Attributes) -> Attributes {
     Attributes::default().within(constants::ABOUT_SERVICE, fill)
 }
 
-/// The attributes of a destination command; `fill` describes the destination.
+/// The attributes of an IPVS destination command; `fill` appends those of the destination.
 pub(super) fn of_destination(service: &ServiceId, fill: impl FnOnce(Attributes) -> Attributes) -> Attributes {
     of_service(|list| service_id(list, service)).within(constants::ABOUT_DEST, fill)
 }

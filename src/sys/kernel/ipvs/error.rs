@@ -84,7 +84,7 @@ pub(super) fn refused(operation: Operation, about: &str, refusal: NetlinkError) 
     IpvsError::Refused { refusal, line }
 }
 
-/// The error for a rejected change of the table.
+/// The error for a change to the IPVS table that the kernel rejected.
 pub(super) fn refused_change(change: &Change, refusal: NetlinkError) -> IpvsError {
     let (operation, about) = match change {
         Change::AddService(id, _) => (Operation::Add, service(id)),

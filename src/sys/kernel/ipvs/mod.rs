@@ -89,7 +89,7 @@ impl Ipvs {
         self.tunnels = tunnels;
     }
 
-    /// Reads the whole table, including the entries of other programs.
+    /// Reads the whole IPVS table, including the entries of other programs.
     pub fn table(&mut self) -> io::Result<Vec<TableEntry>> {
         let everything = self.message(constants::CMD_GET_SERVICE, Attributes::default());
         let services = self.requests.dump(&everything)?;
@@ -203,7 +203,7 @@ impl Ipvs {
     }
 }
 
-/// The netlink commands that implement a change.
+/// The netlink commands that implement a change to the IPVS table.
 fn messages(change: &Change) -> impl Iterator<Item = (u8, Attributes)> {
     use encode::{destination_id, of_destination, of_service, service_id, whole_destination, whole_service};
     let (command, payload) = match change {
@@ -225,14 +225,14 @@ fn messages(change: &Change) -> impl Iterator<Item = (u8, Attributes)> {
         }
         Change::Flush => (constants::CMD_FLUSH, Attributes::default()),
     };
-    // A set is followed by an add, which creates a missing destination and does nothing to an existing one.
-    // Waiting for the first reply instead would reorder the add behind later changes.
+    // A set command is followed by an add command, which creates a missing destination and does nothing to an
+    // existing one. Waiting for the first reply instead would reorder the add behind later changes.
     let changes = matches!(change, Change::SetDestination(..));
     let second = changes.then(|| (constants::CMD_NEW_DEST, payload.clone()));
     std::iter::once((command, payload)).chain(second)
 }
 
-/// The result of a change. Consumes one reply for each of its commands.
+/// The result of a change to the IPVS table. Consumes one netlink reply for each of its commands.
 fn outcome(
     change: &Change,
     replies: &mut impl Iterator<Item = Result<(), NetlinkError>>,

@@ -8,7 +8,7 @@ use super::generic::attribute;
 use super::{constants, decode};
 use crate::kernel::netlink::Attributes;
 
-/// The role of an IPVS sync daemon. A host may run both.
+/// Whether an IPVS sync daemon is the master or the backup. A host may run both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SyncRole {
     /// Sends connection updates.

@@ -151,7 +151,7 @@ impl LinkMonitor {
         true
     }
 
-    /// Resynchronizes if that is due. Returns whether it was.
+    /// Reloads all interfaces and addresses from the kernel if a resync is due. Returns whether one was due.
     fn resync_if_due(&mut self) -> bool {
         let is_due = self.resync.is_due();
         if is_due {

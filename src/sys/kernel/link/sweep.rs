@@ -49,9 +49,9 @@ impl RecentRemovals {
         self.primaries.clear();
     }
 
-    /// Turns removals that were a side effect into `AddressSwept` and moves them last, when all other
-    /// removals are known. An address that has been re-added since is dropped, or it would be considered
-    /// missing from then on.
+    /// Turns the removals of secondary addresses that went with their primary address into `AddressSwept`
+    /// events, and moves them behind all other changes. The event is dropped for an address that has been
+    /// re-added since, which would otherwise be considered missing from then on.
     pub(super) fn classify(&mut self, changes: &mut VecDeque<LinkChange>) {
         for change in &*changes {
             if let LinkChange::AddressGone(gone) = change

@@ -109,8 +109,8 @@ impl Table {
     fn drop_address(&mut self, gone: &LinkAddress, own: &OwnRemovals) -> Option<LinkChange> {
         let ours = own.take(gone);
         let known = self.addresses.remove(&key_of(gone)).is_some();
-        // The kernel notifies a new IPv6 address from its DAD work queue. If another process removes one of ours
-        // before that runs, only the removal is notified.
+        // The kernel sends the notification for a new IPv6 address from its DAD work queue. If another
+        // process removes one of our addresses before that runs, only the removal is reported.
         (!ours && (known || own.confirm_addition(gone))).then_some(LinkChange::AddressGone(*gone))
     }
 }

@@ -58,7 +58,8 @@ impl Claims {
         filter(&mut self.na, !v6.is_empty(), &na_filter(v6.into_iter()), open_na)
     }
 
-    /// Waits for the next claim to a watched address. Cancel-safe.
+    /// Waits until another host claims a watched address through ARP or a neighbour advertisement.
+    /// Cancel-safe.
     pub async fn next(&mut self) -> (IfIndex, ReceivedClaim) {
         loop {
             if let Some(claim) = self.received.pop_front() {
@@ -134,7 +135,7 @@ async fn readable(socket: &Option<Watched<OwnedFd>>) {
 /// Receives one message, and returns its interface and length.
 type Receive = fn(i32, &mut [u8]) -> nix::Result<(Option<IfIndex>, usize)>;
 
-/// Parses the address claim in a message.
+/// A function that extracts the claimed address from an ARP message or a neighbour advertisement.
 type ClaimOf = fn(&[u8]) -> Option<ReceivedClaim>;
 
 /// Reads up to [`MAX_MESSAGES`] queued messages.

@@ -49,7 +49,8 @@ impl Announcer {
         failed
     }
 
-    /// Sends one readiness announcement.
+    /// Sends the ARP message or neighbour advertisement that signals that all services of a `vrrp_takeover`
+    /// block have started on this node.
     ///
     /// # Errors
     /// The kernel did not accept the frame.

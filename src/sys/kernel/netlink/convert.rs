@@ -9,7 +9,7 @@ use vrrpd_host::netlink::{Kind, RouteNetlinkMessage, link_infos, local_address, 
 use vrrpd_model::units::{IfIndex, IfName, MacAddr};
 use vrrpd_proto::track::{Link, LinkAddress, Stacking, StackingKind};
 
-/// The request for one link.
+/// The netlink request that queries one interface.
 pub(crate) fn request_link(index: IfIndex) -> RouteNetlinkMessage {
     let mut message = LinkMessage::default();
     message.header.index = index.get();

@@ -50,7 +50,7 @@ impl Resync {
         self.at = Some(now() + self.backoff.next_pause());
     }
 
-    /// Whether the dump is due now.
+    /// Whether the kernel table must be dumped again now.
     pub(crate) fn is_due(&self) -> bool {
         self.at.is_some_and(|at| at <= now())
     }

@@ -28,7 +28,8 @@ pub(crate) enum Removal {
 /// Watches for removals from one nftables table.
 pub(crate) struct RemovalWatch {
     subscription: Subscription,
-    /// The current transaction has removed something, and its end has not been notified yet.
+    /// The current nftables transaction has removed something, and the notification of its end has not
+    /// arrived yet.
     removed: bool,
 }
 

@@ -51,7 +51,8 @@ pub enum OwnInterfaceError {
 }
 
 impl OwnInterfaceError {
-    /// Whether the parent interface was deleted before its notification arrived.
+    /// Whether the creation failed because the parent interface has just been deleted, which netlink has not
+    /// reported yet.
     pub fn is_parent_missing(&self) -> bool {
         matches!(self, Self::Make(refusal) if refusal.is(Errno::ENODEV))
     }
@@ -92,8 +93,8 @@ impl OwnInterfaces {
         self.settings.take_update()
     }
 
-    /// Waits until the kernel notifies that another process changed a required sysctl, which moves
-    /// [`Self::deadline`]. Needs a tokio runtime. Cancel-safe.
+    /// Waits until the kernel reports that another process changed a required sysctl, and brings
+    /// [`Self::deadline`] forward. Needs a tokio runtime. Cancel-safe.
     pub async fn settings_changed(&mut self) {
         if !self.settings.needs_upkeep() || self.rp_filter_watch.next().await.is_err() {
             // The periodic check finds the change a little later.

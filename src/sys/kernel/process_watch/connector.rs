@@ -16,7 +16,7 @@ use crate::kernel::{clock, netlink::set_receive_buffer};
 const CONNECTOR: i32 = 11;
 /// `CN_IDX_PROC` and `CN_VAL_PROC`, and the multicast group of the former.
 const PROCESSES: u32 = 1;
-/// `PROC_CN_MCAST_LISTEN`.
+/// `PROC_CN_MCAST_LISTEN`: the operation that subscribes to process events.
 const LISTEN: u32 = 1;
 /// Lengths of `nlmsghdr`, `cn_msg` and of what precedes the data in `proc_event`.
 const HEADERS: usize = 16 + 20;

@@ -37,7 +37,7 @@ const STACK: usize = 256 * 1024;
 pub struct ProcessWatch {
     counts: mpsc::Receiver<ProcessCount>,
     ended: Arc<AtomicBool>,
-    /// The work of a thread that could not be created yet, and when to retry.
+    /// The process tracking that waits for its thread to be created, and when to retry that.
     postponed: Option<(Instant, Job)>,
 }
 

@@ -20,7 +20,8 @@ pub struct ProcessCount {
 #[derive(Debug)]
 pub(super) struct Table {
     blocks: Vec<(Arc<TrackProcess>, u32)>,
-    /// The indices of the matching blocks, by PID. Processes without a match have no entry.
+    /// The indices of the matching `vrrp_track_process` blocks, by PID. Processes without a match have no
+    /// entry.
     matches: HashMap<u32, Vec<usize>>,
     changed: Vec<ProcessCount>,
     /// A resource shortage has prevented an update, so the next scan must report every count.
@@ -33,17 +34,17 @@ impl Table {
         Self { blocks, matches: HashMap::new(), changed: Vec::new(), is_stale: false }
     }
 
-    /// The current count of each block.
+    /// The current process count of each `vrrp_track_process` block.
     pub(super) fn counts(&self) -> impl Iterator<Item = ProcessCount> {
         self.blocks.iter().map(|(of, count)| ProcessCount { block: of.clone(), count: *count })
     }
 
-    /// The counts that have changed since the caller last cleared this list.
+    /// The process counts that have changed since the caller last cleared this list.
     pub(super) fn changed(&mut self) -> &mut Vec<ProcessCount> {
         &mut self.changed
     }
 
-    /// Whether the counts may be outdated until the next successful [`Self::scan`].
+    /// Whether the process counts may be outdated until the next successful [`Self::scan`].
     pub(super) fn is_stale(&self) -> bool {
         self.is_stale
     }
@@ -83,7 +84,7 @@ impl Table {
         Ok(())
     }
 
-    /// Matches one process again, after an `exec` or a rename.
+    /// Matches one process against the `vrrp_track_process` blocks again, after an `exec` or a rename.
     pub(super) fn refresh(&mut self, pid: u32) {
         match self.matching_blocks(pid) {
             Ok(blocks) => self.put(pid, blocks),
@@ -91,7 +92,7 @@ impl Table {
         }
     }
 
-    /// Records a fork: the child matches the same blocks as its parent.
+    /// Records a fork: the child matches the same `vrrp_track_process` blocks as its parent.
     pub(super) fn copy(&mut self, parent: u32, child: u32) {
         if let Some(blocks) = self.matches.get(&parent).cloned() {
             self.put(child, blocks);

@@ -7,17 +7,17 @@ use netlink_packet_core::DefaultNla;
 use netlink_packet_route::route::RouteAttribute;
 use vrrpd_model::config::{Encap, Tunnel};
 
-/// `RTA_ENCAP_TYPE` and `RTA_ENCAP`.
+/// The route attribute types `RTA_ENCAP_TYPE` and `RTA_ENCAP`.
 const KIND: u16 = 21;
 const CONTENT: u16 = 22;
 
-/// `LWTUNNEL_ENCAP_*`.
+/// The encapsulation types (`LWTUNNEL_ENCAP_*`).
 const MPLS: u16 = 1;
 const IP: u16 = 2;
 const ILA: u16 = 3;
 const IP6: u16 = 4;
 
-/// `LWTUNNEL_IP_*`, the same as `LWTUNNEL_IP6_*`.
+/// The attribute types of an IP tunnel (`LWTUNNEL_IP_*`, the same as `LWTUNNEL_IP6_*`).
 const ID: u16 = 1;
 const DESTINATION: u16 = 2;
 const SOURCE: u16 = 3;
@@ -25,7 +25,7 @@ const TTL: u16 = 4;
 const TOS: u16 = 5;
 const FLAGS: u16 = 6;
 
-/// `MPLS_IPTUNNEL_DST`, `ILA_ATTR_LOCATOR`.
+/// The attribute types `MPLS_IPTUNNEL_DST` and `ILA_ATTR_LOCATOR`.
 const LABELS: u16 = 1;
 const LOCATOR: u16 = 1;
 

@@ -9,7 +9,7 @@ use vrrpd_proto::vrrp::InterfaceRoute;
 
 use super::{RouteKey, known_metric};
 
-/// The key of a route in a message from the kernel.
+/// The lookup key of a route in a message from the kernel.
 pub(crate) fn key_of(message: &RouteMessage) -> Option<RouteKey> {
     let family = family(message)?;
     let mut key = RouteKey {

@@ -104,7 +104,7 @@ fn real_table(number: u32) -> u32 {
     if number == 0 { Route::MAIN } else { number }
 }
 
-/// The key that the kernel will have for this route.
+/// The fields by which the kernel will look up this route once it is installed.
 pub(super) fn key(route: &Route, table: u32) -> RouteKey {
     RouteKey {
         destination: (route.destination.subnet().address(), route.destination.length()),

@@ -1,4 +1,4 @@
-//! The routes and rules that vrrpd has installed, with their holders, indexed for matching against kernel
+//! The routes and rules that vrrpd has installed, with their owners, indexed for matching against kernel
 //! messages.
 
 use std::collections::HashMap;
@@ -22,29 +22,30 @@ pub(super) enum Key {
 #[derive(Debug, Default)]
 pub(super) struct Installed {
     by_key: HashMap<Key, Vec<Entry>>,
-    /// The number of entries created so far.
+    /// The number of routes and rules recorded so far, which gives each its sequence number.
     numbered: u64,
 }
 
 /// One configured route or rule. Two entries that are written differently may be the same kernel object.
 #[derive(Debug)]
 struct Entry {
-    /// The installation order, which matters because one route may lead to the gateway of the next.
+    /// The position in the installation order, which matters because one route may lead to the gateway of the
+    /// next.
     number: u64,
     routing: Routing,
     holders: Holders,
-    /// The entry was found in the dump that is being processed.
+    /// The route or rule was found in the netlink dump that is being processed.
     seen: bool,
 }
 
-/// The result of one holder releasing a route or rule.
+/// The result of one owner releasing a route or rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Released {
-    /// Another holder still has the identical entry.
+    /// Another owner still uses the identical route or rule.
     Stays,
-    /// The entry was installed and has no holder left.
+    /// The route or rule was installed and has no owner left.
     Free,
-    /// The entry was not installed by vrrpd.
+    /// The route or rule was not installed by vrrpd.
     Unknown,
 }
 
@@ -78,19 +79,19 @@ impl Installed {
         Released::Free
     }
 
-    /// All entries with this key.
+    /// All installed routes or rules with this lookup key.
     pub(super) fn by_key(&self, key: Key) -> impl Iterator<Item = &Routing> {
         self.by_key.get(&key).into_iter().flatten().map(|entry| &entry.routing)
     }
 
-    /// Whether `routing` is the only entry with this key, and `holder` its only holder.
+    /// Whether `routing` is the only route or rule with this lookup key, and `holder` its only owner.
     pub(super) fn is_alone(&self, key: Key, routing: &Routing, holder: Holder) -> bool {
         self.by_key.get(&key).is_some_and(|entries| {
             matches!(&entries[..], [entry] if entry.routing == *routing && entry.holders.is_only(holder))
         })
     }
 
-    /// Removes and returns all entries that match a deletion notified by the kernel.
+    /// Removes and returns all routes or rules that match a deletion reported by the kernel.
     pub(super) fn take(&mut self, message: &RouteNetlinkMessage) -> Vec<Routing> {
         let Some(key) = key_of(message) else { return Vec::new() };
         let Some(entries) = self.by_key.get_mut(&key) else { return Vec::new() };
@@ -102,7 +103,7 @@ impl Installed {
         gone
     }
 
-    /// Marks the entries that match a dumped route or rule as seen.
+    /// Marks the installed routes or rules that match a message of a netlink dump as seen.
     pub(super) fn mark_seen(&mut self, message: &RouteNetlinkMessage) {
         self.mark_seen_if(message, |_| true);
     }
@@ -126,8 +127,8 @@ impl Installed {
         }
     }
 
-    /// After a dump of all rules and of the routes with keepalived's protocol, removes and returns those of
-    /// them that were not seen.
+    /// Removes and returns the installed routes and rules that the last dump lacked. The dump covers all
+    /// rules, but only the routes with keepalived's protocol.
     pub(super) fn take_unseen(&mut self) -> Vec<Routing> {
         let is_read = |routing: &Routing| match routing {
             Routing::Route(placed) => placed.route.protocol == Route::KEEPALIVED,
@@ -136,8 +137,8 @@ impl Installed {
         self.take_unseen_of(is_read).into_iter().map(|entry| entry.routing).collect()
     }
 
-    /// After a dump of routes, removes and returns those that were not seen, once per holder and in
-    /// installation order.
+    /// Removes and returns the installed routes that the last dump lacked, once per owner and in installation
+    /// order.
     pub(super) fn take_unseen_routes(&mut self) -> Vec<(Holder, Routing)> {
         let mut missing = self.take_unseen_of(|routing| matches!(routing, Routing::Route(_)));
         missing.sort_unstable_by_key(|entry| entry.number);

@@ -71,7 +71,8 @@ impl Restoration {
         if self.missing.is_empty() { self.at } else { Some(Instant::ZERO) }
     }
 
-    /// Takes the check if it is due. The result is a removal if any of the changes since the last check was.
+    /// If a route check is due, unschedules it and returns its cause: `Removed` if any address was removed
+    /// since the last check.
     pub(super) fn take_due(&mut self, now: Instant) -> Option<AddressChange> {
         self.at.take_if(|at| *at <= now)?;
         let has_removal = std::mem::take(&mut self.may_have_lost_routes);

@@ -1,4 +1,4 @@
-//! Adds and removes routes and rules for their holders.
+//! Adds and removes routes and rules on behalf of instances and `static_*` blocks.
 //!
 //! Removal needs care. Two configuration lines may mean one kernel object (`default via G` and
 //! `0.0.0.0/0 via G dev eth0`), and a removal request may match another object that has all the requested
@@ -92,10 +92,10 @@ impl RoutingTables {
         failed
     }
 
-    /// Releases routes and rules for `holder`, in reverse order, and removes those that no other holder
-    /// needs. A missing one is not an error.
+    /// Releases routes and rules for `holder`, in reverse order, and removes those that have no other owner.
+    /// A missing route or rule is not an error.
     ///
-    /// Returns the index and error of each installed one that the kernel refused to remove.
+    /// Returns the index and error of each installed route or rule that the kernel refused to remove.
     pub fn remove(&mut self, holder: Holder, unwanted: &[Routing]) -> Vec<(usize, RoutingError)> {
         let (mut sent, mut requests, mut stale) = (Vec::new(), Vec::new(), Vec::new());
         for (index, routing) in unwanted.iter().enumerate().rev() {
@@ -265,8 +265,8 @@ impl RoutingTables {
         }
     }
 
-    /// Whether a rejection means that the route or rule already exists. With `add`, any other route to the
-    /// same destination also causes EEXIST.
+    /// Whether a rejection means that the route or rule already exists. For a route configured with `add`,
+    /// any other route to the same destination also causes EEXIST.
     fn is_adopted(&mut self, routing: &Routing, refusal: &NetlinkError) -> bool {
         if !refusal.is(Errno::EEXIST) {
             return false;
@@ -428,7 +428,7 @@ impl RoutingTables {
         self.upkeep.record_check(now, missing);
     }
 
-    /// Dumps the kernel's routes and marks ours among them as seen.
+    /// Dumps the kernel's routes and marks those that vrrpd installed as seen.
     fn read_routes(&mut self) -> io::Result<()> {
         let routes = self.installed.all().filter_map(|routing| match routing {
             Routing::Route(placed) => Some((placed.route.family(), placed.route.protocol)),

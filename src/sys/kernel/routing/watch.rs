@@ -67,7 +67,7 @@ impl Watch {
         }
     }
 
-    /// Waits until there may be something to read.
+    /// Waits until a route or rule notification may be readable, or a resync is due.
     pub(super) async fn readable(&self) -> io::Result<()> {
         let Some(subscription) = &self.subscription else { return std::future::pending().await };
         tokio::select! {
@@ -76,7 +76,7 @@ impl Watch {
         }
     }
 
-    /// The next removal that has already been read.
+    /// Takes the next removed route or rule from the notifications that have already been read.
     pub(super) fn pop_removed(&mut self) -> Option<Routing> {
         self.gone.pop_front()
     }
@@ -116,7 +116,8 @@ impl Watch {
         self.gone.pop_front()
     }
 
-    /// Resynchronizes with a dump if that is due. Returns whether it was.
+    /// Compares the installed routes and rules with a kernel dump if a resync is due. Returns whether one was
+    /// due.
     fn resync_if_due(&mut self, requests: &mut Requests, installed: &mut Installed) -> bool {
         let is_due = self.resync.is_due();
         if is_due {
@@ -129,8 +130,9 @@ impl Watch {
     }
 }
 
-/// Whether the kernel may have dropped a route because of an address or interface change, which `upkeep`
-/// handles. Port 0 alone does not show that, since `route del` uses an ioctl and has no port either.
+/// Whether the kernel may have dropped a route because of an address or interface change, which the
+/// `restoration` module handles. Netlink port 0 alone does not show that, since `route del` uses an ioctl and
+/// has no port either.
 fn is_side_effect(payload: &RouteNetlinkMessage) -> bool {
     let RouteNetlinkMessage::DelRoute(payload) = payload else { return false };
     payload.header.address_family == AddressFamily::Inet6 || route::source(payload).is_some()

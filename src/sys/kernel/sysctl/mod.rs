@@ -27,10 +27,11 @@ pub struct ChangedSetting {
     path: String,
     before: String,
     ours: String,
-    /// The names of the users of the change, such as interfaces. The value is restored when the last one is
-    /// gone.
+    /// The names of the owners, such as interfaces, that need the changed value. The sysctl is restored when
+    /// the last owner releases it.
     users: BTreeSet<String>,
-    /// The users require this value, so it is enforced. Versions without this field enforced nothing.
+    /// Whether the value is enforced against changes by other processes. vrrpd versions without this field
+    /// enforced nothing.
     #[serde(default)]
     needed: bool,
 }
@@ -62,14 +63,14 @@ pub(super) enum SettingError {
 #[derive(Debug)]
 pub(super) struct Settings {
     changed: Vec<ChangedSetting>,
-    /// The list has changed since the last [`Self::take_update`].
+    /// The list of sysctls has changed since the last [`Self::take_update`].
     is_modified: bool,
     upkeep: Upkeep,
     log_limit: LogLimit<()>,
 }
 
 impl Settings {
-    /// Continues with the sysctls that an earlier process has changed.
+    /// Creates the list, starting with the sysctls that an earlier vrrpd process changed.
     pub(super) fn new(changed: Vec<ChangedSetting>) -> Self {
         let mut settings = Self {
             changed,
@@ -83,7 +84,7 @@ impl Settings {
         settings
     }
 
-    /// The changed sysctls, if the list differs from the last call.
+    /// The changed sysctls, if the list has been modified since the last call.
     pub(super) fn take_update(&mut self) -> Option<Vec<ChangedSetting>> {
         std::mem::take(&mut self.is_modified).then(|| self.changed.clone())
     }
@@ -108,7 +109,7 @@ impl Settings {
         Ok(())
     }
 
-    /// The users that require the current value of this sysctl.
+    /// The names of the owners, such as interfaces, that require the current value of this sysctl.
     pub(super) fn users_of(&self, path: &str) -> impl Iterator<Item = &str> {
         let setting = self.changed.iter().find(|setting| setting.needed && setting.path == path);
         setting.into_iter().flat_map(|setting| &setting.users).map(String::as_str)
@@ -119,7 +120,7 @@ impl Settings {
         self.changed.iter().any(|setting| setting.needed)
     }
 
-    /// Schedules a check, because the kernel notified a sysctl change.
+    /// Schedules a check of the required sysctls, because the kernel reported a change.
     pub(super) fn schedule_check(&mut self) {
         self.upkeep.hint(now());
     }
@@ -163,15 +164,15 @@ impl Settings {
         found
     }
 
-    /// Adds `user` to the changed but not enforced sysctls whose path satisfies `which`.
+    /// Makes `user` a further owner of the changed but not enforced sysctls whose path satisfies `which`.
     pub(super) fn share(&mut self, user: &str, which: impl Fn(&str) -> bool) {
         for setting in self.changed.iter_mut().filter(|setting| !setting.needed && which(&setting.path)) {
             self.is_modified |= setting.users.insert(user.to_owned());
         }
     }
 
-    /// Restores, in reverse order, the sysctls whose last user is `user`. A sysctl that another process has
-    /// changed since, or whose interface is gone, is left alone.
+    /// Restores, in reverse order, the sysctls that only `user` still needs. A sysctl that another process
+    /// has changed since, or whose interface is gone, is left alone.
     pub(super) fn release(&mut self, user: &str) -> Vec<SettingError> {
         let mut failed = Vec::new();
         for index in (0..self.changed.len()).rev() {

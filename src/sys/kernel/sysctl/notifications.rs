@@ -1,5 +1,5 @@
-//! Detects that `rp_filter` was enabled. Among the sysctls that vrrpd needs, it is the only one whose change
-//! the kernel notifies.
+//! Detects that `rp_filter` was enabled. The kernel sends no notifications for the other sysctls that vrrpd
+//! needs.
 
 use std::io;
 
@@ -10,7 +10,7 @@ const GROUP: u32 = 1 << (24 - 1);
 const RTM_NEWNETCONF: u16 = 80;
 /// The padded size of `struct netconfmsg`.
 const FAMILY_HEADER: usize = 4;
-/// `NETCONFA_RP_FILTER`.
+/// `NETCONFA_RP_FILTER`: the netlink attribute with the value of `rp_filter`.
 const RP_FILTER: u16 = 3;
 
 /// A subscription to `rp_filter` changes, opened on first use. A failed open is not retried, because the

@@ -7,7 +7,7 @@ use vrrpd_model::units::{Backoff, Instant};
 
 use crate::kernel::retry::Retry;
 
-/// The check interval: short after our own change, growing to one minute.
+/// The interval between sysctl checks: short after vrrpd has changed a sysctl, growing to one minute.
 const CHECK_INTERVALS: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(60));
 
 /// The time of the next sysctl check, and the progress of the current one.
@@ -19,7 +19,7 @@ pub(super) struct Upkeep {
     retry: Retry,
     /// Number of sysctls that the current check has read.
     seen: usize,
-    /// The current check has reset a value.
+    /// The current check has reset a sysctl that another process had changed.
     changed: bool,
 }
 
@@ -30,13 +30,14 @@ impl Default for Upkeep {
 }
 
 impl Upkeep {
-    /// Restarts the schedule after our own change, which other processes such as udev may react to.
+    /// Restarts the check schedule after vrrpd has changed a sysctl, which other processes such as udev may
+    /// react to.
     pub(super) fn begin(&mut self, now: Instant) {
         self.intervals.reset();
         self.at = Some(now + self.intervals.next_pause());
     }
 
-    /// Schedules a check, because the kernel notified a change.
+    /// Schedules a sysctl check, because the kernel reported a change.
     pub(super) fn hint(&mut self, now: Instant) {
         self.retry.lost(now);
     }
@@ -59,7 +60,7 @@ impl Upkeep {
         from..to
     }
 
-    /// Records whether the last step reset a value.
+    /// Records whether the last step of a check had to reset a sysctl.
     pub(super) fn record_step(&mut self, now: Instant, changed: bool) {
         self.changed |= changed;
         if self.seen > 0 {

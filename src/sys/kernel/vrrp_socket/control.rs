@@ -1,6 +1,6 @@
 //! Control messages for `sendmsg`, laid out in a buffer of fixed size so that sending allocates nothing.
 
-/// Size of `struct cmsghdr`: a word-sized length, the level and the type.
+/// Size of `struct cmsghdr`: a `size_t` length, the level and the type.
 const HEADER: usize = size_of::<usize>() + 2 * size_of::<i32>();
 /// Buffer size, enough for an `in6_pktinfo` and one integer.
 const CAPACITY: usize = 2 * HEADER + 24 + 8;

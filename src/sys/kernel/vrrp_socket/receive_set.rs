@@ -45,7 +45,8 @@ pub(super) struct ReceiveSet {
     events: [EpollEvent; MAX_EVENTS],
     /// The entries of `events` whose sockets have not been read yet.
     unread: Range<usize>,
-    /// The remaining number of [`BURST_READS`].
+    /// How many more packets may be read from the only ready socket before the next `epoll_wait`; see
+    /// [`BURST_READS`].
     burst_reads: u8,
     buffer: Box<[u8]>,
 }

@@ -31,7 +31,7 @@ pub(super) struct ReceiveSocket {
     /// Number of consecutive receive errors. The socket is closed after too many.
     pub(super) errors: u32,
     flood: FloodDetector,
-    /// The flood filter is attached.
+    /// Whether the BPF filter that drops a flood of unwanted packets is attached.
     is_filtered: bool,
 }
 

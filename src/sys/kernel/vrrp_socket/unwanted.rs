@@ -35,7 +35,7 @@ impl Wanted {
     }
 }
 
-/// Counts the unwanted packets of one socket.
+/// Counts the packets with an unknown VRID or a wrong checksum on one socket.
 #[derive(Debug)]
 pub(super) struct FloodDetector {
     since: Instant,
@@ -58,7 +58,7 @@ impl FloodDetector {
         if self.unsampled == 0 && is_one(packet()) { SAMPLE } else { 0 }
     }
 
-    /// Counts `more` unwanted packets. Returns whether they amount to a flood.
+    /// Adds `more` to the count of unwanted packets. Returns whether the count now indicates a flood.
     pub(super) fn record(&mut self, now: Instant, more: u32) -> bool {
         if now.since(self.since) >= WINDOW {
             self.since = now;

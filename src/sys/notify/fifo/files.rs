@@ -72,7 +72,7 @@ impl FifoFiles {
     /// closed.
     const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
-    /// Creates an empty set. `umask` is the configured one, if any.
+    /// Creates an empty set of notify FIFOs. `umask` is the configured umask, if any.
     pub fn new(umask: Option<u16>) -> Self {
         let umask = umask.map_or(Self::UMASK, u32::from);
         Self { held: Vec::new(), ending: Vec::new(), umask, stops: Arc::default() }
@@ -88,7 +88,7 @@ impl FifoFiles {
         self.held.push(Held { fifo, file, made, reader: None, wanted: false });
     }
 
-    /// The held FIFOs, in the form that [`Self::adopt`] takes.
+    /// The open notify FIFOs, in the form that [`Self::adopt`] takes.
     pub fn held(&self) -> impl Iterator<Item = (&Fifo, &File, bool)> {
         self.held.iter().map(|held| (&held.fifo, &held.file, held.made))
     }
@@ -153,9 +153,9 @@ impl FifoFiles {
         Ok(Held { fifo: fifo.clone(), file, made, reader: None, wanted: true })
     }
 
-    /// Terminates the reader scripts before any line is written for a new configuration. keepalived restarts
-    /// them on a reload, and an exiting script must not consume lines meant for the next. Unread lines stay
-    /// in the FIFO.
+    /// Terminates the FIFO reader scripts before any line is written for a new configuration. keepalived
+    /// restarts them on a reload, and an exiting script must not consume lines meant for its successor.
+    /// Unread lines stay in the FIFO.
     pub fn end_readers(&mut self) {
         let readers = self.held.iter_mut().filter_map(|held| held.reader.take());
         self.ending.extend(readers.map(|reader| reader.end_after(Duration::ZERO)));

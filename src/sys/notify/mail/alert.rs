@@ -14,7 +14,8 @@ pub struct Alert {
 }
 
 impl Alert {
-    /// The alert for a notice; `None` if that kind of notice is not sent by email.
+    /// The email alert for an event of an instance or sync group; `None` if that kind of event is not sent by
+    /// email.
     pub fn of(notice: &Notice) -> Option<Self> {
         let subject = notice.subject;
         let (title, body) = match notice.kind {

@@ -1,4 +1,5 @@
-//! Decides which state changes cause an email alert: those to a state other than the last one reported.
+//! Decides which state changes cause an email alert: only those to a state that differs from the last state
+//! reported.
 
 use std::collections::HashMap;
 
@@ -7,7 +8,7 @@ use vrrpd_proto::vrrp::{Notice, NoticeKind, State};
 
 use super::Alert;
 
-/// Filters the notices that cause an email alert.
+/// Selects the events of instances and sync groups that cause an email alert.
 #[derive(Debug)]
 pub struct Alerts {
     /// The last state reported by email for each instance.
@@ -17,7 +18,7 @@ pub struct Alerts {
 }
 
 impl Alerts {
-    /// Creates the filter. `faults` is whether FAULT is reported.
+    /// Creates the alert filter. `faults` is whether entering FAULT causes an email.
     pub fn new(faults: bool) -> Self {
         Self { reported: HashMap::new(), faults }
     }
@@ -27,7 +28,7 @@ impl Alerts {
         self.faults = faults;
     }
 
-    /// The alert for a change of instance `id`, if one is due.
+    /// The email alert for an event of instance `id`; `None` if no email should be sent.
     pub fn alert(&mut self, id: InstanceId, notice: &Notice) -> Option<Alert> {
         let wanted = notice.scripts.smtp_alert && self.record(id, notice);
         wanted.then(|| Alert::of(notice)).flatten()

@@ -55,7 +55,7 @@ impl Mailer {
         Self { envelope: Arc::new(envelope), queue, stopping, task, full, started }
     }
 
-    /// Applies new settings to later alerts. Queued alerts keep theirs.
+    /// Applies new SMTP settings to later alerts. Queued alerts keep the old settings.
     pub fn reload(&mut self, envelope: Envelope) {
         self.envelope = Arc::new(envelope);
     }
@@ -106,7 +106,8 @@ impl Delivery {
         }
     }
 
-    /// Retries one alert until it is accepted or given up. Returns whether to continue with the next.
+    /// Retries one email alert until it is accepted or abandoned. Returns whether to continue with the next
+    /// alert.
     async fn deliver(&mut self, waiting: Waiting) -> bool {
         let Waiting { mut mail, server, step_timeout, since } = waiting;
         let mut backoff = Backoff::RETRY;

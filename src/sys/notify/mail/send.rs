@@ -50,10 +50,10 @@ async fn connect(server: &MailServer) -> io::Result<TcpStream> {
 }
 
 /// Resolves the server, connects and sends the mail, with `step_timeout` for each step. Removes from `mail`
-/// the recipients that accepted it or rejected it permanently.
+/// the recipients that the server accepted or rejected permanently.
 ///
 /// # Errors
-/// The mail was not accepted for all recipients that might still accept it.
+/// The mail was not delivered to every recipient that the server might still accept.
 pub(super) async fn send(
     server: &MailServer,
     step_timeout: Duration,

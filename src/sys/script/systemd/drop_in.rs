@@ -48,7 +48,8 @@ pub(super) fn remove(unit: &str) -> Result<(), Error> {
     }
 }
 
-/// The service that this process belongs to. vrrpd may run as `keepalived.service` or under a name of the site's own.
+/// The systemd service that this process belongs to. vrrpd may run as `keepalived.service` or under a custom
+/// name.
 pub(super) fn own_unit() -> String {
     let control_groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     service_of(&control_groups).unwrap_or(PACKAGED_UNIT).to_owned()

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-/// Why an action did not succeed.
+/// Why an action of the built-in systemd agent failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
     #[error("usage: {0} start|stop|monitor|release UNIT")]

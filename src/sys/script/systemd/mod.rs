@@ -23,7 +23,7 @@ use super::ScriptPermission;
 use super::spawn::{Group, OWN_EXECUTABLE};
 use super::starter::Starter;
 
-/// First argument that selects this role.
+/// The first argument that makes vrrpd act as the resource agent for a systemd unit.
 pub const SYSTEMD_ROLE: &str = "__systemd";
 
 /// Time between queries while a unit changes state.
@@ -39,8 +39,8 @@ pub(super) fn command(unit: &str, task: Task) -> (PathBuf, Vec<String>) {
     (OWN_EXECUTABLE.into(), [SYSTEMD_ROLE, action, unit].map(str::to_owned).into())
 }
 
-/// Removes the drop-ins of units whose whole `vrrp_takeover` a reload has removed: those units are left running, so no
-/// stop would do it. Must be called within a runtime.
+/// Removes the systemd drop-ins of units whose whole `vrrp_takeover` block was removed by a reload. Those
+/// units are left running, so no stop action would remove their drop-ins. Must be called within a runtime.
 pub fn release_units(before: &[VrrpTakeover], after: &[VrrpTakeover]) {
     let is_kept =
         |agent: &Agent| after.iter().flat_map(VrrpTakeover::services).any(|kept| kept.agent == *agent);
@@ -117,7 +117,7 @@ fn monitor(unit: &str) -> Result<(), Error> {
 }
 
 fn stop(unit: &str) -> Result<(), Error> {
-    // While vrrpd's own unit is stopping, the drop-in would make this stop wait for that one.
+    // While vrrpd's own unit is stopping, the drop-in would make this stop job wait for vrrpd to exit.
     let has_drop_in = drop_in::remove(unit).is_err();
     let mut job = Job::stop(unit)?;
     while !job.ends_within(POLL_INTERVAL)? {
@@ -158,7 +158,8 @@ fn settled_state(unit: &str) -> Result<State, Error> {
     }
 }
 
-/// A running service does not fail for lack of a drop-in; the next monitor tries again.
+/// Installs the drop-in that keeps `unit` running at shutdown until vrrpd stops it. An error does not fail
+/// the service; the next monitor action tries again.
 fn order_for_shutdown(unit: &str) {
     if let Err(error) = drop_in::install(unit) {
         set_exit_reason(&error);

@@ -11,22 +11,24 @@ const SYSTEMCTL: &str = "/usr/bin/systemctl";
 /// The properties from which a [`State`] is derived.
 const STATE_PROPERTIES: &str = "--property=LoadState,ActiveState,SubState,Result,Job,Type,RemainAfterExit";
 
-/// The state of a unit that is neither starting nor stopping. The text lists systemd's own terms, for messages.
+/// The state of a systemd unit that is neither starting nor stopping. Each string lists systemd's properties,
+/// for error messages.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum State {
-    /// Active or reloading.
+    /// The unit is active or reloading.
     Running,
-    /// Inactive or failed.
+    /// The unit is inactive or has failed.
     Stopped(String),
-    /// Inactive, which is the state of this `Type=oneshot` service after a successful start too.
+    /// The unit is an inactive `Type=oneshot` service, which is also its state after a successful start.
     Completed(String),
-    /// Inactive, and there is no unit file or it is masked.
+    /// The unit is inactive, and is masked or has no unit file.
     Missing(String),
-    /// Failed, and systemd will start it again (`Restart=`).
+    /// The unit has failed, and systemd will start it again (`Restart=`).
     Restarting(String),
 }
 
-/// Returns `None` while the unit is starting or stopping, or has a queued job.
+/// Queries the state of a systemd unit. Returns `None` while the unit is starting or stopping, or has a
+/// queued job.
 pub(super) fn state(unit: &str) -> Result<Option<State>, Error> {
     if systemctl("is-active").args(["--quiet", "--", unit]).output()?.status.success() {
         return Ok(Some(State::Running));
