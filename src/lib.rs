@@ -59,7 +59,8 @@ pub fn main(mut args: impl Iterator<Item = OsString>) -> ExitCode {
         return ExitCode::from(vrrpd_sys::script::systemd_role(args));
     }
     if args.next_if(|arg| arg == daemon::CANDIDATE_ROLE[0]).is_some() {
-        // Skip `--version`, which makes a binary without this role exit instead of starting a daemon.
+        // Skip `--version`, which makes a binary that does not support the upgrade preflight check exit
+        // instead of starting a daemon.
         let _version = args.next();
         return ExitCode::from(daemon::run_candidate(name, args));
     }

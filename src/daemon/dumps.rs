@@ -11,7 +11,7 @@ use vrrpd_sys::log::LogHandle;
 
 use crate::dump::configuration;
 
-/// Total time that `-d` may spend waiting for a slow log.
+/// Total time that the configuration dump of `-d` may wait for a slow log destination.
 const LOG_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the content of the supervisor's data dump: the global settings, without runtime state.

@@ -1,11 +1,12 @@
-//! Dispatches a child process to the code for its role.
+//! Dispatches a child process to its entry point: VRRP, checker, BFD, control and so on.
 
 use super::process::role::Role;
 use super::supervisor::upgrade::rollback;
 use super::workers::{bfd, checker, config_reader, control, etcd, vrrp};
 use crate::cli::{ProgramName, exit};
 
-/// Runs the role that the parent process has assigned, and returns the exit status. `name` is the name on the command line.
+/// Runs this process as the kind of child that its parent has requested, and returns the exit status. `name`
+/// is the program name on the command line.
 pub fn run_role(name: ProgramName) -> u8 {
     match Role::receive() {
         Ok(Role::Vrrp(log)) => vrrp::run(name, &log),

@@ -30,8 +30,8 @@ use crate::cli::{Options, exit};
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::background::{self, Caller};
 
-/// Time that a read of the configuration may still take after SIGTERM. Most finish by then, and a shutdown
-/// with a configuration cleans up more than one without.
+/// Grace period after SIGTERM for a configuration read in progress. Most reads finish by then, and a shutdown
+/// can clean up more if it has the configuration.
 const READ_GRACE: Duration = Duration::from_millis(500);
 
 /// Runs the daemon until it is stopped, and returns its exit status.
@@ -154,8 +154,9 @@ fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), u8> {
     })
 }
 
-/// Earlier releases kept the server overrides and the IPVS undo log of a `-C` daemon beside the VRRP pid file. Moves them
-/// to `worker`, unless a running daemon holds that pid file.
+/// Migrates the server overrides and the IPVS undo log of a checker-only daemon (`-C`) from beside the pid
+/// file `vrrp`, where earlier releases kept them, to beside `worker`. Does nothing if a running daemon holds
+/// `vrrp`.
 fn adopt_lvs_files(vrrp: &Path, worker: &Path) {
     if pid_file::is_locked(vrrp) {
         return;

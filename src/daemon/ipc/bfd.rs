@@ -12,9 +12,9 @@ use crate::dump::Dump;
 /// The configuration of the BFD process.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(in crate::daemon) struct Config {
-    /// The sessions, in file order.
+    /// The BFD sessions, in configuration order.
     pub(in crate::daemon) sessions: Vec<BfdInstance>,
-    /// See [`Model::bfd_interfaces`].
+    /// The interface or VRF of each BFD session with `neighbor_ip ADDRESS%INTERFACE`, by session name.
     pub(in crate::daemon) interfaces: BTreeMap<String, IfName>,
     /// The global settings, for scheduling options and the dump.
     pub(in crate::daemon) global: GlobalDefs,
@@ -37,16 +37,16 @@ impl Config {
 pub(in crate::daemon) enum ToBfd {
     /// Apply this configuration. This is also the first message.
     Run(Box<Config>),
-    /// Write a dump.
+    /// Command to write a dump file.
     Dump(Dump),
     /// Send AdminDown to all neighbours and exit.
     Stop,
 }
 
-/// From the BFD process: the current problems of all sessions.
+/// The message from the BFD process to the supervisor: the current problems of all sessions.
 pub(in crate::daemon) type Problems = Vec<BfdProblem>;
 
-/// The heartbeat value of a standby BFD process that is ready to take over.
+/// The special heartbeat timestamp with which a standby BFD process signals that it is ready to take over.
 pub(in crate::daemon) const STANDBY_HEARTBEAT: Instant = Instant::from_nanos(1);
 
 /// Number of file descriptors that the supervisor passes to the BFD process.

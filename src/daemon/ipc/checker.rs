@@ -15,9 +15,11 @@ use crate::dump::Dump;
 #[derive(Debug, Serialize, Deserialize)]
 pub(in crate::daemon) struct Start {
     pub(in crate::daemon) config: Packed<WorkerConfig>,
-    /// This is the daemon's first checker process, so `lvs_flush` applies. A later one adopts the IPVS table.
+    /// This is the daemon's first checker process, so `lvs_flush` applies. A restarted process adopts the
+    /// IPVS table instead.
     pub(in crate::daemon) is_first: bool,
-    /// No predecessor has sent [`FromChecker::QuorumReported`], so this process reports every quorum.
+    /// No earlier checker process has sent [`FromChecker::QuorumReported`], so this process reports the
+    /// initial quorum state of every virtual server.
     pub(in crate::daemon) quorum_pending: bool,
     /// PID of the checker process of an earlier daemon whose supervisor was killed. It may still be emptying
     /// the IPVS table.
@@ -28,7 +30,7 @@ pub(in crate::daemon) struct Start {
     pub(in crate::daemon) undo_log: UndoLog,
     /// Operator overrides for real servers.
     pub(in crate::daemon) overrides: Vec<RealServerOverride>,
-    /// The commands of every earlier [`FromChecker::Proven`].
+    /// The `MISC_CHECK` commands that earlier checker processes have reported in [`FromChecker::Proven`].
     pub(in crate::daemon) proven: Vec<Command>,
 }
 
@@ -49,7 +51,7 @@ pub(in crate::daemon) struct UndoLog {
 /// A message from the supervisor to the checker process.
 #[derive(Debug, Serialize, Deserialize)]
 pub(in crate::daemon) enum ToChecker {
-    /// The first message.
+    /// The first message to a new checker process, with its initial state.
     Run(Start),
     /// Apply this configuration.
     Reload(Packed<WorkerConfig>),
@@ -57,16 +59,17 @@ pub(in crate::daemon) enum ToChecker {
     IsMaster(bool),
     /// Replace the operator overrides for real servers.
     SetOverrides(Vec<RealServerOverride>),
-    /// Report the status of one real server. The fields are the command number, the virtual server and the
-    /// real server.
+    /// Requests the status of one real server. The fields are the ID of the operator command, the virtual
+    /// server and the real server.
     QueryRealServer(u32, String, String),
-    /// Report the status of the virtual servers, starting at this position.
+    /// Requests a page of virtual server status, starting at this cursor.
     QueryServers(StatusCursor),
-    /// Write a dump.
+    /// Command to write a dump file.
     Dump(Dump),
     /// Remove the virtual servers and exit.
     Stop,
-    /// The configuration needs no checker process: remove what a predecessor left, as a reload would, then stop.
+    /// The configuration needs no checker process: remove what the previous one left in the kernel, as a
+    /// reload would, then exit.
     RemoveAll,
     /// Exit and leave the IPVS table in place (`-I`).
     Leave,
@@ -87,13 +90,14 @@ pub(in crate::daemon) enum FromChecker {
     LastStatus(StatusPage),
     /// The status of a real server, in response to [`ToChecker::QueryRealServer`].
     RealServer(u32, Option<String>),
-    /// Real servers and quorums that went up or down.
+    /// Up and down transitions of real servers, and of the quorums of virtual servers.
     Transitions(Vec<ServerTransition>),
-    /// Send this mail.
+    /// An email alert for the supervisor to send.
     Mail(Alert),
     /// The original IPVS connection timeouts, sent before they are changed.
     Timeouts(Timeouts),
-    /// These `MISC_CHECK` commands, which keepalived would have disabled, have succeeded and now take effect.
+    /// These `MISC_CHECK` commands, which keepalived would have disabled, have succeeded for the first time,
+    /// so their results are no longer ignored.
     Proven(Vec<Command>),
     /// The initial quorum of every virtual server has been reported.
     QuorumReported,

@@ -12,9 +12,10 @@ use vrrpd_proto::vrrp::Rejection;
 /// The initial state of a control process.
 #[derive(Debug, Serialize, Deserialize)]
 pub(in crate::daemon) struct Start {
-    /// The first socket passed to the process is the local control socket. All others are TCP listeners.
+    /// Whether the first socket passed to the control process is the Unix control socket. All others are TCP
+    /// listeners.
     pub(in crate::daemon) is_local: bool,
-    /// The public description of the running configuration.
+    /// A description of the running configuration that contains no secrets.
     pub(in crate::daemon) description: Description,
     /// The recent state changes.
     pub(in crate::daemon) history: History,
@@ -47,13 +48,13 @@ impl From<io::Error> for ConnectError {
 /// A message from the supervisor to the control process.
 #[derive(Debug, Serialize, Deserialize)]
 pub(in crate::daemon) enum ToControl {
-    /// The first message.
+    /// The first message to a new control process, with its initial state.
     Start(Start),
     /// A reload has applied this configuration.
     Configuration(Description),
     /// The status of the daemon has changed.
     Daemon(DaemonStatus),
-    /// The status of a slice of instances, in response to [`FromControl::Instances`].
+    /// The status of a batch of VRRP instances, in response to [`FromControl::Instances`].
     Instances(StatusBatch),
     /// State changes of VRRP instances.
     Changes(Vec<InstanceTransition>),
@@ -61,16 +62,16 @@ pub(in crate::daemon) enum ToControl {
     Rejections(Vec<Rejection>),
     /// The status of a range of virtual servers, in response to [`FromControl::Servers`].
     Servers(StatusPage),
-    /// Real servers and quorums that went up or down.
+    /// Up and down transitions of real servers, and of the quorums of virtual servers.
     Turns(Vec<ServerTransition>),
     /// The current problems of all BFD sessions.
     BfdProblems(Vec<BfdProblem>),
     /// The result of [`FromControl::Connect`]. On success, the socket has been sent on the process's
     /// standard output.
     Connection(Peer, Result<(), ConnectError>),
-    /// The shutdown has removed the virtual servers, which had this status.
+    /// The last status of the virtual servers before the shutdown removed them.
     ServersRemoved(StatusPage),
-    /// A command has ended, so the cached status is out of date.
+    /// An operator command has completed, so the control process's cached status is out of date.
     Invalidate,
     /// The daemon is shutting down. This is the last message.
     End,
@@ -79,11 +80,11 @@ pub(in crate::daemon) enum ToControl {
 /// A message from the control process to the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
 pub(in crate::daemon) enum FromControl {
-    /// Requests the status of a slice of instances, starting at this index in file order.
+    /// Requests the status of a batch of VRRP instances, starting at this index in configuration order.
     Instances(usize),
-    /// Requests the status of the virtual servers, starting at this position.
+    /// Requests a page of virtual server status, starting at this cursor.
     Servers(StatusCursor),
-    /// Requests a connection to this service, at startup or after the last one was lost.
+    /// Requests a connection to the SNMP master agent or D-Bus, at startup or after the connection was lost.
     Connect(Peer),
     /// A command received over D-Bus.
     Order(BusCommand),

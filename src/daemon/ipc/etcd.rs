@@ -7,19 +7,22 @@ use serde::{Deserialize, Serialize};
 use vrrpd_proto::engine::EtcdQuery;
 use vrrpd_proto::takeover::lease::QueryReply;
 
-/// Limit on the addresses used for one host name.
+/// Maximum number of IP addresses used for one etcd host name.
 pub(in crate::daemon) const MAX_ADDRESSES: usize = 16;
 
 /// The last known addresses of each host name.
 pub(in crate::daemon) type HostAddresses = BTreeMap<String, Vec<IpAddr>>;
 
-/// A query, with what earlier client processes have reported. It has no `Debug`, because it contains a password.
+/// An etcd query, with the addresses and the password cached from earlier client processes. It does not
+/// implement `Debug`, because of the password.
 #[derive(Serialize, Deserialize)]
 pub(in crate::daemon) struct Request {
     pub(in crate::daemon) query: EtcdQuery,
-    /// Used until a lookup succeeds, so that a resolver outage does not cost the lease.
+    /// Cached addresses of etcd hosts, used until a DNS lookup succeeds, so that a resolver outage does not
+    /// make the lease expire.
     pub(in crate::daemon) addresses: HostAddresses,
-    /// The password that etcd accepted last. Used while it rejects the one in the file, so that the file can be changed first.
+    /// The password that etcd accepted last. It is the fallback while etcd rejects the password file's
+    /// content, so that the file can be changed before etcd is.
     pub(in crate::daemon) previous_password: Option<String>,
 }
 
@@ -28,7 +31,7 @@ pub(in crate::daemon) struct Request {
 pub(in crate::daemon) enum Report {
     /// The response to a query, with the fencing token if this node holds the lease.
     Answer(QueryReply, Option<u64>),
-    /// A host name has these addresses now.
+    /// An etcd host name has been resolved to these addresses.
     Resolved(String, Vec<IpAddr>),
     /// etcd has accepted this password.
     LoggedIn(String),

@@ -12,7 +12,7 @@ use crate::daemon::process::packed::{PackedList, unpack};
 /// A [`Model`] with serialized instances, which the supervisor forwards in a reload without decoding them.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct SplitModel {
-    /// Everything but the instances.
+    /// The configuration without its VRRP instances.
     base: Model,
     instances: Instances,
     has_own_interfaces: bool,
@@ -34,7 +34,7 @@ impl SplitModel {
         &self.base.global
     }
 
-    /// What each track script runs or probes.
+    /// Returns the command or probe of each track script.
     pub(crate) fn tests(&self) -> impl Iterator<Item = &Test> {
         self.base.scripts.iter().map(|script| &script.test)
     }
@@ -75,14 +75,14 @@ impl Instances {
         self.unpack_unknown(std::iter::repeat(None))
     }
 
-    /// A hash of each instance, by which the next reload recognizes unchanged ones. The chance of a collision
-    /// is 1 in 2^64.
+    /// Returns a hash of each VRRP instance, by which the next reload recognizes unchanged instances. The
+    /// chance of a collision is 1 in 2^64.
     fn fingerprints(&self) -> Vec<u64> {
         self.0.iter().map(|bytes| build_hash(&bytes)).collect()
     }
 
-    /// Returns all instances and their fingerprints. Those found in `known` are shared instead of being
-    /// deserialized again.
+    /// Returns all VRRP instances and their hashes. An instance whose hash is in `known` is reused instead of
+    /// being deserialized again.
     pub(super) fn unpack_after(
         &self,
         known: &FxHashMap<u64, Arc<VrrpInstance>>,

@@ -35,7 +35,7 @@ use crate::daemon::process::run_files::RunFile;
 #[derive(Debug)]
 pub(in crate::daemon) struct StateFile {
     file: File,
-    /// Where the next daemon finds the file; `None` for an anonymous file.
+    /// The path at which the next daemon finds the state file; `None` for an anonymous file.
     path: Option<RunFile>,
     host_id: u64,
 }
@@ -98,18 +98,18 @@ impl StateFile {
         }
     }
 
-    /// Where the worker saves the state of its takeovers.
+    /// Returns the path of the file in which the VRRP process saves the state of its `vrrp_takeover` blocks.
     pub(in crate::daemon) fn takeover_file(&self) -> Option<RunFile> {
         self.path.as_ref().map(|path| path.sibling("takeovers"))
     }
 
-    /// Removes the state file and the takeover file after an orderly stop.
+    /// Removes the state file and the file with the `vrrp_takeover` state after a clean shutdown.
     pub(in crate::daemon) fn remove(&self) {
         self.path.iter().chain(&self.takeover_file()).for_each(RunFile::remove);
     }
 }
 
-/// When the worker that writes this state file ran last; `None` before its first heartbeat.
+/// Returns the last heartbeat time that a worker has written to this state file, or `None` before the first.
 pub(in crate::daemon) fn last_heartbeat(file: &File) -> Option<Instant> {
     let mut bytes = [0; 8];
     file.read_exact_at(&mut bytes, HEARTBEAT as u64 * 8).ok()?;
@@ -156,9 +156,11 @@ impl StateWriter {
     }
 
     /// Lays out one record for each instance, BFD session, service and lease, and keeps the values that the
-    /// file already has. `left` lists removed services that may still be running, with their takeovers.
+    /// file already has. `left` lists the services that were removed from the configuration but may still
+    /// run, each with the name of its `vrrp_takeover` block.
     ///
     /// # Errors
+    ///
     /// The file system is full. A replacement process then finds no records.
     pub(in crate::daemon) fn arrange(
         &mut self,
@@ -255,14 +257,14 @@ impl StateWriter {
         }
     }
 
-    /// The recorded condition of each service.
+    /// Returns the recorded state of each `vrrp_service`.
     pub(in crate::daemon) fn services(&self) -> impl Iterator<Item = (&str, Condition)> {
         self.services.iter().filter_map(|(name, place)| {
             Some((name.as_str(), condition(self.words[place + 2].load(Ordering::Acquire))?))
         })
     }
 
-    /// Records the condition that a service has, or may have soon.
+    /// Records the state that a `vrrp_service` is in, or may soon be in.
     pub(in crate::daemon) fn record_service(&self, name: &str, condition: Condition) {
         let word = self.services.get(name).and_then(|place| self.words.get(place + 2));
         if let Some(word) = word {
@@ -270,8 +272,9 @@ impl StateWriter {
         }
     }
 
-    /// The services that were removed from these takeovers and that the previous process could not stop. Must
-    /// be called before the first [`Self::arrange`], which drops the records that it is not given.
+    /// Returns the services that were removed from these `vrrp_takeover` blocks and that the previous process
+    /// could not stop. Must be called before the first [`Self::arrange`], which drops the records that it is
+    /// not given.
     pub(in crate::daemon) fn left_by_predecessor<'a>(
         &self,
         takeovers: impl Iterator<Item = &'a str>,
@@ -285,13 +288,15 @@ impl StateWriter {
         takeovers.flat_map(of).collect()
     }
 
-    /// Whether the predecessor kept the takeover file up to date. Valid until the first [`Self::arrange`].
+    /// Whether the previous VRRP process kept the file with the `vrrp_takeover` state up to date. Valid until
+    /// the first [`Self::arrange`].
     pub(in crate::daemon) fn predecessor_saved_takeovers(&self) -> bool {
         let known = read_whole(&self.file).ok().and_then(|text| Records::read(&text, host_id()));
         known.is_some_and(|known| known.has_takeover_file)
     }
 
-    /// The removed services that may still be running, as passed to the last [`Self::arrange`].
+    /// Returns the services that were removed from the configuration but may still run, as passed to the last
+    /// [`Self::arrange`].
     pub(in crate::daemon) fn left_running(&self) -> &[(String, u64)] {
         &self.left_running
     }

@@ -16,32 +16,36 @@ use vrrpd_proto::takeover::services::Condition;
 use vrrpd_proto::vrrp::{ResumeState, State};
 
 use crate::daemon::process::run_files::RunFile;
-/// Header length in words: [`MAGIC`], the host ID, the heartbeat and the record count.
+/// Length of the state file's header in 64-bit words: [`MAGIC`], the host ID, the heartbeat and the record
+/// count.
 pub(in crate::daemon) const HEADER_WORDS: usize = 4;
-/// The first word of the state file: the program name and the format version.
+/// The first 8 bytes of the state file: the program name and the format version.
 pub(in crate::daemon) const MAGIC: u64 = u64::from_be_bytes(*b"vrrpd\0\0\x01");
 /// Index of the heartbeat time in the header.
 pub(in crate::daemon) const HEARTBEAT: usize = 2;
 /// Index of the record count in the header.
 pub(in crate::daemon) const COUNT: usize = 3;
-/// Record length in words. An instance's record has its key hash, the time of its last advert, and its state.
+/// Length of a state file record in 64-bit words. An instance's record has its key hash, the time of its last
+/// advert, and its state.
 pub(in crate::daemon) const RECORD_WORDS: usize = 3;
-/// Flag in an instance's state word: the notify scripts for that state have not started.
+/// Flag in the state field of an instance's record: the notify scripts for that state have not started.
 pub(in crate::daemon) const HOOKS_WAIT: u64 = 1 << 8;
-/// State words of BFD session records. They follow the instance states 0 to 3.
+/// State field value for a BFD session that is down. The BFD values follow the VRRP instance states 0 to 3.
 pub(in crate::daemon) const SESSION_DOWN: u64 = 4;
 pub(in crate::daemon) const SESSION_UP: u64 = 5;
-/// State word of a BFD session whose state has not been reported yet.
+/// State field value for a BFD session whose state has not been reported yet.
 pub(in crate::daemon) const SESSION_UNKNOWN: u64 = 6;
 
-/// First state word of service records; the index in [`CONDITIONS`] is added to it.
+/// Base of the state field values in `vrrp_service` records; the state's index in [`CONDITIONS`] is added to
+/// it.
 const SERVICE: u64 = 16;
-/// Record type of a service that was removed from the configuration but has not stopped: takeover hash,
-/// service hash.
+/// Record type of a service that was removed from the configuration but has not stopped. The record holds the
+/// name hashes of its `vrrp_takeover` block and of the service.
 pub(in crate::daemon) const LEFT_RUNNING: u64 = 66;
-/// The worker keeps the takeover file up to date. Release 788821e drops this record, which marks that file as stale.
+/// A marker record: the VRRP process keeps the file with the `vrrp_takeover` state up to date. Release
+/// 788821e drops this record, which marks that file as stale.
 pub(in crate::daemon) const TAKEOVER_FILE: [u64; RECORD_WORDS] = [0, 0, 67];
-/// Record types of a takeover's etcd lease, which takes two records: the lease ID and the expiry time.
+/// Record types of an etcd lease, which takes two records: the lease ID and the expiry time.
 pub(in crate::daemon) const LEASE: u64 = 64;
 pub(in crate::daemon) const LEASE_UNTIL: u64 = 65;
 const CONDITIONS: [Condition; 5] =
@@ -63,10 +67,11 @@ pub(in crate::daemon) struct Records {
     /// Whether each BFD session is up.
     pub(in crate::daemon) sessions: FxHashMap<u64, bool>,
     pub(in crate::daemon) services: FxHashMap<u64, Condition>,
-    /// Services that were removed from the configuration but may still run, as (takeover hash, service hash).
+    /// Services that were removed from the configuration but may still run, as name hashes of
+    /// (`vrrp_takeover` block, service).
     pub(in crate::daemon) left_running: Vec<(u64, u64)>,
     pub(in crate::daemon) leases: Vec<(u64, [u64; 2])>,
-    /// Whether the takeover file belongs to these records.
+    /// Whether the file with the `vrrp_takeover` state was kept up to date together with these records.
     pub(in crate::daemon) has_takeover_file: bool,
 }
 
@@ -165,7 +170,8 @@ impl Records {
         self.instances.get(&build_hash(key))
     }
 
-    /// Whether the worker has a `vrrp_takeover`, and so may take long to stop.
+    /// Whether the VRRP process that wrote these records has a `vrrp_takeover` block, and so may take long to
+    /// stop.
     pub(in crate::daemon) fn has_takeovers(&self) -> bool {
         self.has_takeover_file || !self.services.is_empty()
     }
@@ -239,8 +245,8 @@ pub(in crate::daemon) fn condition(word: u64) -> Option<Condition> {
     CONDITIONS.get(code).copied()
 }
 
-/// Hashes a session, service or takeover name. The result is the same in every build (FNV-1a), so it survives
-/// an upgrade.
+/// Hashes the name of a BFD session, service or `vrrp_takeover` block. The result is the same in every build
+/// (FNV-1a), so it survives an upgrade.
 pub(in crate::daemon) fn name_hash(name: &str) -> u64 {
     stable_hash(name.bytes())
 }

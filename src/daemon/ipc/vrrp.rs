@@ -25,7 +25,8 @@ use crate::daemon::process::packed::Packed;
 use crate::daemon::process::run_files::RunFile;
 use crate::dump::Dump;
 
-/// How many names from [`FromVrrp::Interfaces`] are kept. A container host creates new ones without end.
+/// Maximum number of interface names remembered from [`FromVrrp::Interfaces`]. A container host creates new
+/// interfaces without end.
 pub(in crate::daemon) const MAX_SEEN_INTERFACES: usize = 4096;
 
 /// The serialized virtual servers of a configuration, in file order. There may be tens of thousands of real servers, and the
@@ -128,7 +129,7 @@ impl WorkerConfig {
         Self { model, virtual_servers: pools, permissions, fifos }
     }
 
-    /// Returns the service of each virtual server.
+    /// Returns the IPVS service (address and port, or firewall mark) of each virtual server.
     pub(in crate::daemon) fn services(&self) -> impl Iterator<Item = &Service> {
         self.virtual_servers.iter().map(|pool| &pool.service)
     }
@@ -149,8 +150,8 @@ impl WorkerConfig {
         self
     }
 
-    /// Returns the virtual servers that differ from those of `before`, each with its index. Returns `None` if anything else
-    /// differs, including the services and their order.
+    /// Returns the virtual servers that differ from those of `before`, each with its index. Returns `None` if
+    /// anything else differs, including the list of IPVS services.
     pub(in crate::daemon) fn changed_servers(&self, before: &Self) -> Option<Vec<(usize, VirtualServer)>> {
         if self.model != before.model || !self.services().eq(before.services()) {
             return None;
@@ -181,9 +182,9 @@ pub(in crate::daemon) fn select_fifos(
 #[derive(Debug)]
 pub(in crate::daemon) struct StoredConfig {
     pub(in crate::daemon) global: GlobalDefs,
-    /// The longest time that the services of all takeovers may take to stop.
+    /// The longest time that the services of all `vrrp_takeover` blocks may take to stop.
     pub(in crate::daemon) longest_stop: Duration,
-    /// The part that the VRRP process needs.
+    /// The part of the configuration that the VRRP process needs.
     pub(in crate::daemon) config: PackedConfig,
     pools: PackedServers,
 }
@@ -191,7 +192,7 @@ pub(in crate::daemon) struct StoredConfig {
 /// The serialized configuration of the VRRP worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(in crate::daemon) struct PackedConfig {
-    /// Everything but the instances.
+    /// The serialized configuration without its VRRP instances.
     rest: Packed<WorkerConfig<Service>>,
     instances: Instances,
 }
@@ -208,7 +209,7 @@ impl PackedConfig {
         (config, fingerprints)
     }
 
-    /// Deserializes the model with only the instances that `before` does not have in the same form.
+    /// Deserializes the model with only the VRRP instances that are new or changed since `before`.
     pub(in crate::daemon) fn differences(&self, before: &Self) -> Model {
         Model { instances: self.instances.new_after(&before.instances), ..self.rest.unpack().model }
     }
@@ -276,37 +277,40 @@ pub(in crate::daemon) struct Start {
     pub(in crate::daemon) past: Vec<ResumeState>,
     /// Kernel settings that a previous VRRP process changed and did not restore.
     pub(in crate::daemon) settings: Vec<ChangedSetting>,
-    /// The checks from every earlier [`FromVrrp::Proven`].
+    /// The track scripts whose first success an earlier VRRP process has reported in [`FromVrrp::Proven`].
     pub(in crate::daemon) proven: Vec<Test>,
-    /// The last [`FromVrrp::Duties`].
+    /// The administrative states that an operator has set for instances, as last reported in
+    /// [`FromVrrp::Duties`].
     pub(in crate::daemon) duties: Vec<(InstanceKey, AdminOverride)>,
-    /// The last [`FromVrrp::Unmanaged`].
+    /// The services that an operator has set to unmanaged, as last reported in [`FromVrrp::Unmanaged`].
     pub(in crate::daemon) unmanaged: Unmanaged,
-    /// The last [`ToVrrp::Balanced`].
+    /// Which virtual servers are in the IPVS table, as last sent in [`ToVrrp::Balanced`].
     pub(in crate::daemon) balanced: IpvsStatus,
-    /// Where the state of takeovers is saved for successors.
+    /// The file in which the state of `vrrp_takeover` blocks is saved for the next VRRP process.
     pub(in crate::daemon) takeover_file: Option<RunFile>,
-    /// The predecessor died during a shutdown, and [`ToVrrp::Stop`] follows.
+    /// The previous VRRP process died during a shutdown, and [`ToVrrp::Stop`] follows.
     pub(in crate::daemon) is_stopping: bool,
 }
 
-/// Makes the rollback process of an upgrade exit. It may run another version, so this value must not change.
+/// The message that makes the rollback process of an upgrade exit. That process may run another version, so
+/// this value must not change.
 pub(in crate::daemon) const DISMISS_ROLLBACK: [u8; 1] = [1];
 
 /// A message from the supervisor to the VRRP process.
 #[derive(Debug, Serialize, Deserialize)]
 pub(in crate::daemon) enum ToVrrp {
-    /// The first message.
+    /// The first message to a new VRRP process, with its initial state.
     Run(Start),
-    /// Confirms an upgrade. From now on the worker shuts down in order if the supervisor dies.
+    /// Confirms an upgrade. If the supervisor dies from now on, the VRRP process shuts down cleanly instead
+    /// of leaving the VIPs to the rollback process.
     ConfirmUpgrade,
     /// Apply this configuration.
     Reload(PackedConfig),
     /// The current status of the virtual servers, for instances that depend on them.
     Balanced(IpvsStatus),
-    /// Write a dump.
+    /// Command to write a dump file.
     Dump(Dump),
-    /// Report the status of a slice of instances, starting at this index in file order.
+    /// Requests the status of a batch of instances, starting at this index in configuration order.
     QueryInstances(usize),
     /// An operator command. The response is [`FromVrrp::CommandResults`].
     Command(OperatorCommand),
@@ -321,7 +325,7 @@ pub(in crate::daemon) enum FromVrrp {
     StartFailed(String),
     /// Startup is complete.
     Ready,
-    /// An [`ToVrrp::Reload`] has been applied.
+    /// A [`ToVrrp::Reload`] has been applied.
     Reloaded,
     /// A reload has failed for this reason, and the old configuration stays in effect.
     ReloadFailed(String),
@@ -341,9 +345,10 @@ pub(in crate::daemon) enum FromVrrp {
     /// All instances with an administrative state set by an operator; sent before the response to the command
     /// that changed one.
     Duties(Vec<(InstanceKey, AdminOverride)>),
-    /// All unmanaged services; sent before the answer to the command that changed them.
+    /// All services that an operator has set to unmanaged; sent before the response to the command that
+    /// changed the list.
     Unmanaged(Unmanaged),
-    /// The results of [`ToVrrp::Command`] commands, with their command numbers.
+    /// The results of operator commands ([`ToVrrp::Command`]), each with the ID of its command.
     CommandResults(Vec<(u32, OperatorReply)>),
     /// Names of interfaces that have appeared, including all that existed when the worker started.
     Interfaces(Vec<IfName>),

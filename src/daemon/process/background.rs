@@ -14,33 +14,34 @@ use vrrpd_sys::os::{Forked, fork_process};
 use super::signals;
 use crate::cli::exit;
 
-/// The process that launched the daemon and waits for the result of its startup.
+/// A handle to the foreground process that launched the daemon and waits for the result of its startup.
 #[derive(Default)]
 pub(in crate::daemon) struct Caller {
     /// The socket to the foreground process, if the daemon has forked into the background.
     socket: Option<UnixStream>,
-    /// The log, which copies errors to the caller's terminal until the startup is complete.
+    /// The log, which copies errors to the launching terminal until the startup is complete.
     log: Option<LogHandle>,
 }
 
 impl Caller {
-    /// Timeout for the caller's acknowledgement; the caller may have been suspended.
+    /// Timeout for the foreground process to acknowledge the startup status; that process may have been
+    /// suspended.
     const ACK_TIMEOUT: Duration = Duration::from_secs(1);
 
-    /// Sets the log whose errors the caller sees during the startup.
+    /// Sets the log whose errors are copied to the launching terminal during the startup.
     pub(in crate::daemon) fn with_log(self, log: Option<&LogHandle>) -> Self {
         Self { log: log.cloned(), ..self }
     }
 
-    /// Shows the caller a startup error that another process has already logged.
+    /// Prints a startup error on the launching terminal. Another process has already logged it.
     pub(in crate::daemon) fn show_error(&self, message: &str) {
         if let Some(log) = &self.log {
             log.write_to_caller(message);
         }
     }
 
-    /// Makes the caller exit with `status`; only the first call has an effect. Returns false if the caller
-    /// has been killed.
+    /// Makes the foreground process exit with `status`; only the first call has an effect. Returns false if
+    /// that process has been killed.
     pub(in crate::daemon) fn report_status(&mut self, status: u8) -> bool {
         if let Some(log) = self.log.take() {
             log.detach_caller();

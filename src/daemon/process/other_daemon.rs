@@ -31,7 +31,7 @@ pub(in crate::daemon) enum Role {
 }
 
 impl Role {
-    /// Whether a daemon with these options may run a process of this role.
+    /// Whether a daemon with these command-line options may run this kind of process.
     pub(in crate::daemon) const fn is_enabled(self, options: &Options) -> bool {
         match self {
             Self::Daemon => true,
@@ -41,7 +41,7 @@ impl Role {
         }
     }
 
-    /// The pid file that these options name for this role.
+    /// Returns the pid file that the command-line options set for this kind of process.
     const fn pid_file(self, options: &Options) -> Option<&PathBuf> {
         match self {
             Self::Daemon => options.pid_file.as_ref(),
@@ -127,7 +127,8 @@ impl Process {
         }
     }
 
-    /// Whether `own`, in this process's mount namespace, is the file that we know as `path`.
+    /// Whether the path `own`, resolved in the other process's mount namespace, is the same file as `path` in
+    /// ours.
     fn is_same_file(&self, own: &Path, path: &Path) -> bool {
         let root = PathBuf::from(format!("/proc/{}/root", self.pid));
         let inode = |path: &Path| fs::metadata(path).map(|file| (file.dev(), file.ino()));

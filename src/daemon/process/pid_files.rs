@@ -23,14 +23,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The locked pid files of the supervisor and the VRRP process. The order of the fields is the order of their removal.
 pub(crate) struct PidFiles {
-    /// Dropped first, while the locks still keep the next daemon from starting.
+    /// Marks this daemon as the owner of its files in `/dev/shm`. Dropped first, while the locks still keep
+    /// the next daemon from starting.
     _shm_owner: Option<ShmOwner>,
-    /// False with `-P`, where the checker process only runs `lvs_sync_daemon` and the pid file belongs to another daemon.
+    /// Whether this daemon writes the checker pid file. With `-P` it does not: its checker process only runs
+    /// `lvs_sync_daemon`, and the file belongs to another daemon.
     writes_checker: bool,
     vrrp: Arc<PidFile>,
     /// The checker pid file that an upgrade has handed over, until [`Self::take_checker`].
     checker: Option<PidFile>,
-    /// Removed after the others, because it shows that the daemon as a whole is running.
+    /// The supervisor's pid file. It is removed after the others, because it shows that the daemon as a whole
+    /// is running.
     daemon: PidFile,
     directories: PidDirectories,
 }
@@ -133,9 +136,10 @@ pub(crate) struct ChildPidFile {
 enum Storage {
     #[default]
     None,
-    /// The file stays locked while there is no process, because its lock protects the daemon's runtime files.
+    /// A pid file that stays locked even while no child runs, because its lock protects the daemon's runtime
+    /// files.
     Permanent(Arc<PidFile>),
-    /// The file exists only while there is a process. If it cannot be created, the process runs without it.
+    /// A pid file that exists only while the child runs. If it cannot be created, the child runs without it.
     Temporary(PathBuf, Option<PidFile>),
 }
 

@@ -14,7 +14,7 @@ use crate::cli::Options;
 
 /// Directory of the pid files with `use_pid_dir`, `instance` or `net_namespace`.
 const PID_DIRECTORY: &str = "/run/keepalived";
-/// keepalived's defaults of `-c` and `-b`.
+/// keepalived's default pid files for the checker process (`-c`) and the BFD process (`-b`).
 const CHECKERS_PID_FILE: &str = "/run/checkers.pid";
 const BFD_PID_FILE: &str = "/run/bfd.pid";
 /// Suffix of the pid file of the idle VRRP process in a daemon started with `-C`.
@@ -45,8 +45,8 @@ impl PidPaths {
         }
     }
 
-    /// Returns the paths of the running daemon that these options refer to. A command with neither `-P` nor `-C` reaches a `-C`
-    /// daemon if no VRRP daemon has a pid file.
+    /// Returns the pid file paths of the running daemon that these options refer to. With neither `-P` (VRRP
+    /// only) nor `-C` (checker only), a `-C` daemon is selected if no VRRP daemon has a pid file.
     pub(in crate::daemon) fn of_running(options: &Options, global: &GlobalDefs) -> Self {
         let (vrrp, lvs) = (Self::with_vrrp(options, global), Self::without_vrrp(options, global));
         let is_lvs = if options.without_vrrp {
@@ -60,14 +60,15 @@ impl PidPaths {
         if is_lvs { lvs } else { vrrp }
     }
 
-    /// Returns the paths that apply without `-C`.
+    /// Returns the pid file paths of a daemon that runs VRRP (no `-C`).
     pub(in crate::daemon) fn with_vrrp(options: &Options, global: &GlobalDefs) -> Self {
         let Options { pid_file, vrrp_pid_file, checkers_pid_file, bfd_pid_file, .. } = options;
         Self::named([pid_file, vrrp_pid_file, checkers_pid_file, bfd_pid_file].map(Option::as_ref), global)
     }
 
-    /// Sockets and state files are named after the worker's pid file. With `-C` it gets a name of its own, so that a
-    /// `-P` daemon can run beside this one.
+    /// Returns the pid file paths of a checker-only daemon (`-C`). Sockets and state files are named after
+    /// the VRRP pid file, so that file gets a distinct name, which lets a VRRP-only daemon (`-P`) run
+    /// alongside.
     fn without_vrrp(options: &Options, global: &GlobalDefs) -> Self {
         let paths = Self::with_vrrp(options, global);
         let mut worker = options.vrrp_pid_file.as_ref().unwrap_or(&paths.others[0]).clone().into_os_string();

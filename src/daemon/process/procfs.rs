@@ -77,7 +77,7 @@ pub(in crate::daemon) struct Stat {
 }
 
 impl Stat {
-    /// The process with this pid, unless it has exited.
+    /// Reads the status of the process with this pid. Returns `None` if it has exited.
     pub(in crate::daemon) fn running(pid: i32) -> Option<Self> {
         Self::read(pid).filter(|stat| !stat.is_zombie)
     }

@@ -7,7 +7,7 @@ use vrrpd_model::units::{Backoff, Instant};
 
 /// Number of crashes within [`WINDOW`] that are followed by an immediate restart.
 const IMMEDIATE_RESTARTS: usize = 5;
-/// Crashes count as a crash loop if the processes ran for less than this in total between them.
+/// Window for crash loop detection, measured in the total run time of the crashed processes.
 const WINDOW: Duration = Duration::from_secs(60);
 /// Restart delays in a crash loop: 1, 2, 4, 8, 16 and 32 s.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(32));
@@ -37,7 +37,8 @@ pub(crate) enum Restart {
 #[derive(Debug)]
 pub(super) struct Restarts {
     policy: RestartPolicy,
-    /// Sum of the lifetimes of all processes so far. Time without a process does not make crashes expire.
+    /// Sum of the lifetimes of all processes so far. Crashes expire by this clock, so that restart delays do
+    /// not count.
     run_time: Duration,
     /// The value of `run_time` at each crash within [`WINDOW`].
     crashes: VecDeque<Duration>,

@@ -1,7 +1,7 @@
-//! The roles in which the daemon executes its own binary as a child process.
+//! The kinds of child process (roles) as which the daemon executes its own binary.
 //!
-//! A child receives its role on standard input instead of as an argument. It therefore has the same command line as the
-//! daemon, and `ps`, `pgrep` and `pidof` show what they show for keepalived.
+//! A child receives its role on standard input instead of as an argument. It therefore has the same command
+//! line as the daemon, and `ps`, `pgrep` and `pidof` show what they show for keepalived.
 
 use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
@@ -17,7 +17,7 @@ use vrrpd_sys::log::LogSettings;
 use super::signals;
 use crate::daemon::ipc::channel;
 
-/// Magic bytes that precede the role on a child's standard input.
+/// Magic bytes on a child process's standard input, followed by the kind of process to run.
 const MAGIC: &[u8; 16] = b"\0vrrpd\0your role";
 
 /// The kind of child process to run.
@@ -28,7 +28,8 @@ pub(crate) enum Role {
     Bfd(LogSettings),
     Control(LogSettings),
     ConfigReader,
-    /// Takes over if the process `supervisor` dies during its upgrade to `version`.
+    /// A process that rolls back to the old binary if the process `supervisor` dies during its upgrade to
+    /// `version`.
     Rollback {
         supervisor: i32,
         version: String,
@@ -44,15 +45,15 @@ pub fn has_role() -> bool {
 }
 
 impl Role {
-    /// Reads the role of this process from standard input. Call this only if [`has_role`] is true.
+    /// Reads from standard input which kind of child process to run. Call this only if [`has_role`] is true.
     pub(crate) fn receive() -> io::Result<Self> {
         let mut stream = supervisor()?;
         stream.read_exact(&mut [0; MAGIC.len()])?;
         channel::read(&mut stream)
     }
 
-    /// Starts a child process in this role, and returns it with the parent's end of its standard input. `spawn` completes
-    /// and runs the command, and may write to that socket first.
+    /// Starts a child process of this kind, and returns it with the parent's end of its standard input.
+    /// `spawn` completes and runs the command, and may write to that socket first.
     pub(crate) fn start<Child>(
         &self,
         spawn: impl FnOnce(Command, &UnixStream) -> io::Result<Child>,

@@ -19,7 +19,7 @@ use super::pid_file::lock_within;
 
 /// Mount point of POSIX shared memory.
 pub(super) const SHARED_MEMORY: &str = "/dev/shm";
-/// Starts the name of every file that is kept in [`SHARED_MEMORY`] instead of beside its pid file.
+/// Name prefix of the runtime files that are kept in [`SHARED_MEMORY`] instead of beside the pid file.
 pub(super) const PREFIX: &str = "vrrpd-";
 /// Maximum size of a runtime file that is read; far above what any configuration needs.
 const MAX_SIZE: u64 = 1 << 30;
@@ -75,8 +75,8 @@ impl RunFile {
         Ok(Some(text))
     }
 
-    /// Waits at most `timeout` for the exit of all processes that hold the file from [`Self::replace`]. Returns the file if it
-    /// is still held then.
+    /// Waits at most `timeout` until no process holds the lock that [`Self::replace`] took on the file.
+    /// Returns the file if it is still locked then.
     pub(in crate::daemon) fn still_held_after(&self, timeout: Duration) -> Option<File> {
         let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
         let file = OpenOptions::new().read(true).custom_flags(flags).open(&self.0).ok()?;

@@ -21,7 +21,8 @@ const OWNER: &str = "owner";
 /// File name extensions of all other run files.
 const KINDS: [&str; 5] = ["state", "takeovers", "inventory", "servers", "balancing"];
 
-/// The content of an owner file.
+/// The content of an owner file, from which other daemons decide whether a daemon's files in `/dev/shm` are
+/// stale.
 #[derive(Serialize, Deserialize)]
 struct Record {
     /// Device and inode of `/`. A container that shares `/dev/shm` cannot check the paths of another one.
@@ -30,7 +31,8 @@ struct Record {
     requires: Vec<PathBuf>,
 }
 
-/// The owner file of this daemon, locked while the daemon runs.
+/// The file that marks this daemon as the owner of its files in `/dev/shm`. It is locked while the daemon
+/// runs.
 pub(super) struct ShmOwner {
     file: RunFile,
     _lock: File,
@@ -49,7 +51,8 @@ impl ShmOwner {
 }
 
 impl Drop for ShmOwner {
-    /// Keeps the owner file if other files outlive an orderly stop, as server overrides do.
+    /// Removes the owner file, unless other runtime files outlive a clean shutdown, as real server overrides
+    /// do.
     fn drop(&mut self) {
         if !KINDS.iter().any(|kind| self.file.0.with_extension(kind).exists()) {
             self.file.remove();

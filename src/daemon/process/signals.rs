@@ -1,5 +1,5 @@
-//! Signal handling shared by the daemon's processes. Signals without a function are caught, so that they
-//! cannot terminate or suspend a daemon that holds VIPs.
+//! Signal handling shared by the daemon's processes. Unused signals are caught too, so that they cannot
+//! terminate or suspend a daemon that holds VIPs.
 
 use std::io;
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub(in crate::daemon) enum Signalled {
 }
 
 impl Signalled {
-    /// Converts a signal number. Returns `None` if the signal has no function.
+    /// Converts a signal number. Returns `None` if the daemon does not act on the signal.
     pub(in crate::daemon) fn of(number: u32) -> Option<Self> {
         let dumps = [Dump::Data, Dump::Stats, Dump::StatsThenClear, Dump::Json].map(Self::Dump);
         let mut all = [Self::Terminate, Self::Interrupt, Self::Hangup].into_iter().chain(dumps);

@@ -78,7 +78,7 @@ pub(crate) struct Exit {
 }
 
 impl<W: WorkerKind> Supervised<W> {
-    /// Creates the supervision without starting a process.
+    /// Creates the state for supervising a worker, without starting a process.
     pub(crate) fn new(kind: W, pid_file: ChildPidFile) -> Self {
         Self { kind, active: None, standby: None, restarts: Restarts::new(W::RESTART), pid_file }
     }
@@ -279,7 +279,7 @@ impl<W: WorkerKind> Supervised<W> {
         Some(status)
     }
 
-    /// Logs that the active process has not obeyed a request to stop, and kills it as [`Self::kill_and_wait`] does.
+    /// Logs that the active process has not stopped on request, and kills it as [`Self::kill_and_wait`] does.
     pub(crate) async fn force_stop(&mut self, on_message: impl FnMut(W::FromWorker)) {
         error!("{} does not stop; killing it", W::NAME);
         self.kill_and_wait(on_message).await;

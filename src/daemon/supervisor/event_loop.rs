@@ -237,7 +237,7 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// An error is the exit status with which the daemon gives up.
+    /// Handles an event of a child process. An error is the exit status with which the daemon gives up.
     async fn handle_child(&mut self, event: ChildrenEvent) -> Result<(), u8> {
         match event {
             ChildrenEvent::Report(report) => self.handle_report(report),
@@ -739,8 +739,9 @@ impl<'a> Supervisor<'a> {
             && self.stop_vrrp(false).await
     }
 
-    /// Stops a VRRP process that has takeovers, and returns whether it stopped cleanly. If it crashes or hangs, a new one
-    /// adopts the running agent and stops the remaining services.
+    /// Stops a VRRP process that manages services (`vrrp_takeover`), and returns whether it stopped cleanly.
+    /// If it crashes or hangs, a new process adopts the running resource agent and stops the remaining
+    /// services.
     async fn stop_with_services(&mut self) -> bool {
         if self.children.vrrp().is_running() && self.stop_vrrp(true).await {
             return true;

@@ -21,11 +21,11 @@ enum Protocol {
     Udp,
 }
 
-/// One interpretation of an address.
+/// A socket address that an AgentX address string may denote.
 #[derive(Debug, PartialEq, Eq)]
 enum Endpoint<'a> {
     Unix(&'a str),
-    /// `family` is preferred when `host` has addresses of both families.
+    /// A network endpoint. `family` is preferred when `host` has both IPv4 and IPv6 addresses.
     Ip {
         protocol: Protocol,
         family: Family,

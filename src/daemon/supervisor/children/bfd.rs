@@ -137,7 +137,8 @@ impl BfdProcess {
         }
     }
 
-    /// Handles one event, and returns the report if the event is one. Cancel-safe.
+    /// Handles one event of the BFD process. Returns the session problems if the process has reported them.
+    /// Cancel-safe.
     async fn step(&mut self) -> Option<Problems> {
         self.replace_previous();
         if self.needs_standby() && self.process.last_heartbeat() > Some(STANDBY_HEARTBEAT) {

@@ -76,7 +76,8 @@ pub(crate) struct CheckerProcess {
     marks: FirewallMarks,
     /// A process has filled the IPVS table and has not emptied it, so the next one must not apply `lvs_flush`.
     has_filled_table: bool,
-    /// The initial quorums have not all been reported, so a restarted process must report them.
+    /// The initial quorum state of some virtual servers has not been reported, so a restarted checker process
+    /// must report it.
     quorum_pending: bool,
     /// The process has failed, and [`CheckerEvent::Failed`] has not been returned yet.
     has_failed: bool,
@@ -92,7 +93,8 @@ pub(crate) struct CheckerProcess {
     /// Why the process cannot use IPVS.
     error: Option<String>,
     overrides: ServerOverrides,
-    /// `MISC_CHECK` commands that have taken effect by succeeding, for the next checker process.
+    /// `MISC_CHECK` commands that were ignored until their first success and have succeeded, kept for the
+    /// next checker process.
     proven: HashSet<Command>,
     /// Ids of the `vrrpd server` commands that the process has not answered yet.
     pending_commands: Vec<u32>,
@@ -102,7 +104,7 @@ pub(crate) struct CheckerProcess {
     last_status: Option<StatusPage>,
 }
 
-/// What the supervisor must pass on for the checker process.
+/// An event of the checker process that the supervisor must handle or forward.
 pub(super) enum CheckerEvent {
     Mail(Alert),
     /// Which virtual servers are in the IPVS table. Instances must not attract traffic for the others.
@@ -111,7 +113,7 @@ pub(super) enum CheckerEvent {
     Failed(Unserved),
     /// The status of virtual servers that the control process has requested.
     Status(StatusPage),
-    /// State changes of real servers and quorums.
+    /// Up and down transitions of real servers, and of the quorums of virtual servers.
     Changes(Vec<ServerTransition>),
     /// The reply to the `vrrpd server` commands with these ids.
     Reply(Vec<u32>, String),
@@ -191,7 +193,8 @@ impl CheckerProcess {
         self.overrides.retain_configured(&model)
     }
 
-    /// Writes the undo log with the current `nftables_ipvs` table, which will exist by the time the log is read.
+    /// Writes the IPVS undo log. It names the configured `nftables_ipvs` table, which will exist by the time
+    /// the log is read.
     fn write_undo_log(&self) {
         let marks = self.marks.table.clone().or(self.undo.marks_table.clone());
         self.undo_log.write(&UndoLog { marks_table: marks, ..self.undo.clone() });
@@ -313,7 +316,7 @@ impl CheckerProcess {
         }
     }
 
-    /// Keeps the process running until there is something to pass on. Cancel-safe.
+    /// Keeps the checker process running, and returns its next event. Cancel-safe.
     pub(super) async fn next(&mut self) -> CheckerEvent {
         loop {
             if !self.lost_commands.is_empty() {
@@ -434,7 +437,7 @@ impl CheckerProcess {
         self.last_status.take()
     }
 
-    /// Returns whether the process, if there is one, cleans up and exits successfully.
+    /// Waits for the checker process to clean up and exit. Returns true if it succeeded or none was running.
     async fn wait_for_stop(&mut self, mut send_mail: impl FnMut(Alert)) -> bool {
         if !self.process.is_running() {
             return true;

@@ -19,14 +19,16 @@ use vrrpd_model::config::MessageBus;
 use super::agentx_socket;
 use crate::daemon::ipc::control::Peer;
 
-/// Minimum interval between two attempts to reach the same peer.
+/// Minimum interval between two attempts to connect to the same service (AgentX or D-Bus).
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// Timeout for one attempt. It lets the resolver fall back to a second name server, which takes 5 s.
+/// Timeout for one connection attempt. It lets the resolver fall back to a second name server, which takes 5
+/// s.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(12);
-/// Maximum number of pending attempts. A control process that works correctly has one per peer.
+/// Maximum number of pending connection attempts. A correct control process has at most one for AgentX and
+/// one for D-Bus.
 const MAX_ATTEMPTS: usize = 4;
 
-/// The addresses of the peers, and the connection attempts in progress.
+/// The addresses of the AgentX master agent and D-Bus, and the connection attempts in progress.
 #[derive(Default)]
 pub(crate) struct Connections {
     /// The address of the AgentX master agent in the syntax of `snmp_socket`; `None` without SNMP.
@@ -40,8 +42,8 @@ pub(crate) struct Connections {
 }
 
 impl Connections {
-    /// Sets the addresses of the peers. Returns whether the master agent has changed, which requires a new
-    /// control process.
+    /// Sets the addresses of the AgentX master agent and D-Bus. Returns whether the master agent has changed,
+    /// which requires a new control process.
     pub(crate) fn configure(&mut self, master_agent: Option<String>, message_bus: &MessageBus) -> bool {
         self.message_bus.clone_from(message_bus);
         let has_changed = self.master_agent != master_agent;

@@ -61,7 +61,8 @@ impl WorkerKind for Kind {
 /// The supervised control process, its listening sockets, and the state that each new process starts with.
 pub(crate) struct ControlProcess {
     process: Supervised<Kind>,
-    /// Replaces the process while it cannot be forked.
+    /// The server that handles status requests inside the supervisor while the control process cannot be
+    /// forked.
     embedded: Option<EmbeddedServer>,
     /// The process must run even without clients, because it serves SNMP or D-Bus.
     is_permanent: bool,

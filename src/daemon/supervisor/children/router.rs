@@ -49,7 +49,8 @@ pub(crate) enum ChildrenEvent {
 }
 
 impl Children {
-    /// `is_table_filled` is true if the IPVS table already holds the configured virtual servers, or there are none.
+    /// Takes ownership of the child processes. `is_table_filled` is true if the IPVS table already holds the
+    /// configured virtual servers, or there are none.
     pub(crate) fn new(
         vrrp: VrrpProcess,
         checker: CheckerProcess,
@@ -93,7 +94,8 @@ impl Children {
         self.checker.start();
     }
 
-    /// Starts a new VRRP process, which waits for its configuration. Returns what to do instead if that fails.
+    /// Starts a new VRRP process, which waits for its configuration. On failure, returns the action that the
+    /// supervisor must take.
     pub(crate) fn restart_vrrp(&mut self) -> Result<(), AfterExit> {
         self.vrrp.restart()?;
         self.control.record_vrrp_restart();
@@ -257,7 +259,8 @@ impl Children {
         self.vrrp.hand_over(open, descriptors)
     }
 
-    /// Begins the shutdown of the checker process, which proceeds while the VRRP process stops. `keep_table` is `-I`.
+    /// Begins the shutdown of the checker process, which proceeds while the VRRP process stops. `keep_table`
+    /// leaves the IPVS table in place (`-I`).
     pub(crate) fn begin_stop(&mut self, keep_table: bool) {
         self.checker.begin_stop(keep_table);
     }

@@ -98,7 +98,8 @@ impl VrrpProcess {
         Ok(Self { process, is_being_replaced: false, has_been_ready: false })
     }
 
-    /// Starts a new process in place of one that has exited. Returns what to do instead if that fails.
+    /// Starts a new VRRP process after the previous one has exited. On failure, returns the action that the
+    /// supervisor must take.
     pub(crate) fn restart(&mut self) -> Result<(), AfterExit> {
         self.process.try_start().map_err(|error| {
             if shortage::is_shortage(&error) {
@@ -140,7 +141,8 @@ impl VrrpProcess {
         }
     }
 
-    /// A resource shortage is not a crash loop, so the start is retried without limit.
+    /// Schedules another start after a resource shortage. That is not a crash loop, so the start is retried
+    /// without limit.
     fn wait_for_resources(&mut self) -> AfterExit {
         self.process.retry_later();
         AfterExit::Release(Ok(()))

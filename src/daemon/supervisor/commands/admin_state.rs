@@ -37,7 +37,8 @@ struct AdminFile {
     /// The boot id at the time of writing.
     boot: String,
     instances: Vec<InstanceEntry>,
-    /// Ignored by versions without `vrrpd service`.
+    /// The services that an operator has set to unmanaged. Versions without `vrrpd service` ignore this
+    /// field.
     #[serde(default)]
     unmanaged_services: Unmanaged,
 }
@@ -52,7 +53,7 @@ struct InstanceEntry {
 /// What to do when a write of the administrative state has finished.
 #[derive(Debug)]
 pub(crate) enum AfterWrite {
-    /// Start this command, since there is space to save its result.
+    /// Execute this operator command: the disk has space to save its result.
     Begin(OperatorCommand),
     /// Send this reply, since the state that the command changed has been saved.
     Reply(CommandId, Outcome),
@@ -104,12 +105,12 @@ impl AdminStore {
         }
     }
 
-    /// The unmanaged services, for a new worker.
+    /// Returns the services that an operator has set to unmanaged, for a new VRRP process.
     pub(crate) fn unmanaged(&self) -> Unmanaged {
         self.unmanaged.clone()
     }
 
-    /// Replaces the unmanaged services.
+    /// Replaces the set of unmanaged services, and saves it if it has changed.
     pub(crate) fn set_unmanaged(&mut self, unmanaged: Unmanaged) {
         if unmanaged != self.unmanaged {
             self.unmanaged = unmanaged;
@@ -118,7 +119,7 @@ impl AdminStore {
         }
     }
 
-    /// Releases the reply to a command once the current state has been saved.
+    /// Saves the administrative state, and defers the reply to a command until the write has finished.
     pub(crate) fn reply_after_write(&mut self, number: CommandId, outcome: Outcome) {
         self.write(AfterWrite::Reply(number, outcome));
     }
@@ -137,8 +138,8 @@ impl AdminStore {
         }));
     }
 
-    /// Checks that the disk has space for the state that `command` will produce, and then releases the
-    /// command.
+    /// Checks that the disk has space for the administrative state that `command` will produce. The command
+    /// is deferred until the check has finished.
     pub(crate) fn check_space(&mut self, command: OperatorCommand) {
         let (file, written) = (self.file.clone(), self.saved_version.clone());
         // A command without names applies to all instances, whose number is not known here.

@@ -226,7 +226,8 @@ impl Commands {
         self.admin_state.set_unmanaged(services);
     }
 
-    /// Defers the reply to `vrrpd reload` until the end of the current reload if `is_covered`, or else of the next one.
+    /// Defers the reply to a `vrrpd reload` command until the current reload ends if `is_covered`, or else
+    /// until the next reload ends.
     pub(crate) fn await_reload(&mut self, id: CommandId, is_covered: bool) {
         if is_covered { &mut self.awaiting_reload } else { &mut self.awaiting_next_reload }.push(id);
     }
@@ -242,7 +243,7 @@ impl Commands {
         self.reload_problems = lines;
     }
 
-    /// Makes the commands of a reload that was cut short wait for the next one.
+    /// Makes the `vrrpd reload` commands of an aborted reload wait for the next reload.
     pub(crate) fn reload_superseded(&mut self) {
         self.awaiting_next_reload.append(&mut self.awaiting_reload);
     }

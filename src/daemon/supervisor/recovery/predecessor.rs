@@ -82,8 +82,8 @@ impl Predecessor {
     }
 }
 
-/// Waits for a worker whose supervisor was killed. It advertises and calls agents until its services have stopped, so no other
-/// worker may run meanwhile.
+/// Waits for the exit of a VRRP process whose supervisor was killed. It sends adverts and runs resource
+/// agents until its services have stopped, so no other VRRP process may run meanwhile.
 fn wait_for_worker(states: &RunFile) {
     let Some(file) = states.still_held_after(EXIT_TIMEOUT) else { return };
     if Records::read_leftover(Some(states)).has_takeovers() {
@@ -117,7 +117,7 @@ fn kill_worker(states: &File) {
     }
 }
 
-/// Whether `instance` may have been advertising while its VIPs waited for services.
+/// Whether `instance` may have been sending adverts while its VIPs were withheld until services had started.
 pub(super) fn may_withhold(model: &Model, instance: &VrrpInstance, record: &Record) -> bool {
     record.last_advert != Instant::ZERO
         && model.takeovers.iter().any(|one| one.members.contains(&instance.name))

@@ -26,7 +26,7 @@ pub(crate) struct Recovery {
     states: Arc<StateFile>,
     /// The file that lists what the daemon may have added to the kernel.
     inventory: Option<RunFile>,
-    /// What each instance remembers of earlier packets, as the VRRP process has reported it.
+    /// The replay protection state of each instance, as last reported by the VRRP process.
     memories: FxHashMap<InstanceKey, ReplayState>,
     /// The sysctls that have been changed and must be restored.
     settings: Vec<ChangedSetting>,
@@ -34,7 +34,8 @@ pub(crate) struct Recovery {
     proven: Vec<Test>,
     /// The original value of the sysctl that `disable_local_igmp` changes.
     local_igmp: LocalIgmp,
-    /// The remains of a previous daemon, until [`Self::clean_up_predecessor`].
+    /// The states and the inventory that a killed daemon has left, until [`Self::clean_up_predecessor`] takes
+    /// them.
     predecessor: Option<Predecessor>,
     /// The instances that a killed daemon left in MASTER recently enough to be resumed.
     resumed: Vec<ResumeState>,
@@ -134,7 +135,8 @@ impl Recovery {
         self.proven.clone()
     }
 
-    /// Stores a report that a later VRRP process needs. Returns any other report.
+    /// Stores a message from the VRRP process if a replacement process will need it. Returns any other
+    /// message.
     pub(crate) fn record(&mut self, report: FromVrrp) -> Option<FromVrrp> {
         match report {
             FromVrrp::ReplayStates(memories) => self.memories.extend(memories),
@@ -145,7 +147,8 @@ impl Recovery {
         None
     }
 
-    /// Puts the health checks of a reloaded `model` into effect that have succeeded before, and forgets those it does not have.
+    /// Marks the health checks of a reloaded `model` that have succeeded before, so that their results are
+    /// not ignored. Forgets the checks that `model` no longer has.
     pub(crate) fn apply_proven_checks(&mut self, model: &mut SplitModel) {
         let checks: FxHashSet<&Test> = model.tests().collect();
         self.proven.retain(|test| checks.contains(test));

@@ -15,12 +15,13 @@ use crate::daemon::supervisor::upgrade::Handover;
 #[derive(Debug)]
 pub(super) struct KnownInterfaces {
     configured: HashSet<IfName>,
-    /// Oldest first, at most [`MAX_SEEN_INTERFACES`].
+    /// Names of the interfaces that have existed since the daemon started: oldest first, at most
+    /// [`MAX_SEEN_INTERFACES`].
     seen: VecDeque<IfName>,
 }
 
 impl KnownInterfaces {
-    /// For a daemon that starts with `model`, after an upgrade if there is a `handover`.
+    /// Collects the interface names in `model`, and those in the `handover` after an upgrade.
     pub(super) fn new(model: &Model, handover: Option<&Handover>) -> Self {
         let mut known = Self { configured: HashSet::new(), seen: VecDeque::new() };
         known.set_configuration(model);
@@ -28,7 +29,7 @@ impl KnownInterfaces {
         known
     }
 
-    /// Call when `model` becomes the running configuration.
+    /// Replaces the configured interface names when `model` becomes the running configuration.
     pub(super) fn set_configuration(&mut self, model: &Model) {
         self.configured = interface_names(model).cloned().collect();
     }

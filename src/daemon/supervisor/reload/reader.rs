@@ -16,7 +16,7 @@ use crate::daemon::process::role::Role;
 use crate::daemon::systemd;
 use crate::daemon::workers::config_reader::{FromReader, ReadRequest, ReadResult, Rejection};
 
-/// Time that a reader has left once another reload is waiting for it.
+/// Time that a configuration reader process may still take once another reload is waiting for it.
 const SUPERSEDED_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for the exit of a reader that has closed its socket.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(1);

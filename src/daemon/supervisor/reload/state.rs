@@ -31,8 +31,9 @@ pub(crate) struct Reload {
     count: u32,
     /// A reload was requested when it could not start, or too late for the one in progress.
     is_queued: bool,
-    /// The last read was cut short in favor of the next reload. The next one is not, or a large configuration would never be
-    /// read while reloads are requested every few seconds.
+    /// The last read of the configuration was aborted in favor of a newer reload. Two reads in a row are
+    /// never aborted, or a large configuration would never be read while reloads are requested every few
+    /// seconds.
     was_superseded: bool,
     /// When to repeat the last reload, if it failed because of a resource shortage.
     retry_at: Option<Instant>,
@@ -197,7 +198,7 @@ impl Reload {
         }
     }
 
-    /// Whether the last reload was cut short in favor of the next one.
+    /// Whether the last reload was aborted in favor of a newer one.
     pub(crate) fn was_superseded(&self) -> bool {
         self.was_superseded
     }

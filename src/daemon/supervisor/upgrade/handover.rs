@@ -37,7 +37,8 @@ pub(crate) struct Handover {
     state_file_magic: u64,
     /// Name and version of the binary that wrote the handover.
     pub(super) version: String,
-    /// Set in a rollback, which returns the handover to its writer: why the new binary could not take over.
+    /// Why the new binary could not take over. Set only in a rollback, which returns the handover to the old
+    /// binary.
     #[serde(default)]
     pub(super) failed: Option<String>,
     pub(crate) open: OpenFiles,
@@ -107,7 +108,7 @@ pub(crate) struct OpenFiles {
     pub(super) rollback: Option<RawFd>,
 }
 
-/// The descriptors of BFD in a handover.
+/// The BFD file descriptors that stay open across an upgrade.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct OpenBfd {
     /// Pid and socket of the active BFD process.
@@ -173,7 +174,7 @@ pub(crate) struct CheckerState {
     /// A checker process has filled the IPVS table.
     #[serde(rename = "has_served")]
     pub(crate) has_filled_table: bool,
-    /// The initial quorums have not all been reported.
+    /// The initial quorum state of some virtual servers has not been reported.
     #[serde(default)]
     pub(crate) quorum_pending: bool,
     /// Kernel settings outside the IPVS table that must be restored at shutdown.
@@ -181,7 +182,7 @@ pub(crate) struct CheckerState {
     pub(crate) undo: UndoLog,
     /// Firewall marks of virtual servers.
     pub(crate) marks: Vec<((String, Protocol), u32)>,
-    /// `MISC_CHECK` commands that have taken effect by succeeding.
+    /// `MISC_CHECK` commands that were ignored until their first success, and have succeeded.
     #[serde(default)]
     pub(crate) proven: Vec<Command>,
 }
@@ -235,7 +236,8 @@ impl Handover {
         }
     }
 
-    /// [`Self::interfaces`], or those of the model if an older version handed over no list.
+    /// Returns [`Self::interfaces`], or the interfaces that the configuration names if an older version
+    /// handed over no list.
     pub(crate) fn known_interfaces(&self) -> Vec<IfName> {
         if self.interfaces.is_empty() {
             interface_names(&self.model).cloned().collect()

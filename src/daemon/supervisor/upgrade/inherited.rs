@@ -41,7 +41,7 @@ pub(crate) struct InheritedState {
     start_error: Option<String>,
 }
 
-/// The inherited state of BFD.
+/// The BFD session store and BFD process inherited from the previous binary in an upgrade.
 pub(crate) struct InheritedBfd {
     pub(crate) session_store: [OwnedFd; 3],
     /// Pid and socket of the previous binary's BFD process, which is still running.

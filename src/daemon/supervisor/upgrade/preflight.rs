@@ -29,8 +29,8 @@ use crate::daemon::ipc::vrrp::PackedServers;
 use crate::daemon::process::exec;
 use crate::daemon::workers::config_reader::{self, LoadedConfig, ReadRequest, Rejection};
 
-/// The first arguments of a preflight check. A binary that does not know the first one prints its version and exits because
-/// of the second, instead of starting a daemon.
+/// The arguments that make a binary run the preflight check of an upgrade. A binary that does not know
+/// `__upgrade` exits because of `--version`, instead of starting a daemon.
 pub const CANDIDATE_ROLE: [&str; 2] = ["__upgrade", "--version"];
 /// Timeout for the first line from the new binary.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(20);
@@ -43,7 +43,8 @@ const MAX_LINE: u64 = 65_536;
 /// Maximum size of the serialized configuration.
 const MAX_CONFIG: u64 = 1 << 30;
 
-/// The first line of output, which shows that the binary supports upgrades.
+/// The first line that the new binary prints in the preflight check. It shows that the binary supports
+/// upgrades.
 #[derive(Debug, Serialize, Deserialize)]
 struct Hello {
     version: String,
@@ -52,7 +53,7 @@ struct Hello {
     dismisses: bool,
 }
 
-/// The second line of output, with the result of the check.
+/// The second line that the new binary prints in the preflight check, with the result.
 #[derive(Debug, Serialize, Deserialize)]
 struct Verdict {
     /// Why the binary cannot take over.
@@ -191,7 +192,8 @@ async fn read_json<T: DeserializeOwned>(
     Ok(read.ok().and_then(|_| serde_json::from_slice(&line).ok()))
 }
 
-/// Returns the first line of error output after a colon, or nothing. The rest is discarded, so that the process never blocks.
+/// Returns `": "` and the first line of `stderr`, or an empty string. The rest is discarded, so that the
+/// process never blocks.
 async fn first_line(stderr: ChildStderr) -> String {
     let mut stderr = BufReader::new(stderr);
     let mut line = Vec::new();
@@ -254,8 +256,8 @@ fn write_json(stdout: &mut impl Write, value: &impl Serialize) -> io::Result<()>
     stdout.flush()
 }
 
-/// Performs every step of a takeover that can fail and has no side effects. Returns the configuration, and whether it lacks
-/// any of the running instances.
+/// Performs every step of an upgrade that can fail and has no side effects. Returns the configuration, and
+/// whether it lacks any of the running instances.
 fn prepare(
     name: ProgramName,
     args: impl IntoIterator<Item = OsString>,

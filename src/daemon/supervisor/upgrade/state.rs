@@ -44,7 +44,8 @@ enum Stage {
 pub(crate) enum Step {
     /// Call [`Upgrade::start_preflight`].
     Preflight,
-    /// Reload first. The new configuration lacks running instances, and only the old binary can stop those in order.
+    /// Reload before upgrading: the new configuration lacks running instances, and only the old binary can
+    /// stop those cleanly.
     Reload,
     /// Pause the children and call [`Upgrade::execute`].
     Execute(NewBinary),

@@ -19,7 +19,8 @@ const MIN_INTERVAL: Duration = Duration::from_millis(250);
 /// Sends the complete list of problems whenever it has changed.
 #[derive(Default)]
 pub(super) struct Reporter {
-    /// `None` before the first report, which replaces that of the previous BFD process even if it is empty.
+    /// The problems that were last reported. `None` before the first report, which is sent even if empty, to
+    /// replace the report of the previous BFD process.
     reported: Option<Vec<BfdProblem>>,
     /// The part of the last report that did not fit into the socket.
     unsent: Vec<u8>,
@@ -33,7 +34,7 @@ impl Reporter {
         self.is_outdated = true;
     }
 
-    /// When [`Self::report`] has work to do.
+    /// Returns the time at which [`Self::report`] must be called next.
     pub(super) fn deadline(&self) -> Instant {
         if !self.is_outdated && self.unsent.is_empty() {
             return Instant::MAX;

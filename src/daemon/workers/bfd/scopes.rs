@@ -8,10 +8,12 @@ use vrrpd_model::units::{IfName, Instant};
 use vrrpd_proto::bfd::{Scope, Sessions, State, needs_interface};
 use vrrpd_sys::kernel::{ScopeError, ScopeResolver};
 
-/// How often sessions that are not up are resolved again: their interface or address may appear or be recreated later.
+/// Interval at which the interface and VRF of sessions that are not up are looked up again: their interface
+/// or address may appear or be recreated later.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The configured interfaces, and the sessions whose scope is unknown. Both are keyed by session name.
+/// The configured interface of each BFD session, and the errors of sessions whose interface or VRF is
+/// unknown. Both are keyed by session name.
 #[derive(Default)]
 pub(super) struct Scopes {
     configured: BTreeMap<String, IfName>,
@@ -21,7 +23,7 @@ pub(super) struct Scopes {
 }
 
 impl Scopes {
-    /// Resolves all sessions of a new configuration.
+    /// Determines the interface and VRF of all BFD sessions of a new configuration.
     pub(super) fn reload(
         &mut self,
         now: Instant,
@@ -33,7 +35,8 @@ impl Scopes {
         self.resolve(now, 0..sessions.all().len(), sessions);
     }
 
-    /// Resolves the sessions that are not up, if that is due. Returns whether any session was resolved.
+    /// Looks up the interface and VRF of the sessions that are not up, if that is due. Returns whether any
+    /// was looked up.
     pub(super) fn refresh(&mut self, now: Instant, sessions: &mut Sessions) -> bool {
         if self.refreshed.is_some_and(|last| now < last + REFRESH_INTERVAL) {
             return false;
@@ -48,7 +51,7 @@ impl Scopes {
         true
     }
 
-    /// Why the scope of the named session is unknown, and since when.
+    /// Returns why the interface or VRF of the named BFD session is unknown, and since when.
     pub(super) fn error(&self, session: &str) -> Option<&(Instant, ScopeError)> {
         self.errors.get(session)
     }
@@ -72,7 +75,7 @@ impl Scopes {
                     self.errors.remove(&session.name);
                     Some(scope)
                 }
-                // A failed query is no evidence against the scope of a working session.
+                // A failed lookup does not invalidate the interface and VRF of a working session.
                 Err(ScopeError::Query(_))
                     if sessions.all()[index].state() == State::Up && sessions.scope(index).is_some() =>
                 {

@@ -13,14 +13,15 @@ use serde::{Deserialize, Serialize};
 use vrrpd_proto::bfd::Session;
 use vrrpd_sys::os;
 
-/// File offset of the second copy of the sessions. The file is sparse.
+/// File offset of the second of the two copies of the saved BFD sessions. The file is sparse.
 const SECOND_COPY: u64 = 1 << 30;
-/// Length of each copy's header: its generation (0 while it is being written), its length and [`FORMAT`].
+/// Length of the header before each copy of the saved sessions: its generation (0 while it is being written),
+/// its length and [`FORMAT`].
 const HEADER_LEN: usize = 24;
-/// Format version of a copy, which another release may read. It must be incremented whenever a field of a
-/// session changes.
+/// Format version of the saved BFD sessions, which another release may read. It must be incremented whenever
+/// a field of a session changes.
 const FORMAT: u64 = 1;
-/// The most descriptors that [`os::take_descriptors`] of any version reads from one message.
+/// Maximum number of descriptors that [`os::receive_descriptors`] of any version reads from one message.
 const SOCKETS_PER_MESSAGE: usize = 8;
 
 /// The saved state of one BFD session.

@@ -40,7 +40,8 @@ impl Sockets {
         Self { receivers, senders: Vec::new(), deposit, is_stored: false, lacks_receiver: false }
     }
 
-    /// Prepares a sender for each session. `port` returns the preferred source port of a new sender.
+    /// Prepares the send state of each BFD session, reusing sockets where possible. `port` returns the
+    /// preferred source port for a new socket.
     pub(super) fn arrange(&mut self, sessions: &[Session], port: impl Fn(&Session) -> u16) {
         let mut known = std::mem::take(&mut self.senders);
         for session in sessions {
@@ -59,7 +60,7 @@ impl Sockets {
         }
     }
 
-    /// Opens the receivers that the sessions need, and closes the others.
+    /// Opens the receive sockets that the BFD sessions need, and closes the others.
     pub(super) fn listen(&mut self, sessions: &Sessions) {
         let all = sessions.all().iter().enumerate();
         let needed: HashSet<BfdEndpoint> = all
@@ -120,7 +121,7 @@ impl Sockets {
         true
     }
 
-    /// Sends a packet for the session at `index` within `scope`.
+    /// Sends a packet for the BFD session at `index`, through the interface or VRF in `scope`.
     pub(super) fn send(&mut self, index: usize, scope: Scope, packet: &Packet) {
         let sender = &mut self.senders[index];
         if let Err(error) = sender.send(scope.interface.or(scope.vrf), packet) {

@@ -104,7 +104,7 @@ struct Worker {
     reporter: Reporter,
     orders: UnixStream,
     signals: SignalFd,
-    /// Carries the heartbeat, from which the supervisor detects a hang.
+    /// The shared memory for this process's heartbeat, from which the supervisor detects a hang.
     heartbeat: StateWriter,
     global: GlobalDefs,
     dumps: DumpWriter,

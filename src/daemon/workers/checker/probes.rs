@@ -69,7 +69,7 @@ impl Probes {
         self.tasks.abort_all();
     }
 
-    /// The latest time at which [`Self::found`] must be called.
+    /// Returns the time by which [`Self::found`] must be called to handle connection timeouts.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.connections.deadline()
     }

@@ -1,4 +1,4 @@
-//! Runs the notify scripts of real servers and quorums in the order that the queue decides.
+//! Runs the notify scripts of real servers and quorums, in the order set by a [`HookQueue`].
 
 use std::collections::HashMap;
 use std::future::pending;
@@ -49,7 +49,7 @@ impl Scripts {
         self.start();
     }
 
-    /// See [`HookQueue::await_down_scripts`].
+    /// Holds UP notify scripts back until the waiting and running DOWN scripts have exited.
     pub(super) fn await_down_scripts(&mut self) {
         self.queue.await_down_scripts(kernel::now());
     }
@@ -83,7 +83,8 @@ impl Scripts {
         }
     }
 
-    /// A slow `quorum_up` must not finish after the final `quorum_down` and undo it.
+    /// Sends SIGTERM to the running notify scripts of `subject`, so that a slow `quorum_up` cannot finish
+    /// after the final `quorum_down` and undo it.
     fn terminate_outdated(&self, subject: HookSubject) {
         for script in self.running.values().filter(|script| script.subject == subject) {
             warn!("Script {} reports an outdated state at shutdown; terminating it", script.command_line);

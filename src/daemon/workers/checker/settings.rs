@@ -15,7 +15,8 @@ use crate::daemon::ipc::checker::{FromChecker, UndoLog};
 
 /// Delay before a rejected change is retried.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
-/// Minimum interval between repairs, so that a flapping link or repeated removal of the marks costs little.
+/// Minimum interval between repairs of the sync daemons and firewall marks, so that a flapping link or
+/// repeated removal of the marks costs little.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Keeps the IPVS timeouts, sync daemons and firewall marks as configured.
@@ -109,7 +110,8 @@ impl IpvsSettings {
         marks.configure(model);
     }
 
-    /// Switches the sync daemon's role when the instance named in `lvs_sync_daemon` changes state.
+    /// Switches the IPVS sync daemon between master and backup when the instance named in `lvs_sync_daemon`
+    /// changes state.
     pub(super) fn set_master(&mut self, is_master: bool, ipvs: &mut Ipvs) {
         self.synchronisation.set_master(is_master);
         self.reconcile(ipvs);

@@ -21,7 +21,7 @@ pub(super) struct Synchronisation {
     running: Option<Vec<RunningDaemon>>,
     /// The network namespace of the IPVS table (`net_namespace_ipvs`).
     namespace: Option<String>,
-    /// The interface as it was at the last [`Self::reconcile`]; `None` if it did not exist.
+    /// The `lvs_sync_daemon` interface as it was at the last [`Self::reconcile`]; `None` if it did not exist.
     link: Option<SyncLink>,
     /// Running sync daemons were started by the previous checker process of this daemon, and need no restart. Those of an
     /// earlier daemon may be bound to an interface that has been recreated since.
@@ -43,12 +43,13 @@ impl Synchronisation {
         self.namespace = namespace;
     }
 
-    /// Whether the interface must be polled, because netlink events of its namespace are not received.
+    /// Whether the `lvs_sync_daemon` interface must be polled, because netlink events of its namespace are
+    /// not received.
     pub(super) fn needs_polling(&self) -> bool {
         self.settings.is_some() && self.namespace.is_some()
     }
 
-    /// Whether a link or address event is about the interface.
+    /// Whether a link or address event concerns the `lvs_sync_daemon` interface.
     pub(super) fn is_affected_by(&self, fact: &LinkChange) -> bool {
         let Some(settings) = &self.settings else { return false };
         let index = match fact {
@@ -116,7 +117,8 @@ impl Synchronisation {
         self.last_error.is_empty()
     }
 
-    /// Looks up the interface again. Returns whether running sync daemons may be bound to an earlier state of it.
+    /// Looks up the `lvs_sync_daemon` interface again. Returns whether it has changed, so that running sync
+    /// daemons may have a stale binding.
     fn update_link(&mut self) -> bool {
         let find = |settings: &model::SyncDaemon| {
             SyncLink::find(self.namespace.as_deref(), &settings.interface, self.link)
@@ -126,8 +128,8 @@ impl Synchronisation {
         !std::mem::take(&mut self.adopts) && has_changed
     }
 
-    /// The sync daemons that should run. If they follow an instance, the role matches its state; otherwise
-    /// both roles run.
+    /// Returns the IPVS sync daemons that should run: master or backup according to the state of the tracked
+    /// VRRP instance, or both if none is tracked.
     fn wanted(&self) -> Vec<RunningDaemon> {
         let Some(settings) = &self.settings else { return Vec::new() };
         let roles: &[SyncRole] = match (&settings.instance, self.is_master) {

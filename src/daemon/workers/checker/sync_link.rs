@@ -8,8 +8,9 @@ use vrrpd_model::units::{IfIndex, IfName};
 
 use super::namespace::within;
 
-/// What the sync threads bind their sockets to when they start. They stay bound to it, and silently stop working, when the
-/// interface is recreated or loses the address.
+/// The interface and address to which the kernel's IPVS sync threads bind their sockets when they start. The
+/// threads keep that binding, and silently stop working, when the interface is recreated or loses the
+/// address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SyncLink {
     index: IfIndex,

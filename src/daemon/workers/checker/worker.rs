@@ -44,7 +44,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 const ORPHAN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of virtual and real servers in one status message.
 const SERVERS_PER_MESSAGE: usize = 128;
-/// Time at shutdown for FIFO readers, the supervisor and dumps.
+/// How long a shutdown waits for FIFO readers, the supervisor and dumps in progress.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the checker process until it is stopped or the supervisor exits. Returns the exit status.
@@ -138,7 +138,7 @@ struct Worker {
     balancer: Balancer,
     ipvs: Ipvs,
     settings: IpvsSettings,
-    /// Carries the heartbeat, from which the supervisor detects a hang.
+    /// The shared memory for this process's heartbeat, from which the supervisor detects a hang.
     heartbeat: StateWriter,
     probes: Probes,
     scripts: Scripts,
@@ -326,7 +326,7 @@ impl Worker {
         Ok(())
     }
 
-    /// Reports the status that the shutdown traps are made from.
+    /// Sends the supervisor the final status of the virtual servers, for the SNMP traps at shutdown.
     fn report_last_status(&mut self) {
         let snmp = self.dumps.config().unpack().model.global.snmp;
         if snmp.checkers && snmp.traps {
@@ -482,7 +482,8 @@ impl Worker {
         self.report(&FromChecker::Applied(self.refused.clone()));
     }
 
-    /// Reports a change in the set of virtual IPs that cannot be served, whose instances must be in FAULT.
+    /// Notifies the supervisor if the set of virtual servers that the kernel rejects has changed. The VRRP
+    /// instances of their VIPs must be in FAULT.
     fn report_rejections(&mut self) {
         if !std::mem::take(&mut self.table_changed) {
             return;

@@ -82,7 +82,8 @@ impl CommandLine {
     }
 }
 
-/// `-P`: removes the global settings that belong to a `-C` daemon, which may read the same file.
+/// Implements `-P` (VRRP only): removes the global settings that belong to a checker-only daemon, which may
+/// read the same file.
 fn remove_lvs(global: &mut GlobalDefs) {
     // A sync daemon that follows an instance is run by the daemon that runs the instance.
     let sync_daemon = global.balancing.sync_daemon.take().filter(|daemon| daemon.instance.is_some());
@@ -92,7 +93,8 @@ fn remove_lvs(global: &mut GlobalDefs) {
     global.process.runs_checker = false;
 }
 
-/// `-C`: removes the blocks and global settings that belong to a `-P` daemon, which may read the same file.
+/// Implements `-C` (checker only): removes the blocks and global settings that belong to a VRRP-only daemon,
+/// which may read the same file.
 fn remove_vrrp(model: Model) -> Model {
     let Model {
         mut global,

@@ -31,11 +31,11 @@ pub(crate) struct ReadResult {
     /// Names and keys of the instances whose authentication is unusable.
     unusable_authentication: Vec<(String, InstanceKey)>,
     refusal: Option<Refusal>,
-    /// Lines for the log in file order, each with whether it is a reason for the rejection.
+    /// The warnings and errors in file order, each with whether it caused the configuration to be rejected.
     messages: Vec<(String, bool)>,
 }
 
-/// A virtual server in the result of a read.
+/// A virtual server as the configuration reader returns it: newly parsed, or unchanged.
 #[derive(Debug, Serialize, Deserialize)]
 enum Server {
     New(PackedServer),

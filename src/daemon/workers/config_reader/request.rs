@@ -23,9 +23,11 @@ use super::findings::{ReadResult, Refusal, Rejection};
 use crate::cli::{MessageFormat, Options, exit, render_problems};
 use crate::daemon::ipc::vrrp::StoredConfig;
 
-/// Time limit for the read of a reload. 50,000 instances take a few seconds, an unresponsive name service most of a minute.
+/// Timeout for reading the configuration in a reload. 50,000 instances take a few seconds, an unresponsive
+/// name service most of a minute.
 const RELOAD_TIME_LIMIT: Duration = Duration::from_secs(60);
-/// Time limit for the read at startup, when no old configuration is running and a second attempt would take as long.
+/// Timeout for reading the configuration at startup, when no old configuration is running and a second
+/// attempt would take as long.
 const START_TIME_LIMIT: Duration = Duration::from_secs(300);
 /// How long the configuration file must have been unmodified before a reload reads it.
 const SETTLE_TIME: Duration = Duration::from_millis(100);
@@ -132,8 +134,8 @@ impl ReadRequest {
         ReadResult::new(model, servers, refusal, messages)
     }
 
-    /// Writes the copy and the report, if configured, and decides whether the configuration is usable. `messages` has a line
-    /// for each of the problems of `reading`.
+    /// Writes the `config_save_dir` copy and the `reload_check_config` report, if configured, and decides
+    /// whether the configuration is usable. `messages` has a line for each of the problems of `reading`.
     fn validate(
         &self,
         reading: Reading<ModelUpdate>,
@@ -178,7 +180,8 @@ fn resolve_control_group(global: &mut GlobalDefs) -> Option<String> {
         .then(|| format!("control_group: there is no group `{}`; only root may steer", group.name))
 }
 
-/// Flags the messages that belong to `reasons`, which is a subsequence of `problems`.
+/// Marks the messages of the problems that caused the configuration to be rejected. `reasons` is a
+/// subsequence of `problems`.
 fn mark_reasons(messages: &mut [(String, bool)], problems: &[Problem], reasons: &[Problem]) {
     let mut reasons = reasons.iter().peekable();
     for ((_, is_reason), problem) in messages.iter_mut().zip(problems) {

@@ -22,7 +22,8 @@ use crate::daemon::ipc::control::{FromControl, Start, ToControl};
 
 /// The server exits after this time without a connection.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(250);
-/// A long-lived connection (`vrrpd watch`) must not keep other users, metrics, SNMP and D-Bus unserved indefinitely.
+/// Maximum lifetime of the status server inside the supervisor. A long-lived connection (`vrrpd watch`) must
+/// not keep other users, metrics, SNMP and D-Bus unserved indefinitely.
 const MAX_LIFETIME: Duration = Duration::from_secs(30);
 
 /// The server, with the supervisor's end of the channel that a control process would use.

@@ -1,7 +1,8 @@
 //! Queries the VRRP process for the status of all instances, or of those that a client names.
 //!
-//! The VRRP process responds in small slices so that no advert is delayed. All slices are requested at once,
-//! because a round trip takes a millisecond or more on a busy host and 4,000 instances need about 60 slices.
+//! The VRRP process responds in small batches so that no advert is delayed. All batches are requested at
+//! once, because a round trip takes a millisecond or more on a busy host and 4,000 instances need about 60
+//! batches.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -28,7 +29,7 @@ struct FullQuery {
     /// When the last response arrived. The timeout counts from here, because thousands of instances take a
     /// while.
     last_response: Instant,
-    /// The first index of each slice that has not arrived yet.
+    /// The first instance index of each batch that has not arrived yet.
     awaited: BTreeSet<usize>,
 }
 
@@ -83,7 +84,7 @@ impl InstanceQueries {
     }
 }
 
-/// The first index of the slice that contains the instance at `index`.
+/// Returns the first index of the status batch that contains the instance at `index`.
 fn slice_start(index: usize) -> usize {
     index / StatusBatch::MAX_INSTANCES * StatusBatch::MAX_INSTANCES
 }

@@ -1,4 +1,5 @@
-//! What the etcd client processes have reported. They are short-lived, so the VRRP worker keeps it and passes it on.
+//! Caches the host addresses, passwords and warnings that etcd client processes report. Those processes are
+//! short-lived, so the VRRP process keeps the cache.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -22,25 +23,28 @@ pub(in crate::daemon) struct StoreCache {
     addresses: HostAddresses,
     /// `addresses` has changed since it was saved.
     is_unsaved: bool,
-    /// By takeover name, with the settings under which etcd accepted the password.
+    /// The password that etcd accepted last for each `vrrp_takeover` name, with the lease settings at that
+    /// time.
     passwords: FxHashMap<String, (Arc<LeaseStore>, String)>,
     warnings: FxHashMap<String, Instant>,
 }
 
 impl StoreCache {
-    /// Returns the message that asks a client process for `query`.
+    /// Builds the request for an etcd client process: `query`, with the cached addresses and password.
     pub(in crate::daemon) fn request(&self, query: EtcdQuery) -> Request {
         let is_used = |name: &String| query.store.hosts.iter().any(|host| host.name == *name);
         let addresses = self.addresses.iter().filter(|(name, _)| is_used(name));
         let addresses = addresses.map(|(name, addresses)| (name.clone(), addresses.clone())).collect();
-        // A probe must fail if the password file is wrong, because the next worker has nothing else.
+        // An etcd access test must fail if the password file is wrong, because the next VRRP process has no
+        // cached password.
         let is_probe = matches!(query.question, Query::Probe(_));
         let accepted =
             self.passwords.get(&query.takeover).filter(|(store, _)| *store == query.store && !is_probe);
         Request { addresses, previous_password: accepted.map(|(_, password)| password.clone()), query }
     }
 
-    /// Returns the addresses of the host names that `takeovers` use, if any address has changed since the last call.
+    /// Returns the addresses of the etcd hosts in these `vrrp_takeover` blocks, if any address has changed
+    /// since the last call.
     pub(in crate::daemon) fn take_unsaved(&mut self, takeovers: &[VrrpTakeover]) -> Option<HostAddresses> {
         if !std::mem::take(&mut self.is_unsaved) {
             return None;
@@ -51,7 +55,7 @@ impl StoreCache {
         Some(self.addresses.clone())
     }
 
-    /// Starts with the addresses that the previous worker knew.
+    /// Initializes the cache with the etcd addresses that the previous VRRP process saved.
     pub(in crate::daemon) fn restore(&mut self, addresses: HostAddresses) {
         self.addresses = addresses;
     }

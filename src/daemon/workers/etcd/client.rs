@@ -38,7 +38,8 @@ impl From<LoginError> for etcd::Error {
 pub(super) struct Client {
     transport: Transport,
     credentials: Option<Credentials>,
-    /// The password from the file and the one that etcd accepted before. A rejected one moves to the back.
+    /// The passwords to try: the content of the password file, and the password that etcd accepted last. A
+    /// rejected password moves to the back.
     passwords: VecDeque<String>,
     token: Option<String>,
     /// When and why the latest login was rejected.
@@ -81,7 +82,7 @@ impl Client {
         self.transport.is_resolving()
     }
 
-    /// Returns what the worker has not been sent yet.
+    /// Takes the pending messages for the VRRP process, such as resolved addresses and warnings.
     pub(super) fn take_reports(&mut self) -> Vec<Report> {
         self.reports.drain(..).chain(self.transport.take_reports()).collect()
     }

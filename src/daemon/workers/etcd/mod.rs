@@ -1,7 +1,8 @@
-//! The etcd client process of one takeover. It runs without privileges and exits with the VRRP worker.
+//! The etcd client process of one `vrrp_takeover` block. It runs without privileges and exits with the VRRP
+//! process.
 //!
-//! In: the worker's queries, one at a time. Out: etcd's responses, and what a successor of this process must know.
-//! Never here: decisions that follow from a response.
+//! It executes the VRRP process's queries one at a time, and returns etcd's responses and the data that the
+//! next client process needs. It makes no decisions based on a response.
 
 pub(in crate::daemon) mod cache;
 mod client;

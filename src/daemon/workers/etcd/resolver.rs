@@ -26,7 +26,7 @@ pub(super) struct Resolver {
     sender: Sender<(String, Addresses)>,
     results: Receiver<(String, Addresses)>,
     reports: Vec<Report>,
-    /// Replaced in tests.
+    /// The function that resolves a host name; tests replace it.
     lookup: fn(&str) -> Addresses,
     spawn: fn(Box<dyn FnOnce() + Send>) -> io::Result<()>,
 }
@@ -148,7 +148,7 @@ impl Resolver {
         Some(format!("cannot resolve {name}: {}", host.error.as_deref().unwrap_or("the lookup timed out")))
     }
 
-    /// Returns what the worker has not been sent yet.
+    /// Takes the lookup results and warnings that have not been sent to the VRRP process yet.
     pub(super) fn take_reports(&mut self) -> Vec<Report> {
         std::mem::take(&mut self.reports)
     }

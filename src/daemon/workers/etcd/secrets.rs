@@ -15,11 +15,11 @@ use vrrpd_sys::checker::{TlsError, VerifyingClient};
 /// Delay between a file change and rereading, because a certificate and its key are replaced one after the
 /// other.
 const SETTLE_TIME: Duration = Duration::from_secs(2);
-/// The files are reread after etcd has rejected them for this long. A parent directory may have been
-/// replaced, which cannot be detected.
+/// The credential files are reread after etcd has rejected their content for this long. A parent directory
+/// may have been replaced, which cannot be detected.
 const MAX_REJECTION_TIME: Duration = Duration::from_secs(10);
-/// The files are reread at this age in any case, so that a renewed certificate is in use before the old one
-/// expires.
+/// The credential files are reread at this age in any case, so that a renewed certificate is in use before
+/// the old one expires.
 const MAX_AGE: Duration = Duration::from_secs(12 * 60 * 60);
 
 /// The credentials for etcd, as read from their files.
@@ -33,7 +33,7 @@ pub(super) struct Secrets {
 /// The configured user and the content of its password file.
 pub(super) struct Credentials {
     pub(super) user: StoreUser,
-    /// An error matters only when etcd asks for a login.
+    /// The password, or why its file is unusable. The error matters only if etcd requires a login.
     pub(super) password: Result<String, PasswordError>,
 }
 

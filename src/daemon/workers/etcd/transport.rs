@@ -81,7 +81,7 @@ pub(super) struct Transport {
     store: Arc<LeaseStore>,
     tls: Option<VerifyingClient>,
     resolver: Resolver,
-    /// The first one is tried next. It moves to the back when it fails.
+    /// The etcd endpoints in the order in which they are tried. An endpoint that fails moves to the back.
     endpoints: VecDeque<Endpoint>,
     /// The cluster ID of the first response.
     cluster: Value,
@@ -138,7 +138,7 @@ impl Transport {
         self.resolver.is_busy()
     }
 
-    /// Returns the results of lookups that the worker has not been sent yet.
+    /// Takes the results of host name lookups that have not been sent to the VRRP process yet.
     pub(super) fn take_reports(&mut self) -> Vec<Report> {
         self.resolver.collect(Duration::ZERO);
         self.resolver.take_reports()
@@ -195,7 +195,8 @@ impl Transport {
         self.endpoints.front().cloned()
     }
 
-    /// Follows the configuration and the resolver. Endpoints that remain keep their order, so the one in use stays first.
+    /// Updates the endpoint list from the configuration and the resolved addresses. Endpoints that remain
+    /// keep their order, so the current endpoint stays first.
     fn update_endpoints(&mut self) {
         let mut current: Vec<_> =
             self.store.servers.iter().map(|address| Endpoint { address: *address, name: None }).collect();

@@ -19,19 +19,23 @@ use crate::daemon::ipc::etcd::{Report, Request};
 use crate::daemon::process::role;
 use crate::daemon::process::unprivileged::{drop_privileges, fallback_user};
 
-/// The process exits after this time without a query. Every probe thus gets a new process, which reads the files, logs in and
-/// learns the cluster ID again, as it would in a failover.
+/// The etcd client process exits after this time without a query. Every periodic access test thus gets a new
+/// process, which reads the credential files, logs in and learns the cluster ID again, as it would in a
+/// failover.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long an idle process waits for its host name lookups, whose results its successors need.
+/// How long an idle etcd client process waits for its host name lookups, whose results later client processes
+/// need.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(60);
-/// How often it checks for these results, in milliseconds.
+/// Interval in milliseconds at which an idle etcd client process polls for the results of host name lookups.
 const LOOKUP_POLL_INTERVAL: u8 = 100;
-/// Time until unreadable files are read again, if renewals fail because of them.
+/// Delay before unreadable credential files are read again, if lease renewals fail because of them.
 const URGENT_REREAD_INTERVAL: Duration = Duration::from_secs(1);
-/// Time until unreadable files are read again otherwise. Each attempt takes a new process.
+/// Delay before unreadable credential files are read again, if no lease renewal depends on them. Each attempt
+/// takes a new process.
 const REREAD_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Runs queries until the process is idle. Termination signals stay blocked, so that the worker can still return its lease.
+/// Runs etcd queries until the process is idle. Termination signals stay blocked, so that the VRRP process
+/// can still revoke its lease.
 pub(in crate::daemon) fn run() -> u8 {
     match work() {
         Ok(()) => exit::OK,

@@ -1,5 +1,5 @@
-//! The queue of address, route, rule and notification jobs, which are done in slices so that thousands of
-//! them delay no advert.
+//! The queue of address, route, rule and notification jobs, which are done in small batches (slices) so that
+//! thousands of them delay no advert.
 //!
 //! The jobs of one instance run in order. Between two slices the event loop handles packets and timers, and
 //! other instances get a turn (`round_robin`). Addresses are announced as soon as they are added. An instance
@@ -22,7 +22,7 @@ use super::cancel::Released;
 use super::job::{ANNOUNCEMENTS_PER_SLICE, FirstRound, Job, Slice, Work, single_slice};
 use super::round_robin::RoundRobin;
 
-/// Number of addresses, routes or rules that one slice adds or removes. Each takes about 0.1 ms.
+/// Number of addresses, routes or rules that are added or removed in one batch. Each takes about 0.1 ms.
 const CHANGES_PER_SLICE: usize = 16;
 /// Queue capacity that is kept when the queue becomes empty.
 const RETAINED_CAPACITY: usize = 64;
@@ -33,7 +33,7 @@ pub(super) struct Backlog {
     waiting: VecDeque<Job>,
     /// Total number of jobs queued so far; the source of their sequence numbers.
     last_sequence: u64,
-    /// The remaining jobs of the instances that have had a turn in this round.
+    /// The remaining jobs of the instances that have had their turn in the current round-robin cycle.
     round_robin: RoundRobin,
     /// Number of queued notifications per instance.
     notices: HashMap<InstanceId, usize>,
@@ -41,7 +41,8 @@ pub(super) struct Backlog {
     suspended: HashMap<InstanceId, Suspended>,
     /// The first job in the queue depends on an instance that waits for firewall rules.
     is_blocked: bool,
-    /// The owners that may have a queued addition or announcement, which a removal would cancel.
+    /// The instances (`None` for static entries) that may have a queued addition or announcement, which a
+    /// removal would cancel.
     adding: HashSet<Holder>,
 }
 
@@ -105,8 +106,8 @@ impl Backlog {
         self.waiting.push_back(Job { sequence: self.last_sequence, owner: of, work });
     }
 
-    /// Cancels the queued additions and announcements of the addresses `gone`, which the owner `of` is
-    /// releasing.
+    /// Cancels the queued additions and announcements of the addresses `gone`, which the instance `of` is
+    /// releasing. `None` stands for the static addresses.
     fn cancel_addresses(&mut self, of: Holder, gone: &[InterfaceAddress]) {
         if !self.adding.contains(&of) {
             return;
@@ -135,8 +136,8 @@ impl Backlog {
         }
     }
 
-    /// Merges the first round of announcements into the preceding addition, if there is one. Returns a job
-    /// for the remaining rounds.
+    /// Merges the first round of gratuitous ARPs or neighbour advertisements into the preceding job, if that
+    /// adds the instance's addresses. Returns a job for the remaining rounds.
     fn announce(&mut self, id: InstanceId, of: Arc<[Announcement]>, repeat: u32) -> Option<Work> {
         let mut rounds = repeat;
         match self.waiting.back_mut() {
@@ -190,7 +191,8 @@ impl Backlog {
         })
     }
 
-    /// The routes and rules whose addition is queued for the owner `of`.
+    /// Returns the routes and rules whose addition is queued for the instance `of`, or the static ones for
+    /// `None`.
     pub(super) fn pending_routing(&self, of: Option<InstanceId>) -> impl Iterator<Item = &Routing> {
         let to_come = self.jobs().filter_map(move |order| match order {
             Job { owner: id, work: Work::AddRouting(routing, _), .. } if *id == of => Some(&**routing),
@@ -246,7 +248,7 @@ impl Backlog {
         self.jobs().next().is_none() || self.is_blocked
     }
 
-    /// Takes the next slice of work from the queue.
+    /// Takes the next batch of work from the queue.
     pub(super) fn next(&mut self) -> Option<Slice> {
         while self.set_aside() || self.round_robin.give_way(&mut self.waiting) {}
         self.is_blocked = self.waiting.front().is_some_and(|order| self.depends_on_suspended(order));

@@ -1,6 +1,7 @@
-//! Drives the engine with received packets and timers, and sends its adverts.
+//! Drives the protocol engine with received packets and timers, and sends its adverts.
 //!
-//! This is all that a node does in the steady state, and it allocates no memory. Every other action is left to the caller.
+//! This is all that a node does in the steady state, and it allocates no memory. Every other action is left
+//! to the caller.
 
 use std::io;
 use std::time::Duration;
@@ -24,7 +25,8 @@ use crate::daemon::process::wall_clock::{ClockStep, WallClock};
 
 /// Maximum number of packets handled before a timer, so that a flood cannot stop the adverts.
 const PACKETS_PER_TIMER: usize = 1024;
-/// Maximum number of timer expiries in one turn, so that address changes and other events are not starved.
+/// Maximum number of timer expiries in one event loop iteration, so that address changes and other events are
+/// not starved.
 const TIMERS_PER_TURN: usize = 16;
 /// Number of adverts sent between two readings of the clock. Each takes a few microseconds.
 const ADVERTS_PER_TIMESTAMP: usize = 8;
@@ -45,17 +47,18 @@ pub(super) struct Driver {
     auto_priority: AutoPriority,
     /// The deadline of the timer that produced `actions`, if a timer did.
     due: Option<Instant>,
-    /// When the wait in progress is to end at the latest.
+    /// The latest time at which the current wait for packets should end.
     planned_wakeup: Option<Instant>,
-    /// How much later than planned the last wait ended, until the engine has been informed.
+    /// How much later than planned the last wait ended. Reset once it has been reported to the engine.
     oversleep: Duration,
     /// Histogram of how late adverts were sent.
     delays: AdvertDelays,
-    /// Log messages are held back until the end of a turn, so that they delay no advert.
+    /// Log messages are held back until the end of an event loop iteration, so that they delay no advert.
     log: Option<DeferredLog>,
 }
 
-/// The progress of one turn: a bounded round of queued packets and expired timers.
+/// The progress of one event loop iteration, which handles a bounded number of queued packets and expired
+/// timers.
 #[derive(Default)]
 pub(super) struct Turn {
     /// Number of packets handled since the last timer.
@@ -68,7 +71,7 @@ pub(super) struct Turn {
 }
 
 impl Driver {
-    /// Must be called within the tokio runtime.
+    /// Creates the driver for the protocol engine. Must be called within the tokio runtime.
     pub(super) fn new(engine: Engine, sockets: VrrpSockets, log: Option<DeferredLog>) -> io::Result<Self> {
         Ok(Self {
             auto_priority: AutoPriority::new(&engine.model().global.process),
@@ -177,7 +180,8 @@ impl Driver {
         }
     }
 
-    /// Continues `turn` and returns whether it is complete. If not, the caller must execute the pending actions first.
+    /// Continues the event loop iteration `turn` and returns whether it is complete. If not, the caller must
+    /// execute the pending actions first.
     pub(super) fn resume_turn(&mut self, turn: &mut Turn, states: &StateWriter) -> bool {
         while self.step(turn) {
             if !self.actions.is_empty() && !self.send_if_only_adverts(states) {
@@ -187,9 +191,11 @@ impl Driver {
         true
     }
 
-    /// Passes the next packet or expired timer to the engine. Returns `false` if the turn has nothing left to do.
+    /// Passes the next packet or expired timer to the engine. Returns `false` if this event loop iteration
+    /// has nothing left to do.
     ///
-    /// A timer fires only after the sockets have been drained, so an advert that arrived before its deadline always counts.
+    /// A timer fires only after the sockets have been drained, so an advert that arrived before its deadline
+    /// always counts.
     fn step(&mut self, turn: &mut Turn) -> bool {
         self.due = None;
         let now = kernel::now();

@@ -1,5 +1,5 @@
-//! Starts and supervises the etcd client processes of each takeover. They are separate processes so that a
-//! hanging etcd delays no advert.
+//! Starts and supervises the etcd client processes of each `vrrp_takeover` block. They are separate processes
+//! so that a hanging etcd delays no advert.
 
 use std::collections::VecDeque;
 use std::future::pending;
@@ -80,7 +80,8 @@ impl WorkerKind for EtcdClient {
 
 type Process = Supervised<EtcdClient>;
 
-/// The queries that one client process handles. Each kind has its own process, so that a renewal never waits for the others.
+/// The kind of query that an etcd client process handles. Each kind has its own process, so that a lease
+/// renewal never waits for other queries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Purpose {
     Lease,
@@ -101,12 +102,13 @@ impl Purpose {
 struct Client {
     takeover: String,
     purpose: Purpose,
-    /// The settings of the latest query. The process has read the files named in `access`.
+    /// The lease settings of the latest query. The client process has read the credential files named in
+    /// their `access` field.
     store: Arc<LeaseStore>,
     /// The process has answered at least one query.
     has_answered: bool,
-    /// The process is spawned on a pool thread, because spawning takes longer the more memory this process
-    /// has.
+    /// The task that spawns the client process. It runs on a pool thread, because spawning takes longer the
+    /// more memory this process has.
     starting: Option<Task<io::Result<Process>>>,
     process: Option<Process>,
     /// Requests that wait for the process to start.
@@ -252,7 +254,8 @@ impl EtcdClients {
         }
     }
 
-    /// Returns the answer to a query, if the report is one.
+    /// Handles a message from an etcd client process. Returns the reply to a query if the message contains
+    /// one.
     fn handle_report(&mut self, index: usize, report: Report) -> Option<QueryReply> {
         let Client { takeover, store, unanswered: open, has_answered, .. } = &mut self.clients[index];
         match report {
@@ -282,7 +285,8 @@ impl EtcdClients {
         self.fail(open, &reason);
     }
 
-    /// Handles the exit of a process. It exits by itself when it is idle or its files have changed.
+    /// Handles the exit of an etcd client process, which exits by itself when it is idle or its credential
+    /// files have changed.
     fn handle_exit(&mut self, index: usize, status: ExitStatus) {
         let Client { takeover, unanswered: open, has_answered, .. } = self.clients.remove(index);
         if !status.success() {

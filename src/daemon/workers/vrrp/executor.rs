@@ -44,7 +44,8 @@ pub(super) struct Executor {
     announcer: Announcer,
     /// Detects other hosts that announce our VIPs by ARP or neighbour discovery.
     claims: Claims,
-    /// VIPs were added or removed since the filter of `claims` was updated.
+    /// VIPs were added or removed since the packet filter that detects address conflicts (`claims`) was
+    /// updated.
     addresses_changed: bool,
     scripts: Runner,
     agents: Agents,
@@ -63,9 +64,9 @@ pub(super) struct Executor {
 pub(super) enum Outcome {
     /// An event for the engine.
     Event(Event<'static>),
-    /// The agent for a call has been started with this PID.
+    /// The resource or fence agent for this call has been started with this PID.
     AgentStarted(CallId, i32),
-    /// The executor has handled it, and may have new work or a new deadline.
+    /// The executor has handled an event internally, and may have new work or a new deadline.
     Handled,
 }
 
@@ -195,7 +196,8 @@ impl Executor {
         self.addresses.mark_missing(gone.interface, gone.address);
     }
 
-    /// Waits for the next outcome. Cancel-safe.
+    /// Waits until something completes or changes on the host, such as a script, a firewall change or an etcd
+    /// query. Cancel-safe.
     pub(super) async fn next(&mut self) -> io::Result<Outcome> {
         Ok(tokio::select! {
             biased;
@@ -406,7 +408,8 @@ impl Executor {
         self.announcer.announce(&present, 1, now);
     }
 
-    /// Sends a readiness announcement, unless the VIP may not be in the kernel yet. The engine repeats it.
+    /// Announces on the link that the services behind a VIP have started, unless the VIP may not be in the
+    /// kernel yet. The engine repeats the announcement.
     fn announce_ready(&mut self, announcement: &Announcement) {
         let Announcement { interface, address, .. } = *announcement;
         if self.backlog.is_empty()

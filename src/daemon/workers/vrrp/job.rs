@@ -1,4 +1,5 @@
-//! The jobs in the backlog, their progress, and the slices in which they are executed.
+//! The queued address, route and notification jobs, their progress, and the batches (slices) in which they
+//! are executed.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -8,7 +9,7 @@ use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::{Announcement, InterfaceAddress, Notice, Routing};
 use vrrpd_sys::kernel::Holder;
 
-/// Number of gratuitous ARP or neighbour advertisement packets in one slice. Each takes a few µs.
+/// Number of gratuitous ARP or neighbour advertisement packets sent in one batch. Each takes a few µs.
 pub(super) const ANNOUNCEMENTS_PER_SLICE: usize = 64;
 
 /// One entry of the backlog.
@@ -42,7 +43,8 @@ pub(super) enum Work {
     Notify(Notice),
 }
 
-/// The first round of announcements, which is sent slice by slice as the addresses are added.
+/// The first round of gratuitous ARPs or neighbour advertisements, which is sent in batches as the addresses
+/// are added.
 #[derive(Debug)]
 pub(super) struct FirstRound {
     pub(super) announcements: Arc<[Announcement]>,
@@ -102,7 +104,7 @@ pub(super) enum Slice {
     Notify(InstanceId, Notice),
 }
 
-/// Converts a job that is executed in one piece into its slice. Returns `None` for other jobs.
+/// Converts a job that is never split into a single batch of work. Returns `None` for other jobs.
 pub(super) fn single_slice(id: Option<InstanceId>, work: Work) -> Option<Slice> {
     match work {
         Work::Block(addresses) => id.map(|id| Slice::Block(id, addresses)),

@@ -1,7 +1,7 @@
-//! Finds and adopts the agents that a previous worker left running.
+//! Finds and adopts the resource and fence agents that a previous VRRP process left running.
 //!
-//! A start, a stop or a fence action is never interrupted: it may have asked another daemon, which would carry on. Monitors
-//! change nothing and are killed.
+//! A start, stop or fence action is never interrupted: it may have sent a request to another daemon, which
+//! would carry on. Monitor actions change nothing and are killed.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -23,10 +23,11 @@ use vrrpd_sys::script::{self, Agents, Orphan};
 use super::takeover_file::TakeoverFile;
 use crate::daemon::process::procfs::{ProcessId, Stat};
 
-/// Between two checks for the exit of an agent on a kernel without pidfds.
+/// Interval between checks for the exit of an agent process on a kernel without pidfds.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Hands the agents of a previous worker to `agents`. Returns the state with which the engine resumes `takeovers`.
+/// Hands the agent processes of a previous VRRP process to `agents`. Returns the state with which the engine
+/// resumes these `vrrp_takeover` blocks.
 pub(super) fn adopt(
     takeovers: &[VrrpTakeover],
     file: &mut TakeoverFile,
@@ -78,7 +79,8 @@ pub(super) fn adopt(
     resumed
 }
 
-/// A start or stop of a predecessor without a takeover file, such as release 788821e.
+/// Finds a service start or stop still running from a previous VRRP process that did not save its agent
+/// calls, such as release 788821e.
 fn unsaved_call(settings: &VrrpTakeover, candidates: &[Candidate], next_id: &mut u32) -> Option<RunningCall> {
     let mut actions = settings.services().flat_map(|service| [(service, Task::Start), (service, Task::Stop)]);
     actions.find_map(|(service, task)| {
@@ -143,7 +145,8 @@ fn orphan(process: ProcessId) -> Option<Orphan> {
         .then(|| Orphan::new(process.pid, stderr(process, pidfd.as_ref()), exit(process, pidfd)))
 }
 
-/// The pipe that the previous worker read. While a shell redirects its standard error, it keeps the pipe under another number.
+/// Opens the stderr pipe of an orphaned agent, which the previous VRRP process was reading. All descriptors
+/// are searched, because a shell that redirects its standard error keeps the pipe under another number.
 fn stderr(process: ProcessId, pidfd: Option<&PidFd>) -> Option<File> {
     let mut descriptors = fs::read_dir(format!("/proc/{}/fd", process.pid)).ok()?.flatten();
     descriptors.find_map(|entry| {

@@ -16,11 +16,12 @@ use crate::daemon::ipc::vrrp::FromVrrp;
 pub(super) struct Reporter {
     sender: Sender<FromVrrp>,
     outbox: Outbox,
-    /// Identifies each instance to the control process, whose names are those of the old configuration during a reload.
+    /// A stable digest that identifies each instance to the control process, which still has the old
+    /// configuration's names during a reload.
     identities: FxHashMap<InstanceId, Identity>,
-    /// The state changes of the current turn.
+    /// The state changes of the current event loop iteration.
     changes: Vec<(InstanceId, InstanceTransition)>,
-    /// The packets rejected in the current turn, for SNMP traps.
+    /// The packets rejected in the current event loop iteration, for SNMP traps.
     rejections: Vec<Rejection>,
     /// The instances whose replay protection state must be sent to the supervisor.
     replay_changed: FxHashSet<InstanceId>,
@@ -124,7 +125,7 @@ impl Reporter {
         }
     }
 
-    /// Queues the status of the slice of instances that starts at index `first`.
+    /// Queues the status of the batch of instances that starts at index `first`.
     pub(super) fn queue_statuses(
         &mut self,
         first: usize,

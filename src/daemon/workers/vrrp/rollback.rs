@@ -1,8 +1,9 @@
-//! The worker's connection to the rollback process while an upgrade is unconfirmed.
+//! The VRRP process's connection to the rollback process while an upgrade is unconfirmed.
 //!
-//! If the supervisor dies, exactly one of the two must take care of the VIPs. The rollback process acts when every copy of this
-//! socket is closed and it has not been dismissed, so the worker alone decides: it either dismisses the rollback process and
-//! shuts down in order, or exits and leaves everything in place.
+//! If the supervisor dies, exactly one of these two processes must take care of the VIPs. The rollback
+//! process acts when every copy of this socket is closed and it has not been dismissed, so the VRRP process
+//! alone decides: it either dismisses the rollback process and shuts down cleanly, or exits and leaves
+//! everything in place.
 
 use std::io::Write;
 use std::os::fd::{AsRawFd, OwnedFd};

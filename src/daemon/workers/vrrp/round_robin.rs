@@ -1,5 +1,5 @@
-//! Round-robin scheduling in the backlog: an instance with thousands of addresses yields to the others after
-//! each slice.
+//! Round-robin scheduling of queued jobs: an instance with thousands of addresses yields to the others after
+//! each batch.
 
 use std::collections::{HashSet, VecDeque};
 use std::net::IpAddr;

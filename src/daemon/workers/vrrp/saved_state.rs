@@ -17,7 +17,8 @@ use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::process::procfs::Stat;
 use crate::daemon::process::run_files::RunFile;
 
-/// The shared state file and the takeover file of the VRRP process.
+/// The two files from which a replacement VRRP process resumes: the shared state file and the file with the
+/// `vrrp_takeover` state.
 pub(super) struct SavedState {
     states: StateWriter,
     takeover_file: TakeoverFile,
@@ -33,7 +34,8 @@ impl SavedState {
         &self.states
     }
 
-    /// The removed services that the previous process could not stop. Must be called before [`Self::arrange`].
+    /// Returns the services that were removed from the configuration and that the previous process could not
+    /// stop. Must be called before [`Self::arrange`].
     pub(super) fn resume_left_running(&self, engine: &Engine) -> Option<Event<'static>> {
         let takeovers = engine.model().takeovers.iter().map(|takeover| takeover.name.as_str());
         let services = self.states.left_by_predecessor(takeovers);
@@ -49,12 +51,13 @@ impl SavedState {
             .collect()
     }
 
-    /// The saved takeovers. The agents that the previous process left running are handed to `agents`.
+    /// Returns the saved state of the `vrrp_takeover` blocks. The agents that the previous process left
+    /// running are handed to `agents`.
     pub(super) fn resume_takeovers(&mut self, engine: &Engine, agents: &mut Agents) -> Event<'static> {
         Event::Takeovers(orphans::adopt(&engine.model().takeovers, &mut self.takeover_file, agents))
     }
 
-    /// The saved conditions of the services.
+    /// Returns the saved state of each `vrrp_service`, as an event for the engine.
     pub(super) fn resume_services(&self) -> Option<Event<'static>> {
         let services: Vec<_> =
             self.states.services().map(|(name, condition)| (name.to_owned(), condition)).collect();
@@ -106,7 +109,8 @@ impl SavedState {
         }
     }
 
-    /// Records the process of a start or stop agent, which could not be identified once it has executed another program.
+    /// Records the process of an agent that starts or stops a service. It could not be identified later, once
+    /// it has executed another program.
     pub(super) fn record_agent(&mut self, id: CallId, pid: i32) {
         if let Some(stat) = Stat::running(pid) {
             self.takeover_file.record_process(id, stat.id);

@@ -1,7 +1,8 @@
-//! The takeover file: running agents, failures, removed services and addresses of etcd hosts, saved for the next worker.
+//! The file that saves the state of `vrrp_takeover` blocks for the next VRRP process: running agents,
+//! failures, removed services and addresses of etcd hosts.
 //!
-//! It is JSON beside the state file, whose fixed records cannot hold settings and exit reasons. It is replaced atomically, and
-//! only when its content changes.
+//! It is JSON beside the state file, whose fixed records cannot hold settings and exit reasons. It is
+//! replaced atomically, and only when its content changes.
 
 use std::io;
 
@@ -14,24 +15,25 @@ use crate::daemon::ipc::etcd::HostAddresses;
 use crate::daemon::process::procfs::ProcessId;
 use crate::daemon::process::run_files::RunFile;
 
-/// Number of the stored format.
+/// Version of the file format.
 const FORMAT: u32 = 1;
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Content {
     format: u32,
     takeovers: Vec<SavedTakeover>,
-    /// The agent processes of the saved calls, once they have been started.
+    /// The process of each saved agent call, once it has been started.
     processes: Vec<(CallId, ProcessId)>,
-    /// Lets a successor renew its leases during a resolver outage.
+    /// The last known addresses of etcd hosts, which let the next VRRP process renew its leases during a
+    /// resolver outage.
     #[serde(default)]
     etcd_addresses: HostAddresses,
 }
 
-/// The file and its current content.
+/// The file with the `vrrp_takeover` state, and its current content.
 #[derive(Debug)]
 pub(super) struct TakeoverFile {
-    /// `None` on a host without a tmpfs.
+    /// The file's path; `None` on a host without a tmpfs.
     path: Option<RunFile>,
     content: Content,
     is_written: bool,
@@ -39,7 +41,7 @@ pub(super) struct TakeoverFile {
 }
 
 impl TakeoverFile {
-    /// Reads the file if the predecessor has kept it up to date, and removes it otherwise.
+    /// Reads the file if the previous VRRP process has kept it up to date, and removes it otherwise.
     pub(super) fn open(path: Option<RunFile>, is_current: bool) -> Self {
         let content = match &path {
             Some(path) if is_current => read(path).unwrap_or_else(|error| {
@@ -59,12 +61,13 @@ impl TakeoverFile {
         self.content.takeovers.iter().find(|saved| saved.name() == name)
     }
 
-    /// The agent process of a saved call.
+    /// Returns the process that runs the saved agent call `id`.
     pub(super) fn process(&self, id: CallId) -> Option<ProcessId> {
         self.content.processes.iter().find(|(call, _)| *call == id).map(|(_, process)| *process)
     }
 
-    /// Records the process of a call for the next [`Self::save`]. Only those of starts and stops are kept.
+    /// Records the process of an agent call for the next [`Self::save`]. Only the processes of start and stop
+    /// actions are kept.
     pub(super) fn record_process(&mut self, id: CallId, process: ProcessId) {
         self.content.processes.retain(|(call, _)| *call != id);
         self.content.processes.push((id, process));
@@ -123,7 +126,8 @@ fn read(path: &RunFile) -> io::Result<Content> {
 mod tests {
     use super::*;
 
-    /// As the first release with this file writes it. Later releases must be able to read it.
+    /// A sample file in format 1, as the first release with this file writes it. Later releases must be able
+    /// to read it.
     const FORMAT_1: &str = include_str!("../../../../tests/upgrade/takeovers-1.json");
 
     #[test]

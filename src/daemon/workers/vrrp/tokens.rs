@@ -8,17 +8,19 @@ use vrrpd_model::config::VrrpTakeover;
 
 const VARIABLE: &str = "VRRPD_TOKEN";
 
-/// The token of the last lease that this process held for each takeover.
+/// For each `vrrp_takeover` block, the fencing token of the last etcd lease that this process held.
 #[derive(Debug, Default)]
 pub(super) struct Tokens {
     by_name: FxHashMap<String, u64>,
     current: Vec<VrrpTakeover>,
-    /// The takeovers before the last reload. A service that the reload removed still has to be stopped.
+    /// The `vrrp_takeover` blocks before the last reload. A service that the reload removed still has to be
+    /// stopped.
     previous: Vec<VrrpTakeover>,
 }
 
 impl Tokens {
-    /// Applies the takeovers of a new configuration.
+    /// Applies the `vrrp_takeover` blocks of a new configuration, and drops the fencing tokens of removed
+    /// leases.
     pub(super) fn configure(&mut self, takeovers: &[VrrpTakeover]) {
         self.by_name.retain(|name, _| takeovers.iter().any(|one| one.name == *name && one.lease.is_some()));
         self.previous = std::mem::replace(&mut self.current, takeovers.to_vec());
@@ -28,14 +30,15 @@ impl Tokens {
         self.by_name.insert(takeover.to_owned(), token);
     }
 
-    /// The environment variable for the agent of the named service, if its takeover has a token.
+    /// Returns the `VRRPD_TOKEN` variable for the agent of the named service, if its `vrrp_takeover` block
+    /// has a fencing token.
     pub(super) fn for_service(&self, name: &str) -> Option<(String, String)> {
         let mut all = self.current.iter().chain(&self.previous);
         self.variable(all.find(|one| one.services().any(|service| service.name == name))?)
     }
 
-    /// The environment variable for the notify scripts of the named instance or sync group, if its takeover
-    /// has a token.
+    /// Returns the `VRRPD_TOKEN` variable for the notify scripts of the named instance or sync group, if its
+    /// `vrrp_takeover` block has a fencing token.
     pub(super) fn for_hooks(&self, name: &str) -> Option<(String, String)> {
         self.variable(
             self.current

@@ -93,11 +93,12 @@ struct Worker {
     sessions: Listener,
     signals: Signals,
     dumps: DumpWriter,
-    /// Set until the supervisor confirms an upgrade.
+    /// The connection to the rollback process, until the supervisor confirms an upgrade.
     rollback: Option<Rollback>,
     /// The supervisor has exited.
     is_orphaned: bool,
-    /// Held-back log messages are waiting, from the startup or because the last turn could not write them all.
+    /// Held-back log messages are waiting, from the startup or because the last event loop iteration could
+    /// not write them all.
     has_log_backlog: bool,
     /// The thread that writes the log file. It is dropped after `driver`, so that the last messages are written.
     _log_thread: Option<LogThread>,
@@ -105,7 +106,7 @@ struct Worker {
 
 /// What ended a wait of the event loop.
 enum Wake {
-    /// Nothing but another turn is needed.
+    /// No event needs handling; the event loop only has to run another iteration.
     Turn,
     Event(Event<'static>),
     Link(LinkChange),
