@@ -52,7 +52,7 @@ pub fn check_config(options: &Options, files: &[PathBuf]) -> u8 {
     status
 }
 
-/// Returns the exit status and the problems of the files, checked separately.
+/// Checks each configuration file separately. Returns the exit status and the problems found.
 pub(super) fn check_files(options: &Options, files: &[PathBuf]) -> (u8, Vec<Problem>) {
     let (mut status, mut found) = (Exit::Success.code(), Vec::new());
     for file in files {
@@ -88,7 +88,8 @@ pub(super) fn check_nodes(options: &Options, nodes: &[(String, PathBuf)]) -> (u8
         let reading = read(&request);
         let mut found = reading.problems.clone();
         options.lint_policy.run_lints(&request, reading.model.as_ref(), &mut found);
-        // This lint guesses the peers' priorities. The cluster check knows them and repeats the test.
+        // The lint `weight-too-small` guesses the peers' priorities. The cluster check repeats it with the
+        // real ones.
         found.retain(|problem| problem.code != "weight-too-small");
         status = status.max(reading.exit_status());
         problems.push(found);
@@ -127,7 +128,7 @@ fn report(options: &Options, found: &[Problem]) {
     }
 }
 
-/// Returns a line with the number of errors and warnings, or nothing if there are only a few.
+/// Returns a line with the number of errors and warnings, or an empty string if there are only a few.
 fn summary(found: &[Problem]) -> String {
     const MANY: usize = 20;
     if found.len() <= MANY {

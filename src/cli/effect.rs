@@ -9,7 +9,7 @@ pub(super) enum Effect {
     None,
 }
 
-/// Returns the effect of the option with this long name.
+/// Returns whether the command line option with this long name is implemented or ignored.
 pub(super) fn of(long: &str) -> Effect {
     match long {
         "address-monitoring" | "core-dump" | "core-dump-pattern" | "config-fd" | "ignore-sigint" => {

@@ -1,9 +1,9 @@
 //! The exit statuses of the program. Init scripts and wrappers written for keepalived depend on these numbers.
 
-/// An exit status.
+/// An exit status of vrrpd.
 ///
-/// Two kinds of status are computed elsewhere and passed on as numbers: those that a faulty configuration causes
-/// (`Reading::exit_status`), and the monitoring plugin levels of `status --check`.
+/// Two kinds of status are computed elsewhere and passed on as numbers: those that a faulty configuration
+/// causes (`Reading::exit_status`), and the monitoring plugin levels of `status --check`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Exit {

@@ -39,12 +39,12 @@ pub(super) enum OptionError {
     /// An unknown option, and a known one with a similar name.
     #[error("Unknown option {0}; did you mean --{1}?")]
     Mistyped(String, String),
-    /// The required argument is missing, or is empty for a long option.
+    /// An option's required argument is missing, or is empty for a long option.
     #[error("Missing parameter for option {0}")]
     Missing(String),
 }
 
-/// Why a command line does not match a set of options.
+/// Why a command line cannot be parsed with a given set of options.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ParseError {
     #[error(transparent)]
@@ -53,7 +53,7 @@ pub(super) enum ParseError {
     Clap(#[from] clap::Error),
 }
 
-/// Parses `args` into the options `F`.
+/// Parses `args` into `F`, a clap definition of options.
 pub(super) fn parse<F: Parser>(args: impl IntoIterator<Item = OsString>) -> Result<F, ParseError> {
     let items = read(&mut F::command(), args);
     if let Some(Item::Error(error)) = items.iter().find(|item| matches!(item, Item::Error(_))) {
@@ -132,7 +132,7 @@ enum Takes {
     Always,
 }
 
-/// The syntax of one option.
+/// The syntax of one command line option.
 struct Opt {
     short: Option<char>,
     long: String,
@@ -179,7 +179,7 @@ fn read_long(table: &[Opt], typed: &[u8], rest: &mut impl Iterator<Item = OsStri
     Item::Option(option.long.clone(), value)
 }
 
-/// Finds the option with this name, or the only option that it abbreviates.
+/// Finds the long option with this name, or the only long option that the name abbreviates.
 fn find_long<'a>(table: &'a [Opt], name: &[u8]) -> Option<&'a Opt> {
     if let Some(exact) = table.iter().find(|option| option.long.as_bytes() == name) {
         return Some(exact);

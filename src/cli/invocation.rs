@@ -65,7 +65,8 @@ pub enum Action {
     Format(FormatArgs),
 }
 
-/// Returns `--genhash` if `argv0` shows that the program was started under the name `genhash`.
+/// Returns the argument `--genhash` if the program was started under the name `genhash`, according to
+/// `argv0`.
 pub fn implied_option(argv0: Option<&OsStr>) -> Option<OsString> {
     let name = argv0.map(Path::new).and_then(Path::file_name);
     name.filter(|name| *name == getopt::GENHASH).map(|_| "--genhash".into())
@@ -113,7 +114,7 @@ pub fn parse(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Res
         let is_fenced = |item: &&Item| matches!(item, Item::Option(name, _) if name == "fenced");
         let is_repeated = items.iter().filter(is_fenced).count() > 1;
         if is_repeated || !subcommand_args.is_empty() || !flags.operands.is_empty() {
-            // Dropping a node silently would leave a takeover waiting for it.
+            // If a node were dropped silently, a takeover would keep waiting for that node to be fenced.
             return Err(Outcome::usage(
                 "--fenced takes one node and nothing else; `vrrpd fenced NODE...` takes several",
             ));
@@ -152,7 +153,7 @@ fn args_after(items: &[Item], position: usize) -> impl Iterator<Item = OsString>
     })
 }
 
-/// Builds the invocation of a mode that ignores the daemon's options.
+/// Builds the [`Invocation`] for a mode that ignores the daemon's options.
 fn without_options(name: ProgramName, action: Action) -> Invocation {
     let options = Options::new(name, &Flags::default(), &mut Vec::new());
     Invocation { action, options, warnings: Vec::new(), options_status: Exit::Success }
@@ -193,8 +194,9 @@ fn from_flags(name: ProgramName, flags: &Flags, items: &[Item]) -> Result<Invoca
 
 /// Rejects stray operands, so that `vrrpd stop` does not start a daemon, as keepalived would.
 ///
-/// Service units written for keepalived must still start. With `-t` an operand is therefore only a warning, and with
-/// `--dont-fork` too unless it is a misspelt subcommand. So is an empty operand, which a quoted empty variable leaves behind.
+/// Service units written for keepalived must still start. An operand therefore only causes a warning with
+/// `-t`, with `--dont-fork` unless the operand is a misspelt subcommand, or if the operand is empty, as a
+/// quoted empty variable is.
 fn reject_unknown_subcommand(flags: &Flags) -> Result<(), Outcome> {
     if flags.check_config || flags.config_test.is_some() {
         return Ok(());

@@ -17,10 +17,11 @@ use super::{Exit, patterns};
 
 /// The argument of `--deny` that matches every warning.
 const WARNINGS: &str = "warnings";
-/// File permissions are only checked below this directory. Elsewhere they say nothing about the installed
-/// file.
+/// The permissions of a configuration file are only linted below this directory. A copy elsewhere may have
+/// other permissions than the installed file.
 const SYSTEM_CONFIG_DIR: &str = "/etc";
-/// Starts a comment that lists the codes allowed on its own line and the next one.
+/// The prefix of a configuration comment that suppresses the listed warning codes on its own line and the
+/// next.
 const ALLOW_COMMENT: &str = "vrrpd: allow ";
 
 /// The diagnostic codes given to `--allow` and `--deny`.
@@ -48,7 +49,8 @@ impl LintPolicy {
         })
     }
 
-    /// Runs the lints on `model` and adds their findings to `problems`. Then removes the allowed warnings.
+    /// Runs the lints on `model` and adds their findings to `problems`. Then removes the warnings that the
+    /// user has suppressed.
     pub(super) fn run_lints(
         &self,
         request: &Request<'_>,
@@ -68,7 +70,8 @@ impl LintPolicy {
         self.add_findings(request, findings.iter(), problems);
     }
 
-    /// Adds `findings` to `problems`, located in the request's files. Then removes the allowed warnings.
+    /// Adds `findings` to `problems`, with their file and line. Then removes the warnings that the user has
+    /// suppressed.
     pub(super) fn add_findings<'f>(
         &self,
         request: &Request<'_>,
@@ -132,7 +135,8 @@ fn has_password(model: &Model) -> bool {
     let is_secret = |instance: &Arc<vrrpd_model::config::VrrpInstance>| {
         matches!(instance.authentication, Authentication::Pass(_) | Authentication::Ah(_))
     };
-    // Fence agents use several names for the password parameter. `password_script` does not contain one.
+    // Fence agents use several names for the password parameter. `password_script` holds a path, not a
+    // password.
     let is_password = |(name, _): &(String, String)| name.ends_with("password") || name.ends_with("passwd");
     let fences = model.takeovers.iter().filter_map(|one| one.fence.as_ref());
     model.instances.iter().any(is_secret)
@@ -143,7 +147,7 @@ fn is_readable(file: &Path) -> bool {
     fs::metadata(file).is_ok_and(|found| found.permissions().mode() & 0o004 != 0)
 }
 
-/// Whether a comment on the problem's line, or on the line before, allows its code.
+/// Whether a `# vrrpd: allow` comment on the problem's line, or on the line before, suppresses the problem.
 fn is_allowed_at(problem: &Problem, files: &mut HashMap<Arc<Path>, Vec<String>>) -> bool {
     let lines = files.entry(problem.file.clone()).or_insert_with(|| {
         // A file that is not valid UTF-8 is treated as having no comments.

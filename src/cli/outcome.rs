@@ -34,7 +34,8 @@ impl Outcome {
         Self::error(Exit::Usage, visible(message.to_string().trim_end()))
     }
 
-    /// Like `print`, but never restores invalid UTF-8 from the configuration. Replies from the daemon may be JSON.
+    /// Like `print`, but always writes valid UTF-8, as JSON requires. `print` reproduces the invalid bytes of
+    /// a configuration file.
     pub fn print_utf8(&self) -> u8 {
         // Write errors are ignored, as in `print`.
         drop(io::stdout().write_all(self.out.as_bytes()));
@@ -42,7 +43,7 @@ impl Outcome {
         self.status
     }
 
-    /// Prints both texts and returns the exit status.
+    /// Writes the text for stdout and stderr, and returns the exit status.
     pub fn print(&self) -> u8 {
         print(&mut io::stdout().lock(), &self.out);
         print(&mut io::stderr().lock(), &self.err);

@@ -1,4 +1,4 @@
-//! Reports `regex` patterns of `HTTP_GET` that do not compile. Only the regex library can tell, so this is
+//! Reports `regex` patterns of `HTTP_GET` that do not compile. This needs the regex library, so it is
 //! separate from the other lints.
 
 use vrrpd_config::lint::{Finding, name_of_service};

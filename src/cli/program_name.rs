@@ -1,5 +1,5 @@
-//! The name under which the program was started. As `keepalived`, it uses keepalived's process name, syslog
-//! tag and version line.
+//! The name under which the program was started. Started as `keepalived`, vrrpd uses keepalived's process
+//! name, syslog tag and version line.
 
 use std::ffi::{CStr, OsStr};
 use std::path::Path;

@@ -59,7 +59,7 @@ fn metrics(socket: &Path, output: Option<&Path>) -> Outcome {
         Ok(Written::DaemonDown) if output.is_none() => {
             Outcome { status: Exit::Unreachable.code(), ..Outcome::default() }
         }
-        // A file that reports the daemon as down has served its purpose.
+        // Writing a metrics file that reports the daemon as down counts as success.
         Ok(Written::Metrics | Written::DaemonDown) => Outcome::default(),
         Err(error) => Outcome::error(Exit::Failure, format!("cannot write what Prometheus reads: {error}")),
     }
@@ -77,7 +77,7 @@ fn describe(error: &ClientError, socket: &Path) -> String {
 
 /// Prints events until stdout is closed. Only the first connection must succeed, so that `watch` survives daemon restarts.
 fn watch(socket: &Path, names: &[String], json: bool) -> Result<(), ClientError> {
-    // An unknown name would otherwise just never produce an event.
+    // Reject an unknown name now. Otherwise `watch` would wait forever without printing an event.
     if let Err(error @ ClientError::Rejected(404, _)) = client::status(socket, names) {
         return Err(error);
     }

@@ -17,7 +17,7 @@ const CONFIG: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\
                       vrrp_instance wan {\ninterface eth1\nvirtual_router_id 52\nvirtual_ipaddress {\n10.0.1.100/24\n}\n}\n\
                       vrrp_sync_group site {\ngroup {\nweb\nwan\n}\n}\n";
 
-/// Returns a cache with a sync group of two backups, whose takeover has one service, `db`.
+/// Returns a state cache with a sync group of two backups, whose `vrrp_takeover` block has one service, `db`.
 fn board(service: ServiceStatus, change: impl FnOnce(&mut TakeoverStatus)) -> StateCache {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("keepalived.conf");

@@ -11,7 +11,7 @@ use super::page::Page;
 use super::scripts::Scripts;
 use super::values::date_time;
 
-/// Renders the file. `discarded` counts the dropped packets by reason.
+/// Renders `keepalived_bfd.data`. `discarded` counts the dropped packets by reason.
 pub(super) fn bfd_data(
     snapshot: &Snapshot,
     sessions: &[Session],

@@ -10,7 +10,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-/// Number of temporary names to try if they already exist.
+/// Number of random names to try for a temporary file before giving up.
 const ATTEMPTS: usize = 100;
 
 /// Replaces `path` with a file that contains `text`. A symlink at `path` is replaced, not followed.

@@ -93,7 +93,7 @@ fn write_state(page: &mut Page, snapshot: &Snapshot, instance: &InstanceSnapshot
         Transport::Multicast { .. } => page.note("Flags: none"),
     }
     page.field("Wantstate", instance.state);
-    // An instance with a configuration error is never created.
+    // Always 0, because an instance with a configuration error is never created.
     page.field("Number of config faults", 0);
     write_faults(page, &instance.faults);
     let waits = |tracked: &&TrackScript| {
@@ -284,7 +284,8 @@ fn write_tracked(page: &mut Page, settings: &VrrpInstance, group: Option<&SyncGr
     page.list("Tracked BFDs :", sessions.map(tracked_session));
 }
 
-/// keepalived's names for the causes of FAULT, in its order. Only the log names the affected interface.
+/// keepalived's names for the causes of FAULT, in the order in which it prints them. Only the log names the
+/// affected interface.
 const FLAGS: [&str; 5] = [TRACKER, DOWN, NO_SOURCE, NO_PEER, NO_SOCKET];
 const TRACKER: &str = "unspecified";
 const DOWN: &str = "i/f down";

@@ -151,7 +151,8 @@ struct Process<'a> {
     full_command: bool,
 }
 
-/// Renders the file. Returns `None` if there are no instances, because keepalived writes no file then.
+/// Renders `keepalived.json`. Returns `None` if there are no instances, because keepalived writes no file
+/// then.
 pub(super) fn json(snapshot: &Snapshot) -> Option<String> {
     let mut scripts = Scripts::new(&snapshot.model);
     let groups = groups_by_member(&snapshot.model);

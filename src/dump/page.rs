@@ -17,36 +17,37 @@ impl Page {
         self.line("", format_args!("------< {name} >------"));
     }
 
-    /// Writes the first line of an object, or a field of the global definitions.
+    /// Writes a top-level `KIND = NAME` line, which starts an entry such as an instance, or is a global
+    /// setting.
     pub(super) fn object(&mut self, kind: &str, name: impl Display) {
         self.line(" ", format_args!("{kind} = {name}"));
     }
 
-    /// Writes an object line if there is a value.
+    /// Writes a top-level `KIND = VALUE` line, unless the value is `None`.
     pub(super) fn optional_object<T: Display>(&mut self, kind: &str, value: &Option<T>) {
         if let Some(value) = value {
             self.object(kind, value);
         }
     }
 
-    /// Writes a free-form line at the indentation of objects.
+    /// Writes a top-level line of free-form text.
     pub(super) fn remark(&mut self, text: impl Display) {
         self.line(" ", text);
     }
 
-    /// Writes a free-form line at the indentation of objects if `condition` is true.
+    /// Writes a top-level line of free-form text if `condition` is true.
     pub(super) fn remark_if(&mut self, condition: bool, text: &str) {
         if condition {
             self.remark(text);
         }
     }
 
-    /// Writes a free-form line at the indentation of fields.
+    /// Writes a line of free-form text, indented like a field of the current entry.
     pub(super) fn note(&mut self, text: impl Display) {
         self.line("   ", text);
     }
 
-    /// Writes a free-form line at the indentation of fields if `condition` is true.
+    /// Writes a line of free-form text, indented like a field of the current entry, if `condition` is true.
     pub(super) fn note_if(&mut self, condition: bool, text: &str) {
         if condition {
             self.note(text);
@@ -57,7 +58,7 @@ impl Page {
         self.note(format_args!("{key} = {value}"));
     }
 
-    /// Writes a field if there is a value.
+    /// Writes a `KEY = VALUE` field of the current entry, unless the value is `None`.
     pub(super) fn optional_field<T: Display>(&mut self, key: &str, value: &Option<T>) {
         if let Some(value) = value {
             self.field(key, value);

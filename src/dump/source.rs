@@ -1,4 +1,4 @@
-//! Selects the renderer for each dump file, and holds the data that it needs.
+//! Selects the renderer for each dump file, and defines the data from which dumps are rendered.
 
 use std::collections::BTreeMap;
 

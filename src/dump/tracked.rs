@@ -130,7 +130,8 @@ pub(super) fn write_bfd_session(
     write_tracking(page, snapshot, tracks);
 }
 
-/// Lists the instances for which `tracks` returns a weight.
+/// Writes the list of instances that track an object. `tracks` returns an instance's weight for the object,
+/// or `None` if it does not track it.
 fn write_tracking(
     page: &mut Page,
     snapshot: &Snapshot,
@@ -148,8 +149,8 @@ fn weight(weight: Weight, reverse: bool) -> String {
     format!("{}{}", weight.get(), if reverse { " reverse" } else { "" })
 }
 
-/// Returns keepalived's `Result` counter, which rises with each success and falls with each failure. The
-/// script is good from `rise` upwards.
+/// Returns keepalived's `Result` counter of a track script, which rises with each success and falls with each
+/// failure. The script is up while the counter is at least `rise`.
 fn result(check: &ScriptMonitor) -> u32 {
     let maximum = (check.settings().rise.get() - 1).saturating_add(check.settings().fall.get());
     match check.state() {

@@ -15,7 +15,7 @@ use super::real_server::{forwarding, write_real_server, write_retries};
 use super::scripts::Scripts;
 use super::values::{enabled, on, precise_seconds, yes};
 
-/// Renders the file from the state that the checker process reports.
+/// Renders `keepalived_check.data` from the state that the checker process reports.
 pub(super) fn check_data(snapshot: &Snapshot, standing: &BalancerSnapshot) -> String {
     let mut page = Page::default();
     let mut scripts = Scripts::new(&snapshot.model);

@@ -1,4 +1,4 @@
-//! Runs the protocol crate on a simulated network, for `vrrpd simulate` and for tests.
+//! Runs the protocol crate on a simulated network, for `vrrpd --simulate` and for tests.
 
 pub mod lan;
 pub mod scenario;

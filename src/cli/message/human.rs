@@ -5,7 +5,7 @@ use annotate_snippets::{Annotation, AnnotationKind, Group, Level, Origin, Render
 use vrrpd_config::{Excerpt, Problem, Severity};
 use vrrpd_model::text::visible_path;
 
-/// Longer source lines are truncated around the underlined part.
+/// Source lines longer than this are truncated around the underlined part.
 const WIDTH: usize = 120;
 
 /// Renders all problems, separated by empty lines.

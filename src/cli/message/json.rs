@@ -9,7 +9,7 @@ use vrrpd_model::text::visible;
 #[derive(Serialize)]
 struct Message<'p> {
     file: String,
-    /// `line` and `column` are 0 for a problem with the whole file.
+    /// The line of the problem. Both `line` and `column` are 0 for a problem with the whole file.
     line: u32,
     column: u32,
     severity: String,

@@ -3,8 +3,8 @@
 use vrrpd_config::{Problem, Severity};
 use vrrpd_model::text::visible_path;
 
-/// Renders one problem as a line. If tools look for keepalived's wording of the problem, that comes before
-/// vrrpd's.
+/// Renders one configuration problem as a line. If tools search for keepalived's wording of the problem, that
+/// wording precedes vrrpd's.
 pub(super) fn render(problem: &Problem) -> String {
     let file = visible_path(&problem.file);
     let location =

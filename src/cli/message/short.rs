@@ -2,7 +2,7 @@
 
 use vrrpd_config::Problem;
 
-/// Renders one problem as a line.
+/// Renders one configuration problem as a line.
 pub(super) fn render(problem: &Problem) -> String {
     format!("{problem}\n")
 }

@@ -37,11 +37,12 @@ impl From<&CommandInfo> for AdminStatus {
 }
 
 impl AdminStatus {
-    /// Returns the instance's administrative state if it is of the kind `duty`.
+    /// Returns the instance's administrative state if it is of the given kind: maintenance or switchover
+    /// hold.
     pub(crate) fn of(status: &InstanceStatus, duty: AdminState) -> Option<Box<Self>> {
         let ordered = status.ordered.as_ref().filter(|ordered| ordered.duty == duty)?;
         let mut standing = Self::from(&*ordered.remark);
-        // A hold always ends with a reboot.
+        // A switchover hold always ends with a reboot.
         standing.until_boot |= duty == AdminState::Hold;
         Some(Box::new(standing))
     }

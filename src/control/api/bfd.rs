@@ -5,8 +5,8 @@ use vrrpd_model::units::Instant;
 
 use super::timestamp::Timestamp;
 
-/// Something that keeps a BFD session from coming up. The BFD process reports it with an [`Instant`], and JSON output has a
-/// [`Timestamp`].
+/// A problem that keeps a BFD session from coming up. Its time is an [`Instant`] when the BFD process reports
+/// it, and a [`Timestamp`] in JSON output.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BfdProblem<Time = Instant> {
     /// The name of the `bfd_instance`.

@@ -11,14 +11,14 @@ pub struct Change {
     pub at: Timestamp,
     /// Name of the instance or virtual server.
     pub name: String,
-    /// The real server whose state changed, if it was one.
+    /// The real server whose state changed, or `None` for a change of an instance or a quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub real_server: Option<String>,
     /// The previous state, or `None` for the first known change.
     pub from: Option<String>,
     /// The new state.
     pub to: String,
-    /// The reason code.
+    /// The machine-readable code for the cause of the change.
     pub reason: String,
     /// Details of the reason, for the operator.
     #[serde(default, skip_serializing_if = "String::is_empty")]

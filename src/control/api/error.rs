@@ -17,7 +17,7 @@ pub struct ApiError {
     pub code: String,
     /// The explanation for the operator.
     pub message: String,
-    /// A similar name, if the request had an unknown one.
+    /// A suggested correction, if the request contained an unknown name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub did_you_mean: Option<String>,
 }

@@ -14,7 +14,7 @@ pub enum Outcome {
         why: RefusalReason,
         /// The explanation for the operator.
         message: String,
-        /// A similar name, if the command had an unknown one.
+        /// A suggested correction, if the command contained an unknown name.
         did_you_mean: Option<String>,
     },
 }

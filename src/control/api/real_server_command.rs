@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::invalid::InvalidCommand;
 
-/// Limit on the length of a reason, in bytes. The reason appears in every line that shows the override.
+/// Limit on the length of `--reason`, in bytes. The reason appears in every line that shows the override.
 const MAX_REASON_LEN: usize = 200;
 
 /// A command that sets or removes the override of one real server.
@@ -40,7 +40,7 @@ pub enum RealServerAction {
 const MAX_WEIGHT: u32 = 65_535;
 
 impl RealServerCommand {
-    /// Checks the limits that do not depend on which server is named.
+    /// Validates the command against the limits that are the same for all real servers.
     pub(crate) fn validate(&self) -> Result<(), InvalidCommand> {
         if matches!(self.task, RealServerAction::Weight(weight) if weight > MAX_WEIGHT) {
             return Err(InvalidCommand::WeightTooHigh(MAX_WEIGHT));

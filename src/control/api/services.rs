@@ -1,5 +1,5 @@
-//! The JSON types for takeovers and their services. The text output, status page and metrics are rendered
-//! from them too.
+//! The JSON types for `vrrp_takeover` blocks and their services. The text output, status page and metrics are
+//! rendered from these types too.
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::text::visible;
@@ -11,7 +11,7 @@ use vrrpd_proto::takeover::services::{FailureCause, ServiceState, ServiceStatus}
 use super::admin::AdminStatus;
 use super::timestamp::Timestamp;
 
-/// Every state of a service.
+/// All states that a `vrrp_service` can be in.
 pub(crate) const SERVICE_STATES: [ServiceState; 8] = [
     ServiceState::Unknown,
     ServiceState::Stopped,
@@ -23,36 +23,38 @@ pub(crate) const SERVICE_STATES: [ServiceState; 8] = [
     ServiceState::StopFailed,
 ];
 
-/// A `vrrp_takeover` with services. Every member of a sync group shows the same one.
+/// The status of a `vrrp_takeover` block and its services. All members of a sync group report the same block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Takeover {
-    /// The name in the configuration.
+    /// Name of the `vrrp_takeover` block.
     pub name: String,
     /// The services in start order.
     pub services: Vec<Service>,
-    /// Set while the node is penalized because its services failed.
+    /// Set while the node leaves its VIPs to other nodes because one of its services failed.
     pub gave_up: Option<GaveUp>,
-    /// The node stays out of the election because of a backoff or an unmanaged service.
+    /// Whether the node stays out of the VRRP election, during the backoff after a service failure or because
+    /// a service is unmanaged.
     pub abstains: bool,
     /// The service that keeps the VIPs down although this node won the election.
     pub vip_blocked_by: Option<String>,
-    /// A service that a reload removed or changed could not be stopped.
+    /// Whether a service that a reload removed or changed could not be stopped, and so may still be running.
     pub removed_service_may_run: bool,
 }
 
 /// A `vrrp_service` on this node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Service {
-    /// The name in the configuration.
+    /// Name of the `vrrp_service` block.
     pub name: String,
     /// The state, such as `running` or `stop_failed`.
     pub state: String,
     /// Whether the service has failed and not run since. This stays true during the stop and start of its
     /// recovery.
     pub failed: bool,
-    /// Failed agent calls since the daemon started or since the last cleanup.
+    /// Number of failed resource agent calls since the daemon started or since the last
+    /// `vrrpd service cleanup`.
     pub failure_count: u32,
-    /// The most recent failed agent call.
+    /// The most recent failed call of the service's resource agent.
     pub last_failure: Option<Failure>,
     /// When a failed stop, or a service with `on_fail retry`, is attempted again.
     pub retry_at: Option<Timestamp>,
@@ -60,22 +62,22 @@ pub struct Service {
     pub unmanaged: Option<AdminStatus>,
 }
 
-/// A failed agent call. Control characters in the agent's text are escaped.
+/// A failed call of a resource agent. Control characters in the agent's text are escaped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
     /// When the call ended.
     pub at: Timestamp,
-    /// The agent's action.
+    /// The action that the resource agent was called with, such as `start`.
     pub action: String,
-    /// `None` if the agent timed out, was killed or could not be executed.
+    /// The agent's exit status, or `None` if it timed out, was killed or could not be executed.
     pub exit_status: Option<i32>,
-    /// The agent's own explanation.
+    /// The exit reason that the resource agent printed.
     pub exit_reason: Option<String>,
     /// Action, result and exit reason in one line.
     pub detail: String,
 }
 
-/// Why and for how long a node leaves its VIPs to other nodes.
+/// The penalty after a service failure: why and for how long the node leaves its VIPs to other nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GaveUp {
     /// The service whose failure caused the penalty, unless a reload has removed that service.
@@ -87,7 +89,8 @@ pub struct GaveUp {
 }
 
 impl Takeover {
-    /// Converts the engine's status of a takeover. `time` converts monotonic times to wall-clock times.
+    /// Converts the engine's status of a `vrrp_takeover` block to its API form. `time` converts monotonic
+    /// times to wall-clock times.
     pub(crate) fn of(status: &TakeoverStatus, time: impl Fn(Instant) -> Timestamp) -> Self {
         let services = status.services.iter();
         Self {
@@ -144,7 +147,7 @@ impl Failure {
     }
 }
 
-/// The name of a state in JSON and in metric labels.
+/// Returns the name of a service state in JSON and in metric labels.
 pub(crate) fn service_state_name(state: ServiceState) -> &'static str {
     match state {
         ServiceState::Unknown => "unknown",

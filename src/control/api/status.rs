@@ -74,9 +74,9 @@ pub struct Instance {
     pub takes_over_after: Option<f64>,
     /// The VIPs.
     pub addresses: Vec<Address>,
-    /// The conditions that keep the instance in FAULT.
+    /// The faults that keep the instance in the FAULT state.
     pub faults: Vec<String>,
-    /// The tracked objects that currently change the priority.
+    /// The tracked scripts, interfaces and other objects that currently change the instance's priority.
     pub weights: Vec<Weight>,
     /// Set after a switchover: the instance leaves its VIPs to the other node until that node stops
     /// advertising or resigns.
@@ -91,7 +91,7 @@ pub struct Instance {
     /// The service that must start or stop before the takeover can continue.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<Box<PendingService>>,
-    /// The instance's `vrrp_takeover`, with its services.
+    /// The instance's `vrrp_takeover` block, with its services.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub takeover: Option<Box<Takeover>>,
     /// Whether the instance needs an etcd lease to hold its VIPs.
@@ -100,13 +100,13 @@ pub struct Instance {
     /// Set while the instance is waiting for its lease, or is MASTER without one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lacks_lease: Option<Box<NoLease>>,
-    /// An etcd error. A backup probes etcd, so this can be set before the lease is needed.
+    /// An etcd error. A backup probes etcd, so this can be set before the instance needs its lease.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store_fault: Option<Box<NoLease>>,
     /// The node that must be fenced before services can start here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for_fence: Option<Box<FenceStatus>>,
-    /// Why other nodes may be unable to fence this one.
+    /// Why other nodes may be unable to fence this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence_fault: Option<Box<FenceStatus>>,
     /// Whether notify scripts of the instance are queued or running.
@@ -130,11 +130,12 @@ pub struct PendingService {
 /// Why a node does not have its etcd lease, or would not get it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NoLease {
-    /// A description that names the lease holder or the etcd error.
+    /// A description that names the node holding the lease, or the etcd error.
     pub detail: String,
     /// When the node first requested the lease or detected the error.
     pub since: Timestamp,
-    /// This node has won the election and receives no adverts, so the VIP is probably on no node.
+    /// Whether this node has won the election and receives no adverts, so that probably no node holds the
+    /// VIP.
     #[serde(default)]
     pub no_master: bool,
 }
@@ -146,7 +147,7 @@ pub struct FenceStatus {
     pub node: String,
     /// A description for the operator.
     pub detail: String,
-    /// When the condition began.
+    /// When the wait for fencing, or the failure, began.
     pub since: Timestamp,
 }
 
@@ -220,7 +221,7 @@ pub enum Explanation {
     Server(ServerExplanation),
 }
 
-/// Iterates over the distinct takeovers of `instances`.
+/// Iterates over the distinct `vrrp_takeover` blocks of `instances`.
 pub(crate) fn takeovers(instances: &[Instance]) -> impl Iterator<Item = &Takeover> {
     let mut seen = HashSet::new();
     let all = instances.iter().filter_map(|instance| instance.takeover.as_deref());

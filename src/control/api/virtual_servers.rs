@@ -25,7 +25,8 @@ pub struct VirtualServer {
     pub suspended: bool,
     /// The server that gets the traffic while there is no quorum.
     pub sorry_server: Option<SorryServer>,
-    /// Why one of its services is not in the IPVS table, or why the kernel rejected a change.
+    /// Why one of the virtual server's IPVS services is not in the kernel's table, or why the kernel rejected
+    /// a change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ipvs_error: Option<String>,
     /// The real servers in configuration order.
@@ -80,7 +81,7 @@ pub struct RealServer {
 /// An operator's override of a real server, set with `vrrpd server`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerOverride {
-    /// The action, such as `drain` or `weight 5`.
+    /// What the override does, such as `drain` or `weight 5`.
     pub order: String,
     /// The user who set the override.
     pub by: String,
@@ -124,7 +125,7 @@ pub struct ServerExplanation {
     pub virtual_server: VirtualServer,
     /// Recent state changes of the quorum and the real servers, newest first.
     pub changes: Vec<Change>,
-    /// Why BFD sessions that its real servers check are not up.
+    /// Why the BFD sessions that the real servers use in `BFD_CHECK` are not up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bfd_problems: Vec<BfdProblem<Timestamp>>,
 }

@@ -12,7 +12,7 @@ pub enum WaitCondition {
 }
 
 impl WaitCondition {
-    /// The names of all conditions.
+    /// The names of all conditions that `vrrpd wait` accepts.
     pub const NAMES: [&'static str; 5] = ["master", "backup", "fault", "served", "settled"];
 
     pub(crate) fn from_name(word: &str) -> Option<Self> {

@@ -20,11 +20,11 @@ use super::message::{self, HEADER_LEN, Kind, MAX_DECODED_LEN, Message};
 const DEFAULT_ADDRESS: &str = "unix:path=/run/dbus/system_bus_socket";
 /// Time limit for forwarding the remaining messages of a control process that has exited.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
-/// The highest message serial that [`connect`] uses.
+/// The highest D-Bus message serial number that [`connect`] uses.
 pub(super) const LAST_SETUP_SERIAL: u32 = 2;
 
-/// Connects to the system bus and requests `name`. The flag is false if another program owns the name; the
-/// request then stays queued.
+/// Connects to the system bus and requests the bus name `name`. Returns the connection and whether the name
+/// was granted. If another program owns the name, the request stays queued.
 ///
 /// # Errors
 /// The bus is unreachable, or it rejects the connection or the name.
@@ -74,7 +74,7 @@ async fn handshake(mut stream: UnixStream, name: &str) -> io::Result<(UnixStream
 async fn call_bus(stream: &mut UnixStream, call: Message) -> io::Result<Message> {
     stream.write_all(&call.encode()).await?;
     loop {
-        // Skip signals such as `NameAcquired`, which add nothing to the reply.
+        // Skip signals such as `NameAcquired` while waiting for the reply.
         match read_message(stream).await? {
             Some(answer) if answer.reply_serial != call.serial => {}
             Some(answer) if answer.kind == Kind::Error => {

@@ -16,7 +16,8 @@ const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
 const INTROSPECTABLE: &str = "org.freedesktop.DBus.Introspectable";
 const PEER: &str = "org.freedesktop.DBus.Peer";
 
-/// A command that a D-Bus client may give. Its only parameter is an instance name, which comes from the configuration.
+/// A command from a D-Bus client. It contains no client data: its only parameter, an instance name, comes
+/// from the configuration.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum BusCommand {
     /// `PrintData`: write the `.data` dump files.
@@ -50,7 +51,7 @@ pub(super) fn state(state: State) -> (u32, &'static str) {
     }
 }
 
-/// Writes a property as a variant.
+/// A closure that writes the value of a D-Bus property as a variant.
 type Property<'p> = Box<dyn Fn(&mut Writer) -> &mut Writer + 'p>;
 
 /// A method call and the object that it addresses.

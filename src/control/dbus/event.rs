@@ -5,7 +5,7 @@ use vrrpd_proto::vrrp::State;
 use super::dispatch::state;
 use crate::state::{Identity, InstanceDescription};
 
-/// keepalived's status for an instance with `notify_deleted` that a reload removed.
+/// keepalived's D-Bus status number for an instance with `notify_deleted` that a reload removed.
 const DELETED: u32 = 97;
 
 /// An event that is announced by a `VrrpStatusChange` signal.

@@ -53,7 +53,8 @@ const DAEMON: &str = r#" <interface name="org.keepalived.Vrrp1.Vrrp">
  </interface>
 "#;
 
-/// `Name` is a struct of one string, as in keepalived. Generated proxies reject a value whose type differs from this one.
+/// The introspection XML of an instance's interface. `Name` is a struct of one string, as in keepalived,
+/// because generated proxies reject a value of any other type.
 const INSTANCE: &str = r#" <interface name="org.keepalived.Vrrp1.Instance">
   <method name="SendGarp"/>
   <signal name="VrrpStatusChange">

@@ -26,7 +26,7 @@ use crate::state::{BusSettings, InstanceDescription};
 const STABLE_CONNECTION: Duration = Duration::from_secs(60);
 /// Timeout for one write to the bus.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
-/// keepalived's status for every instance when the daemon stops.
+/// The D-Bus status number that keepalived signals for every instance when the daemon stops.
 const STOPPED: u32 = 98;
 
 /// A request from the D-Bus service to the supervisor.
@@ -46,8 +46,8 @@ enum CloseReason {
     Shutdown,
 }
 
-/// Serves D-Bus whenever the configuration enables it, until the daemon stops. Each connection requested
-/// through `requests` arrives on `connections`, or the reason why it failed.
+/// Serves D-Bus whenever the configuration enables it, until the daemon stops. Bus connections are requested
+/// through `requests`. Each connection, or the error, arrives on `connections`.
 pub async fn serve_bus(
     service: Rc<ControlService>,
     requests: mpsc::Sender<BusRequest>,
@@ -131,7 +131,7 @@ impl<'s> Connection<'s> {
         let mut received = pin!(receive(reader));
         loop {
             tokio::select! {
-                // Events of removed instances need the old objects, and calls need the new ones.
+                // Events of removed instances need the old object tree, and method calls need the new tree.
                 biased;
                 event = events.recv() => match event {
                     Ok(event) => self.signal_event(event).await?,
@@ -153,8 +153,8 @@ impl<'s> Connection<'s> {
         }
     }
 
-    /// Signals a reload, or the shutdown if `running` is false. Returns a reason if the connection must be
-    /// closed.
+    /// Emits the D-Bus signals for a reload, or for the shutdown if `running` is false. Returns a reason if
+    /// the connection must be closed.
     async fn handle_config_change(&mut self, running: bool) -> io::Result<Option<CloseReason>> {
         if running && self.is_wanted() {
             self.rebuild_objects();
@@ -242,7 +242,8 @@ impl<'s> Connection<'s> {
         self.send(signal).await
     }
 
-    /// Signals the current state of every instance, or the status `number` for all of them.
+    /// Emits a D-Bus signal for every instance, with `number` as its status, or with its current state if
+    /// `number` is `None`.
     async fn signal_all_instances(&mut self, number: Option<u32>) -> io::Result<()> {
         let signals: Vec<Message> = {
             let cache = self.service.cache();
@@ -255,7 +256,7 @@ impl<'s> Connection<'s> {
         self.send(signals).await
     }
 
-    /// Assigns serials to the messages and sends them.
+    /// Assigns serial numbers to the D-Bus messages and sends them.
     async fn send(&mut self, messages: impl IntoIterator<Item = Message>) -> io::Result<()> {
         let mut bytes = Vec::new();
         for mut message in messages {

@@ -5,7 +5,7 @@ use vrrpd_proto::vrrp::Counters;
 use super::exposition::{Exposition, Kind};
 use super::series::InstanceView;
 
-/// Writes all metrics of that exporter except `keepalived_up`.
+/// Writes all metrics of gen2brain's keepalived_exporter except `keepalived_up`.
 pub(super) fn write(out: &mut Exposition, instances: &[InstanceView<'_>]) {
     type Getter = fn(&Counters) -> u64;
     let families: [(_, _, Getter); 14] = [

@@ -6,7 +6,7 @@ use super::exposition::{Exposition, Kind};
 use super::series::{InstanceView, Vip};
 use crate::state::StateCache;
 
-/// Writes all metrics of that exporter except `keepalived_up`.
+/// Writes all metrics of mehdy's keepalived-exporter except `keepalived_up`.
 pub(super) fn write(
     out: &mut Exposition,
     cache: &StateCache,

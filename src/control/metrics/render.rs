@@ -1,4 +1,5 @@
-//! Assembles the metrics page from the selected naming schemes.
+//! Assembles the metrics page under the selected metric names: vrrpd's own, or those of a keepalived
+//! exporter.
 
 use vrrpd_model::config::MetricNames;
 
@@ -7,7 +8,8 @@ use super::series::{InstanceView, addresses};
 use super::{gen2brain, mehdy, services, virtual_servers, vrrpd};
 use crate::state::StateCache;
 
-/// Renders all metrics in the given naming schemes.
+/// Renders all metrics under each of the selected sets of names: vrrpd's own, or those of a keepalived
+/// exporter.
 pub(crate) fn render(cache: &StateCache, names: &[MetricNames]) -> String {
     let mut out = Exposition::default();
     let instances: Vec<InstanceView<'_>> = cache.instances().collect();

@@ -6,7 +6,8 @@ use vrrpd_proto::engine::InstanceStatus;
 
 use crate::state::InstanceDescription;
 
-/// Limits on the VIPs that get their own series, per instance and in total. The rest are only counted.
+/// Limits on the VIPs that get their own Prometheus time series, per instance and in total. Further VIPs are
+/// only counted.
 const MAX_SERIES_PER_INSTANCE: usize = 32;
 pub(super) const MAX_SERIES: usize = 16_384;
 
@@ -21,7 +22,8 @@ pub(super) struct Vip<'k> {
     pub(super) is_excluded: bool,
 }
 
-/// Returns the distinct VIPs that get their own series, and the number of VIPs beyond the limits.
+/// Returns the distinct VIPs that get their own Prometheus time series, and the number of VIPs beyond the
+/// limits.
 pub(super) fn addresses<'k>(instances: &[InstanceView<'k>]) -> (Vec<Vip<'k>>, usize) {
     let (mut found, mut left_out) = (Vec::new(), 0);
     for instance in instances {

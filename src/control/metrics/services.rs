@@ -1,4 +1,4 @@
-//! The metrics of takeovers and their services.
+//! The metrics of `vrrp_takeover` blocks and their services.
 
 use std::collections::HashSet;
 use std::fmt::Display;
@@ -10,7 +10,8 @@ use super::series::InstanceView;
 use crate::api::{SERVICE_STATES, Service, Takeover, service_state_name};
 use crate::state::StateCache;
 
-/// Writes the service and takeover metrics. Writes nothing on a node without services.
+/// Writes the metrics of `vrrp_takeover` blocks and their services. Writes nothing on a node without
+/// services.
 pub(super) fn write(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_>]) {
     let mut seen = HashSet::new();
     let statuses = instances.iter().filter_map(|(_, status)| status.takeover.as_deref());

@@ -156,7 +156,8 @@ fn served(out: &mut Exposition, addresses: &[Vip<'_>]) {
             let address = held.address.split('/').next().unwrap_or_default();
             // The same VIP may be configured on two interfaces.
             if seen.insert((&described.name, address)) {
-                // An instance in maintenance, or kept out of the election by its services, takes nothing over.
+                // An instance in maintenance, or kept out of the election by its services, cannot take over a
+                // VIP.
                 let abstains = status.takeover.as_ref().is_some_and(|takeover| takeover.abstains);
                 let is_set = states.contains(&status.state)
                     && !has_admin_state(status, AdminState::Maintenance)

@@ -13,9 +13,9 @@ use tracing::warn;
 /// Limits on concurrent connections: in total, and for each remote host or user other than root.
 const MAX_CONNECTIONS: usize = 64;
 const MAX_PER_PEER: usize = 16;
-/// Limit on connections from the network, which reserves the rest for local clients.
+/// Limit on connections from the network, so that local clients can always connect.
 const MAX_REMOTE: usize = 32;
-/// Limit on long-lived `watch` and `wait` connections, which reserves the rest for short requests.
+/// Limit on long-lived `watch` and `wait` connections, so that short requests can always be served.
 const MAX_LONG_LIVED: usize = 48;
 /// Minimum time between warnings about too many connections.
 const WARNING_INTERVAL: Duration = Duration::from_secs(3600);
@@ -41,7 +41,7 @@ pub(crate) struct ConnectionLimits {
     long_lived: Rc<()>,
 }
 
-/// Counts as one open connection until it is dropped.
+/// A guard that counts towards the connection limits until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Permit {
     peer: Peer,
@@ -84,8 +84,8 @@ impl ConnectionLimits {
         None
     }
 
-    /// Lets an admitted connection stay open while it holds the returned token. Returns `None` if there are
-    /// too many long-lived connections.
+    /// Returns a token that a long-lived connection holds while it is open, or `None` if there are too many
+    /// long-lived connections.
     pub(crate) fn admit_long_lived(&self) -> Option<Rc<()>> {
         (Rc::strong_count(&self.long_lived) <= MAX_LONG_LIVED).then(|| self.long_lived.clone())
     }

@@ -34,7 +34,8 @@ pub async fn serve(service: Rc<ControlService>, listener: UnixListener) {
     accept_local(service, listener, None).await;
 }
 
-/// Like [`serve`], but reads requests only from root and from the user of this process. Other users get `refusal`.
+/// Like [`serve`], but reads requests only from root and from the user of this process. Other users get the
+/// error message `refusal`.
 pub async fn serve_privileged(service: Rc<ControlService>, listener: UnixListener, refusal: String) {
     accept_local(service, listener, Some(refusal)).await;
 }
@@ -60,8 +61,8 @@ async fn accept_local(service: Rc<ControlService>, listener: UnixListener, refus
     }
 }
 
-/// Accepts and serves connections on a `metrics` TCP port forever. Only the public routes are available
-/// there.
+/// Accepts and serves connections on a `metrics` TCP port forever. Only the metrics and the status page are
+/// available there.
 pub async fn serve_remote(service: Rc<ControlService>, listener: TcpListener) {
     loop {
         match listener.accept().await {

@@ -1,4 +1,4 @@
-//! Status queries for named instances. They spare the VRRP process from reporting all instances.
+//! Status queries for named instances, which are cheaper for the VRRP process than reporting all instances.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -18,8 +18,8 @@ pub struct StatusQuery {
 }
 
 impl StatusQuery {
-    /// Completes the query if `slice` contains its instance. Otherwise a reload has moved the instance, and
-    /// the query is dropped.
+    /// Completes the query if the status batch `slice` contains the queried instance. Otherwise a reload has
+    /// changed the instance's index, and the query is dropped.
     pub fn complete(self, slice: &StatusBatch) {
         if slice.instances.iter().any(|(name, ..)| **name == *self.name) {
             // The client may have disconnected.
@@ -53,7 +53,7 @@ impl QueryQueue {
     }
 
     /// Queries the given instances and waits for their status. Returns `Some(false)` on timeout, and `None`
-    /// if a reload has moved one of them.
+    /// if a reload has changed the index of one of them.
     pub(crate) async fn query(&self, instances: Vec<(usize, String)>, limit: Duration) -> Option<bool> {
         let mut receivers = Vec::new();
         for (place, name) in instances {

@@ -10,7 +10,8 @@ use crate::api::{MAX_WAIT_SECONDS, WaitCondition};
 /// A route of the read-only HTTP API.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Route {
-    /// `/v1/status` and `/v1/status/NAME`: the status of the node, or of one part of it.
+    /// `/v1/status` and `/v1/status/NAME`: the status of the node, or of one instance, sync group or virtual
+    /// server.
     Status(Option<String>),
     /// `/v1/why/NAME`: the status and recent state changes of an instance or virtual server.
     Why(String),
@@ -34,7 +35,7 @@ pub(crate) enum PublicRoute {
 /// Timeout of `/v1/wait` if the request sets none, in seconds.
 const DEFAULT_WAIT_SECONDS: f64 = 30.0;
 
-/// Routes a request from the network, where only public routes exist.
+/// Routes a request from the network, where only the metrics and the status page are served.
 pub(crate) fn route_public(request: &Request) -> Result<PublicRoute, Response> {
     match route(request) {
         Ok(Route::Public(open)) => Ok(open),

@@ -85,7 +85,8 @@ impl ControlService {
         self.invalidated_at.set(Some(Instant::now()));
     }
 
-    /// Sends the traps for virtual servers that the shutdown has removed; `last_status` covers all of them.
+    /// Sends the SNMP traps for the virtual servers that the shutdown has removed. `last_status` is the final
+    /// status of all of them.
     pub fn servers_removed(&self, last_status: StatusPage) {
         self.update(|cache| cache.virtual_servers.add_part(last_status));
         self.queue_trap(|_| TrapEvent::ServersStopped);

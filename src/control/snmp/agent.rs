@@ -17,14 +17,15 @@ use super::value::Oid;
 use crate::server::ControlService;
 use crate::state::StateCache;
 
-/// Cached status older than this triggers a background poll. VRRP states are pushed, so they are always
-/// current.
+/// Cached status older than this triggers a background poll. VRRP states need no poll, because every change
+/// is reported immediately.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Time limit for a poll that delays a response. It is below the master agent's usual timeout of one second.
+/// Time limit for a status poll that delays an SNMP response. It is below the master agent's usual timeout of
+/// one second.
 const POLL_TIMEOUT: Duration = Duration::from_millis(700);
-/// Oldest cached status that is served while the next poll is in progress.
+/// Maximum age of cached status that is still served while the next poll is in progress.
 const MAX_STATUS_AGE: Duration = Duration::from_secs(10);
-/// Minimum time between polls that are made to fill in traps.
+/// Minimum time between status polls that fetch values for SNMP traps.
 const TRAP_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The session is closed if the master agent does not read or respond for this long.
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,7 +43,7 @@ const MAX_DATAGRAM: usize = 64 * 1024;
 pub struct Agent {
     service: Rc<ControlService>,
     changes: mpsc::Receiver<TrapEvent>,
-    /// When the status was last polled to fill in a trap.
+    /// When the status was last polled to fetch values for a trap.
     polled_at: Option<Instant>,
 }
 
@@ -170,7 +171,7 @@ impl Agent {
     }
 }
 
-/// Reason of a Close message: `reasonShutdown`.
+/// The reason code `reasonShutdown` of an AgentX Close PDU.
 const SHUTDOWN: u8 = 5;
 
 /// An open AgentX session.
@@ -216,7 +217,7 @@ impl Session {
         .await?
     }
 
-    /// Returns the IDs for the next outgoing message.
+    /// Returns the session, transaction and packet IDs for the next outgoing PDU.
     fn next_ids(&mut self) -> PduIds {
         self.label.packet = self.label.packet.wrapping_add(1);
         PduIds { transaction: self.label.packet, ..self.label }

@@ -85,7 +85,7 @@ pub(super) struct Range {
 pub(super) enum Request {
     Get(Vec<Range>),
     GetNext(Vec<Range>),
-    /// The first `once` ranges are non-repeaters. The others are repeated up to `times` times.
+    /// GetBulk. The first `once` ranges are non-repeaters. The others are repeated up to `times` times.
     GetBulk {
         once: usize,
         times: usize,
@@ -101,7 +101,7 @@ pub(super) enum Request {
     Undo,
     Cleanup,
     Close,
-    /// A request for a context other than the default one, which is the only one served.
+    /// A request for a non-default SNMP context. Only the default context is served.
     OtherContext,
     Ping,
     Unknown,

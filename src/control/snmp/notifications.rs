@@ -19,15 +19,16 @@ use crate::state::{InstanceDescription, InstanceTransition, StateCache, state_na
 /// Traps for state changes older than this are dropped, because they would raise stale alerts.
 const MAX_TRAP_AGE: Duration = Duration::from_secs(60);
 
-/// `VrrpState` when the daemon stops.
+/// The `VrrpState` value that KEEPALIVED-MIB's traps report when the daemon stops.
 const SHUTDOWN: i32 = 5;
-/// `VrrpState` of an instance with `notify_deleted` that a reload removed.
+/// The `VrrpState` value that KEEPALIVED-MIB's traps report when a reload removes an instance with
+/// `notify_deleted`.
 const DELETED: i32 = 6;
 
 /// An event that may cause SNMP traps.
 #[derive(Clone, Debug)]
 pub(crate) enum TrapEvent {
-    /// An instance changed its state. The name is that of its sync group, if it was the last member to
+    /// An instance changed its state. The string names its sync group if the instance was the last member to
     /// change.
     Changed(InstanceTransition, Option<String>),
     /// A reload removed this instance.
@@ -142,7 +143,8 @@ pub(super) fn lacks_address(cache: &StateCache, changed: &InstanceTransition) ->
 pub(crate) fn group_changed(cache: &StateCache, changed: &InstanceTransition) -> Option<String> {
     let instances = &cache.description().instances;
     let group = cache.instance_of(changed)?.1.group.as_ref()?;
-    // Members change in configuration order, so searching from the end finds an unchanged one soonest.
+    // Members change state in configuration order, so a search from the end finds an unchanged member
+    // soonest.
     let mut members = instances.iter().rev().filter(|instance| instance.group.as_ref() == Some(group));
     let has_changed =
         |name: &str| cache.last_change(name).is_some_and(|last| last.to == state_name(changed.state));
@@ -174,7 +176,7 @@ fn instances_at_shutdown(cache: &StateCache) -> Vec<Notification> {
         .collect()
 }
 
-/// Returns `vrrpInstanceStateChange`, if it is enabled.
+/// Builds the trap `vrrpInstanceStateChange`, if it is enabled.
 fn instance_trap(cache: &StateCache, instance: &InstanceDescription, state: i32) -> Option<Notification> {
     let initial_state = match instance.initial_state {
         InitialState::Backup => 1,
@@ -191,7 +193,7 @@ fn instance_trap(cache: &StateCache, instance: &InstanceDescription, state: i32)
     })
 }
 
-/// Returns `vrrpSyncGroupStateChange`, if it is enabled.
+/// Builds the trap `vrrpSyncGroupStateChange`, if it is enabled.
 fn group_trap(cache: &StateCache, name: &str, state: i32) -> Option<Notification> {
     cache.description().instance_traps.then(|| Notification {
         oid: keepalived_oid(&[2, 10, 0, 1]),

@@ -9,8 +9,8 @@ use super::server_values::ServerVariable;
 use super::statistics::Statistic;
 use super::value::{Oid, Value};
 
-/// A reference to a value that changes at run time. Each `u32` is the index of an instance, server or tracker
-/// in the configuration.
+/// A reference to an SNMP value that changes at run time. Each `u32` is the index of an instance, server or
+/// tracked object in the configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Variable {
     /// The state of an instance, as KEEPALIVED-MIB numbers it.
@@ -21,9 +21,11 @@ pub(crate) enum Variable {
     Installed(u32),
     /// The state of an instance, as the RFC MIBs number it.
     Role(u32),
-    /// The address of an instance's current master: an `InetAddress` if the flag is set, else an `IpAddress`.
+    /// The address of an instance's current master: an `InetAddress` if the `bool` is true, else an
+    /// `IpAddress`.
     Master(u32, bool),
-    /// The source address of an instance's adverts: an `InetAddress` if the flag is set, else an `IpAddress`.
+    /// The source address of an instance's adverts: an `InetAddress` if the `bool` is true, else an
+    /// `IpAddress`.
     Source(u32, bool),
     /// When an instance left INIT or FAULT, relative to when the configuration was loaded.
     Since(u32),
@@ -33,9 +35,9 @@ pub(crate) enum Variable {
     MasterReason(u32),
     /// The most frequent protocol error in the packets that an instance received.
     LastError(u32),
-    /// A statistic of one instance: a `Counter64` if the flag is set, else a `Counter32`.
+    /// A statistic of one instance: a `Counter64` if the `bool` is true, else a `Counter32`.
     Counted(u32, Statistic, bool),
-    /// A statistic summed over all instances: a `Counter64` if the flag is set, else a `Counter32`.
+    /// A statistic summed over all instances: a `Counter64` if the `bool` is true, else a `Counter32`.
     Total(Statistic, bool),
     /// A value of a virtual server or, with a second index, of one of its real servers.
     Server(u32, Option<u32>, ServerVariable),
@@ -53,7 +55,7 @@ pub(crate) enum Variable {
     Quorum(u32),
 }
 
-/// Resolves a dynamic value. Returns `None` if the value is not known.
+/// A callback that returns the current value of a [`Variable`], or `None` if the value is not known.
 pub(super) type Resolver<'f> = &'f dyn Fn(&Variable) -> Option<Value>;
 
 /// All SNMP objects of the daemon, as tables in OID order.
@@ -77,7 +79,7 @@ pub(super) struct Table {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Row {
     index: Box<[u32]>,
-    /// The postcard encoding of consecutive (column, [`Cell`]) pairs.
+    /// The row's (column, [`Cell`]) pairs, serialized one after another with postcard.
     cells: Vec<u8>,
 }
 
@@ -87,10 +89,10 @@ enum Cell {
     Dynamic(Variable),
 }
 
-/// A hidden column that refers to the interface whose ifIndex starts the row index.
+/// Number of a hidden column that names the interface whose ifIndex is the first part of the row index.
 const LINK_COLUMN: u8 = 0;
 
-/// Adds cells to the last row of a table.
+/// A builder that adds cells to the last row of an SNMP table.
 pub(super) struct RowBuilder<'t>(&'t mut Table);
 
 impl Table {
@@ -190,13 +192,13 @@ impl RowBuilder<'_> {
         self.0.columns |= (1 << column) & !1;
     }
 
-    /// Adds a constant cell.
+    /// Adds a cell with a constant value to the row.
     pub(super) fn value(mut self, column: u8, value: Value) -> Self {
         self.put(column, &Cell::Constant(value));
         self
     }
 
-    /// Adds a constant cell if there is a value.
+    /// Adds a cell with a constant value to the row, unless the value is `None`.
     pub(super) fn optional(self, column: u8, value: Option<Value>) -> Self {
         match value {
             Some(value) => self.value(column, value),
@@ -204,7 +206,7 @@ impl RowBuilder<'_> {
         }
     }
 
-    /// Adds a constant string.
+    /// Adds a cell with a constant string to the row.
     pub(super) fn text(self, column: u8, text: &str) -> Self {
         self.value(column, text.into())
     }

@@ -133,8 +133,8 @@ fn counter(number: u64, long: bool) -> Value {
     if long { Value::Counter64(number) } else { Value::counter(number) }
 }
 
-/// Returns `masterNoResponse` or `priority`. Preemption counts as the former, because the node also waited in
-/// vain for a higher-priority master.
+/// Returns the VRRPV3-MIB reason why an instance became MASTER: `masterNoResponse` or `priority`. Preemption
+/// counts as `masterNoResponse`, because the node also timed out waiting for a higher-priority master.
 pub(super) fn master_reason(reason: Reason) -> Value {
     Value::Integer(if matches!(reason, Reason::Silence(..) | Reason::Preempted(..)) { 3 } else { 1 })
 }

@@ -6,9 +6,9 @@ use super::trap::{Notification, keepalived_oid, router_id};
 use super::value::{Oid, Value};
 use crate::state::StateCache;
 
-/// `virtualServerProtocol` of a virtual server without a protocol.
+/// The value of `virtualServerProtocol` for a virtual server without a protocol.
 const NO_PROTOCOL: i32 = 4;
-/// `virtualServerQuorumStatus` when the daemon stops.
+/// The value of `virtualServerQuorumStatus` when the daemon stops.
 const QUORUM_SHUTDOWN: i32 = 3;
 
 // Columns of `virtualServerTable`.
@@ -35,8 +35,8 @@ pub(super) fn state_change_trap(board: &StateCache, turn: &ServerTransition) -> 
     }
 }
 
-/// Returns the traps for a shutdown that removes the virtual servers: each real server in use goes down, then
-/// the quorum ends.
+/// Returns the traps for a shutdown that removes the virtual servers: one for each real server in use, then
+/// one for the quorum.
 pub(super) fn at_shutdown(board: &StateCache) -> Vec<Notification> {
     let mut traps = Vec::new();
     for (position, (status, reals)) in

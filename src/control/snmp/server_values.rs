@@ -23,13 +23,14 @@ pub(crate) enum ServerVariable {
     Failed,
     /// The number of the real server's health checks that have no result yet.
     NotRun,
-    /// One of [`Traffic::counts`].
+    /// The traffic counter or rate at this index in [`Traffic::counts`].
     Count(u8, Form),
-    /// One of [`Traffic::connections`].
+    /// The number of active, inactive or persistent connections, by index in [`Traffic::connections`].
     Connections(u8),
-    /// One of the sorry server's [`Traffic::counts`].
+    /// The sorry server's traffic counter or rate at this index in [`Traffic::counts`].
     SorryCount(u8, Form),
-    /// One of the sorry server's [`Traffic::connections`].
+    /// The sorry server's number of active, inactive or persistent connections, by index in
+    /// [`Traffic::connections`].
     SorryConnections(u8),
 }
 

@@ -24,7 +24,8 @@ impl Notification {
     }
 }
 
-/// Returns the OID `rest` below KEEPALIVED-MIB. keepalived's traps name columns without a row index.
+/// Returns the root OID of KEEPALIVED-MIB followed by `rest`. keepalived's traps name columns without a row
+/// index.
 pub(super) fn keepalived_oid(rest: &[u32]) -> Oid {
     [&KEEPALIVED[..], rest].concat()
 }

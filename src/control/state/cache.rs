@@ -27,14 +27,16 @@ use crate::snmp::{Links, Objects, Oid};
 
 /// Number of state changes kept for each instance.
 pub(crate) const MAX_CHANGES: usize = 32;
-/// Limit on state changes that wait for a reload to complete: a few for each of thousands of new instances.
+/// Limit on the state changes that are deferred until a reload completes: a few for each of thousands of new
+/// instances.
 const MAX_DEFERRED: usize = 16 * 1024;
 
 /// The latest known state of the node. Status replies, metrics, SNMP and D-Bus are all served from it.
 #[derive(Debug, Default)]
 pub struct StateCache {
     description: Description,
-    /// Index into `description.instances`. The maps below are keyed by the names in `description`.
+    /// Each instance's index in `description.instances`. The maps below are keyed by the instance names in
+    /// `description`.
     by_identity: HashMap<Identity, usize>,
     /// State changes of instances that the VRRP process already runs, but that `description` lacks until the reload completes.
     deferred: Vec<InstanceTransition>,
@@ -91,7 +93,8 @@ impl StateCache {
         removed
     }
 
-    /// Returns the state changes that were waiting for the current description, oldest first.
+    /// Removes the state changes that were deferred during a reload, and returns those of instances in the
+    /// current configuration, oldest first.
     pub(crate) fn take_deferred(&mut self) -> Vec<InstanceTransition> {
         let mut deferred = std::mem::take(&mut self.deferred);
         deferred.retain(|changed| self.instance_of(changed).is_some());
@@ -108,8 +111,8 @@ impl StateCache {
         Some((index, instances.get(index)?))
     }
 
-    /// Gives the instances of `slice` the names that they have in the current description, and drops those
-    /// that it lacks. During a reload the VRRP process is one configuration ahead.
+    /// Renames the instances in the status batch `slice` to match the cached configuration, and drops those
+    /// that it lacks. During a reload the VRRP process already runs the new configuration.
     pub fn use_described_names(&self, slice: &mut StatusBatch) {
         let mut identities = std::mem::take(&mut slice.identities).into_iter();
         slice.instances.retain_mut(|(name, ..)| {
@@ -153,12 +156,12 @@ impl StateCache {
         self.daemon = daemon;
     }
 
-    /// Stores the part of the VRRP process's status that belongs to no instance.
+    /// Stores the status that is not specific to an instance, such as the results of track scripts.
     pub fn set_global_status(&mut self, overall: GlobalStatus) {
         self.global = overall;
     }
 
-    /// Replaces the problems of all BFD sessions.
+    /// Replaces the cached reasons why BFD sessions are not up.
     pub fn set_bfd_problems(&mut self, problems: Vec<BfdProblem>) {
         self.bfd_problems = problems;
     }
@@ -216,7 +219,8 @@ impl StateCache {
         servers::change(turn, |at| self.timestamp(at))
     }
 
-    /// Adds `times` to the counter for this instance, state and reason, without storing the change itself.
+    /// Adds `times` to the state change counter for this instance, new state and reason, without storing the
+    /// change itself.
     pub fn count_changes(&mut self, changed: &InstanceTransition, times: u64) {
         let Some((_, subject)) = self.instance_of(changed) else { return };
         let key = (subject.name.as_str().into(), state_name(changed.state), changed.reason.code());
@@ -381,7 +385,7 @@ impl StateCache {
         })
     }
 
-    /// Converts a takeover's status to its API form, with wall-clock times.
+    /// Converts the status of a `vrrp_takeover` block to its API form, with wall-clock times.
     pub(crate) fn takeover(&self, status: &TakeoverStatus) -> Takeover {
         Takeover::of(status, |at| self.timestamp(at))
     }
@@ -500,7 +504,8 @@ impl StateCache {
         self.reported_state(name).unwrap_or(State::Init)
     }
 
-    /// Prefers the last state change, which arrives before the polled status that reflects it.
+    /// Returns an instance's VRRP state. Its last state change takes precedence, because that arrives before
+    /// the polled status reflects it.
     fn reported_state(&self, name: &str) -> Option<State> {
         let last = self.last_change(name).and_then(|last| state(&last.to));
         last.or_else(|| Some(self.statuses.get(name)?.0.state))

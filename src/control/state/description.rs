@@ -18,18 +18,19 @@ use crate::snmp::{self, Objects};
 pub struct Description {
     /// The node name: `router_id`, or the host name if that is not set.
     pub node: String,
-    /// The metric naming schemes to export unless a request selects others.
+    /// The sets of metric names (vrrpd's own, or a keepalived exporter's) to export unless a request selects
+    /// others.
     pub(crate) metric_names: Vec<MetricNames>,
     pub(crate) instances: Vec<InstanceDescription>,
     /// Whether the configuration has virtual servers.
     pub(crate) has_virtual_servers: bool,
-    /// Real servers are removed one by one at shutdown, which `lvs_flush_on_stop` prevents.
+    /// Whether real servers are removed one by one at shutdown, which `lvs_flush_on_stop` prevents.
     pub(crate) removes_real_servers_at_stop: bool,
     /// The SNMP tables, or `None` if SNMP is disabled.
     pub(crate) objects: Option<Objects>,
     /// Whether SNMP traps are enabled.
     pub(crate) traps: bool,
-    /// KEEPALIVED-MIB's traps for instances and sync groups are enabled.
+    /// Whether KEEPALIVED-MIB's traps for instances and sync groups are enabled.
     pub(crate) instance_traps: bool,
     /// Whether the control process must keep running without clients, because it sends events on its own.
     pub(crate) is_always_needed: bool,
@@ -80,13 +81,14 @@ pub(crate) struct InstanceDescription {
 }
 
 impl Description {
-    /// Sets whether the node has virtual servers, for a description made from a model that does not contain them.
+    /// Sets whether the node has virtual servers. Needed if the description was built from a configuration
+    /// that omits them.
     #[must_use]
     pub fn with_balancing(self, balances: bool) -> Self {
         Self { has_virtual_servers: balances, ..self }
     }
 
-    /// Extracts the description from `model`. `node` is the host name.
+    /// Extracts the non-secret settings from the configuration `model`. `node` is the host name.
     pub fn of(model: &Model, node: &str) -> Self {
         let mut groups = HashMap::new();
         for group in &model.sync_groups {

@@ -21,8 +21,8 @@ const MIN_COMPACT_BYTES: usize = 64 * 1024;
 pub struct History {
     /// The encoded changes, oldest first.
     packed: Vec<u8>,
-    /// For each instance, state and reason: one dropped change and the number of dropped changes. This keeps
-    /// the transition counters monotonic.
+    /// The number of dropped changes for each instance, state and reason, each stored with one such change as
+    /// its key. This keeps the transition counters monotonic.
     dropped: Vec<u8>,
     /// Length of `packed` that triggers the next compaction.
     full: usize,
@@ -52,7 +52,8 @@ impl History {
         unpack(&self.packed).map(|(change, _)| change)
     }
 
-    /// Iterates over the dropped changes: one for each instance, state and reason, with their number.
+    /// Iterates over the counts of dropped state changes. Each count comes with one change that identifies
+    /// its instance, state and reason.
     pub fn dropped(&self) -> impl Iterator<Item = (InstanceTransition, u64)> {
         unpack(&self.dropped).map(|(counted, _)| counted)
     }

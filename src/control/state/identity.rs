@@ -1,4 +1,5 @@
-//! Identifies an instance across reloads. Its name does not: a reload may rename instances or swap their names.
+//! Identifies an instance across reloads. Its name cannot do that, because a reload may rename instances or
+//! swap their names.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -7,17 +8,18 @@ use md5::{Digest, Md5};
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::VrrpInstance;
 
-/// Equal for two instances exactly when a reload continues one as the other.
+/// Identifies a VRRP instance across reloads, even if it is renamed. Two identities are equal exactly when a
+/// reload treats the instances as the same.
 ///
-/// It is a digest, because the history stores one with every state change. It is stable between versions, because the history
-/// survives an upgrade.
+/// It is a digest, because the history stores an identity with every state change. It is stable between
+/// versions, because the history survives an upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Identity(u64);
 
 impl Identity {
     /// Returns the identities of all instances of a configuration, in file order.
     pub fn of_all(instances: &[Arc<VrrpInstance>]) -> Vec<Self> {
-        // Like the engine, match instances that share a key by their order.
+        // Like the engine, distinguish instances that share a key by their position in the configuration.
         let mut occurrences = HashMap::new();
         let identify = |instance: &Arc<VrrpInstance>| {
             let key = instance.key();

@@ -1,4 +1,4 @@
-//! Caches the status of virtual servers, which the checker process reports in several parts.
+//! Caches the status of virtual servers, which the checker process reports in several pages.
 
 use std::net::SocketAddr;
 
@@ -13,7 +13,7 @@ use crate::api::{
     Timestamp, VirtualServer,
 };
 
-/// The status of all virtual servers from the last complete poll, and the parts received so far of the next
+/// The status of all virtual servers from the last complete poll, and the pages received so far of the next
 /// poll.
 #[derive(Debug, Default)]
 pub struct ServerCache {
@@ -37,7 +37,8 @@ struct CachedServer {
 }
 
 impl ServerCache {
-    /// Stores one part of a poll. Returns where the next part starts, or `None` if the poll is complete.
+    /// Stores one page of the checker process's status report. Returns the cursor of the next page, or `None`
+    /// if the report is complete.
     pub fn add_part(&mut self, part: StatusPage) -> Option<StatusCursor> {
         if part.is_first {
             self.incoming = Poll { servers: Vec::new(), error: part.error };
@@ -53,7 +54,7 @@ impl ServerCache {
                 }
                 (StatusItem::Real(real), Some(pool)) => pool.reals.push(real),
                 (StatusItem::Transition(turn), Some(pool)) => pool.changes.push(turn),
-                // The part with the virtual server was lost in a process restart.
+                // The page with the virtual server was lost in a process restart.
                 (StatusItem::Real(_) | StatusItem::Transition(_), None) => {}
             }
         }

@@ -17,7 +17,8 @@ pub(crate) type Status = (Arc<str>, InstanceStatus, Vec<Contribution>);
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct InstanceTransition {
     pub name: Arc<str>,
-    /// `None` in the history inherited from a version without identities; the name identifies the instance then.
+    /// Identifies the instance across reloads. `None` in a history inherited from an older version, where
+    /// only the name identifies the instance.
     #[serde(default)]
     pub identity: Option<Identity>,
     /// Time of the change.
@@ -54,7 +55,7 @@ pub struct StatusBatch {
     pub instances: Vec<Status>,
     /// The identity of each of `instances`.
     pub identities: Vec<Identity>,
-    /// The status that belongs to no instance. Only the last batch of a poll has it.
+    /// The status that is not specific to an instance. Only the last batch of a poll has it.
     pub overall: Option<GlobalStatus>,
 }
 
@@ -63,7 +64,7 @@ impl StatusBatch {
     pub const MAX_INSTANCES: usize = 64;
 }
 
-/// The part of the VRRP process's status that belongs to no instance.
+/// The part of the VRRP process's status that is not specific to an instance.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct GlobalStatus {
     /// The status of each `vrrp_script`, in configuration order.

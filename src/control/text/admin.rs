@@ -5,7 +5,7 @@ use chrono::{Local, Utc};
 use super::format::escape;
 use crate::api::{AdminStatus, Instance, Timestamp};
 
-/// Formats the state, such as "`what` since 12:00, by alice, until 13:00".
+/// Formats an administrative state, such as "`what` since 12:00, by alice, until 13:00".
 pub(crate) fn describe(state: &AdminStatus, what: &str) -> String {
     let mut text = format!("{what} since {}, by {}", clock(&state.since), escape(&state.by));
     if let Some(until) = &state.until {

@@ -88,7 +88,7 @@ pub(crate) fn remark(instance: &Instance) -> String {
 
 const STORE: &str = "the store of its lease does not answer";
 
-/// Returns the etcd error of an instance that is not trying to get its lease yet.
+/// Returns the etcd error of an instance that is not yet trying to acquire its etcd lease.
 fn standby_etcd_error(instance: &Instance) -> Option<&NoLease> {
     instance.store_fault.as_deref().filter(|_| instance.lacks_lease.is_none())
 }

@@ -1,4 +1,4 @@
-//! Formats the services of takeovers for `vrrpd status`, `vrrpd why` and `vrrpd status --check`.
+//! Formats the services of `vrrp_takeover` blocks for `vrrpd status`, `vrrpd why` and `vrrpd status --check`.
 
 use std::fmt::Write;
 

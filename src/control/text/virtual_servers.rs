@@ -149,8 +149,8 @@ pub(crate) struct Check {
     pub(crate) performance_data: String,
 }
 
-/// Grades the virtual servers. Lost quorum is CRITICAL. An IPVS error, or a real server that gets no traffic,
-/// is a WARNING.
+/// Evaluates the virtual servers for `status --check`. Lost quorum is CRITICAL. An IPVS error, or a real
+/// server that gets no traffic, is a WARNING.
 pub(crate) fn check(node: &Node) -> Check {
     let servers = &node.virtual_servers;
     let mut critical: Vec<String> = Vec::new();

@@ -1,4 +1,4 @@
-//! The services of takeovers on the web page: state, failure count and last exit reason.
+//! The services on the status page: state, failure count and last exit reason.
 
 use vrrpd_proto::takeover::services::ServiceState;
 

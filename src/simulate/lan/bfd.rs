@@ -6,9 +6,9 @@ use vrrpd_model::config::{BfdInstance, Model};
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::bfd::{LENGTH, Scope};
 
-/// Maps the name of a BFD session to the host and the session name at its other end, or to `None` if a reload
-/// has removed that end. Sessions that are not listed lead to an external router, and are up unless their
-/// path is set down.
+/// Maps the name of each BFD session to its peer's host number and session name, or to `None` if a reload has
+/// removed the peer's session. Sessions that are not listed lead to an external router, and are up unless
+/// their path is set down.
 pub(super) type BfdPeers = BTreeMap<String, Option<(usize, String)>>;
 
 /// A BFD packet in transit, with the receiver's name for the session.
@@ -46,14 +46,15 @@ pub(super) fn pair_sessions(hosts: &[&Model], before: &[BfdPeers]) -> Vec<BfdPee
     all
 }
 
-/// Whether the neighbor of session `one` can be the host with `model` and the session `other`. An address
-/// that a host has as a neighbor is not its own.
+/// Whether the neighbor of BFD session `one` can be the host that has the configuration `model` and the
+/// session `other`. An address that a host lists as a neighbor cannot be its own.
 fn leads_to(one: &BfdInstance, model: &Model, other: &BfdInstance) -> bool {
     let watches = model.bfd_instances.iter().any(|session| session.neighbor == one.neighbor);
     !watches && other.source.is_none_or(|source| source == one.neighbor)
 }
 
-/// Each session gets an interface of its own, because several sessions may have the same neighbor address.
+/// Returns a separate interface for the BFD session at `index`, because several sessions may have the same
+/// neighbor address.
 pub(super) fn scope_of(index: usize) -> Scope {
     Scope { vrf: None, interface: u32::try_from(index + 1).ok().and_then(IfIndex::new) }
 }

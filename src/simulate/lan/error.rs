@@ -4,7 +4,7 @@ use vrrpd_model::units::IfName;
 
 use super::HostState;
 
-/// A request that does not fit the simulated hosts.
+/// Why a simulation cannot be set up, or an operation cannot be applied to a simulated host.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// No host has this number. Hosts are numbered from 0.

@@ -31,7 +31,7 @@ pub struct HistoryEntry {
 /// An externally visible action of a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HostEvent {
-    /// The daemon or a replacement worker started.
+    /// The daemon started, or its VRRP process was restarted.
     Started,
     /// The daemon stopped in an orderly way.
     Stopped,
@@ -58,12 +58,12 @@ pub enum HostEvent {
 }
 
 impl History {
-    /// Returns the entries, oldest first.
+    /// Returns the recorded events, oldest first.
     pub fn entries(&self) -> impl Iterator<Item = &HistoryEntry> {
         self.entries.iter()
     }
 
-    /// Removes all entries.
+    /// Removes all recorded events.
     pub fn clear(&mut self) {
         self.entries.clear();
     }

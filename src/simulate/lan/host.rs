@@ -49,7 +49,7 @@ pub struct Interface {
     pub addresses: Vec<Prefix>,
 }
 
-/// An interface in the simulated kernel, with the segment it is connected to.
+/// An interface in the simulated kernel, with the network segment that it is connected to.
 #[derive(Clone, Debug)]
 pub(super) struct Port {
     pub(super) link: Link,
@@ -65,17 +65,20 @@ pub(super) enum Input {
     Address(LinkAddress),
     AddressGone(LinkAddress),
     RoutingGone(Box<Routing>),
-    /// Another host announced an address on this interface.
+    /// Another host sent a gratuitous ARP or neighbour advertisement, which arrived on this interface.
     Claimed(IfIndex, ReceivedClaim),
-    /// An agent has exited: the worker that waits for it, the call and the outcome.
+    /// A resource agent has exited. Holds the generation of the VRRP process that waits for it, the call ID and
+    /// the result.
     ServiceEnded(u32, CallId, CallResult),
     /// The path and the new value of a tracked file.
     File(String, i32),
-    /// A track script has exited: the worker that started it, the script, and whether it succeeded.
+    /// A track script has exited. Holds the generation of the VRRP process that started it, the script, and
+    /// whether it succeeded.
     CheckEnded(u32, ScriptId, Arc<VrrpScript>, bool),
-    /// An etcd response for the worker with this number.
+    /// An etcd response for the VRRP process with this generation number.
     StoreAnswered(u32, QueryReply),
-    /// A fence agent has exited: the worker that waits for it, the call and the outcome.
+    /// A fence agent has exited. Holds the generation of the VRRP process that waits for it, the call ID and
+    /// the result.
     FenceEnded(u32, CallId, Outcome),
 }
 
@@ -84,7 +87,7 @@ pub(super) enum Input {
 pub(super) struct HeldAddress {
     pub(super) since: Instant,
     pub(super) prefix_len: u8,
-    /// The instance that added the address, if that instance has a lease.
+    /// The instance that added the address, if that instance uses an etcd lease.
     pub(super) instance: Option<InstanceId>,
     /// When the address's lifetime ends and the kernel removes it.
     pub(super) until: Option<Instant>,
@@ -112,13 +115,13 @@ pub struct Host {
     /// Packets that arrived while the daemon was paused, with their arrival times.
     pub(super) packets: VecDeque<(Instant, Listen, Rc<Packet>)>,
     pub(super) queued_inputs: VecDeque<Input>,
-    /// The instance states that a dead worker has left for its successor.
+    /// The instance states from which a restarted VRRP process resumes.
     pub(super) resume_states: Vec<ResumeState>,
     /// Switchovers and maintenance in effect, as the supervisor stores them.
     pub(super) duties: Vec<(InstanceKey, AdminOverride)>,
     /// The unmanaged services, which the supervisor keeps on disk.
     pub(super) unmanaged: Unmanaged,
-    /// Results of operator commands, with their numbers.
+    /// Replies to operator commands, each with the ID of its command.
     pub(super) answers: Vec<(u32, OperatorReply)>,
     /// The engine's deadline, and the slightly later time at which the daemon will wake for it.
     pub(super) wake: Option<(Instant, Instant)>,
@@ -129,15 +132,16 @@ pub struct Host {
     pub(super) services: Services,
     pub(super) saved: SavedServices,
     pub(super) fence_calls: Vec<FenceCall>,
-    /// For each instance with a lease, the time by which its addresses must have expired.
+    /// For each instance with an etcd lease, the time by which the kernel must have removed its VIPs.
     pub(super) expiries: Vec<(InstanceId, Instant)>,
-    /// The leases that a dead worker has left for its successor.
+    /// The etcd leases that a restarted VRRP process inherits.
     pub(super) leases: Vec<SavedLease>,
     /// The daemon is shutting down, and exits when its services have stopped.
     pub(super) is_stopping: bool,
-    /// The supervisor was killed: a new daemon takes over when this worker has exited.
+    /// Whether the supervisor was killed. A new daemon then starts when the VRRP process has exited.
     pub(super) restart_pending: bool,
-    /// Store requests that were sent before this time, by the host's clock, get no response: the store process was dead.
+    /// When the etcd client process was last restarted, by the host's clock. Requests sent earlier get no
+    /// response.
     pub(super) store_process_since: Instant,
     /// The BFD sessions with other simulated hosts, or `None` while no BFD process runs.
     pub(super) sessions: Option<Sessions>,
@@ -153,7 +157,7 @@ pub struct Host {
 }
 
 impl Host {
-    /// Creates host `number` in the powered-off state.
+    /// Creates the simulated host with this number, powered off.
     pub(super) fn new(number: usize, machine: Machine) -> Result<Self, Error> {
         let mut ports: Vec<Port> = Vec::with_capacity(machine.interfaces.len());
         for Interface { name, segment, addresses } in machine.interfaces {
@@ -216,7 +220,8 @@ impl Host {
         &self.duties
     }
 
-    /// The answers to commands, with their numbers, that [`Lan::answers`](super::Lan::answers) has not removed yet.
+    /// Returns the replies to operator commands that [`Lan::answers`](super::Lan::answers) has not removed
+    /// yet, each with the ID of its command.
     pub fn answers(&self) -> &[(u32, OperatorReply)] {
         &self.answers
     }
@@ -241,8 +246,8 @@ impl Host {
         self.held.keys().map(|(address, _)| *address)
     }
 
-    /// Returns since when the host has `address`. For its own addresses that is [`Instant::ZERO`], unless it
-    /// is powered off.
+    /// Returns since when the host has `address`. For a permanent interface address that is
+    /// [`Instant::ZERO`], unless the host is powered off.
     pub fn holds_since(&self, address: IpAddr) -> Option<Instant> {
         let held = self.held.iter().filter(|((held, _), _)| *held == address).map(|(_, held)| held.since);
         let is_own = self.state != HostState::Off && self.ports.iter().any(|port| port.has(address));
@@ -259,17 +264,18 @@ impl Host {
         self.services.is_running(service)
     }
 
-    /// How many stops of a service have exited with an error or timed out since the host was powered on.
+    /// Returns how many attempts to stop a service have failed or timed out since the host was powered on.
     pub fn failed_stops(&self, service: &str) -> u32 {
         self.services.failed_stops(service)
     }
 
-    /// The agent actions in progress, by service, including those that a dead worker or a killed agent has left behind.
+    /// Returns the resource agent actions in progress, with their service names. Includes actions that
+    /// outlive a dead VRRP process or a killed agent.
     pub fn agent_actions(&self) -> impl Iterator<Item = (&str, Task)> {
         self.services.actions()
     }
 
-    /// Whether the worker has lost its supervisor, so that it would get no successor.
+    /// Whether the supervisor has been killed, so that the VRRP process would not be restarted if it died.
     pub fn is_unsupervised(&self) -> bool {
         self.restart_pending
     }
@@ -303,7 +309,7 @@ impl Host {
         self.ports.iter().find(|port| port.link.index == index)
     }
 
-    /// Returns the links and addresses that a starting worker reads from the kernel.
+    /// Returns the links and addresses that the VRRP process reads from the kernel at startup.
     pub(super) fn initial_inputs(&self) -> Vec<Input> {
         let links = self.ports.iter().map(|port| Input::Link(port.link.clone()));
         let own = self.ports.iter().flat_map(Port::link_addresses);
@@ -312,7 +318,7 @@ impl Host {
         links.chain(own.chain(held).map(Input::Address)).collect()
     }
 
-    /// Returns the interface through which a packet for `destination` arrives from `segment`.
+    /// Returns the interface on the network segment `segment` that receives packets for `destination`.
     pub(super) fn interface_for(&self, segment: usize, destination: IpAddr) -> Option<IfIndex> {
         let mut there =
             self.ports.iter().filter(|port| port.segment == segment && port.link.stacking.is_none());
@@ -320,7 +326,8 @@ impl Host {
         there.find(meant).map(|port| port.link.index)
     }
 
-    /// The interface on `segment` where this host waits for a peer to announce `address`.
+    /// Returns the interface on the network segment `segment` where this host waits for a peer to announce
+    /// the VIP `address` during a switchover.
     pub(super) fn awaiting_interface(&self, segment: usize, address: IpAddr) -> Option<IfIndex> {
         if self.holds_since(address).is_some() {
             return None;

@@ -1,7 +1,7 @@
 //! A simulated LAN: the real engine of each host, a virtual clock, and a network that delays, loses and partitions.
 //!
 //! A run depends only on its configurations, its seed and the operations applied to it. It uses no sockets, processes or
-//! real clock. An [observer](Witness) sees every event, and [`History`] is one that records them.
+//! real clock. An [`Observer`] sees every event, and [`History`] is one that records them.
 //!
 //! ```
 //! use std::time::Duration;

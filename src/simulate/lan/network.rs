@@ -16,10 +16,10 @@ pub struct Network {
     pub delay: Duration,
     /// Maximum random addition to the delay, which can reorder packets.
     pub jitter: Duration,
-    /// Gratuitous ARP and neighbour advertisements are not delivered, as in a cloud network.
+    /// Whether gratuitous ARP and neighbour advertisements are dropped, as in a cloud network.
     pub drops_announcements: bool,
     hosts: usize,
-    /// The interrupted paths, as segment, sender and receiver.
+    /// The paths that drop all packets, as (network segment, sending host, receiving host).
     cuts: BTreeSet<(usize, usize, usize)>,
 }
 
@@ -42,12 +42,13 @@ impl Network {
         self.cuts.insert((segment, from, to));
     }
 
-    /// Undoes [`Self::cut`].
+    /// Delivers packets from host `from` to host `to` again, undoing [`Self::cut`].
     pub fn restore(&mut self, segment: usize, from: usize, to: usize) {
         self.cuts.remove(&(segment, from, to));
     }
 
-    /// Partitions `segment`, so that only hosts within the same one of `islands` reach each other.
+    /// Partitions a network segment. Two hosts reach each other only if one of the groups in `islands`
+    /// contains both.
     pub fn partition(&mut self, segment: usize, islands: &[&[usize]]) {
         self.cuts.retain(|(other, ..)| *other != segment);
         let together = |a, b| islands.iter().any(|island| island.contains(&a) && island.contains(&b));
@@ -56,7 +57,7 @@ impl Network {
         self.cuts.extend(apart.map(|(from, to)| (segment, from, to)));
     }
 
-    /// Restores all interrupted paths.
+    /// Removes all cuts and partitions from the network.
     pub fn heal(&mut self) {
         self.cuts.clear();
     }
@@ -66,7 +67,7 @@ impl Network {
         !self.cuts.contains(&(segment, from, to))
     }
 
-    /// Draws the transit times of one packet: none if it is lost, two if it is duplicated.
+    /// Returns random transit times for one packet: none if it is lost, two if it is duplicated.
     pub(super) fn transit_times(&self, random: &mut Random) -> [Option<Duration>; 2] {
         let first = (!random.chance(self.loss)).then(|| self.delay + random.up_to(self.jitter));
         let second = first.filter(|_| random.chance(self.duplication));

@@ -15,7 +15,7 @@ pub trait Observer {
     fn observe(&mut self, step: &Step<'_>);
 }
 
-/// One event of one host, with its consequences.
+/// One simulation step: an event that a host has handled, with the resulting actions and address changes.
 #[derive(Clone, Copy)]
 pub struct Step<'a> {
     /// Simulation time of the event.
@@ -37,11 +37,12 @@ pub struct Step<'a> {
 /// The event that caused a [`Step`].
 #[derive(Clone, Copy, Debug)]
 pub enum Cause<'a> {
-    /// The worker reads existing state, before it starts or applies a new configuration.
+    /// The VRRP process reads kernel state or saved state, before it starts its instances or applies a new
+    /// configuration.
     Setup,
     /// The daemon starts.
     Start,
-    /// A new worker resumes the state of a dead one.
+    /// A restarted VRRP process resumes from the state of its predecessor.
     Resume,
     /// The engine's deadline has passed.
     Due,
@@ -89,6 +90,6 @@ pub enum Cause<'a> {
     Command,
     /// The configuration was reloaded.
     Reload,
-    /// The daemon was asked to stop.
+    /// The daemon received a stop request.
     Stop,
 }

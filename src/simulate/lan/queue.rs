@@ -19,13 +19,14 @@ pub(super) enum Scheduled {
     Packet(IfIndex, Rc<Packet>),
     Session(BfdPacket),
     Input(Input),
-    /// A request reaches etcd, with the worker that sent it and the send time on that host's clock.
+    /// A request reaches etcd. Holds the generation of the VRRP process that sent it, and the send time on that
+    /// host's clock.
     StoreRequest(Box<EtcdQuery>, u32, Instant),
-    /// The lifetime of an address may have ended.
+    /// An address may have reached the end of its lifetime, in which case the kernel removes it.
     Expiry(IpAddr, IfIndex),
-    /// A fence agent that this worker called finishes.
+    /// A fence agent call ends. Holds the generation of the calling VRRP process and the call ID.
     Fence(u32, CallId),
-    /// The agent job with this number is finished.
+    /// The resource agent call with this job number ends.
     Agent(u64),
     /// The host is powered on after a reboot by a fence agent.
     Power,

@@ -1,19 +1,20 @@
-//! The state file and the takeover file, through which a simulated worker passes its services to a successor.
+//! Simulates the files in which the VRRP process saves the state of its services, so that it can resume after
+//! a restart.
 
 use vrrpd_proto::engine::{Engine, Event, SavedTakeover};
 use vrrpd_proto::takeover::services::{CallId, Condition};
 
-/// What a worker has saved about its services.
+/// The state of the services that the VRRP process saves for its next restart.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SavedServices {
     conditions: Vec<(String, Condition)>,
-    /// Services that a reload has removed and that may still run, by takeover and number.
+    /// Services that a reload has removed and that may still run, as (`vrrp_takeover` name, service number).
     left_running: Vec<(String, u64)>,
     takeovers: Vec<SavedTakeover>,
 }
 
 impl SavedServices {
-    /// Saves conditions only when the engine reports a change, as the real worker does.
+    /// Saves the service states, but only when the engine reports a change, as the real VRRP process does.
     pub(super) fn update(&mut self, engine: &mut Engine) {
         if let Some(takeovers) = engine.saved_takeovers() {
             self.takeovers = takeovers;
@@ -24,12 +25,12 @@ impl SavedServices {
         self.left_running = left_running.collect();
     }
 
-    /// A new daemon does not trust the conditions that a killed one has left.
+    /// Discards the saved service states, because a new daemon does not trust those of a killed daemon.
     pub(super) fn forget_conditions(&mut self) {
         self.conditions.clear();
     }
 
-    /// Drops each saved call for which `adopt` finds no agent process.
+    /// Drops each saved resource agent call for which `adopt` finds no running agent.
     pub(super) fn adopt_calls(&mut self, mut adopt: impl FnMut(CallId) -> bool) {
         for takeover in &mut self.takeovers {
             if takeover.call().is_some_and(|call| !adopt(call.id)) {
@@ -38,7 +39,7 @@ impl SavedServices {
         }
     }
 
-    /// The events that a successor handles before [`Event::Start`].
+    /// Returns the events that restore the saved state in a restarted VRRP process, before [`Event::Start`].
     pub(super) fn events(&self) -> Vec<Event<'static>> {
         vec![
             Event::LeftRunning(self.left_running.clone()),

@@ -1,4 +1,5 @@
-//! Services of a simulated host and their agent processes. This is what really runs, whatever the engine has recorded.
+//! The services of a simulated host and their resource agents. This is their actual state, which may differ
+//! from what the engine has recorded.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,40 +7,40 @@ use std::time::Duration;
 use vrrpd_proto::takeover::services::{AgentSignal, CallId, CallResult, Task};
 use vrrpd_proto::track::Outcome;
 
-/// Duration of an ordinary agent call.
+/// Duration of an ordinary resource agent call.
 pub(super) const CALL: Duration = Duration::from_millis(200);
 /// Duration of a call with [`AgentBehavior::Sluggish`].
 const LONG_CALL: Duration = Duration::from_secs(2);
-/// `OCF_ERR_GENERIC`.
+/// The resource agent exit status `OCF_ERR_GENERIC`.
 const FAILED: i32 = 1;
-/// `OCF_NOT_RUNNING`.
+/// The resource agent exit status `OCF_NOT_RUNNING`.
 const NOT_RUNNING: i32 = 7;
 
-/// How an agent behaves when it is called.
+/// How a simulated resource agent or fence agent behaves when it is called.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum AgentBehavior {
-    /// Performs the action in 200 ms.
+    /// The agent performs the action in 200 ms.
     #[default]
     Works,
-    /// Exits with status 1. A start leaves the service partly started.
+    /// The agent exits with status 1. A failed start leaves the service partly started.
     Fails,
-    /// Ignores `SIGTERM` and never exits by itself.
+    /// The agent ignores `SIGTERM` and never exits by itself.
     Hangs,
-    /// Exits with status 0 without completing the action.
+    /// The agent exits with status 0 without completing the action.
     FalseSuccess,
-    /// Performs the action in 2 s.
+    /// The agent performs the action in 2 s.
     Sluggish,
-    /// Performs the action in this time.
+    /// The agent performs the action in the given time.
     Slow(Duration),
-    /// Waits for another daemon, which performs the action after this time even if the agent has been killed. Until
-    /// then, other calls see no sign of the action.
+    /// The agent waits for another daemon, which performs the action after the given time even if the agent
+    /// has been killed. Until then, other calls see no sign of the action.
     Delegates(Duration),
     /// Like [`Self::Works`], but exits with status 1 if the service is not running, as the `Route` agent does for `stop`.
     FailsIfStopped,
 }
 
 impl AgentBehavior {
-    /// How long a call takes; `None` if it never ends.
+    /// Returns how long an agent call takes, or `None` if it never ends.
     fn duration(self) -> Option<Duration> {
         match self {
             Self::Works | Self::Fails | Self::FalseSuccess | Self::FailsIfStopped => Some(CALL),
@@ -58,15 +59,17 @@ enum Activity {
     Running,
 }
 
-/// An agent call, from its start until its work is finished or aborted.
+/// A resource agent call, from its start until its work is finished or aborted.
 #[derive(Clone, Debug)]
 struct Job {
     service: String,
     task: Task,
     behavior: AgentBehavior,
-    /// The worker that waits for the agent, and its ID for the call. `None` once the agent has been killed.
+    /// The generation of the VRRP process that waits for the agent, and the call ID. `None` once the agent
+    /// has been killed.
     caller: Option<(u32, CallId)>,
-    /// The agent was adopted, and the kernel does not report its exit status (Linux before 6.15).
+    /// Whether the agent's exit status is unavailable: a restarted VRRP process adopted the agent, and Linux
+    /// before 6.15 reports the status only to the parent.
     is_status_lost: bool,
 }
 
@@ -75,15 +78,16 @@ struct Job {
 pub(super) struct Services {
     active: BTreeMap<String, Activity>,
     behaviors: BTreeMap<(String, Task), AgentBehavior>,
-    /// Keyed by a number that is never reused on this host.
+    /// The resource agent calls in progress, keyed by a job number that is never reused on this host.
     jobs: BTreeMap<u64, Job>,
     next_job: u64,
-    /// How many stops of each service have exited with an error or timed out.
+    /// For each service, how many attempts to stop it have failed or timed out.
     failed_stops: BTreeMap<String, u32>,
 }
 
 impl Services {
-    /// The state after a power loss: nothing runs, and agents keep their design but not their faults.
+    /// Returns the state after a power loss: no service runs. Agents keep permanent traits such as `Slow`,
+    /// and lose injected faults such as `Hangs`.
     pub(super) fn after_power_loss(mut self) -> Self {
         self.behaviors.retain(|_, habit| {
             matches!(
@@ -107,17 +111,19 @@ impl Services {
         self.failed_stops.get(service).copied().unwrap_or_default()
     }
 
-    /// The actions in progress, including delegated ones whose agent has been killed.
+    /// Returns the resource agent actions in progress, including those that another daemon continues after
+    /// the agent was killed.
     pub(super) fn actions(&self) -> impl Iterator<Item = (&str, Task)> {
         self.jobs.values().map(|job| (job.service.as_str(), job.task))
     }
 
-    /// Kills the monitors and probes of a dead worker.
+    /// Kills the resource agents that were monitoring or probing services for a VRRP process that has died.
     pub(super) fn kill_monitors(&mut self) {
         self.jobs.retain(|_, job| matches!(job.task, Task::Start | Task::Stop));
     }
 
-    /// Makes `worker` wait for the agent of its predecessor's call. Returns whether that agent is still running.
+    /// Hands the agent call `id` over to the restarted VRRP process, whose generation is `worker`. Returns
+    /// whether the agent is still running.
     pub(super) fn adopt(&mut self, worker: u32, id: CallId, is_status_lost: bool) -> bool {
         let Some(job) = self.jobs.values_mut().find(|job| job.caller == Some((worker - 1, id))) else {
             return false;
@@ -127,7 +133,7 @@ impl Services {
         true
     }
 
-    /// Starts an agent. Returns the job number and the duration of the job.
+    /// Starts a resource agent call. Returns its job number and its duration.
     pub(super) fn spawn(
         &mut self,
         caller: (u32, CallId),
@@ -150,7 +156,7 @@ impl Services {
         (self.next_job, habit.duration())
     }
 
-    /// Signals the agent of a call. Returns whether that terminates it.
+    /// Sends a signal to a running resource agent. Returns whether the signal terminates the agent.
     pub(super) fn signal(&mut self, caller: (u32, CallId), how: AgentSignal) -> bool {
         let Some((&number, job)) = self.jobs.iter().find(|(_, job)| job.caller == Some(caller)) else {
             return false;
@@ -178,7 +184,8 @@ impl Services {
         }
     }
 
-    /// Completes a job. Returns the worker that waits for it, with its call ID and the result.
+    /// Completes a resource agent call. Returns the generation of the VRRP process that waits for it, the
+    /// call ID and the result.
     pub(super) fn finish(&mut self, number: u64) -> Option<(u32, CallId, CallResult)> {
         let job = self.jobs.remove(&number)?;
         let outcome = Outcome::Exited(self.apply(&job));
@@ -196,7 +203,8 @@ impl Services {
         }
     }
 
-    /// Applies the effect of a finished job and returns the agent's exit status.
+    /// Applies the effect of a finished resource agent call to its service, and returns the agent's exit
+    /// status.
     fn apply(&mut self, job: &Job) -> i32 {
         let activity = self.active.get(&job.service).copied();
         match job.behavior {

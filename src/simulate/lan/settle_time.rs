@@ -19,8 +19,8 @@ pub(super) fn longest_wait(model: &Model) -> Duration {
     model.global.startup_delay + waits.sum::<Duration>()
 }
 
-/// Returns the longest wait of an instance. It allows two master down intervals at the lowest priority, for a
-/// master that falls silent just after an advert.
+/// Returns the longest time that an instance can take to change state. This includes two master down
+/// intervals at the lowest priority, for a master that fails just after an advert.
 fn of_instance(instance: &VrrpInstance) -> Duration {
     let lowest = Priority::clamped(1);
     let down = master_down(lowest, instance.advert_interval, instance.down_timer_adverts);
@@ -31,8 +31,8 @@ fn of_instance(instance: &VrrpInstance) -> Duration {
     down.saturating_mul(2) + preempt_delay
 }
 
-/// Returns the longest wait of a BFD session, which needs several packets at its idle interval to come up
-/// again.
+/// Returns the longest time that a BFD session can take to change state. It needs several packets at its idle
+/// interval to come up again.
 fn of_session(session: &BfdInstance) -> Duration {
     let slowest = session.idle_tx.max(session.min_tx).max(session.min_rx);
     slowest * u32::from(session.multiplier.get().max(5))

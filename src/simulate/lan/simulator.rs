@@ -30,7 +30,7 @@ const SOCKET: usize = 256;
 /// TTL of a BFD packet that has crossed no router.
 const SINGLE_HOP_TTL: u8 = 255;
 
-/// Simulated hosts, the network between them, and an etcd.
+/// A simulation of several hosts, the network between them, and an etcd cluster.
 pub struct Lan<W = History> {
     /// Delay, loss and partitions of the network.
     pub network: Network,
@@ -38,7 +38,7 @@ pub struct Lan<W = History> {
     pub random: Random,
     /// Maximum random delay with which a daemon wakes for a timer.
     pub lateness: Duration,
-    /// Is called after every event of every host.
+    /// The observer, which is called after every event of every host.
     pub observer: W,
     /// The simulated etcd.
     pub store: Store,
@@ -48,7 +48,7 @@ pub struct Lan<W = History> {
     pub fence_count: u32,
     hosts: Vec<Host>,
     now: Instant,
-    /// Time of the last change of a state or an address, or of the last injected fault.
+    /// When a VRRP state or an address last changed, or a fault was last injected.
     changed: Instant,
     /// Addresses that the current event has added. The next field has those it has removed.
     added: Vec<IpAddr>,
@@ -69,7 +69,7 @@ pub struct Holder {
     pub since: Instant,
 }
 
-/// A timer of the host with this number.
+/// The VRRP or BFD timer of the simulated host with this number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
     Engine(usize),

@@ -13,13 +13,14 @@ const CHALLENGE_TTL: Duration = Duration::from_secs(4);
 /// The simulated etcd cluster that all hosts share.
 #[derive(Debug, Default)]
 pub struct Store {
-    /// Per thousand, how many requests are delayed, how many are lost, and how many responses are lost.
+    /// Probability, per thousand, of each of these faults: a delayed request, a lost request and a lost
+    /// response.
     pub loss: u64,
     /// Hosts that cannot reach etcd.
     pub cut: Vec<usize>,
-    /// No host can reach etcd.
+    /// Whether etcd is unreachable for all hosts.
     pub is_down: bool,
-    /// The NOSPACE alarm is active: leases are renewed and revoked, but none is granted.
+    /// Whether etcd's NOSPACE alarm is active: leases are renewed and revoked, but none is granted.
     pub is_full: bool,
     /// Extra time that every query takes.
     pub latency: Duration,
@@ -27,13 +28,13 @@ pub struct Store {
     electing_until: Option<Instant>,
     /// The leases, with their expiry times and TTLs.
     leases: Vec<(LeaseId, Instant, Duration)>,
-    /// The holder keys, as takeover name, lease and node.
+    /// The etcd keys that record which node holds each lease, as (`vrrp_takeover` name, lease ID, node).
     holders: Vec<(String, LeaseId, String)>,
-    /// The fencing records of nodes that may still run services, by takeover name.
+    /// The fencing records of nodes that may still run services, by `vrrp_takeover` name.
     marks: Vec<(String, FencingRecord)>,
-    /// Requests to take over a lease, as takeover name, challenger and expiry time.
+    /// Requests to take over a lease, as (`vrrp_takeover` name, requesting node, expiry time).
     requests: Vec<(String, Challenger, Instant)>,
-    /// Imitates a lease holder of an older version, which ignores requests to take over.
+    /// Whether the node that holds a lease ignores requests to take it over, as older versions of vrrpd do.
     pub ignores_requests: bool,
 }
 
@@ -58,7 +59,7 @@ impl Store {
         self.electing_until.filter(|until| *until > now)
     }
 
-    /// Executes one request at the simulation time `now`.
+    /// Executes one etcd request at the simulation time `now`.
     pub(super) fn answer(&mut self, now: Instant, asked: &EtcdQuery) -> Response {
         self.leases.retain(|(_, ends, _)| *ends > now);
         self.holders.retain(|(_, lease, _)| self.leases.iter().any(|(known, ..)| known == lease));
@@ -137,7 +138,8 @@ impl Store {
     }
 }
 
-/// Returns the highest-priority challenger for the takeover of this request.
+/// Returns the highest-priority node that has requested the lease of the `vrrp_takeover` block named in
+/// `asked`.
 fn best_challenger(requests: &[(String, Challenger, Instant)], asked: &EtcdQuery) -> Option<Challenger> {
     let theirs = requests.iter().filter(|(takeover, ..)| *takeover == asked.takeover);
     theirs.map(|(_, asker, _)| *asker).max_by_key(|asker| (asker.challenge.priority, asker.address))

@@ -8,12 +8,12 @@ use vrrpd_model::units::{Family, IfName};
 use super::host::MAX_HOSTS;
 use super::{Error, Interface, Machine};
 
-/// Returns one host for each configuration.
+/// Returns one simulated host for each configuration.
 ///
-/// Interfaces that run the same virtual router (same VRID and a common VIP) share a segment, whatever their
-/// names. Other interfaces share a segment if they have the same name. A host gets its configured source
-/// addresses, and the address that all its unicast peers list for it. Otherwise it gets a default address,
-/// which is higher for hosts later in the list.
+/// Interfaces that run the same virtual router (same VRID and a common VIP) share a network segment, whatever
+/// their names. Other interfaces share a segment if they have the same name. A host gets its configured
+/// source addresses, and the address that all its unicast peers list for it. Otherwise it gets a default
+/// address, which is higher for hosts later in the list.
 ///
 /// # Errors
 /// [`Error::TooManyHosts`].
@@ -67,8 +67,8 @@ fn interface_of(instance: &VrrpInstance) -> Option<IfName> {
     named.cloned().or_else(|| IfName::new("eth0"))
 }
 
-/// Returns the segment on which an earlier host runs the same virtual router, or else has an interface of the
-/// same name.
+/// Returns the network segment for the interface `name`: that on which an earlier host runs the same virtual
+/// router, or else has an interface of the same name.
 fn segment_of(name: &IfName, model: &Model, before: &[Machine]) -> Option<usize> {
     let on = |name: &IfName, model: &Model| -> Vec<_> {
         let there = model.instances.iter().filter(|instance| interface_of(instance).as_ref() == Some(name));
@@ -113,7 +113,8 @@ fn own_addresses(name: &IfName, number: usize, models: &[Model], host: u8) -> Ve
     addresses.iter().filter_map(|address| Prefix::new(*address, length(address))).collect()
 }
 
-/// Returns the address that every other host lists as a peer of this virtual router, and this host does not.
+/// Infers a host's own address: the unicast peer that all other hosts list for this virtual router and this
+/// host does not.
 fn known_to_peers(instance: &VrrpInstance, number: usize, models: &[Model]) -> Option<IpAddr> {
     let own = peers(instance)?;
     let others = models.iter().enumerate().filter(|(other, _)| *other != number);

@@ -20,10 +20,11 @@ use super::time::Time;
 
 /// Duration of a health check that succeeds.
 const CHECK_DURATION: Duration = Duration::from_millis(10);
-/// Initial value of a balancer's clock. It is not zero, so that times in the past can be represented.
+/// Initial value of a simulated load balancer's clock. It is not zero, so that times in the past can be
+/// represented.
 const START_TIME: Duration = Duration::from_secs(1_000);
 
-/// The real servers that get traffic, from each of these times on.
+/// A timeline of the real servers that get traffic. Each entry applies from its time until the next entry.
 type Timeline = Vec<(Time, Vec<String>)>;
 
 /// The timeline of a virtual server: from each time on, the nodes that clients reach and the real servers
@@ -42,7 +43,7 @@ struct SharedServer {
     indices: Vec<(usize, usize)>,
 }
 
-/// An event that affects the balancer of a node.
+/// An event that affects the simulated load balancer of a node.
 #[derive(Clone, Debug)]
 enum Input {
     Starts,
@@ -56,7 +57,8 @@ enum Input {
     Server(SocketAddr, bool),
 }
 
-/// The balancer of one node, with its environment.
+/// The simulated load balancer of one node, with its clock, its running health checks and the state of the
+/// real servers.
 struct Director<'m> {
     model: &'m Model,
     now: Instant,
@@ -80,7 +82,7 @@ pub(super) fn real_servers<'m>(models: impl Iterator<Item = &'m Model>) -> BTree
     titles.flat_map(|(_, reals)| reals).filter_map(|real| real.parse().ok()).collect()
 }
 
-/// Runs the balancers of all nodes, and returns the timeline of each virtual server.
+/// Runs the load balancers of all nodes, and returns the timeline of each virtual server.
 pub(super) fn balance(
     models: &[Model],
     events: &[Event],
@@ -125,7 +127,7 @@ pub(super) fn balance(
     all.collect()
 }
 
-/// Returns the balancer inputs that a scenario event causes on `node`, if any.
+/// Returns the inputs that a scenario event causes for the load balancer of `node`, if any.
 fn inputs_of(event: &Event, node: usize) -> Vec<(Time, Input)> {
     let (begin, end) = match &event.effect {
         Effect::Kill(whose) | Effect::Stop(whose) if *whose == node => (Input::Ends, Input::Starts),
@@ -139,8 +141,8 @@ fn inputs_of(event: &Event, node: usize) -> Vec<(Time, Input)> {
     [Some((event.at, begin)), event.until.map(|at| (at, end))].into_iter().flatten().collect()
 }
 
-/// Merges the nodes' timelines into what clients see: the tables of the nodes that hold the VIP, or of all
-/// nodes if no instance manages that address.
+/// Merges the nodes' timelines into what clients see: the IPVS tables of the nodes that hold the VIP, or of
+/// all nodes if no instance manages that address.
 fn merge_timelines(
     owners: Option<&Owners>,
     tables: &HashMap<usize, &Timeline>,

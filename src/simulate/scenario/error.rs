@@ -25,7 +25,7 @@ pub enum Error {
 /// What is wrong with the argument of an event option or of `--expect`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ArgumentError {
-    /// The argument does not have the given form.
+    /// The argument does not match the expected syntax, which the string describes.
     #[error("expected {0}")]
     Syntax(String),
     #[error(transparent)]
@@ -47,12 +47,12 @@ pub enum ArgumentError {
     /// `--cut` names the same node twice.
     #[error("a node hears itself")]
     SameNode,
-    /// `--cut` names two nodes that are not on a common segment.
+    /// `--cut` names two nodes that share no network segment.
     #[error("they share no network")]
     NoSharedNetwork,
     #[error("no such instance; did you mean `{0}`?")]
     MisspeltInstance(String),
-    /// A state expectation does not name its instance, although there are several.
+    /// An `--expect` option for a VRRP state names no instance, although there are several.
     #[error("there are {count} instances; say which: {example}")]
     AmbiguousInstance { count: usize, example: String },
     #[error("there is no virtual server")]

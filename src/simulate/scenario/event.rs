@@ -55,7 +55,7 @@ impl Kind {
     }
 }
 
-/// The effect of an event. Nodes are given by their numbers.
+/// The effect of a scenario event. Nodes are identified by their index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
     Kill(usize),
@@ -73,7 +73,7 @@ pub(super) enum Effect {
         name: String,
         up: bool,
     },
-    /// A real server responds or not, as seen from one node or from all.
+    /// A real server starts or stops responding, to one node or to all nodes.
     Server {
         node: Option<usize>,
         real: SocketAddr,

@@ -13,14 +13,14 @@ use super::record::Condition;
 use super::report::{Change, ExpectationResult, Report, Traffic, VirtualServer};
 use super::time::Time;
 
-/// Overlap that `one-owner` tolerates. In a handover both nodes hold the VIP until the old master receives
-/// the new master's advert, and slightly longer on a busy machine.
+/// How long two nodes may hold a VIP at once without failing `--expect one-owner`. In a handover both hold it
+/// until the old master receives the new master's advert, and slightly longer on a busy machine.
 const HANDOVER: Time = Time(std::time::Duration::from_millis(10));
 
-/// The states that an expectation can name.
+/// The VRRP states that `--expect` accepts.
 const STATES: [&str; 3] = ["master", "backup", "fault"];
 
-/// The forms of an expectation, for error messages.
+/// The accepted forms of `--expect`, for error messages.
 const FORMS: &str = "one-owner, unserved<TIME, master=NODE@TIME, traffic=ADDRESS:PORT@TIME or no-server<TIME";
 
 /// A parsed `--expect` option.
@@ -41,12 +41,12 @@ enum Expected {
         node: usize,
         at: Time,
     },
-    /// The real server gets traffic at this time.
+    /// `traffic=ADDRESS:PORT@TIME`: the real server gets traffic at this time.
     Traffic {
         real: SocketAddr,
         at: Time,
     },
-    /// No reachable virtual server is without real servers for this long.
+    /// `no-server<TIME`: a reachable virtual server never lacks real servers for this long.
     NoServer(Time),
 }
 

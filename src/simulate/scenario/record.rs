@@ -30,7 +30,7 @@ pub(super) enum Condition {
 }
 
 impl Condition {
-    /// Returns the name used in the JSON report.
+    /// Returns the name of the state in the JSON report.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Running(State::Init) => "init",
@@ -45,7 +45,7 @@ impl Condition {
     }
 }
 
-/// A change of an instance's condition on one node.
+/// A state change of an instance on one node, which includes the node stopping or crashing.
 #[derive(Clone, Debug)]
 pub(super) struct Change {
     pub(super) at: Time,
@@ -55,7 +55,7 @@ pub(super) struct Change {
     pub(super) reason: String,
 }
 
-/// A notify script that would run.
+/// A notify script that a real node would run at this point of the simulation.
 #[derive(Clone, Debug)]
 pub(super) struct Hook {
     pub(super) at: Time,
@@ -72,7 +72,7 @@ pub(super) struct SessionState {
     pub(super) up: bool,
 }
 
-/// The nodes that hold a VIP, from each of these times on.
+/// A timeline of the nodes that hold a VIP. Each entry applies from its time until the next entry.
 pub(super) type Owners = Vec<(Time, Vec<usize>)>;
 
 /// Everything that has been observed in a scenario so far.
@@ -141,7 +141,7 @@ impl Record {
         }
     }
 
-    /// Records all VIPs and instance conditions after an injected fault, which may change them without an
+    /// Records the state of all VIPs and instances after an injected fault, which may change them without an
     /// engine event.
     pub(super) fn sample(&mut self, at: Instant, hosts: &[Host]) {
         self.sample_addresses(at, hosts);

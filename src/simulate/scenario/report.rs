@@ -51,7 +51,7 @@ pub(super) struct Change {
     pub(super) reason: String,
 }
 
-/// A notify script that would run.
+/// A notify script that a real node would run at this point of the simulation.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Hook {
     pub(super) at: Time,
@@ -59,7 +59,7 @@ pub(super) struct Hook {
     pub(super) command: Vec<String>,
 }
 
-/// A VIP and the timeline of its owners.
+/// A VIP and the timeline of the nodes that held it.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Address {
     pub(super) address: IpAddr,

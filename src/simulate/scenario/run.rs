@@ -18,7 +18,8 @@ use crate::lan::{Host, HostState, Interface, Lan, wire};
 
 /// How long a scenario continues after its last event, unless `--for` sets its length.
 const DEFAULT_TAIL: Duration = Duration::from_secs(60);
-/// The seed does not matter, because the scenario's network is lossless and has no jitter.
+/// The random seed of every scenario. Its value does not matter, because the network is lossless and has no
+/// jitter.
 const SEED: u64 = 1;
 
 /// A named node of a scenario.
@@ -41,7 +42,7 @@ pub struct Plan {
     pub expectations: Vec<String>,
 }
 
-/// The beginning or the end of an event.
+/// The beginning or the end of a scenario event, such as a node losing power or starting again.
 struct Transition<'e> {
     at: Time,
     event: &'e Event,
@@ -147,8 +148,8 @@ fn sample(lan: &mut Lan<Record>, how: impl FnOnce(&mut Record, Instant, &[Host])
     lan.observer = record;
 }
 
-/// Applies the beginning or end of an event. Returns a suffix for its description, which is empty unless it
-/// had no effect.
+/// Applies the beginning or end of a scenario event. Returns a note to append to the event's description if
+/// the event had no effect, else an empty string.
 fn apply(
     lan: &mut Lan<Record>,
     turn: &Transition<'_>,

@@ -1,4 +1,4 @@
-//! Renders a report as an SVG timeline. Each instance has one lane per node, coloured by state, and one lane
+//! Renders a report as an SVG timeline. Each instance has one row per node, coloured by state, and one row
 //! per VIP that highlights outages and split brains.
 
 use std::fmt::Write;
@@ -8,7 +8,7 @@ use vrrpd_model::text::visible;
 use super::report::{Address, Report, VirtualServer};
 use super::time::Time;
 
-/// Maximum number of lanes in the image.
+/// Maximum number of timeline rows in the SVG image.
 const MAX_LANES: usize = 400;
 const LEFT: f64 = 190.0;
 const WIDTH: f64 = 900.0;
@@ -31,7 +31,7 @@ struct Picture<'r> {
 }
 
 impl Report {
-    /// Renders the report as an SVG timeline, with one lane for each node and each VIP.
+    /// Renders the report as an SVG timeline, with one row for each node and each VIP.
     pub fn svg(&self) -> String {
         let mut picture = Picture { report: self, svg: String::new(), y: TOP, lanes: 0 };
         let mut instances: Vec<&str> = Vec::new();
@@ -62,10 +62,10 @@ impl Picture<'_> {
         let _ = writeln!(self.svg, r#"<text x="{x:.1}" y="{y:.1}" class="{class}">{}</text>"#, escaped(text));
     }
 
-    /// Draws one segment of the current lane.
+    /// Draws a coloured bar for the period from `from` to `to` in the current row of the timeline.
     fn segment(&mut self, from: Time, to: Time, class: &str, what: &str) {
         let (x, end, y) = (self.x(from), self.x(to), self.y);
-        // Even an instantaneous segment must be visible.
+        // Even a period of zero length must be visible.
         let width = (end - x).max(1.0);
         let _ = writeln!(
             self.svg,
@@ -110,7 +110,7 @@ impl Picture<'_> {
         self.y += LANE / 2.0;
     }
 
-    /// Draws the lane of a virtual server, which shows whether clients reach a real server.
+    /// Draws the timeline row of a virtual server, which shows whether clients reach a real server.
     fn virtual_server(&mut self, server: &VirtualServer) {
         if !self.lane(&server.name) {
             return;

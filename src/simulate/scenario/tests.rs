@@ -30,7 +30,7 @@ fn plan(events: &[(Kind, &str)], expectations: &[&str]) -> Plan {
     }
 }
 
-/// Runs a pair through `events`, and returns whether each expectation is met.
+/// Simulates two nodes with `events`, and returns whether each expectation is met.
 fn met(events: &[(Kind, &str)], expectations: &[&str]) -> Vec<bool> {
     let report = run_scenario(pair(""), &plan(events, expectations)).unwrap();
     report.expectations.iter().map(|one| one.met).collect()

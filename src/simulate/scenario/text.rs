@@ -1,4 +1,5 @@
-//! Renders a report as text: the events and state changes, the owners of each VIP, and the expectations.
+//! Renders a report as text: the events and state changes, the nodes that held each VIP, and the
+//! expectations.
 
 use std::fmt::Write;
 

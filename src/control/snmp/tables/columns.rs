@@ -77,8 +77,8 @@ pub(super) fn scope(kernel: u8) -> i32 {
     }
 }
 
-/// Adds a column that shows whether an address, route or rule is installed. `instance` is a row index, or 0
-/// for static entries, which always are.
+/// Adds a column that shows whether an address, route or rule is installed. `instance` is the row index of
+/// its instance, or 0 for a static entry, which is always installed.
 pub(super) fn installed(row: RowBuilder<'_>, column: u8, instance: u32) -> RowBuilder<'_> {
     match instance.checked_sub(1) {
         Some(position) => row.dynamic(column, Variable::Installed(position)),

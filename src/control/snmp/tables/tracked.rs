@@ -18,8 +18,8 @@ pub(super) struct OwnTrackers<'m> {
     processes: Vec<&'m Tracked>,
 }
 
-/// Returns the entries of `all` that are not in `groups`. An instance's lists include what its sync group
-/// tracks.
+/// Returns the tracked objects in an instance's list `all` that it does not inherit from its sync group's
+/// list `groups`.
 fn not_inherited<'m, T, N: PartialEq>(all: &'m [T], groups: &[T], name: impl Fn(&T) -> &N) -> Vec<&'m T> {
     all.iter().filter(|one| !groups.iter().any(|other| name(one) == name(other))).collect()
 }

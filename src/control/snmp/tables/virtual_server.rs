@@ -179,8 +179,8 @@ fn state(row: RowBuilder<'_>, position: u32) -> RowBuilder<'_> {
         .dynamic(23, fact(ServerVariable::HasQuorum))
 }
 
-/// Adds the traffic columns. `first` has the first column of: connections, packets, bytes, rates, 64-bit
-/// counts, 32-bit halves of rates, and 64-bit rates.
+/// Adds the traffic counters to an SNMP table row. `first` lists the first column number of each group:
+/// connections, packets, bytes, rates, 64-bit counts, 32-bit halves of rates, and 64-bit rates.
 fn statistics(row: RowBuilder<'_>, fact: impl Fn(u8, Form) -> Variable, first: &[u8; 7]) {
     let [connections, packets, bytes, rates, long, halves, long_rates] = *first;
     let mut row = row

@@ -27,9 +27,9 @@ const FENCE_DURATION: Duration = Duration::from_millis(500);
 const BOOT_DURATION: Duration = Duration::from_secs(4);
 /// Exit status of a fence agent's `status` action for a host that is powered off.
 const IS_OFF: i32 = 2;
-/// Maximum transit time of a delayed request.
+/// Maximum transit time of a delayed etcd request.
 const MAX_REQUEST_DELAY: Duration = Duration::from_secs(4);
-/// How long before the end of a lease its addresses are due to expire.
+/// How long before the end of an etcd lease the kernel lifetime of its VIPs ends.
 const EXPIRY_MARGIN: Duration = Duration::from_millis(1_200);
 /// Maximum delay with which the kernel removes an expired address.
 const MAX_EXPIRY_DELAY: Duration = Duration::from_millis(1_070);
@@ -152,8 +152,8 @@ impl<W: Observer> Lan<W> {
         }
     }
 
-    /// Delivers an announcement to the hosts that wait for it during a switchover. Masters do not receive it: no host here
-    /// has a neighbour cache that would need defending.
+    /// Delivers a gratuitous ARP or neighbour advertisement to the hosts that wait for it during a
+    /// switchover. Masters do not receive it, because simulated hosts have no neighbour caches to correct.
     fn announce(&mut self, from: usize, sent: &Announcement, kind: ClaimKind) {
         let port = self.hosts[from].port(sent.interface).filter(|port| port.link.up);
         let Some(segment) = port.map(|port| port.segment).filter(|_| !self.network.drops_announcements)
@@ -175,8 +175,8 @@ impl<W: Observer> Lan<W> {
         }
     }
 
-    /// Returns the segment on which an advert leaves. An advert without an interface takes the segment of its
-    /// peer.
+    /// Returns the network segment on which an advert is sent. An advert without an interface uses the
+    /// segment of its peer.
     fn outgoing_segment(&self, from: usize, sent: &Transmission) -> Option<usize> {
         let is_there = |segment| {
             let mut others = self.hosts.iter().enumerate().filter(|(to, _)| *to != from);
@@ -212,7 +212,7 @@ impl<W: Observer> Lan<W> {
         }
     }
 
-    /// A job takes effect, whether or not the worker that started it is still there.
+    /// Completes a resource agent call. It takes effect even if the VRRP process that started it has died.
     pub(super) fn finish_job(&mut self, host: usize, number: u64) {
         if self.hosts[host].state == HostState::Suspended {
             return self.queue.push(self.now + CALL, host, Scheduled::Agent(number));
@@ -324,7 +324,7 @@ impl<W: Observer> Lan<W> {
             return;
         }
         if let Some(until) = self.store.election_end(self.now) {
-            // The request may still be executed after the election.
+            // The request may still be executed after the etcd leader election.
             let again = Scheduled::StoreRequest(Box::new(asked.clone()), worker, sent);
             if self.random.chance(500) {
                 self.queue.push(until, host, again);
@@ -340,7 +340,7 @@ impl<W: Observer> Lan<W> {
         }
     }
 
-    /// Sets the time by which the kernel must remove the addresses of an instance, even if its worker is
+    /// Sets the time by which the kernel must remove the VIPs of an instance, even if the VRRP process is
     /// dead.
     pub(super) fn set_expiry(&mut self, host: usize, id: InstanceId, at: Option<Instant>) {
         let Host { expiries, clock_lag: asleep, .. } = &mut self.hosts[host];
@@ -349,7 +349,7 @@ impl<W: Observer> Lan<W> {
         self.set_lifetimes(host, id);
     }
 
-    /// Applies the instance's expiry time, if it has one, to these newly added addresses.
+    /// Limits the lifetime of newly added VIPs to their instance's expiry time, if it has one.
     pub(super) fn apply_expiry(&mut self, host: usize, id: InstanceId, list: &[InterfaceAddress]) {
         if !self.hosts[host].expiries.iter().any(|(known, _)| *known == id) {
             return;

@@ -21,7 +21,7 @@ use crate::lan::host::Input;
 use crate::lan::saved::SavedServices;
 use crate::lan::{AgentBehavior, Cause, Error, Host, HostState, Observer, Packet};
 
-/// How long a worker waits before it replaces a store process that has died.
+/// Delay before an etcd client process that has died is restarted.
 const RESPAWN_DELAY: Duration = Duration::from_secs(1);
 
 /// The result of an operation on a host.
@@ -60,14 +60,15 @@ impl<W: Observer> Lan<W> {
         }
     }
 
-    /// Kills the supervisor. Its worker shuts down in order, and the daemon that the service manager starts waits for that.
+    /// Kills the supervisor. The VRRP process shuts down cleanly, and then the service manager's new daemon
+    /// starts.
     pub fn kill_supervisor(&mut self, host: usize) -> Done {
         self.require_state(host, &[HostState::Running])?;
         self.hosts[host].restart_pending = true;
         self.stop(host)
     }
 
-    /// `vrrpd upgrade`: a new worker replaces the running one without delay.
+    /// Simulates `vrrpd upgrade`: the VRRP process is replaced without delay.
     pub fn upgrade(&mut self, host: usize) -> Done {
         self.kill_worker(host)?;
         self.respawn_worker(host)
@@ -158,7 +159,8 @@ impl<W: Observer> Lan<W> {
         Ok(())
     }
 
-    /// Ends [`Self::suspend`] for a frozen virtual machine, which has no clock that reveals the pause.
+    /// Ends [`Self::suspend`] without notifying the daemon, as in a frozen virtual machine, where no clock
+    /// reveals the pause.
     pub fn thaw(&mut self, host: usize) -> Done {
         self.require_state(host, &[HostState::Suspended])?;
         let thawed = &mut self.hosts[host];
@@ -170,7 +172,7 @@ impl<W: Observer> Lan<W> {
         Ok(())
     }
 
-    /// Ends [`Self::pause`] or [`Self::suspend`].
+    /// Resumes a host after [`Self::pause`] or [`Self::suspend`].
     pub fn wake(&mut self, host: usize) -> Done {
         self.require_state(host, &[HostState::Paused, HostState::Suspended])?;
         let before = std::mem::replace(&mut self.hosts[host].state, HostState::Running);
@@ -206,8 +208,8 @@ impl<W: Observer> Lan<W> {
         Ok(())
     }
 
-    /// Removes and returns the results of finished commands, with their numbers. A command whose worker died
-    /// has no result.
+    /// Removes and returns the replies to finished operator commands, each with the ID of its command. A
+    /// command gets no reply if the VRRP process died while executing it.
     pub fn answers(&mut self, host: usize) -> Vec<(u32, OperatorReply)> {
         self.hosts.get_mut(host).map(|host| std::mem::take(&mut host.answers)).unwrap_or_default()
     }
@@ -289,7 +291,7 @@ impl<W: Observer> Lan<W> {
         Ok(())
     }
 
-    /// Sets how the agent of a service behaves in future calls for this task.
+    /// Sets how the resource agent of a service behaves in future calls of the action `task`.
     ///
     /// # Errors
     /// [`Error::NoHost`].
@@ -298,7 +300,7 @@ impl<W: Observer> Lan<W> {
         Ok(())
     }
 
-    /// A service exits by itself.
+    /// Stops a service without the daemon, as if it had exited by itself.
     ///
     /// # Errors
     /// [`Error::NoHost`].
@@ -324,7 +326,7 @@ impl<W: Observer> Lan<W> {
         self.store.start_election(self.now, time);
     }
 
-    /// Kills the process that connects a host to the store. Requests in flight may still take effect, without a response.
+    /// Kills a host's etcd client process. Requests in flight may still take effect, without a response.
     ///
     /// # Errors
     /// [`Error::NoHost`].
@@ -401,7 +403,7 @@ impl<W: Observer> Lan<W> {
         services.kill_monitors();
         saved.adopt_calls(|id| services.adopt(*worker, id, self.random.chance(500)));
         booted.listens.clear();
-        // A new worker replaces all firewall rules of its predecessor.
+        // A new VRRP process replaces all firewall rules of its predecessor.
         booted.blocked.clear();
         for fact in facts {
             match fact {
@@ -433,8 +435,8 @@ impl<W: Observer> Lan<W> {
         self.dispatch(host, cause, Event::Start(&past));
     }
 
-    /// Does what a daemon does before it applies a configuration: counts tracked processes, which always meet
-    /// their quorum here, and creates VMACs and ipvlans.
+    /// Prepares a host for a configuration, as the daemon does: counts tracked processes, which always meet
+    /// their quorum in a simulation, and creates VMACs and ipvlans.
     fn prepare(&mut self, host: usize, model: &Model) {
         for process in &model.track_processes {
             let of = Arc::new(process.clone());
