@@ -14,7 +14,7 @@ use super::VIP;
 /// Interval between two ARP requests.
 pub(super) const REQUEST_INTERVAL: Duration = Duration::from_millis(5);
 
-/// The numbers of the hosts that replied to one ARP request.
+/// The hosts, by host number, that replied to one ARP request.
 pub(super) type Replies = Vec<u8>;
 
 /// Sends ARP requests from a background thread until the program exits.

@@ -33,7 +33,7 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long one node must hold the VIP alone before the cluster counts as stable.
 const STABLE_TIME: Duration = Duration::from_secs(3);
 
-/// Maps the index of the active node to the indices of the hosts to isolate.
+/// Selects the hosts to isolate in a network partition, given the index of the active node.
 type Partition = fn(usize) -> Vec<usize>;
 
 const PARTITIONS: [(&str, Partition); 7] = [
@@ -90,7 +90,7 @@ fn run(time: Duration) -> io::Result<()> {
     if twice { Err(io::Error::other(format!("both nodes were active at once:\n{}", logs()))) } else { Ok(()) }
 }
 
-/// Sets `nopreempt`, because preemption by the higher-priority node would interrupt the service.
+/// Returns a node's configuration. It sets `nopreempt`, because preemption would interrupt the service.
 fn configuration(node: usize, endpoints: &str, agent: &str) -> String {
     format!(
         "global_defs {{\n    script_user root\n}}\n\
@@ -111,9 +111,9 @@ struct Cluster<'a> {
     switch: Switch,
 }
 
-/// Time spent in each abnormal condition during one partition.
+/// How long each kind of disruption lasted during one network partition.
 struct Outcome {
-    /// Both nodes held the VIP, whether or not the client could reach them.
+    /// Time for which both nodes held the VIP, whether or not the client could reach them.
     split_brain: Duration,
     two_answer: Duration,
     none_answers: Duration,

@@ -18,14 +18,15 @@ use vrrpd_test_support::lan::{self, Daemon};
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
-/// Number of instances of each kind. Each sends one advert per second.
+/// Number of VRRP instances for each [`Kind`]. Each instance sends one advert per second.
 const EACH: usize = 12;
-/// Seconds after which all buffers have their final size: the second burst of announcements has been sent, over IPv6 too.
+/// Warm-up time in seconds. By then the second burst of gratuitous ARP and neighbour advertisements has been
+/// sent, so all buffers have their final size.
 const WARM_UP: usize = 5;
-/// Seconds that are measured.
+/// Length of the measurement in seconds.
 const MEASURED: usize = 8;
-/// With `auth_hmac`, the replay protection state is sent to the supervisor every ten seconds, which allocates. This many
-/// consecutive seconds between two such messages must be free of allocations.
+/// Number of consecutive seconds that must be free of allocations with `auth_hmac`. The VRRP process
+/// allocates every ten seconds to send its replay protection state to the supervisor.
 const BETWEEN_REPORTS: usize = 6;
 const LIMIT: Duration = Duration::from_secs(60);
 /// Prefix of the log lines with the allocation count.

@@ -8,7 +8,8 @@ use vrrpd_proto::bfd::SessionUpdate;
 
 use crate::stage::Harness;
 
-/// Returns a virtual server with one real server of weight 10 that has `checks`.
+/// Returns the configuration of a virtual server whose only real server has weight 10 and the health checks
+/// `checks`.
 fn server(settings: &str, checks: &str) -> String {
     format!(
         "virtual_server 10.0.0.1 80 {{\n delay_loop 10\n warmup 0\n lb_algo rr\n lb_kind NAT\n protocol TCP\n \
@@ -16,7 +17,7 @@ fn server(settings: &str, checks: &str) -> String {
     )
 }
 
-/// Returns the start times, in milliseconds, of all probes from `from` on.
+/// Returns the start times, in milliseconds, of all health check probes that started at or after `from`.
 fn probe_times(stage: &Harness, from: u64) -> Vec<u64> {
     stage.started_probes.iter().map(|(at, _)| *at).filter(|at| *at >= from).collect()
 }

@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 
 use vrrpd_simulate::lan::Random;
 
-/// Real servers are numbered from 1 to `HOSTS`. The health of each is that of a TCP port on 127.0.0.1.
+/// Number of real server hosts. Each is healthy while its TCP port on 127.0.0.1 is open.
 pub(crate) const HOSTS: usize = 4;
 
 pub(crate) fn health_address(host: usize) -> String {
@@ -18,9 +18,9 @@ pub(crate) fn health_address(host: usize) -> String {
 #[derive(Clone, Debug)]
 pub(crate) struct Config {
     pub(crate) servers: Vec<Server>,
-    /// Names of the IPv4 group, the IPv6 group and the group with fwmark 1.
+    /// The numbers in the names of the three `virtual_server_group` blocks: IPv4, IPv6 and fwmark 1.
     group_names: [usize; 3],
-    /// The address groups contain the VIPs 1 to `group_size`, with port 80.
+    /// Number of VIPs in the IPv4 and the IPv6 `virtual_server_group`. All use port 80.
     group_size: usize,
     last_id: usize,
 }
@@ -41,9 +41,9 @@ pub(crate) struct Server {
     protocol: &'static str,
     scheduler: &'static str,
     quorum: usize,
-    /// Keywords without a value: `alpha`, `omega`, `inhibit_on_failure`.
+    /// The virtual server's keywords that take no value: `alpha`, `omega`, `inhibit_on_failure`.
     flags: Vec<&'static str>,
-    /// Whether the sorry server, if there is one, is inhibited.
+    /// Whether `sorry_server_inhibit` is set, or `None` without a sorry server.
     sorry: Option<bool>,
     pub(crate) reals: Vec<Real>,
 }
@@ -53,7 +53,7 @@ pub(crate) struct Real {
     id: usize,
     pub(crate) host: usize,
     weight: usize,
-    /// The `connect_timeout` of its check, if it has one.
+    /// The `connect_timeout` of the real server's health check, or `None` if it has no check.
     pub(crate) check: Option<usize>,
 }
 
@@ -73,7 +73,7 @@ impl Config {
         config
     }
 
-    /// The configuration after one to four edits.
+    /// Returns a copy of the configuration with one to four random edits.
     pub(crate) fn edited(&self, random: &mut Random) -> Self {
         loop {
             let mut next = self.clone();
@@ -89,7 +89,8 @@ impl Config {
         !self.servers.iter().flat_map(|server| self.services(server)).all(|service| seen.insert(service))
     }
 
-    /// As in keepalived, a reload that only changes the scripts of a running server runs none of them.
+    /// Whether a server that also exists in `old` now has different notify scripts. As in keepalived, such a
+    /// reload runs none of them.
     fn changes_scripts_of(&self, old: &Self) -> bool {
         let differs = |old: &Server, new: &Server| {
             let replaces = |new: &Real| old.reals.iter().any(|old| old.host == new.host && old.id != new.id);
@@ -149,7 +150,7 @@ impl Config {
             7 => self.add_real(index, random),
             8 => {
                 self.servers[index].is_ipv6 ^= true;
-                // The real servers get other addresses, so they are new ones.
+                // The real servers get different addresses, so they count as new servers.
                 for real in 0..self.servers[index].reals.len() {
                     self.servers[index].reals[real].id = self.new_id();
                 }
@@ -158,7 +159,7 @@ impl Config {
         }
     }
 
-    /// The kernel services of `server`, named as in [`crate::kernel`].
+    /// Returns the IPVS services of the virtual server, named as in [`crate::kernel`].
     pub(crate) fn services(&self, server: &Server) -> Vec<String> {
         let address = |vip, port| format!("{}:{}:{port}", server.vip(vip), server.protocol);
         let mark = |mark| format!("mark {mark}{}", if server.is_ipv6 { " of IPv6" } else { "" });
@@ -170,7 +171,8 @@ impl Config {
         }
     }
 
-    /// The lines that identify `server`.
+    /// Returns the configuration lines that identify a virtual server: its address, group or fwmark, and its
+    /// protocol or family.
     fn head(&self, server: &Server) -> String {
         let protocol = format!("protocol {}", server.protocol.to_uppercase());
         let family = format!("ip_family {}", if server.is_ipv6 { "inet6" } else { "inet" });
@@ -184,7 +186,7 @@ impl Config {
         }
     }
 
-    /// The configuration file. Every notify script is `script up|down NAME`.
+    /// Returns the text of the configuration file. Every notify script is `script up|down NAME`.
     pub(crate) fn text(&self, script: &str) -> String {
         let mut text = String::new();
         let addresses = |prefix: &str| -> Vec<String> {
@@ -235,7 +237,8 @@ impl Server {
         format!("{}{host}", if self.is_ipv6 { "fd01::" } else { "10.1.0." })
     }
 
-    /// The name by which scripts know each real server, and whether they assume that it starts up.
+    /// Returns each real server's name in notify script arguments, and whether scripts assume that it is
+    /// initially up.
     pub(crate) fn initial_states(&self) -> impl Iterator<Item = (String, bool)> {
         let alpha = self.flags.contains(&"alpha");
         self.reals.iter().map(move |real| (format!("real{}", real.id), !alpha || real.check.is_none()))

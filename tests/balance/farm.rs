@@ -21,7 +21,7 @@ pub(crate) struct Server {
     pub(crate) hysteresis: u64,
     pub(crate) alpha: bool,
     pub(crate) inhibit: bool,
-    /// Whether the sorry server, if there is one, is inhibited.
+    /// Whether `sorry_server_inhibit` is set, or `None` without a sorry server.
     pub(crate) sorry: Option<bool>,
     pub(crate) retry: u32,
     delay_loop: u32,
@@ -60,7 +60,7 @@ impl Farm {
         Self { servers: (1..=count).map(|id| Server::any(random, id)).collect(), count }
     }
 
-    /// Applies one to three random changes.
+    /// Applies one to three random changes to the virtual servers.
     pub(crate) fn mutate(&mut self, random: &mut Random) {
         for _ in 0..=random.below(3) {
             let count = self.servers.len();
@@ -141,7 +141,7 @@ impl Server {
         std::iter::once(single).chain(more).collect()
     }
 
-    /// Returns the name of the virtual server in FIFO lines.
+    /// Returns the name of the virtual server as written to the notify FIFO.
     pub(crate) fn name(&self) -> String {
         if self.is_group { format!("[G{}]:0", self.id) } else { format!("[10.0.{}.1]:tcp:80", self.id) }
     }

@@ -15,7 +15,7 @@ pub(crate) struct Kernel {
 
 type Destinations = BTreeMap<String, (DestinationId, DestinationSettings)>;
 
-/// A change that the kernel would reject.
+/// An IPVS table change that the kernel would reject.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum InvalidChange {
     #[error("{0}: no such entry")]
@@ -44,7 +44,7 @@ impl Kernel {
         self.services.values().map(entry).collect()
     }
 
-    /// Applies a change and returns its description.
+    /// Applies a change to the simulated IPVS table and returns a description of the change.
     pub(crate) fn change(&mut self, change: &Change) -> Result<String, InvalidChange> {
         let missing = || InvalidChange::Missing(format!("{change:?}"));
         let duplicate = || InvalidChange::Duplicate(format!("{change:?}"));

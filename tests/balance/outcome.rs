@@ -11,33 +11,34 @@ use crate::edits::{Config, HOSTS, health_address};
 use crate::kernel::Kernel;
 use crate::stage::Harness;
 
-/// The program of simulated scripts; it is never run.
+/// Path of the simulated notify script, which is never executed.
 pub(crate) const SCRIPT: &str = "/bin/notify";
-/// Long enough for every check to have run and every script to have finished.
+/// Time within which every health check has run and every notify script has finished.
 pub(crate) const SETTLE_TIME: Duration = Duration::from_secs(15);
 
-/// For each host, starting with number 1, whether it is up.
+/// Whether each real server host is up. Index 0 is host 1.
 pub(crate) type Health = [bool; HOSTS];
 
-/// What must not depend on the reloads that led to a configuration.
+/// The final IPVS table and server states, which must be the same after any sequence of reloads to one
+/// configuration.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Outcome {
     pub(crate) table: Kernel,
-    /// The servers that are up according to the scripts.
+    /// The servers whose last notify script reported them as up.
     pub(crate) up: BTreeSet<String>,
 }
 
-/// The net effect of notify scripts.
+/// The server states that an external system would infer from the notify scripts that have run.
 #[derive(Default)]
 pub(crate) struct Effects {
-    /// The state that the last finished script of each server has set.
+    /// For each server, whether its last finished notify script reported it as up.
     reported: BTreeMap<String, bool>,
-    /// For each configured real server, the state that scripts assume until one has run.
+    /// For each configured real server, whether it counts as up before any of its notify scripts has run.
     assumed: BTreeMap<String, bool>,
 }
 
 impl Effects {
-    /// Must be called for every configuration that is loaded.
+    /// Records the initial states of new real servers. Must be called for every configuration that is loaded.
     pub(crate) fn configure(&mut self, config: &Config) {
         let states = config.servers.iter().flat_map(|server| server.initial_states());
         let keep_first = |(name, is_up)| {
@@ -58,11 +59,12 @@ impl Effects {
     }
 }
 
-/// A balancer whose scripts go through the real queue and take effect after a random time.
+/// A load balancer whose notify scripts pass through the real script queue and finish after a random
+/// simulated time.
 pub(crate) struct Simulated {
     pub(crate) stage: Harness,
     pub(crate) effects: Effects,
-    /// The virtual servers that are up according to the FIFO.
+    /// The virtual servers that the notify FIFO last reported as up.
     pub(crate) fifo_up: BTreeSet<String>,
     running: Vec<(Instant, HookId, Vec<String>)>,
     random: Random,
@@ -77,7 +79,7 @@ impl Simulated {
         simulated
     }
 
-    /// A fresh start over an empty table, once it has settled.
+    /// Starts a load balancer with an empty IPVS table and runs it until it has settled.
     pub(crate) fn fresh(config: &Config, health: Health) -> Self {
         let mut simulated = Self::new(Harness::new(&config.text(SCRIPT)), config, health, 0);
         simulated.run_for(SETTLE_TIME);

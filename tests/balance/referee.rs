@@ -7,17 +7,17 @@ use vrrpd_proto::balancer::Outcome;
 use crate::farm::{Check, Farm, Kind, Server};
 use crate::kernel::Kernel;
 
-/// The expected state of the balancer.
+/// A reference model that computes the expected state of the load balancer.
 #[derive(Default)]
 pub(crate) struct Referee {
     farm: Vec<Server>,
     /// The state of each health check, by label.
     checks: BTreeMap<String, CheckState>,
-    /// For each virtual and real server id: whether the real server is alive, and whether that has been
-    /// notified.
+    /// For each pair of virtual and real server id: whether the real server is up, and whether a notification
+    /// has reported that.
     alive: BTreeMap<(usize, usize), (bool, bool)>,
     quorum: BTreeMap<usize, bool>,
-    /// The FIFO lines that are expected since the last comparison.
+    /// The notify FIFO lines that the load balancer should have written since the last comparison.
     lines: Vec<String>,
 }
 
@@ -31,7 +31,7 @@ struct CheckState {
     dynamic_weight: Option<u32>,
 }
 
-/// A difference between the balancer and the model.
+/// A difference between the load balancer and the reference model.
 #[derive(Debug, thiserror::Error)]
 #[error("{subject} should be\n{}\nbut found\n{}", expected.join("\n"), actual.join("\n"))]
 pub(crate) struct Mismatch {
@@ -99,10 +99,10 @@ impl Referee {
         }
     }
 
-    /// Expects a FIFO line for each real server that changed state, then updates the quorum.
+    /// Adds an expected notify FIFO line for each real server that changed state, then updates the quorum.
     ///
-    /// `failed` is a real server whose check has just failed; it is notified even if it was down from the
-    /// start.
+    /// `failed` is a real server whose health check has just failed. It gets a line even if it was down from
+    /// the start.
     fn update_real_servers(&mut self, server: &Server, failed: Option<usize>) {
         for real in &server.reals {
             let is_alive = self.passes(&real.checks);
@@ -226,7 +226,8 @@ impl Referee {
         self.verify_lines(actual)
     }
 
-    /// Compares only the FIFO lines. Their order is ignored, because a reload may change it.
+    /// Compares the notify FIFO lines with the expected lines, ignoring their order, which a reload may
+    /// change.
     pub(crate) fn verify_lines(&mut self, actual: Vec<String>) -> Result<(), Mismatch> {
         let mut lines = std::mem::take(&mut self.lines);
         let is_line = |line: &String| line.starts_with("RS ") || line.starts_with("VS ");

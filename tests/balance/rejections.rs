@@ -8,7 +8,7 @@ use crate::stage::Harness;
 
 const REASON: &str = "no scheduler fo";
 
-/// One virtual server for each pair of service and scheduler.
+/// Returns a configuration with one virtual server for each pair of service address and scheduler.
 fn config(services: &[(&str, &str)]) -> String {
     let server = |(service, scheduler): &(&str, &str)| {
         format!(
@@ -19,14 +19,15 @@ fn config(services: &[(&str, &str)]) -> String {
     services.iter().map(server).collect()
 }
 
-/// A balancer on a kernel without the scheduler `fo`, before its first event.
+/// Returns a load balancer that has not handled any event yet, on a simulated kernel without the IPVS
+/// scheduler `fo`.
 fn stage(services: &[(&str, &str)]) -> Harness {
     let mut stage = Harness::new(&config(services));
     stage.missing_scheduler = Some("fo");
     stage
 }
 
-/// The virtual IPs that cannot be served, separated by spaces, or `all`.
+/// Returns the VIPs whose IPVS services the kernel rejected, separated by spaces, or `all`.
 fn lost(stage: &Harness) -> String {
     let Some(outage) = stage.balancer.outage() else { return String::new() };
     assert_eq!(outage.reason, REASON);
@@ -34,7 +35,7 @@ fn lost(stage: &Harness) -> String {
     outage.addresses.map_or_else(|| "all".to_owned(), join)
 }
 
-/// The IPVS error of each virtual server.
+/// Returns the IPVS error in the status of each virtual server.
 fn errors(stage: &Harness) -> Vec<Option<String>> {
     let error = |piece| match piece {
         StatusItem::Server(server) => Some(server.ipvs_error),

@@ -182,7 +182,8 @@ fn new_thresholds_of_an_existing_real_server_take_effect() {
     assert_eq!(limits, [(0, 0), (20, 5)]);
 }
 
-/// [`pool`] for the group `name`, without its definition.
+/// Like [`pool`], but the virtual server refers to the `virtual_server_group` `name`, which the caller must
+/// define.
 fn group_pool(name: &str, protocol: &str, options: &str) -> String {
     pool(&format!("smtp_alert no\n{options}"), "weight 3", "weight 2")
         .replace("virtual_server 10.0.0.1 80", &format!("virtual_server group {name}"))

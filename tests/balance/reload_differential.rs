@@ -30,7 +30,7 @@ struct Run {
     config: Config,
     health: Health,
     subject: Simulated,
-    /// The configurations of this round, for failure messages.
+    /// The configurations that this test run has loaded so far, for failure messages.
     history: String,
 }
 
@@ -94,7 +94,7 @@ impl Run {
         });
     }
 
-    /// A reboot after which the table has been restored: the effects of earlier scripts are gone.
+    /// Simulates a reboot that restores the IPVS table but loses the effects of earlier notify scripts.
     fn restart_over_table(&mut self) {
         self.history += "\nrestart";
         let stage = Harness::daemon_over(&self.config.text(SCRIPT), &self.subject.stage.kernel.entries());
@@ -102,7 +102,8 @@ impl Run {
         self.subject.run_for(Duration::from_millis(1));
     }
 
-    /// Called right after a reload of a settled state, before any check has run again.
+    /// Asserts that a reload has not put failed real servers back into service. Call it right after reloading
+    /// a settled load balancer, before any health check runs again.
     fn assert_dead_servers_stay_out(&self, old: &Config) {
         let dead = |config: &Config| {
             let mut entries = Vec::new();

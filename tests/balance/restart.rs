@@ -6,7 +6,8 @@ use crate::start::pool;
 const UP: &str = "VS [10.0.0.1]:tcp:80 UP";
 const DOWN: &str = "VS [10.0.0.1]:tcp:80 DOWN";
 
-/// A new daemon over the table that an earlier one left while the servers in `dead` were down.
+/// Starts a daemon with the IPVS table that an earlier daemon left while the real servers in `dead` were
+/// down.
 fn restarted(options: &str, dead: &[&str]) -> Harness {
     let text = pool(&format!("smtp_alert no\n{options}"), "", "");
     let mut earlier = Harness::new(&text);

@@ -117,7 +117,8 @@ impl Simulation {
         self.stage.results.insert(check.label.clone(), result);
     }
 
-    /// Makes the kernel reject a third of all changes for a while. The table must be correct afterwards.
+    /// Makes the simulated kernel reject a third of all IPVS changes for a while. The table must be correct
+    /// afterwards.
     fn reject_changes(&mut self) {
         self.stage.rejection_rate = Some((Random::new(self.seed), 3));
         for _ in 0..10 {

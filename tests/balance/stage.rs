@@ -24,28 +24,28 @@ pub(crate) struct Harness {
     pub(crate) balancer: Balancer,
     pub(crate) now: Instant,
     pub(crate) kernel: Kernel,
-    /// The result of each probe, by [`label`]. Probes that are not listed pass.
+    /// The result of each health check probe, by [`label`]. Probes that are not listed pass.
     pub(crate) results: HashMap<String, Outcome>,
-    /// Duration of every probe.
+    /// Simulated duration of every health check probe.
     pub(crate) probe_duration: Duration,
     running_probes: BTreeMap<(Instant, CheckId), Arc<Probe>>,
-    /// Descriptions of the actions that the test has not yet taken out.
+    /// Descriptions of the load balancer's actions since the test last drained this list.
     actions: Vec<String>,
-    /// The notify scripts; none runs unless the test takes it from here.
+    /// Queued notify scripts. They run only if the test dequeues them.
     pub(crate) scripts: HookQueue,
     /// The state changes that were published to status clients.
     pub(crate) state_changes: Vec<ServerTransition>,
     log: Arc<Mutex<Vec<String>>>,
-    /// If set, the kernel rejects one in this many changes at random.
+    /// If set to N, the simulated kernel rejects one in N IPVS changes at random.
     pub(crate) rejection_rate: Option<(Random, u64)>,
-    /// The kernel rejects services with this scheduler.
+    /// An IPVS scheduler that the simulated kernel lacks, so that it rejects services that use it.
     pub(crate) missing_scheduler: Option<&'static str>,
-    /// Set when the kernel rejects a change. While set, the balancer's table is not compared with the
-    /// kernel's.
+    /// Set when the simulated kernel rejects an IPVS change. While set, the load balancer's table is not
+    /// compared with the kernel's.
     pub(crate) has_rejected: bool,
-    /// Label and result of each finished probe that the test has not yet taken out.
+    /// Label and result of each health check probe that has finished since the test last drained this list.
     pub(crate) finished_probes: Vec<(String, Outcome)>,
-    /// Start time in milliseconds and label of every probe.
+    /// Start time in milliseconds and label of every health check probe.
     pub(crate) started_probes: Vec<(u64, String)>,
 }
 
@@ -78,19 +78,20 @@ pub(crate) fn label(probe: &Probe) -> String {
 }
 
 impl Harness {
-    /// A daemon that starts over an empty table.
+    /// Simulates a daemon start with an empty IPVS table.
     pub(crate) fn new(text: &str) -> Self {
         Self::daemon_over(text, &[])
     }
 
-    /// A daemon that starts over an existing table.
+    /// Simulates a daemon start with the existing IPVS entries `table`.
     pub(crate) fn daemon_over(text: &str, table: &[TableEntry]) -> Self {
         let mut stage = Self::over(text, table);
         stage.balancer.mark_daemon_start();
         stage
     }
 
-    /// A respawned checker process over an existing table. Nothing happens before the first [`Event::Due`].
+    /// Simulates a respawned checker process that finds the IPVS entries `table`. Nothing happens before the
+    /// first [`Event::Due`].
     pub(crate) fn over(text: &str, table: &[TableEntry]) -> Self {
         Self {
             balancer: Balancer::new(&model(text), table, START),
@@ -123,7 +124,7 @@ impl Harness {
         self.results.remove(label);
     }
 
-    /// Replaces the balancer as a respawn of the checker process would. The table stays.
+    /// Replaces the load balancer as a respawn of the checker process would, keeping the IPVS table.
     pub(crate) fn replace_worker(&mut self, text: &str) {
         self.balancer = Balancer::new(&model(text), &self.kernel.entries(), self.now);
         self.running_probes.clear();
@@ -152,7 +153,8 @@ impl Harness {
         }
     }
 
-    /// Applies a change like the checker process, for which removing an absent entry is not an error.
+    /// Applies a change to the simulated IPVS table. As in the checker process, removing an absent entry is
+    /// not an error.
     fn change(&mut self, change: Change) -> Result<String, Box<Event>> {
         if let Some((random, one_in)) = &mut self.rejection_rate
             && random.draw() % *one_in == 0
@@ -181,7 +183,7 @@ impl Harness {
         }
     }
 
-    /// Performs an action and returns the event that results from it, if any.
+    /// Performs an action of the load balancer and returns the resulting event, if any.
     fn perform(&mut self, action: Action) -> Option<Event> {
         let told = match action {
             Action::Change(change) => match self.change(change) {
@@ -260,7 +262,7 @@ impl Harness {
         self.handle(Event::Reload(Box::new(model(text))));
     }
 
-    /// Returns the actions since the previous call, apart from probes.
+    /// Returns the load balancer's actions since the previous call, except health check probes.
     pub(crate) fn actions(&mut self) -> Vec<String> {
         std::mem::take(&mut self.actions)
     }
@@ -270,13 +272,13 @@ impl Harness {
         std::mem::take(&mut *self.log.lock().unwrap())
     }
 
-    /// Asserts that exactly these actions occurred since they were last taken.
+    /// Asserts that the load balancer performed exactly these actions since they were last read.
     pub(crate) fn expect(&mut self, told: &[&str]) {
         let is = self.actions();
         assert_eq!(is, told, "\n{}\n", is.join("\n"));
     }
 
-    /// Asserts that exactly these lines were logged since the log was last taken.
+    /// Asserts that exactly these lines were logged since the log was last read.
     pub(crate) fn expect_log(&mut self, lines: &[&str]) {
         let is = self.log();
         assert_eq!(is, lines, "\n{}\n", is.join("\n"));

@@ -6,7 +6,7 @@ use vrrpd_proto::balancer::{
 
 use crate::stage::Harness;
 
-/// Returns a virtual server with one real server that has `checks`.
+/// Returns the configuration of a virtual server whose only real server has the health checks `checks`.
 fn one(checks: &str) -> String {
     format!(
         "virtual_server 10.0.0.1 80 {{\nprotocol TCP\nlb_algo rr\nlb_kind NAT\ndelay_loop 10\n\
@@ -14,7 +14,7 @@ fn one(checks: &str) -> String {
     )
 }
 
-/// Reads the whole status in parts of at most `most` entries.
+/// Reads the load balancer's whole status in pages of at most `most` entries.
 fn read_status(stage: &Harness, most: usize) -> Vec<StatusItem> {
     let (mut pieces, mut from) = (Vec::new(), Some(StatusCursor::default()));
     while let Some(place) = from {

@@ -15,7 +15,7 @@ const REALS: usize = 100;
 /// Duration of every notify script.
 const SCRIPT_DURATION: Duration = Duration::from_millis(200);
 
-/// Simulates slow notify scripts and records the last one that started for each real server.
+/// Simulates slow notify scripts, and records the most recently started script of each real server.
 #[derive(Default)]
 struct Scripts {
     running: BTreeMap<(Instant, u64), HookId>,
@@ -25,7 +25,7 @@ struct Scripts {
 }
 
 impl Scripts {
-    /// Finishes and starts scripts as the checker process does.
+    /// Completes running notify scripts and starts queued scripts, as the checker process does.
     fn advance(&mut self, stage: &mut Harness) {
         while let Some(first) = self.running.first_entry().filter(|first| first.key().0 <= stage.now) {
             stage.scripts.ended(first.remove());

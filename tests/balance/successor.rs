@@ -5,7 +5,7 @@ use vrrpd_proto::balancer::{Change, Event};
 use crate::stage::Harness;
 use crate::start::pool;
 
-/// Returns a respawned balancer over the table of `stage`.
+/// Simulates a respawned checker process that inherits the IPVS table of `stage`.
 fn successor(stage: &Harness, text: &str) -> Harness {
     let mut next = Harness::over(text, &stage.kernel.entries());
     next.results.clone_from(&stage.results);

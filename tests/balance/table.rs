@@ -69,7 +69,8 @@ fn a_group_with_a_mark_is_one_service_for_each_family() {
     assert_eq!(services, ["add 10.0.1.1:tcp:80", "add mark 7", "add mark 1000", "add mark 1000 of IPv6"]);
 }
 
-/// A running virtual server with a sorry server, whose second real server is down.
+/// Returns a running virtual server that has a sorry server and two real servers, of which the second is
+/// down.
 fn with_one_server_down() -> Harness {
     let mut stage =
         Harness::new(&pool("sorry_server 10.1.0.9 80\npersistence_granularity 255.255.255.255", "", ""));

@@ -2,12 +2,13 @@
 
 use crate::stage::Harness;
 
-/// A command line that is too long for keepalived. Other reasons depend on the host, which these tests do not inspect.
+/// Returns a command line that is too long for keepalived. Its other reasons to disable a check depend on the
+/// host, which these tests do not inspect.
 fn command() -> String {
     format!("/usr/bin/check {}", "x".repeat(1100))
 }
 
-/// A real server of weight 3 with a `MISC_CHECK` that has `options`, and with `other_checks`.
+/// Returns a configuration whose real server has weight 3, a `MISC_CHECK` with `options`, and `other_checks`.
 fn config(options: &str, other_checks: &str) -> String {
     format!(
         "virtual_server 10.0.0.1 80 {{\ndelay_loop 10\nlb_algo rr\nlb_kind NAT\nprotocol TCP\nsmtp_alert no\n\
@@ -16,7 +17,7 @@ fn config(options: &str, other_checks: &str) -> String {
     )
 }
 
-/// The real server's weight in the kernel after one more minute.
+/// Runs for one simulated minute and returns the real server's weight in the IPVS table.
 fn weight(stage: &mut Harness) -> Option<u32> {
     stage.run(60);
     stage.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80")

@@ -1,4 +1,4 @@
-//! The configuration files that both programs read: our own corpus and keepalived's samples.
+//! The configuration files that both vrrpd and keepalived read: our own corpus and keepalived's samples.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ const SAMPLES: &str = "/usr/share/doc/keepalived/samples";
 
 /// A configuration file.
 pub(crate) struct File {
-    /// `theme/name`, or `samples/name`.
+    /// The file's id: `DIRECTORY/NAME` for the corpus, or `samples/NAME` for a sample of keepalived.
     pub(crate) id: String,
     /// The subdirectory of the test's `/etc/keepalived` in which relative includes are resolved.
     pub(crate) directory: String,

@@ -7,8 +7,8 @@ use crate::corpus::File;
 /// keepalived 2.4.3's keywords.
 const KEYWORDS: &str = include_str!("../keywords/keywords.tsv");
 
-/// For each line grammar in `keywords.tsv`, the blocks that use it. Tokens of other grammars may appear in
-/// any block.
+/// For each kind of free-form line in `keywords.tsv`, such as a route, the blocks that may contain it. Tokens
+/// of unlisted kinds may appear in any block.
 const GRAMMAR_BLOCKS: &[(&str, &[&str])] = &[
     ("@ipaddress-line", &["virtual_ipaddress", "virtual_ipaddress_excluded", "static_ipaddress"]),
     ("@route-line", &["virtual_routes", "static_routes"]),
@@ -25,8 +25,8 @@ const GRAMMAR_BLOCKS: &[(&str, &[&str])] = &[
     ("@linkbeat-line", &["linkbeat_interfaces"]),
 ];
 
-/// The tokens of the corpus by the path of their block: `first` has those that begin a line, and `any` has
-/// all.
+/// The tokens in the corpus files, by the path of their enclosing block. `first` has only tokens that begin a
+/// line, and `any` has all.
 #[derive(Default)]
 struct Tokens {
     first: BTreeMap<String, BTreeSet<String>>,

@@ -10,13 +10,14 @@ const TABLE: &str = include_str!("differences.tsv");
 pub(crate) struct Differences(BTreeMap<&'static str, &'static str>);
 
 impl Differences {
-    /// Parses the list. Each line has a case id, a tab and a reason.
+    /// Parses `differences.tsv`. Each line has a case id, a tab and a reason.
     pub(crate) fn read() -> Self {
         let rows = TABLE.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
         Self(rows.map(|row| row.split_once('\t').unwrap_or_else(|| panic!("no reason: {row}"))).collect())
     }
 
-    /// Describes each difference that is not listed, and each listed case that no longer differs.
+    /// Describes each difference from keepalived that `differences.tsv` lacks, and each listed case that no
+    /// longer differs.
     pub(crate) fn unexplained(&self, cases: &[Case], judged: &[Verdicts]) -> Vec<String> {
         let mut errors = Vec::new();
         for (case, judged) in cases.iter().zip(judged) {

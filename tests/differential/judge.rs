@@ -1,4 +1,4 @@
-//! Runs the configuration test of both programs on each case, and tallies the results.
+//! Runs `vrrpd -t` and `keepalived -t` on each test configuration, and tallies the results.
 
 use std::path::Path;
 use std::sync::Mutex;
@@ -18,7 +18,7 @@ pub(crate) struct Case {
     pub(crate) mutations: String,
 }
 
-/// The results of both programs for one case.
+/// The results of `vrrpd -t` and `keepalived -t` for one configuration.
 pub(crate) struct Verdicts {
     pub(crate) theirs: Verdict,
     pub(crate) ours: Verdict,
@@ -26,12 +26,12 @@ pub(crate) struct Verdicts {
     pub(crate) unknown_keywords: UnknownKeywords,
 }
 
-/// Totals over all cases.
+/// Totals over all tested configurations.
 #[derive(Default)]
 pub(crate) struct Tally {
     files: usize,
     mutations: usize,
-    /// Cases in which keepalived neither crashed nor hung.
+    /// Number of configurations on which keepalived neither crashed nor hung.
     judged: usize,
     agreed: usize,
     same_status: usize,
@@ -44,7 +44,7 @@ pub(crate) struct Tally {
 }
 
 impl Case {
-    /// Creates the case for an unchanged file.
+    /// Creates the test case for a configuration file without mutations.
     pub(crate) fn unchanged(file: &File) -> Self {
         Self {
             id: file.id.clone(),
@@ -56,8 +56,8 @@ impl Case {
 }
 
 impl Verdicts {
-    /// Returns whether both accept the file or both reject it. If keepalived crashed, any verdict of vrrpd
-    /// agrees.
+    /// Returns whether vrrpd and keepalived both accept or both reject the file. If keepalived crashed, any
+    /// exit status of vrrpd counts as agreement.
     pub(crate) fn agrees(&self) -> bool {
         match (self.theirs.status, self.ours.status) {
             (None, ours) => ours.is_some(),
@@ -152,7 +152,7 @@ impl Tally {
         self.echoes += judged.unknown_keywords.echoes;
     }
 
-    /// Returns the percentage of keepalived's verdicts that vrrpd agrees with.
+    /// Returns the percentage of configurations that vrrpd accepts or rejects as keepalived does.
     pub(crate) fn agreed_percent(&self) -> f64 {
         percent(self.agreed, self.judged)
     }

@@ -1,5 +1,5 @@
-//! Runs both programs in a network namespace with the corpus's interfaces, and a private `/etc/keepalived`
-//! with its files.
+//! Runs vrrpd and keepalived in a network namespace with the interfaces that the test configurations use, and
+//! with those files in a private `/etc/keepalived`.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -11,7 +11,7 @@ use vrrpd_test_support::namespace;
 
 use crate::corpus;
 
-/// The configuration id of both programs, for `@` conditions.
+/// The `--config-id` of vrrpd and keepalived, which `@ID` lines in a configuration are matched against.
 pub(crate) const ID: &str = "node1";
 /// The mount point of the private tmpfs that holds the corpus.
 pub(crate) const DIRECTORY: &str = "/etc/keepalived";
@@ -26,7 +26,8 @@ const TIMEOUT_SECONDS: &str = "20";
 /// Exit statuses of `timeout` from this value up mean that the program did not exit by itself.
 const NO_VERDICT: i32 = 124;
 
-/// The test environment of the thread that created it, and of the threads that it starts.
+/// The namespaces in which configurations are tested. Only the creating thread and the threads that it starts
+/// are inside them.
 pub(crate) struct Lab {
     pub(crate) keepalived: PathBuf,
     pub(crate) release: Release,

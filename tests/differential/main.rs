@@ -1,5 +1,5 @@
-//! Compares vrrpd with keepalived on whole configurations: the verdict of `-t`, unknown keywords, and the
-//! dumps.
+//! Compares vrrpd with keepalived on whole configurations: whether `-t` accepts them, unknown keywords, and
+//! the dumps.
 //!
 //! Needs root, `ip`, `mount`, keepalived (`KEEPALIVED` or in `PATH`) and its samples; fails if one is
 //! missing. `DIFFERENTIAL_MUTATIONS=N` tests N mutations of each file instead of [`mutation::EACH`].
@@ -20,10 +20,10 @@ use judge::{Case, Tally};
 use lab::Lab;
 use vrrpd_test_support::keepalived::Release;
 
-/// Percentage of verdicts that must agree with keepalived 2.4.3.
+/// Minimum percentage of configurations that vrrpd must accept or reject as keepalived 2.4.3 does.
 const AGREE_WITH_REFERENCE: f64 = 98.0;
-/// Percentage of verdicts that must agree with keepalived 2.2.7, which knows fewer keywords. 95.3 % were
-/// measured.
+/// Minimum percentage of configurations that vrrpd must accept or reject as keepalived 2.2.7 does, which
+/// knows fewer keywords. 95.3 % were measured.
 const AGREE_WITH_DEBIAN_12: f64 = 94.0;
 
 #[test]
@@ -36,7 +36,7 @@ fn the_corpus_is_large_partly_faulty_and_names_every_keyword() {
     assert!(missing.is_empty(), "in no file:\n{}", missing.join("\n"));
 }
 
-/// Covers the corpus, keepalived's samples, and mutations of both.
+/// This test covers the corpus, keepalived's samples, and mutations of both.
 #[test]
 fn whole_files_and_their_mutations_are_judged_as_keepalived_judges_them() {
     let lab = Lab::new();
@@ -58,7 +58,7 @@ fn whole_files_and_their_mutations_are_judged_as_keepalived_judges_them() {
     assert!(tally.agreed_percent() >= threshold, "{}", tally.summary());
 }
 
-/// Needs keepalived 2.4.3, because other releases have a different dump format.
+/// This test needs keepalived 2.4.3, because other releases have a different dump format.
 #[test]
 fn dumps_match_keepalived_s() {
     let lab = Lab::new();
@@ -75,7 +75,7 @@ fn dumps_match_keepalived_s() {
     assert!(errors.is_empty(), "{summary}\n{}", errors.join("\n"));
 }
 
-/// Uses a recorded dump, so it does not need IPVS.
+/// This test uses a recorded dump, so it does not need IPVS.
 #[test]
 fn virtual_servers_match_keepalived_s_recorded_dump() {
     let (fields, errors) = dump::lvs::compare_recorded();

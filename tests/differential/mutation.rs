@@ -40,7 +40,7 @@ const NUMBERS: &[&str] = &["0", "-1", "256", "99999", "x", "1.5", "254", "500000
 /// Replacement arguments that are wrong for most keywords.
 const WORDS: &[&str] = &["foo", "100", "", "\"a b\"", "eth9", "10.1.1.1", "yes", "\""];
 
-/// Returns the mutations of a file. Every fourth one has two mistakes.
+/// Returns mutated copies of a configuration file. Every fourth copy has two mistakes.
 pub(crate) fn all(file: &File) -> impl Iterator<Item = Case> + '_ {
     let each = std::env::var("DIFFERENTIAL_MUTATIONS").map_or(EACH, |text| text.parse().unwrap());
     (0..each).map(move |number| {

@@ -12,13 +12,12 @@ pub(crate) struct Unknown {
 /// How vrrpd treated the keywords that keepalived calls unknown.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UnknownKeywords {
-    /// Number of keywords that vrrpd reports too.
+    /// Number of keywords that both keepalived and vrrpd report.
     pub(crate) named: usize,
-    /// Number of keywords that follow from an error that vrrpd reports once: the contents and successors of
-    /// an unknown or misplaced block, or the lines after a missing or surplus brace. keepalived reports each
-    /// of them.
+    /// Number of keepalived's follow-up errors for a mistake that vrrpd reports once: keywords in and after
+    /// an unknown or misplaced block, or after a missing or surplus brace.
     pub(crate) echoes: usize,
-    /// The keywords that vrrpd does not report.
+    /// The keywords that keepalived reports as unknown and vrrpd does not.
     pub(crate) missed: Vec<Unknown>,
 }
 
@@ -29,15 +28,14 @@ struct Problem {
     message: String,
 }
 
-/// Codes of the problems after which keepalived loses track of the block structure.
+/// vrrpd's problem codes for mistakes that make keepalived lose track of the block structure.
 const BRACES: &[&str] =
     &["missing-brace", "unexpected-brace", "surplus-brace", "unclosed-block", "unclosed-quote"];
 
 /// keepalived 2.4.3's keywords.
 const KEYWORDS: &str = include_str!("../keywords/keywords.tsv");
 
-/// Stands in for the number of a line in an included file, which counts as later than any line of the main
-/// file.
+/// Placeholder line number for any line in an included file. It sorts after every line of the main file.
 const OTHER_FILE: usize = usize::MAX;
 
 /// Compares keepalived's output with vrrpd's JSON lines for the configuration `text` in `file`.

@@ -1,4 +1,4 @@
-//! One health check, the server that it runs against, and the expected verdicts.
+//! One test case: a health check, the server that it runs against, and the expected results.
 
 use std::fmt;
 
@@ -30,17 +30,19 @@ impl Verdict {
     }
 }
 
-/// How keepalived's verdict relates to vrrpd's.
+/// How keepalived's result for a health check relates to vrrpd's.
 #[derive(Clone, Copy, Debug)]
 enum Keepalived {
     Same,
-    /// It fails the server, always or depending on its version or on timing. It is not run on the case.
+    /// keepalived marks the server as down, always or depending on its version or on timing, so it is not run
+    /// on this case.
     Stricter,
-    /// It has this verdict, and `docs/differences.md` has an entry with this title.
+    /// keepalived has this different result, and `docs/differences.md` has an entry with this title.
     Exception(Verdict, &'static str),
 }
 
-/// A case expects both daemons to pass the server, unless a method changes that.
+/// A health check and its scripted server. By default, the check is expected to pass in both vrrpd and
+/// keepalived.
 #[derive(Clone, Debug)]
 pub(crate) struct Case {
     checker: &'static str,
@@ -49,7 +51,8 @@ pub(crate) struct Case {
     /// Lines of the real server's block.
     real_server: &'static str,
     transport: &'static str,
-    /// The server's steps, separated by ` | `; see `guest.py`. For a file, its content.
+    /// The actions of the scripted server, separated by ` | `; see `guest.py`. For a file or script check,
+    /// the content of the file.
     script: String,
     expected: Verdict,
     keepalived: Keepalived,
@@ -85,7 +88,7 @@ impl Case {
         Self::new(checker, options, "file", content)
     }
 
-    /// A check whose options include `connect_ip`, with no server there.
+    /// Creates a case that must fail because no server listens at the `connect_ip` in `options`.
     pub(crate) fn without_server(checker: &'static str, options: &str) -> Self {
         Self::new(checker, options, "none", "").fails()
     }
@@ -106,13 +109,14 @@ impl Case {
         if passes { self } else { self.fails() }
     }
 
-    /// Declares that keepalived may fail this server although vrrpd keeps it.
+    /// Declares that keepalived may mark this server as down although vrrpd keeps it up.
     pub(crate) fn lenient(self) -> Self {
         assert_ne!(self.expected, Verdict::Fail, "{self}");
         Self { keepalived: Keepalived::Stricter, ..self }
     }
 
-    /// Declares that keepalived deliberately has another verdict.
+    /// Declares an intended difference: keepalived has this result, as `docs/differences.md` explains under
+    /// `title`.
     pub(crate) fn unlike_keepalived(self, verdict: Verdict, title: &'static str) -> Self {
         Self { keepalived: Keepalived::Exception(verdict, title), ..self }
     }
@@ -140,8 +144,8 @@ impl Case {
         self.options.contains("regex")
     }
 
-    /// The virtual server, with `;` for line breaks. The default timeout is long, so that a loaded machine changes no
-    /// verdict; cases that test timeouts set their own.
+    /// Returns the `virtual_server` block for this case, with `;` for line breaks. The default timeout is
+    /// long, so that a loaded machine changes no result; cases that test timeouts set their own.
     pub(crate) fn configuration(&self, number: u16) -> String {
         let Self { checker, options, real_server, .. } = self;
         let [high, low] = number.to_be_bytes();
@@ -168,7 +172,7 @@ impl Case {
         text + "};"
     }
 
-    /// The line that describes the server to `guest.py`.
+    /// Returns the input line from which `guest.py` sets up this case's server.
     pub(crate) fn server(&self, number: u16, wait: bool) -> String {
         format!("{number}\t{}\t{}\t{}\n", self.transport, if wait { "wait" } else { "skip" }, self.script)
     }

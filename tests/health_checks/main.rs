@@ -1,10 +1,10 @@
 //! Differential test of health checks: vrrpd and keepalived check the same scripted real servers.
 //!
-//! Each test puts its cases into one configuration and runs each daemon on it under user-mode Linux, where `guest.py`
-//! plays the servers. Both daemons must reach the expected verdict, unless the case declares a difference. A server that
-//! keepalived keeps and vrrpd removes needs an entry in `docs/differences.md`.
+//! Each test puts its cases into one configuration and runs each daemon on it under user-mode Linux, where
+//! `guest.py` simulates the servers. Both daemons must reach the expected result, unless the case declares a
+//! difference. A server that keepalived keeps and vrrpd removes needs an entry in `docs/differences.md`.
 //!
-//! `KEEPALIVED` selects the keepalived binary; the default is the one on `PATH`.
+//! `KEEPALIVED` selects the keepalived binary; the default is the keepalived on `PATH`.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "the whole crate is a test")]
 
@@ -19,16 +19,16 @@ use std::{env, fs};
 use case::{Case, Verdict};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-/// How long a daemon may take to reach all verdicts. Only a failing test waits this long.
+/// Time limit for all health checks of a daemon to have a result. Only a failing test waits this long.
 const TIME_LIMIT_SECONDS: &str = "120";
-/// The number of the first case, which is also its port.
+/// The number of the first test case. A case's number is also the port of its server.
 const FIRST_NUMBER: u16 = 2000;
 
-/// The instance stays in FAULT, so this node never holds its VIP.
+/// The start of every test configuration. Its VRRP instance stays in FAULT, so the node never holds that VIP.
 const PREAMBLE: &str = "global_defs {; script_user root; enable_script_security; };\
     vrrp_instance idle {; interface inactive; virtual_router_id 1; virtual_ipaddress {; 10.0.0.2; }; };";
 
-/// Runs both daemons and fails with a list of all unexpected verdicts.
+/// Runs the cases in vrrpd and keepalived, and panics with a list of all unexpected results.
 fn compare(cases: Vec<Case>) {
     let keepalived = env::var("KEEPALIVED").unwrap_or_else(|_| "keepalived".to_owned());
     let version = Command::new(&keepalived).arg("-v").output().expect("keepalived is installed");
@@ -45,7 +45,8 @@ fn compare(cases: Vec<Case>) {
     assert!(errors.is_empty(), "\n{}", errors.join("\n"));
 }
 
-/// Runs one daemon in a guest. Returns a message for each unexpected verdict, with the log lines about that case.
+/// Runs one daemon under user-mode Linux. Returns a message for each unexpected result, with the log lines
+/// about that case.
 fn run(daemon: &str, cases: &[(&Case, Verdict)]) -> Vec<String> {
     // guest.py detects that checks are running by the first case, which must pass.
     let first = Case::tcp("TCP_CHECK", "", "");

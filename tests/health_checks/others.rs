@@ -14,7 +14,7 @@ fn tcp_and_smtp() {
         Case::tcp("TCP_CHECK", "", "send text"),
         Case::without_server("TCP_CHECK", "connect_ip 127.0.0.1"),
     ];
-    // Replies with `@` for the expected code.
+    // In these SMTP replies, `@` stands for the expected reply code.
     for (reply, passes) in [
         (r"@ text\r\n", true),
         (r"@ text\n", true),
@@ -129,7 +129,8 @@ fn scripts_and_files() {
     compare(cases);
 }
 
-/// Apart from the other scripts, because starting many processes at once can take as long as the timeout.
+/// This test is separate from the other script tests, because starting many processes at once can take as
+/// long as the timeout.
 #[test]
 fn scripts_that_time_out() {
     let misc = |script: &str| Case::file("MISC_CHECK", "misc_timeout 10", &format!(r"#!/bin/sh\n{script}\n"));

@@ -307,7 +307,8 @@ fn errno(error: &AddressError) -> i32 {
     }
 }
 
-/// Lets `addresses` check, against the monitor's current view, that the addresses it removed are gone.
+/// Runs `Addresses::verify`, which checks in the netlink monitor's address list that removed addresses are
+/// gone.
 fn verify(addresses: &mut Addresses, monitor: &mut LinkMonitor, now: Instant) {
     addresses.verify(now, monitor.addresses());
 }

@@ -102,7 +102,7 @@ fn model(kind: &Kind, node: u8, priority: u8) -> Model {
     Model { instances: vec![instance.into()], ..Model::default() }
 }
 
-/// Returns an engine that has been given its link and address and has been started.
+/// Returns a started VRRP engine that has already received the events for its interface and source address.
 fn started_engine(kind: &Kind, node: u8, priority: u8, now: Instant, out: &mut Vec<Action>) -> Engine {
     let mut engine = Engine::new(model(kind, node, priority), now);
     let name = if node == 1 { "hv0" } else { "peer0" };

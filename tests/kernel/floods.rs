@@ -107,8 +107,8 @@ impl Link {
         self.exchange(&vec![garbled; BURST]).len()
     }
 
-    /// Like `exchange`, but while the filter is active. Retries, because the filter expires after one
-    /// second.
+    /// Like `exchange`, but while the flood filter is attached to the socket. Retries, because the filter
+    /// expires after one second.
     fn exchange_in_a_flood(&mut self, messages: &[Vec<u8>]) -> Vec<Vec<u8>> {
         let mut attempt = || {
             let (before, heard, after) = (self.flood(), self.exchange(messages), self.flood());

@@ -197,7 +197,7 @@ fn a_route_stays_until_its_replacement_is_added() {
     });
 }
 
-/// Whichever holder removes its entry first, the other's entry stays until it is removed too.
+/// When two owners share a route or rule, it stays in the kernel until both have removed it, in either order.
 #[test]
 fn an_entry_of_two_holders_stays_until_both_remove_it() {
     let via = |to: &str, gateway: &str| {

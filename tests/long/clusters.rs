@@ -10,8 +10,8 @@ use std::time::Duration;
 use nix::sys::resource::{Usage, UsageWho, getrusage};
 use tempfile::TempDir;
 
-/// CPU time limits for the check and for the simulation. Unlike wall time, CPU time does not depend on other
-/// load.
+/// CPU time limits for checking a large cluster's configurations and for simulating it. Unlike wall time, CPU
+/// time does not depend on other load.
 const MAX_CPU_TIME: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(20)];
 const MAX_MEMORY_MB: i64 = 500;
 
@@ -42,7 +42,8 @@ fn used(usage: &Usage) -> (Duration, i64) {
     (sum.iter().sum(), usage.max_rss() / 1024)
 }
 
-/// Both measurements are in one test, because `getrusage` sums over all children of the process.
+/// The configuration check and the simulation are measured in one test, because `getrusage` sums over all
+/// children of the process.
 #[test]
 fn large_clusters_are_checked_and_simulated_within_limits() {
     let directory = TempDir::new().unwrap();

@@ -93,7 +93,7 @@ fn ten_thousand_hours_of_faults_break_no_rule() {
     assert!(hours >= HOURS, "{hours} hours");
 }
 
-/// Runs one thread's share of a kind of LAN, one seed after another.
+/// Simulates one kind of LAN with each of the random seeds that are assigned to this thread.
 fn run_share(kind: &Kind, thread: u64, simulated: &AtomicU64, events: &AtomicU64) {
     let share = kind.hours * 3_600 / THREADS + 1;
     let mut lived = 0;

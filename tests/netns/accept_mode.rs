@@ -22,7 +22,7 @@ use crate::protocol::{HIGH, Protocol};
 
 /// Timeout after which a connection attempt counts as dropped.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(400);
-/// A closed port, so a host that accepts the packet refuses the connection.
+/// A closed TCP port. A refused connection to it shows that the host accepted the packet.
 const PORT: u16 = 9;
 
 /// Extra instance lines, the priority, and whether the master accepts packets.
@@ -277,7 +277,8 @@ fn is_answered(lab: &Lab, address: &str) -> bool {
     })
 }
 
-/// Must be called in the bridge's namespace, because a link-local address needs the index of `br0`.
+/// Returns the socket address to probe. Must be called in the bridge's namespace, because a link-local
+/// address needs the index of `br0`.
 fn socket_address(address: &str) -> SocketAddr {
     match address.parse::<Ipv6Addr>() {
         Ok(address) if address.is_unicast_link_local() => {

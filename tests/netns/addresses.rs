@@ -215,8 +215,8 @@ fn a_rejected_address_is_retried_while_it_is_configured() {
     });
 }
 
-/// The interface of the rejected address is missing when the instance leaves MASTER, so the removal does not
-/// list that address.
+/// The interface of a VIP that the kernel rejected is missing when the instance leaves MASTER, so the removal
+/// skips that VIP. It must not be added when the interface returns.
 #[test]
 fn an_address_that_was_refused_is_not_taken_by_a_node_that_gave_up_without_it() {
     let lab = Lab::new(1).with_second_link();
@@ -238,7 +238,8 @@ fn an_address_that_was_refused_is_not_taken_by_a_node_that_gave_up_without_it() 
     });
 }
 
-/// Thousands of address changes hold the RTNL lock, which all network namespaces share.
+/// Tests that run alone, because their thousands of address changes hold the RTNL lock, which all network
+/// namespaces share.
 mod exclusive {
     use super::*;
 
@@ -249,8 +250,8 @@ mod exclusive {
         differs("a_vip_removed_during_a_netlink_overflow_is_restored", || {
             let protocol = Protocol::V3;
             let lab = Lab::new(1);
-            // With a short interval the daemon would treat the pause as a possible takeover and restore
-            // everything anyway.
+            // With a short advert interval, the daemon would assume that a peer took over during the pause,
+            // and restore everything anyway.
             let text =
                 protocol.configuration(1, 255, &["state MASTER"]).replace("advert_int 0.3", "advert_int 30");
             let node = lab.place(1).start(Program::Subject, &text);

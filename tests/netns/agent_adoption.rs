@@ -1,4 +1,5 @@
-//! Agent actions that are in progress when the worker is replaced, by an upgrade or after a crash.
+//! Resource agent actions that are in progress when the VRRP process is replaced, by an upgrade or after a
+//! crash.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,12 +16,13 @@ use crate::script::executable;
 
 const VIP: &str = "10.0.0.100/24";
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// Longer than the peer's master down interval.
+/// Observation time, longer than the peer's master down interval.
 const OBSERVATION: Duration = Duration::from_secs(4);
 const CURRENT: &str = env!("CARGO_BIN_EXE_vrrpd");
 
-/// Logs the beginning and the end of each start and stop. `SERVICE.hold-ACTION` blocks the action, and `SERVICE.fail-ACTION`
-/// makes it fail. Each action writes far more to standard error than a pipe holds.
+/// A resource agent that logs the beginning and the end of each start and stop. The file
+/// `SERVICE.hold-ACTION` blocks the action, and `SERVICE.fail-ACTION` makes it fail. Each action writes far
+/// more to standard error than a pipe holds.
 const AGENT: &str = r#"own=$OCF_RESKEY_directory/$OCF_RESOURCE_INSTANCE
 case $1 in
 monitor) [ -e "$own.runs" ] && exit 0; exit 7 ;;
@@ -71,14 +73,15 @@ impl Files {
         )
     }
 
-    /// The starts and stops on a node so far.
+    /// Returns the service starts and stops that the agent has logged on a node.
     fn log(&self, node: u8) -> String {
         fs::read_to_string(self.path(node, "log")).unwrap_or_default().lines().collect::<Vec<_>>().join(", ")
     }
 }
 
 impl Pair {
-    /// Returns when node 1, which runs `binary`, is in the middle of starting `db`.
+    /// Starts the pair with `binary` on node 1, and returns while that node is in the middle of starting the
+    /// service `db`.
     fn starting(binary: &Path, start_timeout: u8) -> Self {
         let (lab, files) = (Lab::new(2), Files(TempDir::with_prefix("vrrpd-agent-").unwrap()));
         executable(files.0.path(), "agent", AGENT);
@@ -100,7 +103,7 @@ impl Pair {
         pair
     }
 
-    /// Returns when node 1 holds the VIP. Its stop of `db` will block.
+    /// Starts the pair and waits until node 1 holds the VIP. Stopping the service `db` there will block.
     fn running() -> Self {
         let pair = Self::starting(Path::new(CURRENT), 60);
         pair.set("db.hold-stop");
@@ -132,7 +135,7 @@ impl Pair {
         assert_eq!(status, Some(0), "{output}");
     }
 
-    /// Kills the worker of node 1 and waits until its successor has adopted the running action.
+    /// Kills the VRRP process of node 1 and waits until its replacement has adopted the running agent action.
     fn crash_worker(&self) {
         self.until_adopted(|| kill(self.first.worker().unwrap(), Signal::SIGKILL).unwrap());
     }
@@ -144,7 +147,7 @@ impl Pair {
         self.lab.wait(TIMEOUT, "the action is adopted", || adoptions() > before);
     }
 
-    /// Neither node calls an agent for as long as the peer would need to take over.
+    /// Asserts that neither node calls a resource agent for as long as the peer would need to take over.
     fn assert_waiting(&self) {
         let before = self.files.log(1);
         self.lab.assert_holds(OBSERVATION, "both nodes wait for the action", || {
@@ -242,7 +245,8 @@ fn restart_after_supervisor_crash(worker_hangs: bool) {
     pair.lab.wait(TIMEOUT, "the new daemon runs", || pair.first.count_log("Startup complete") == 2);
 }
 
-/// The released binary may have to be compiled first, so `tests/run.sh` runs this with the other `released::` tests.
+/// Tests that use the released binary. It may have to be compiled first, so `tests/run.sh` runs all
+/// `released::` tests together.
 mod released {
     use super::*;
 
@@ -258,7 +262,7 @@ mod released {
         pair.assert_waiting();
         pair.until_adopted(|| {
             let worker = pair.first.worker().unwrap();
-            // So that the supervisor does not replace the worker.
+            // Stop the supervisor, so that it does not replace the worker.
             pair.first.signal(Signal::SIGSTOP);
             kill(worker, Signal::SIGKILL).unwrap();
             pair.first.signal(Signal::SIGKILL);

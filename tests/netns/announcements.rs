@@ -154,7 +154,8 @@ fn a_deleted_no_track_address_is_not_announced_until_it_returns() {
     });
 }
 
-/// These tests allow 50 ms of jitter, and a wait for the RTNL lock before the first announcement can take longer.
+/// Tests that run alone, because they allow only 50 ms of jitter and a wait for the RTNL lock can delay the
+/// first gratuitous ARP by more.
 mod exclusive {
     use super::*;
 

@@ -12,9 +12,10 @@ use crate::protocol::Protocol;
 use crate::tap::{Frame, Tap};
 use crate::wire::Wire;
 
-/// Node number of the router under test. It is not 1, so that a peer can have a lower address.
+/// Node number of the router under test. It is not 1, so that a peer can have a lower IP address.
 pub(crate) const SUBJECT: usize = 2;
-/// A priority above that of the router under test, in every test where it must yield.
+/// A priority that is higher than that of the router under test, for adverts that must keep it in BACKUP or
+/// preempt it.
 pub(crate) const HIGHEST: u8 = 250;
 /// Time limit for a daemon to start.
 pub(crate) const START: Duration = Duration::from_secs(10);
@@ -119,8 +120,8 @@ impl Bench {
         self.adverts().into_iter().filter(|advert| advert.at > after).collect()
     }
 
-    /// Waits for the first advert later than `after`, asserts that it came `due` after that, and returns its
-    /// time.
+    /// Waits for the first advert after the time `after`, asserts that its delay was `due`, and returns its
+    /// capture time.
     pub(crate) fn assert_advertises(&self, after: Duration, due: Duration, what: &str) -> Duration {
         let limit = due + START;
         self.lab.wait(limit, what, || !self.adverts_after(after).is_empty());

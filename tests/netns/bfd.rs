@@ -56,14 +56,15 @@ fn wait_until_up(lab: &Lab, nodes: &[&Node], names: &[&str]) {
     });
 }
 
-/// Neighbors of node 1 for every kind of session. keepalived 2.2.7 has no `multihop`, so those sessions use a second vrrpd.
+/// The BFD neighbors of node 1. keepalived 2.2.7 has no `multihop`, so a second vrrpd is the neighbor for
+/// multihop sessions.
 struct Neighbors {
     single_hop: Node,
     multihop: Node,
 }
 
 impl Neighbors {
-    /// The configuration of node 1.
+    /// Returns the configuration of node 1, with single-hop and multihop BFD sessions.
     fn sessions() -> String {
         single_hop(2) + &multihop(1, 3)
     }
@@ -101,7 +102,8 @@ fn bfd_process(node: &Node) -> Option<Pid> {
     text.trim().parse().ok().map(Pid::from_raw)
 }
 
-/// The sessions `names` come up, expire when keepalived is killed, return with it, and end when node 1 stops.
+/// Asserts that the BFD sessions `names` come up, expire when the keepalived neighbor is killed, recover when
+/// it restarts, and end when node 1 stops.
 fn follow_keepalived(our_sessions: &str, their_sessions: &str, names: &[&str]) {
     let lab = Lab::new(2);
     let ours = lab.place(1).start(Program::Subject, our_sessions);
@@ -317,7 +319,7 @@ fn frr_is_a_neighbor_over_both_families_that_may_go_out_of_service() {
     lab.wait(UP_TIMEOUT, "all sessions expire", || names.iter().all(expired));
 }
 
-/// The flood occupies a CPU.
+/// Tests that run alone, because their packet flood occupies a CPU.
 mod exclusive {
     use super::*;
 

@@ -86,8 +86,8 @@ pub(crate) struct Announcement {
     pub(crate) node: u8,
     pub(crate) mac: String,
     pub(crate) address: String,
-    /// For ARP: a request for the sender's own address with target MAC ff:ff:ff:ff:ff:ff. For NA: the
-    /// Override flag is set.
+    /// Whether the frame is well-formed: an ARP request for the sender's own address with target MAC
+    /// ff:ff:ff:ff:ff:ff, or a neighbour advertisement with the Override flag.
     pub(crate) well_formed: bool,
 }
 

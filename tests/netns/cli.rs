@@ -1,4 +1,4 @@
-//! Runs vrrpd subcommands against a daemon of the lab.
+//! Runs vrrpd subcommands against a daemon in the test network.
 
 use std::process::Command;
 

@@ -82,8 +82,8 @@ impl ArpProber {
         self.seen_by(began, |_| true)
     }
 
-    /// Like [`Self::since`], for a client that reaches only the nodes (numbered from 0) that `reaches`
-    /// accepts.
+    /// Like [`Self::since`], for a client that can reach only the nodes for which `reaches` is true. Nodes
+    /// are numbered from 0.
     pub(crate) fn seen_by(&self, began: Instant, reaches: impl Fn(usize) -> bool) -> Disruption {
         let heard = self.replies.lock().unwrap();
         let (mut last, mut before) = (began, began);
@@ -180,7 +180,7 @@ impl EtcdCluster {
         }
     }
 
-    /// Sends a signal to these members, numbered from 0.
+    /// Sends a signal to these etcd members, numbered from 0.
     pub(crate) fn signal(&self, members: impl IntoIterator<Item = usize>, signal: Signal) {
         for member in members {
             kill(Pid::from_raw(self.members[member].id().cast_signed()), signal).unwrap();

@@ -221,7 +221,8 @@ fn files_of_a_predecessor_that_are_not_ours_are_refused() {
 mod exclusive {
     use super::*;
 
-    /// The restart has as little as one second: a master resumes only within two intervals of its last advert.
+    /// The restart may have only one second to finish, because a master resumes only within two advert
+    /// intervals of its last advert.
     #[test]
     fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on() {
         differs("a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on", || {

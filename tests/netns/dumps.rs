@@ -29,7 +29,7 @@ const STATS_CLEAR: i32 = 63;
 
 const SECONDS: Duration = Duration::from_secs(10);
 
-/// Two instances that use every feature that monitoring tools read.
+/// A configuration whose two instances use every feature that monitoring tools read from the dumps.
 const CONFIGURATION: &str = "
 global_defs {
     script_user root
@@ -96,7 +96,8 @@ fn send(to: Pid, signal: i32) {
     assert!(sent.success());
 }
 
-/// keepalived runs the same configuration in a second lab, and both dumps must parse to the same values.
+/// keepalived runs the same configuration in a second test network, and both dumps must parse to the same
+/// values.
 #[test]
 fn monitors_parse_our_dumps_like_those_of_keepalived() {
     let read = |program| {

@@ -1,4 +1,5 @@
-//! Logins, quotas and host names against a real etcd. Tests with `newest_etcd` in their name use that of Debian unstable.
+//! Logins, quotas and host names against a real etcd. Tests with `newest_etcd` in their name use the etcd of
+//! Debian unstable.
 
 use std::fs;
 use std::net::UdpSocket;
@@ -18,7 +19,7 @@ use crate::lab::Lab;
 use crate::node::{Node, Program};
 
 const TIMEOUT: Duration = Duration::from_secs(45);
-/// Longer than a VIP stays without a renewal at `ttl 8`.
+/// Observation time, longer than a node keeps its VIP without renewing a lease with `ttl 8`.
 const EXPIRY: Duration = Duration::from_secs(7);
 
 fn configuration(priority: u8, lease: &str) -> String {
@@ -179,7 +180,7 @@ fn a_host_name_follows_a_new_address_and_a_resolver_outage_does_not_cost_the_lea
     write("hosts", "");
     kill(node.worker().unwrap(), Signal::SIGKILL).unwrap();
     keeps_vip("with a new worker and no resolver");
-    // Other settings start another client process.
+    // A change of the `lease` settings starts a new etcd client process.
     node.write_configuration(&configuration(150, &lease.replace(&path("ca"), &cert)));
     succeeds(&node, &["reload"]);
     succeeds(&node, &["upgrade"]);

@@ -1,4 +1,4 @@
-//! A single etcd member on node 3 of a lab, with the administrative requests that tests need.
+//! A single etcd member on node 3 of the test network, with the administrative requests that tests need.
 
 use std::cell::Cell;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use crate::lab::Lab;
 use crate::node::Host;
 
 pub(crate) const URL: &str = "http://10.0.0.3:2379";
-/// `/vrrpd/web/holder` in base64.
+/// The etcd key of the lease, `/vrrpd/web/holder`, in base64.
 pub(crate) const HOLDER_KEY: &str = "L3ZycnBkL3dlYi9ob2xkZXI=";
 const TIMEOUT: Duration = Duration::from_secs(90);
 
@@ -53,7 +53,7 @@ impl Etcd {
         Self { process, place, has_auth: Cell::new(false), _data: data }
     }
 
-    /// Sends a request as root. It must succeed.
+    /// Sends a request to etcd as its user `root` and returns the response. The request must succeed.
     pub(crate) fn post(&self, path: &str, body: &Value) -> Value {
         let mut header = String::new();
         if self.has_auth.get() {
@@ -71,7 +71,7 @@ impl Etcd {
         serde_json::from_str(&text).unwrap()
     }
 
-    /// Enables authentication, with a user `vrrpd` whose role covers only [`HOLDER_KEY`].
+    /// Enables etcd authentication, with a user `vrrpd` that may access only [`HOLDER_KEY`].
     pub(crate) fn enable_auth(&self, password: &str) {
         for (name, password) in [("root", "root"), ("vrrpd", password)] {
             self.post("auth/user/add", &json!({"name": name, "password": password}));
@@ -83,7 +83,7 @@ impl Etcd {
         self.has_auth.set(true);
     }
 
-    /// Sets the permission of the role `vrrpd` for [`HOLDER_KEY`].
+    /// Sets the access that the etcd role `vrrpd` has to [`HOLDER_KEY`].
     pub(crate) fn permit(&self, permission: &str) {
         self.post(
             "auth/role/grant",

@@ -17,7 +17,7 @@ use crate::script::executable;
 
 const VIP: &str = "10.0.0.100/24";
 const LIMIT: Duration = Duration::from_secs(20);
-/// Several intervals of every check in these tests.
+/// Duration of a resource shortage: several intervals of every health check in these tests.
 const SHORTAGE: Duration = Duration::from_millis(1500);
 
 /// A cgroup with the `pids` controller, as systemd's `TasksMax=` uses. It must outlive the node that runs in it.

@@ -1,4 +1,5 @@
-//! Failover timing when the master is killed, stopped or disconnected, for every protocol and both roles.
+//! Failover timing when the master is killed, stopped or disconnected, for every protocol variant, with the
+//! program under test as master and as backup.
 
 use std::time::Duration;
 
@@ -6,7 +7,8 @@ use crate::capture::Frames;
 use crate::pair::{Pair, SLACK, SubjectIs, assert_due};
 use crate::protocol::{HIGH, Protocol};
 
-/// Time limit for the five announcements of a takeover, which normally follow each other within microseconds.
+/// Time limit for a new master's five gratuitous ARPs or neighbour advertisements, which normally follow each
+/// other within microseconds.
 const BURST: Duration = Duration::from_millis(300);
 
 macro_rules! with_role {

@@ -149,7 +149,7 @@ fn drops(node: &Node) -> u64 {
     table.lines().skip(1).filter_map(of).sum()
 }
 
-/// These floods occupy all CPUs.
+/// Tests that run alone, because their packet floods occupy all CPUs.
 mod exclusive {
     use super::*;
 

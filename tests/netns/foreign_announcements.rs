@@ -13,7 +13,8 @@ use crate::protocol::{HIGH, Protocol};
 use crate::wire::Wire;
 
 const LIMIT: Duration = Duration::from_secs(5);
-/// Disables the second burst of announcements, which would hide a missing defence of the VIP.
+/// Configuration that disables the second burst of gratuitous ARP, which would hide a missing response to the
+/// conflicting host.
 const ONE_BURST: &str = "garp_master_delay 0";
 
 /// Starts a master on node 1 and returns a raw socket on node 2, the conflicting host. The bridge acts as

@@ -3,7 +3,7 @@
 use crate::forged::{self, checksum};
 use crate::protocol::Protocol;
 
-/// Source address of these frames. No node of a lab has it.
+/// Source address of the forged frames. No node of the test network has it.
 const INTRUDER: [u8; 4] = [10, 0, 0, 77];
 const GROUP: [u8; 4] = [224, 0, 0, 18];
 const VIP: [u8; 4] = [10, 0, 0, 100];

@@ -1,8 +1,8 @@
 //! Tests that keepalived 2.4.3 cannot pass. With `SUBJECT=keepalived` they are required to fail.
 //!
-//! keepalived 2.2.7 (Debian 12) works as the peer in every test. As the subject it has one more difference:
-//! its `-t` exits by SIGTERM when a script would run as a user other than root, so validating the examples
-//! fails.
+//! keepalived 2.2.7 (Debian 12) works as the peer in every test. As the program under test it has one more
+//! difference: its `-t` exits by SIGTERM when a script would run as a user other than root, so validating the
+//! examples fails.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 

@@ -1,5 +1,5 @@
-//! A VIP that a node may hold only with a lease from a three-member etcd. `guarantees` measures the cost of
-//! each failure.
+//! A VIP that a node may hold only with a lease from a three-member etcd. The `guarantees` module measures
+//! the outage that each failure causes.
 
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -144,11 +144,12 @@ fn a_service_runs_on_one_node_whichever_cable_is_cut() {
     assert!(cluster.prober.since(began).split_brain.is_zero());
 }
 
-/// A real-time process occupies a CPU and the RTNL lock.
+/// Tests that run alone, because a real-time process in them occupies a CPU and the RTNL lock.
 mod exclusive {
     use super::*;
 
-    /// The restart has as little as one second: a master resumes only within two intervals of its last advert.
+    /// The restart may have only one second to finish, because a master resumes only within two advert
+    /// intervals of its last advert.
     #[test]
     fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_keeps_its_lease() {
         let cluster = Cluster::new();

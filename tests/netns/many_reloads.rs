@@ -177,7 +177,7 @@ fn a_reload_during_the_start_ends_nothing() {
     }
 }
 
-/// This test allows an advert to be only 100 ms late.
+/// Tests that run alone, because they allow an advert to be only 100 ms late.
 mod exclusive {
     use super::*;
 

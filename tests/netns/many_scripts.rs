@@ -11,7 +11,7 @@ use crate::protocol::{HIGH, Protocol};
 /// Time limit for becoming MASTER, which requires a first result from every script.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// The scripts occupy all CPUs.
+/// Tests that run alone, because their scripts occupy all CPUs.
 mod exclusive {
     use super::*;
 

@@ -1,4 +1,4 @@
-//! A host on the lab's bridge, and a daemon that runs on it.
+//! A host on the test network's bridge, and a daemon that runs on it.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ use crate::notifier::{Lines, Notifier};
 /// Time limit for an event that is certain to happen, such as the exit of a killed process or the arrival of a log line.
 const EVENT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The role of a daemon in a test: the program under test, or the peer that it must interoperate with.
+/// Which daemon a node runs: the program under test, or the peer that it must interoperate with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Program {
     Subject,
@@ -454,7 +454,8 @@ impl Node {
         self.child.borrow_mut().try_wait().unwrap()
     }
 
-    /// Saves the binary of a node from [`Host::start_copy`] under the name `kept`.
+    /// Keeps a hard link named `kept` to the vrrpd binary of a node that was started with
+    /// [`Host::start_copy`].
     pub(crate) fn save_binary(&self) {
         fs::hard_link(self.directory().join("vrrpd"), self.directory().join("kept")).unwrap();
     }

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 /// Polling interval for conditions that cause no wake-up, such as a file that a script writes.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Wakes waiting tests. It counts notifications, so one that arrives between a check and the sleep is not
-/// lost.
+/// Wakes waiting tests. It counts notifications, so that none is lost between checking a condition and going
+/// to sleep.
 #[derive(Clone, Default)]
 pub(crate) struct Notifier(Arc<(Mutex<u64>, Condvar)>);
 

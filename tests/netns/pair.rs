@@ -12,7 +12,7 @@ pub(crate) const SLACK: Duration = Duration::from_millis(700);
 /// How early an event may be, to allow for timer rounding and the capture's clock.
 pub(crate) const EARLY: Duration = Duration::from_millis(2);
 
-/// The role of the program under test in a pair.
+/// Whether the program under test is the master or the backup of a pair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SubjectIs {
     Master,

@@ -1,5 +1,5 @@
 //! A master that enters FAULT sends priority 0 by any remaining path, from the address that its peers know.
-//! The backup then takes over after the skew time. `failover` covers orderly stops.
+//! The backup then takes over after the skew time. The `failover` module covers orderly stops.
 
 use crate::known_differences::differs;
 use crate::namespace::write_sysctl;

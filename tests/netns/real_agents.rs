@@ -15,10 +15,10 @@ use crate::node::{Node, Program};
 use crate::script::executable;
 
 const VIP: &str = "10.0.0.100/24";
-/// An election and a few agent calls on a busy machine.
+/// Time limit for an election and a few resource agent calls on a busy machine.
 const LIMIT: Duration = Duration::from_secs(40);
 
-/// A `vrrp_service` block.
+/// Returns a `vrrp_service` block.
 fn service(name: &str, agent: &str, params: &[&str]) -> String {
     format!(
         "vrrp_service {name} {{\n agent {agent}\n interval 1\n params {{\n{}\n }}\n}}\n",
@@ -26,7 +26,8 @@ fn service(name: &str, agent: &str, params: &[&str]) -> String {
     )
 }
 
-/// A configuration whose `services` blocks start before the VIP, in the order of `names`.
+/// Returns a configuration with the `vrrp_service` blocks in `services`. They start before the VIP is added,
+/// in the order of `names`.
 fn configuration(priority: u8, services: &str, names: &str) -> String {
     format!(
         "vrrp_instance web {{\n interface eth0\n state BACKUP\n nopreempt\n virtual_router_id 51\n version 3\n \
@@ -78,7 +79,8 @@ fn is_mounted(node: &Node, directory: &Path) -> bool {
     mounts.contains(&format!(" {} ", directory.display()))
 }
 
-/// `Route` fails to stop while its device is missing, so this needs a probe instead of an unconditional stop.
+/// The `Route` agent fails to stop while its device is missing, so vrrpd must probe the service instead of
+/// stopping it unconditionally.
 #[test]
 fn a_file_system_and_a_route_on_a_new_device_move_with_the_vip() {
     let (lab, directory) = (Lab::new(2), TempDir::with_prefix("vrrpd-agent-").unwrap());

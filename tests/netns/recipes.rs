@@ -21,7 +21,7 @@ const ADDRESS: &str = "10.0.0.100/24";
 /// Time limit for an election at the default interval and for the startup of the other programs.
 const LIMIT: Duration = Duration::from_secs(20);
 
-/// Returns the first code block under this heading of the page.
+/// Returns the first code block under `heading` in `docs/takeover.md`.
 fn recipe(heading: &str) -> String {
     let page = include_str!("../../docs/takeover.md");
     let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap();

@@ -22,11 +22,12 @@ use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::script::executable;
 
-/// Set in the guest, where the scenario itself runs.
+/// Environment variable that is set when the test runs under user-mode Linux.
 const IN_GUEST: &str = "VRRPD_TEST_IN_GUEST";
-/// The guest has one slow CPU.
+/// Time limit for each step. It is long because the user-mode Linux guest has one slow CPU.
 const TIMEOUT: Duration = Duration::from_secs(90);
-/// Longer than the BFD detection time (5 s), so that an interrupted session would be noticed.
+/// Observation time, longer than the BFD detection time (5 s), so that an interrupted session would be
+/// noticed.
 const OBSERVATION: Duration = Duration::from_secs(7);
 const LEASED_VIP: &str = "10.0.0.100/24";
 const MAINTENANCE_VIP: &str = "10.0.0.101/24";
@@ -117,7 +118,7 @@ fn the_released_version_and_this_build_share_a_lease_in_both_roles() {
     }
 }
 
-/// The path of the released binary, which is built at most once.
+/// Returns the path of the released vrrpd binary, which is built at most once.
 pub(crate) fn released_binary() -> PathBuf {
     static PATH: LazyLock<PathBuf> = LazyLock::new(find_or_build);
     PATH.clone()

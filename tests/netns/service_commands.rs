@@ -14,10 +14,11 @@ use crate::script::executable;
 
 const VIP: &str = "10.0.0.100/24";
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// Several monitor intervals.
+/// Observation time that covers several monitor intervals of a service.
 const OBSERVATION: Duration = Duration::from_millis(1500);
 
-/// The file `NAME.fail-ACTION` makes an action fail, with its content as the exit reason.
+/// A resource agent for tests. The file `NAME.fail-ACTION` makes an action fail, with its content as the exit
+/// reason.
 const AGENT: &str = r#"own=$(dirname "$0")/$OCF_RESOURCE_INSTANCE
 case $1 in start | stop) echo "$1 $OCF_RESOURCE_INSTANCE" >>"$(dirname "$0")/calls" ;; esac
 if [ -e "$own.fail-$1" ]; then echo "ocf-exit-reason:$(cat "$own.fail-$1")" >&2; exit 1; fi
@@ -29,7 +30,7 @@ monitor) [ -e "$own.runs" ] || exit 7 ;;
 esac
 "#;
 
-/// One node that runs the services `fs` and `app` around its VIP.
+/// One node that starts the service `fs` before it adds its VIP, and the service `app` afterwards.
 struct Site {
     node: Node,
     files: TempDir,
@@ -64,7 +65,7 @@ impl Site {
         self.files.path().join(format!("{service}.runs")).exists()
     }
 
-    /// The starts and stops since the last call.
+    /// Returns the service starts and stops that the agent has logged since the previous call.
     fn calls(&self) -> String {
         let path = self.files.path().join("calls");
         let text = fs::read_to_string(&path).unwrap_or_default();
@@ -72,14 +73,15 @@ impl Site {
         text.lines().collect::<Vec<_>>().join(", ")
     }
 
-    /// Runs a command that must exit with `status`, and returns its output.
+    /// Runs a vrrpd subcommand that must exit with `status`, and returns its output.
     fn command(&self, line: &str, status: i32) -> String {
         let (found, text) = run_command(&self.node, &line.split(' ').collect::<Vec<_>>());
         assert_eq!(found, Some(status), "{line}: {text}\n{}", self.node.log());
         text
     }
 
-    /// The service in `status --json`; null while the daemon does not answer.
+    /// Returns the entry for the service `name` in `vrrpd status --json`, or null while the daemon does not
+    /// respond.
     fn service(&self, name: &str) -> Value {
         let status: Value =
             serde_json::from_str(&run_command(&self.node, &["status", "--json"]).1).unwrap_or_default();

@@ -21,7 +21,7 @@ const LIMIT: Duration = Duration::from_secs(20);
 pub(crate) struct Agents {
     directory: TempDir,
     agent: PathBuf,
-    /// How many lines of each node's log have been returned.
+    /// How many lines of each node's agent log the test has already read.
     lines_read: [Cell<usize>; 2],
 }
 
@@ -232,7 +232,7 @@ fn an_invalid_reload_or_a_new_timeout_restarts_no_service() {
     assert!(agents.is_active(&node, 1));
 }
 
-/// Uses the agents of Debian's `resource-agents` package.
+/// This test uses the agents of Debian's `resource-agents` package.
 #[test]
 fn pacemaker_agents_run_or_get_a_warning() {
     let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-agent-").unwrap());

@@ -15,7 +15,8 @@ const ROUTE: &str = "default via 10.1.0.9";
 const RULE: &str = "from 10.9.0.0/16 lookup 77";
 const ADDRESS: &str = "10.1.0.50/24";
 
-/// The shared route, rule and address. [`SHARED_EQUIVALENT`] is an equivalent spelling.
+/// Configuration blocks with the route, rule and address that instances share. [`SHARED_EQUIVALENT`] spells
+/// the same entries differently.
 const SHARED: [&str; 3] = [
     "virtual_routes {\n default via 10.1.0.9 dev eth1\n }",
     "virtual_rules {\n from 10.9.0.0/16 table 77 priority 1000\n }",
@@ -35,7 +36,8 @@ fn instance(number: u8, lines: &[&str]) -> String {
     )
 }
 
-/// Returns two instances that share the entries. The second tracks `eth2`.
+/// Returns the configuration of two instances that share a route, a rule and an address. The second instance
+/// tracks `eth2`.
 fn pair(text: [&str; 3]) -> String {
     let second = [text.as_slice(), &["track_interface {\n eth2\n }"]].concat();
     instance(101, &SHARED) + &instance(102, &second)
@@ -75,7 +77,7 @@ fn reload(lab: &Lab, node: &Node, configuration: &str) {
     lab.wait(LIMIT, "the daemon reloads", || node.count_log("Reload complete") > before);
 }
 
-/// Asserts that the shared entries exist and were never removed.
+/// Asserts that the shared route, rule and address exist and were never removed.
 fn assert_never_removed(place: &Host) {
     assert!(all_exist(place), "{}{}", place.ip_output("route"), place.ip_output("rule"));
     for gone in ["Deleted default", "Deleted 1000:"] {

@@ -209,7 +209,7 @@ fn a_stop_does_not_wait_for_a_file_that_is_being_written() {
     });
 }
 
-/// The signal storm occupies all CPUs.
+/// Tests that run alone, because their signal storm occupies all CPUs.
 mod exclusive {
     use super::*;
 

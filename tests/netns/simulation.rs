@@ -91,7 +91,7 @@ struct Prediction {
     waits: BTreeMap<u8, Duration>,
 }
 
-/// This and the following tests run the pairs in `examples/`.
+/// This test and the following tests run the two-node configurations in `examples/`.
 #[test]
 fn the_pair_with_a_password_fails_over_as_simulated() {
     as_simulated(["master-backup-1.conf", "master-backup-2.conf"], &[]);

@@ -359,7 +359,7 @@ fn rfc_rows_show_the_configured_priority_under_their_ifindex_after_a_reload() {
     assert_rows(120);
 }
 
-/// `KIND NAME STATE` for each trap of an instance or sync group so far.
+/// Returns `KIND NAME STATE` for each state change trap of an instance or sync group received so far.
 fn state_traps(managed: &NetSnmp<'_>) -> Vec<String> {
     let summary = |line: &str| {
         let mut fields = line.split_once(&format!("OID: {KEEPALIVED}.2.10.0."))?.1.split('\t');

@@ -14,7 +14,8 @@ use nix::sys::socket::{
 use crate::lab::Lab;
 use crate::wire::link_address;
 
-/// Size of the socket's receive buffer. Frames stay there until a test looks at them, and the default holds about 200.
+/// Size of the packet socket's receive buffer. Frames stay there until a test reads them, and the default
+/// size holds only about 200.
 const RECEIVE_BUFFER: usize = 8 << 20;
 
 /// A packet socket that records every frame that the bridge receives or sends.

@@ -8,7 +8,7 @@ use crate::lab::Lab;
 use crate::node::{Node, Program};
 
 const LIMIT: Duration = Duration::from_secs(6);
-/// Two master down intervals at an advert interval of 300 ms.
+/// Observation time: two master down intervals at an advert interval of 300 ms.
 const LONG: Duration = Duration::from_millis(2_400);
 
 /// Returns the configuration of a unicast instance with one peer.

@@ -111,8 +111,8 @@ fn a_program_that_cannot_take_over_changes_nothing() {
     assert_eq!(node.place().count_removals("10.0.0.100/24"), 0, "the address was never away");
 }
 
-/// Shell fragments for a binary that passes the preflight but fails to take over: one for the preflight, one
-/// for the takeover.
+/// Shell fragments for a fake binary that passes the preflight check but fails to replace the daemon. In each
+/// pair, the first runs for the preflight and the second for the upgrade itself.
 const FAILING: [(&str, &str); 2] = [
     // The preflight's parsed configuration is truncated.
     ("\"$real\" \"$@\" > said; head -c -10 said; exit", ":"),
@@ -123,8 +123,8 @@ const FAILING: [(&str, &str); 2] = [
     ),
 ];
 
-/// Shell fragments for a binary that passes the preflight and dies during the takeover, each with a
-/// description.
+/// Shell fragments for a fake binary that passes the preflight check and dies while it replaces the daemon,
+/// each with a description.
 const DYING: [(&str, &str); 3] = [
     ("exit 1", "at once"),
     ("kill -9 $$", "killed"),
@@ -135,7 +135,8 @@ const DYING: [(&str, &str); 3] = [
     ),
 ];
 
-/// The process that waits to roll an upgrade of `node` back. Its standard output is the handover data.
+/// Returns the process that stands by to roll back an upgrade of `node`. Its standard output is the state
+/// handed to the new binary.
 fn rollback_process(node: &Node) -> Option<Pid> {
     std::fs::read_dir("/proc").ok()?.flatten().find_map(|entry| {
         let program = std::fs::read_link(entry.path().join("exe")).ok()?;
@@ -258,7 +259,8 @@ fn a_stop_in_the_middle_of_an_upgrade_is_a_stop() {
     }
 }
 
-/// A busy loop must kill a process within milliseconds of its start, which needs an idle CPU.
+/// Tests that run alone, because a busy loop must kill a process within milliseconds of its start, which
+/// needs an idle CPU.
 mod exclusive {
     use super::*;
 

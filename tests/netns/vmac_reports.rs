@@ -70,8 +70,8 @@ fn a_vmac_does_not_answer_for_the_address_of_its_parent() {
     assert!(!kernel_packets_from(&tap, VIRTUAL).contains(&answer));
 }
 
-/// Such a solicitation would associate the parent's address with the virtual MAC address, which moves in a
-/// failover.
+/// A neighbour solicitation from a VMAC interface with its parent's source address would associate that
+/// address with the virtual MAC address, which moves in a failover.
 #[test]
 fn a_vmac_sends_no_solicitation_from_the_address_of_its_parent() {
     differs("a_vmac_sends_no_solicitation_from_the_address_of_its_parent", || {

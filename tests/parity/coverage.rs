@@ -1,4 +1,5 @@
-//! Checks that the probes cover a valid use of every keyword, and an invalid one where that exists.
+//! Checks that the test configurations (probes) use every keyword correctly, and also incorrectly where that
+//! is possible.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -101,8 +102,8 @@ fn rejected_lines(main: &Path, problems: &[Problem]) -> BTreeSet<u32> {
 
 /// Returns the line number, block and keyword of each line.
 ///
-/// This is enough for the probes, in which a line is either a `}` or a keyword with its arguments and an
-/// optional `{`.
+/// This simple parser is enough for the test configurations, in which a line is either a `}` or a keyword
+/// with its arguments and an optional `{`.
 fn uses(text: &str) -> Vec<(u32, Use)> {
     let (mut path, mut found): (Vec<&str>, Vec<(u32, Use)>) = (Vec::new(), Vec::new());
     for (number, line) in (1..).zip(text.lines()) {

@@ -1,4 +1,4 @@
-//! Tests a configuration with both programs, in a network namespace with a few interfaces.
+//! Tests a configuration with vrrpd and keepalived, in a network namespace with a few interfaces.
 
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::ExitStatusExt;
@@ -12,10 +12,10 @@ use vrrpd_test_support::namespace;
 
 use crate::probes::{Probe, known_differences};
 
-/// The configuration id of both programs, for `@` conditions.
+/// The `--config-id` of vrrpd and keepalived, which `@ID` lines in a configuration are matched against.
 const ID: &str = "node1";
 
-/// The test environment of the thread that created it. Its namespace disappears when the thread ends.
+/// The network namespace in which configurations are tested. It disappears when the creating thread ends.
 pub(crate) struct Lab {
     keepalived: PathBuf,
     release: Release,
@@ -36,9 +36,9 @@ impl Lab {
         Self { keepalived, release }
     }
 
-    /// Returns whether the outcome of the probe `name` is the expected one.
+    /// Returns whether vrrpd and keepalived have the expected results for the test configuration `name`.
     ///
-    /// The two verdicts must be equal, unless they differ on purpose or are a known difference of keepalived
+    /// The results must be equal, unless they differ on purpose or are a known difference of keepalived
     /// 2.2.7.
     pub(crate) fn expects(&self, name: &str, theirs: i32, equal: bool, on_purpose: bool) -> bool {
         let usual = equal != on_purpose;
@@ -48,7 +48,7 @@ impl Lab {
         }
     }
 
-    /// Writes the files of a probe to a temporary directory.
+    /// Writes the files of a test configuration to a temporary directory.
     pub(crate) fn write_files(&self, probe: &Probe) -> tempfile::TempDir {
         let directory = tempfile::tempdir().unwrap();
         for (name, text) in &probe.files {

@@ -1,5 +1,5 @@
-//! Compares the verdict of `-t` with keepalived's, on thousands of small configurations (probes) and on its
-//! samples.
+//! Compares the exit status of `vrrpd -t` with keepalived's, on thousands of small configurations (probes)
+//! and on keepalived's samples.
 //!
 //! Needs root, `ip` and keepalived (`KEEPALIVED` or in `PATH`); fails if one is missing. The reference is
 //! 2.4.3. `probes/known_differences.rs` lists where 2.2.7 differs.
@@ -13,7 +13,8 @@ mod probes;
 use lab::Lab;
 use vrrpd_test_support::namespace::Namespace;
 
-/// The exit statuses must be equal unless the probe declares an intended difference.
+/// `vrrpd -t` and `keepalived -t` must exit with the same status, unless the test configuration declares an
+/// intended difference.
 #[test]
 fn probes_end_with_keepalived_s_exit_status() {
     let lab = Lab::new();
@@ -71,7 +72,7 @@ fn samples_pass_where_keepalived_passes_them() {
     );
 }
 
-/// An entry for a probe that was removed or renamed would otherwise go unnoticed.
+/// A known difference whose test configuration was removed or renamed would otherwise go unnoticed.
 #[test]
 fn every_known_difference_names_one_probe_or_sample() {
     let probes: Vec<String> = probes::all().into_iter().map(|probe| probe.name).collect();

@@ -11,7 +11,7 @@ const CONFIG: &str = "/run/test.conf";
 const LOG: &str = "/run/test.log";
 const CHECKER_PID_FILE: &str = "/run/test.checkers";
 const CALLS: &str = "/run/test.calls";
-/// Usage: `SCRIPT up|down NAME [SECONDS]`.
+/// Path of the notify script, which is called as `SCRIPT up|down NAME [SECONDS]`.
 pub(crate) const SCRIPT: &str = "/run/notify";
 const TIMEOUT: Duration = Duration::from_secs(90);
 
@@ -68,7 +68,7 @@ pub(crate) fn log_text() -> String {
     fs::read_to_string(LOG).unwrap()
 }
 
-/// One line for each start and each end of a script, such as `end up NAME`.
+/// Returns one line for each start and each end of a notify script, such as `end up NAME`.
 pub(crate) fn calls() -> Vec<String> {
     fs::read_to_string(CALLS).unwrap().lines().map(ToOwned::to_owned).collect()
 }

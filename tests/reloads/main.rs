@@ -32,7 +32,8 @@ use vrrpd_test_support::guest;
 const SEEDS: u64 = 2;
 const ROUNDS: usize = 8;
 
-/// On the host, runs the current test in a guest. In the guest, runs `test`.
+/// Runs `test` under user-mode Linux: on the host this boots a guest that runs the current test again, and in
+/// the guest it calls `test`.
 fn in_guest(test: impl FnOnce()) {
     if env::var_os("IN_GUEST").is_some() {
         return test();
@@ -92,7 +93,8 @@ fn reload_randomly(seed: u64) {
     assert!(table().is_empty());
 }
 
-/// `None` while a script is running.
+/// Returns the IPVS table and the servers that notify scripts reported as up, or `None` while a script is
+/// running.
 fn outcome_if_idle(effects: &mut Effects) -> Option<Outcome> {
     let calls = calls();
     let ended: Vec<_> = calls.iter().filter_map(|call| call.strip_prefix("end ")?.split_once(' ')).collect();
@@ -104,7 +106,7 @@ fn table() -> Kernel {
     Kernel::of(Ipvs::open().unwrap().table().unwrap())
 }
 
-/// A virtual server whose scripts get the arguments `up` and `down`.
+/// Returns a `virtual_server` block whose notify scripts get the arguments `up` and `down`.
 fn server(port: u16, options: &str, up: &str, down: &str) -> String {
     format!(
         "virtual_server 10.0.0.1 {port} {{\nlb_algo rr\nlb_kind NAT\nprotocol TCP\n{options}\n\

@@ -1,6 +1,6 @@
-//! Runs scripts as another user, which re-executes the current program in the script role.
+//! Runs scripts as another user, for which vrrpd re-executes its own binary as a helper process.
 //!
-//! This program takes that role when asked to, as vrrpd does. The tests need root and fail without it.
+//! This test program acts as that helper in the same way. The tests need root and fail without it.
 
 #![allow(clippy::print_stdout, reason = "it is its own test harness")]
 

@@ -37,7 +37,7 @@ async fn probe(port: u16, kind: ProbeKind) -> Outcome {
         .await
 }
 
-/// Repeats a probe until it passes.
+/// Repeats a health check until it passes.
 async fn wait_until_ready(port: u16, kind: &ProbeKind) {
     let began = Instant::now();
     loop {

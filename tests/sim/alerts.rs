@@ -1,4 +1,5 @@
-//! A persistent problem with a takeover raises one alert when it begins and one when it ends.
+//! A persistent problem with the services, lease or fencing of a `vrrp_takeover` block raises one alert when
+//! it begins and one when it ends.
 
 use vrrpd::config::model::Model;
 use vrrpd_proto::engine::Action;

@@ -91,7 +91,7 @@ impl Lan {
         self.sim.run_for(time);
     }
 
-    /// Sends a command. Returns its result and how long it took.
+    /// Sends an operator command to a node. Returns its result and how long it took.
     fn command(&mut self, host: usize, task: OperatorAction) -> (TargetOutcome, Duration) {
         let began = self.sim.now();
         self.commands += 1;

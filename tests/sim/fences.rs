@@ -20,7 +20,7 @@ use crate::harness::seeds::seeds;
 #[derive(Default)]
 struct Referee {
     seed: u64,
-    /// Disables the check, because fencing is expected to be ineffective.
+    /// Allows a service to run on two nodes, in tests where fencing is expected to be ineffective.
     allows_overlap: bool,
     last: Vec<String>,
 }
@@ -196,8 +196,8 @@ fn a_preempting_node_whose_services_fail_returns_the_vip() {
     assert!(active_node(&lan) == Some(1) && moments > 0 && none < secs(4), "{none:?}");
 }
 
-/// Node 1 needs six seconds to stop its services. Meanwhile the challenger dies, or etcd fails so that no
-/// node could acquire the lease.
+/// Node 1 needs six seconds to stop its services for a handover. Meanwhile the preempting node dies, or etcd
+/// fails so that no node could acquire the lease.
 #[test]
 fn a_yielding_master_resumes_if_the_challenger_cannot_take_over() {
     for dies in [true, false] {

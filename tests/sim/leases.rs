@@ -23,9 +23,9 @@ pub(crate) const RECOVERY_LIMIT: Duration = secs(13);
 #[derive(Default)]
 pub(crate) struct Referee {
     pub(crate) seed: u64,
-    /// Further VRIDs to check, in addition to 51.
+    /// The VRIDs whose VIPs are checked for split brain in addition to that of VRID 51.
     pub(crate) others: Vec<u8>,
-    /// A node that the check ignores, because it cannot know yet that it has lost the lease.
+    /// A node that the split brain check ignores, because it cannot know yet that it has lost the lease.
     excused: Option<usize>,
     /// A split brain is allowed until this time, because etcd is unusable for some node. Never set with
     /// `on_store_loss release`.

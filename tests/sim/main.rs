@@ -1,8 +1,9 @@
 //! Faults and commands on a simulated LAN ([`vrrpd_simulate::lan`]) that runs the real engine on every host.
 //!
-//! A referee checks every event, so the tests cover when and how often a node becomes MASTER, and not only the final state.
-//! A seed determines each run, and a failure prints the seed and the last steps. In the randomized tests, `SEED=N` repeats
-//! one run and `SEEDS=N` sets their number. The slow simulations are in `tests/long`.
+//! Invariants are checked after every event, so the tests cover when and how often a node becomes MASTER, and
+//! not only the final state. A seed determines each run, and a failure prints the seed and the last steps. In
+//! the randomized tests, `SEED=N` repeats one run and `SEEDS=N` sets their number. The slow simulations are
+//! in `tests/long`.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "all of this is test code: a failure ends the test")]
 

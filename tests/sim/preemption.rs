@@ -36,7 +36,7 @@ fn watch(lan: &mut Lan<Referee>, time: Duration) -> (Duration, u32) {
     watch_with(lan, time, Duration::MAX, |_| {})
 }
 
-/// Like [`watch`], and calls `happen` once `after` has passed.
+/// Like [`watch`], but also calls `happen` when the time `after` has elapsed.
 fn watch_with(
     lan: &mut Lan<Referee>,
     time: Duration,
@@ -99,8 +99,8 @@ fn a_challenger_respects_preempt_delay() {
     assert_eq!(watch(&mut lan, secs(6)).1, 1);
 }
 
-/// At every stage of its takeover, the challenger crashes, loses etcd, loses its link or has its worker
-/// replaced.
+/// At every stage of the handover, the preempting node crashes, loses etcd, loses its link or has its VRRP
+/// process replaced.
 #[test]
 fn a_failing_challenger_causes_no_longer_outage_than_a_failing_master() {
     let mut in_vain = 0;
@@ -212,8 +212,8 @@ fn a_sync_group_comes_back_as_a_whole_or_not_at_all() {
     }
 }
 
-/// The challenger's second member has a lower priority than its peer, but receives no adverts from it. That
-/// must not block the first member.
+/// In the preempting node's sync group, the second instance has a lower priority than its peer but receives
+/// no adverts from it. That must not block the first instance.
 #[test]
 fn a_sync_group_preempts_although_a_member_receives_no_adverts() {
     let with = |priorities: [u8; 2]| {
@@ -288,7 +288,8 @@ fn a_lower_priority_master_without_a_lease_is_preempted_eventually() {
     }
 }
 
-/// Each node finds its own lease free, so etcd does not prevent a split brain here.
+/// The nodes use different lease names and each finds its own lease free, so etcd alone does not prevent a
+/// split brain.
 #[test]
 fn different_lease_names_cause_no_split_brain() {
     let mut other = preempting(leased(100, ""));

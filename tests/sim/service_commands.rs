@@ -16,14 +16,14 @@ use vrrpd_simulate::lan::{AgentBehavior, History, Lan, wire};
 use crate::harness::conf::{ms, secs};
 use crate::harness::models::{SERVICES, address, instance, model};
 
-/// Longer than a monitor interval and the recovery that follows it.
+/// Observation time, longer than a service's monitor interval plus the recovery from a failure.
 const MONITOR_ROUND: Duration = secs(12);
 
 fn configuration(priority: u8, services: &str) -> Model {
     model(&(instance("VI", 51, "eth0", priority, " nopreempt\n state BACKUP\n") + services))
 }
 
-/// Host 0 is MASTER and runs `fs`, the VIP and `app`.
+/// A simulated cluster in which host 0 is MASTER, holds the VIP and runs the services `fs` and `app`.
 struct Cluster {
     lan: Lan,
 }
@@ -73,7 +73,7 @@ impl Cluster {
             .unwrap();
     }
 
-    /// Runs the simulation up to the answer, and no further.
+    /// Runs the simulation just until `host` responds to a `vrrpd service` command, and returns the outcome.
     fn outcome(&mut self, host: usize) -> ServiceOutcome {
         for _ in 0..10_000 {
             for (_, answer) in self.lan.answers(host) {

@@ -14,12 +14,14 @@ use crate::harness::models::{SERVICES, address, instance, model};
 
 const HOUR: Duration = secs(3_600);
 
-/// Checks after every event that no service runs on two nodes, and that no node holds the VIP without `fs`.
+/// Checks after every event that no service runs on two nodes, and that no node holds the VIP without running
+/// the service `fs`.
 #[derive(Default)]
 struct Referee {
     /// Allows services to overlap, because a node lost the VIP before it could stop them.
     is_forced: bool,
-    /// Allows a VIP without `fs`, because a service or an agent fails.
+    /// Allows a node to hold the VIP without running the service `fs`, in tests where a service or an agent
+    /// fails.
     is_unsure: bool,
 }
 

@@ -116,7 +116,7 @@ fn a_handover_is_not_reported_as_done_while_etcd_is_down() {
         (secs(20), OperatorAction::SwitchOver { release: true }, TargetOutcome::NoStore, vec![0]),
         (secs(20), leave(false), TargetOutcome::NoStore, vec![0]),
         (secs(20), leave(true), TargetOutcome::InMaintenance(None), vec![]),
-        // No renewal has failed yet, but the trial grant does.
+        // No renewal has failed yet, but the test request for a new lease before the switchover fails.
         (
             ms(1),
             OperatorAction::SwitchOver { release: true },
@@ -156,8 +156,8 @@ fn a_reload_that_asks_for_a_longer_time_leaves_the_end_of_the_lease_that_is_ther
     }
 }
 
-/// The referee allows a split brain only while etcd is unusable for some node, and shortly afterwards. With
-/// `keep`, no node may acquire the VIP while etcd is down.
+/// A split brain is allowed only while etcd is unusable for some node, and shortly afterwards. With
+/// `on_store_loss keep`, no node may acquire the VIP while etcd is down.
 #[test]
 fn under_random_faults_a_split_brain_needs_an_etcd_outage_and_one_node_recovers() {
     let seeds = seeds(200);

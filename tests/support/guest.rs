@@ -1,4 +1,4 @@
-//! Runs programs in a guest, for kernel features that the host may lack.
+//! Runs programs in a QEMU or user-mode Linux guest, for kernel features that the host may lack.
 
 use std::path::Path;
 use std::process::Command;

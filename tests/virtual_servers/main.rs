@@ -35,7 +35,7 @@ use vrrpd_test_support::keepalived;
 static STARTS: Semaphore = Semaphore::new(4);
 /// Timeout for one step, long enough for an emulated CPU on a busy machine.
 const STEP_TIMEOUT: Duration = Duration::from_secs(180);
-/// Timeout for the remaining reports of a step, once the table is correct.
+/// Timeout for the remaining notifications, mails and log lines of a step, once the IPVS table is correct.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(45);
 
 fn main() -> ExitCode {

@@ -92,7 +92,7 @@ pub(crate) fn is_before_2_4() -> bool {
 
 /// The daemon did not reach the expected state in time.
 pub(crate) struct Timeout {
-    /// The last IPVS table and the first missing report.
+    /// The last IPVS table, and the first expected line that the daemon has not reported.
     pub(crate) state: String,
 }
 
@@ -285,7 +285,8 @@ impl Node {
         self.log.push(line.get(TIME_OF_DAY_OFFSET..).unwrap_or(line).to_owned());
     }
 
-    /// Returns the reports since they were last cleared.
+    /// Returns the notifications, mails and log lines that the daemon has produced since they were last
+    /// cleared.
     pub(crate) fn reports(&self) -> &[String] {
         &self.reports
     }

@@ -18,7 +18,7 @@ pub(super) struct Row<T> {
     pub(super) ours: fn(&T, &Model) -> Expected,
 }
 
-/// All fields of one kind of object.
+/// Describes how to compare one kind of object in keepalived's dump with the `Model`, field by field.
 pub(super) struct Table<T: 'static> {
     /// The name of this kind of object in keepalived's dump.
     pub(super) kind: &'static str,
@@ -45,8 +45,8 @@ impl fmt::Display for Difference {
 }
 
 impl<T> Table<T> {
-    /// Compares all objects of this kind, which must have the same names in the same order. Returns the
-    /// number of compared fields.
+    /// Compares all objects of one kind in the dump with the `Model`. They must have the same names in the
+    /// same order. Returns the number of compared fields.
     pub(super) fn compare(
         &self,
         dump: &Dump,
@@ -105,7 +105,7 @@ impl<T> Table<T> {
     }
 }
 
-/// Strips the state that follows the name of some kinds of object.
+/// Strips the runtime state that keepalived's dump appends to the names of some objects.
 fn plain_name(name: &str) -> &str {
     name.split(", ").next().unwrap_or(name)
 }

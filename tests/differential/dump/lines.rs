@@ -1,6 +1,6 @@
 //! Compares vrrpd's `keepalived.data` with keepalived's for the same configuration, line by line.
 
-/// Prefixes of lines that vary between runs or describe the program's internals.
+/// Prefixes of dump lines that vary between runs or describe the program's internals.
 const VOLATILE: &[&str] = &[
     "   Last transition",
     "   Read timeout",
@@ -29,7 +29,7 @@ const VOLATILE: &[&str] = &[
     "   Fork delay timer",
     "   Terminate delay timer",
 ];
-/// Prefixes of lines that are not compared, with the reason. vrrpd omits most of them.
+/// Prefixes of dump lines that are not compared, with the reason. vrrpd omits most of these lines.
 const NOT_COMPARED: &[(&str, &str)] = &[
     ("   VRRP instances :", "always empty"),
     ("   Debug level", "there is no such level"),
@@ -37,7 +37,7 @@ const NOT_COMPARED: &[(&str, &str)] = &[
     ("     Force netlink update for base interface", "it is never needed"),
     (" VRRP notify fifo", "keepalived calls that of `notify_fifo` global"),
 ];
-/// Sections that are compared elsewhere or not at all, with the reason.
+/// Sections of the dump that are compared elsewhere or not at all, with the reason.
 const SKIPPED_SECTIONS: &[(&str, &str)] = &[
     ("VRRP Sockpool", "sockets are shared in another way"),
     ("BFD Data", "compared with the Model"),
@@ -47,7 +47,7 @@ const SKIPPED_SECTIONS: &[(&str, &str)] = &[
     ("Interfaces", "created by the test"),
 ];
 
-/// Prefixes of lines that are compared only if both instances are in the same state.
+/// Prefixes of dump lines that are compared only if the instance has the same VRRP state in both daemons.
 const STATE_DEPENDENT: &[&str] =
     &["   State", "   Master ", "     i/f down", "     no source IP address", "   Using src_ip"];
 

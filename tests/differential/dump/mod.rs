@@ -24,7 +24,8 @@ use crate::lab::{DIRECTORY, ID, Lab, enter_network};
 
 /// Number of daemons that run concurrently. They spend most of their time in shutdown, which takes a second.
 const DAEMONS: usize = 12;
-/// The corpus directories whose files are run. The others need IPVS or change how the daemon itself runs.
+/// The corpus directories whose configurations are run to compare dumps. The remaining directories need IPVS
+/// or change how the daemon itself runs.
 const THEMES: &[&str] = &[
     "plain",
     "unicast",
@@ -40,7 +41,7 @@ const THEMES: &[&str] = &[
     "static",
     "vmac",
 ];
-/// Single files from other directories that are run too.
+/// Individual configurations from the remaining corpus directories whose dumps are compared too.
 const ALSO: &[&str] = &[
     "global/below",
     "global/booleans",
@@ -51,13 +52,13 @@ const ALSO: &[&str] = &[
     "global/twice",
     "global/umask",
 ];
-/// Files that cannot be compared, with the reason.
+/// Configurations whose dumps cannot be compared, with the reason.
 const LEFT_OUT: &[(&str, &str)] = &[
     ("static/track-group", "groups of static entries are not in the Model"),
     ("language/well-known", "a number is drawn in each process"),
     ("language/environment", "the environment of this process is not the daemon's"),
 ];
-/// Harmless differences: file id, part of the line, and reason.
+/// Harmless differences between the dumps of vrrpd and keepalived: file id, part of the line, and reason.
 const DIFFERENCES: &[(&str, &str, &str)] = &[
     (
         "rules/from-everywhere",
@@ -147,7 +148,8 @@ fn compare_file(lab: &Lab, file: &File) -> (usize, Vec<String>) {
     (fields + lines, unexplained(&file.id, &differences))
 }
 
-/// Describes each difference that is not in [`DIFFERENCES`], and each entry there that no longer differs.
+/// Describes each difference that is not in [`DIFFERENCES`], and each entry of that list that no longer
+/// differs.
 fn unexplained(id: &str, differences: &[String]) -> Vec<String> {
     let known: Vec<&str> =
         DIFFERENCES.iter().filter(|(file, ..)| *file == id).map(|(_, part, _)| *part).collect();

@@ -10,14 +10,14 @@ pub(super) struct Dump {
 /// A line such as ` VRRP Instance = WEB` and the fields below it.
 #[derive(Debug, Default)]
 pub(super) struct Object {
-    /// The text before the `=`.
+    /// The text before the `=` in the object's first line, such as `VRRP Instance`.
     pub(super) kind: String,
-    /// The text after the `=`.
+    /// The text after the `=` in the object's first line, such as `WEB`.
     pub(super) name: String,
     pub(super) fields: Vec<Field>,
 }
 
-/// A field of an object.
+/// A field of an object in keepalived's dump.
 #[derive(Debug)]
 pub(super) struct Field {
     pub(super) key: String,
@@ -59,7 +59,8 @@ impl Object {
         Self { kind, name, fields: Vec::new() }
     }
 
-    /// Creates the object for a section heading, with one unnamed field for the items below it.
+    /// Creates the object for a section heading of the dump. The lines below the heading become one unnamed
+    /// field.
     fn section(line: &str) -> Self {
         let field = Field { key: String::new(), values: Vec::new() };
         Self { kind: line.to_owned(), name: String::new(), fields: vec![field] }
@@ -90,7 +91,7 @@ impl Field {
     }
 }
 
-/// Strips the suffixes that show whether an item is currently in the kernel.
+/// Strips the suffixes with which the dump marks an address, route or rule as currently installed.
 fn without_state(item: &str) -> &str {
     let suffixes = [" set", " iptable_set", " nftable_set"];
     suffixes.iter().fold(item, |item, suffix| item.strip_suffix(suffix).unwrap_or(item))

@@ -4,17 +4,17 @@ use vrrpd::config::model::{Account, Command, Model};
 
 use super::compare::Expected;
 
-/// Expects a field with a single value.
+/// Returns the expectation that a dump field has exactly this value.
 pub(super) fn one(value: impl ToString) -> Expected {
     Some(vec![value.to_string()])
 }
 
-/// Expects a field without a value that is present only if `holds` is true.
+/// Returns the expectation that a dump field without a value is present exactly if `holds` is true.
 pub(super) fn flag(holds: bool) -> Expected {
     holds.then(Vec::new)
 }
 
-/// Expects `enabled` or `disabled`.
+/// Returns the expectation that a dump field reads `enabled` or `disabled`.
 pub(super) fn enabled(holds: bool) -> Expected {
     one(if holds { "enabled" } else { "disabled" })
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// The event that a case triggers after the daemon's second advert.
+/// The event that a test case triggers after the daemon's second advert.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Then {
     Nothing,
@@ -28,7 +28,8 @@ impl fmt::Display for Case {
 const V6: &str = "virtual_ipaddress {\nfe80::100\n2001:db8::100/64\n}";
 const PEERS: &str = "unicast_src_ip 10.0.0.1\nunicast_peer {\n10.0.0.254\n}";
 
-/// Instance lines. The defaults are priority 255, VRID 51 on `eth0`, and the VIP 10.0.0.100/24.
+/// Test cases as lines of a `vrrp_instance`. The defaults are priority 255, VRID 51 on `eth0`, and the VIP
+/// 10.0.0.100/24.
 const INSTANCES: &[&str] = &[
     "",
     "priority 254",
@@ -129,7 +130,7 @@ const BESIDE: &[&str] = &[
      vrrp_instance W {\ninterface eth1\nvirtual_router_id 52\npriority 255\nvirtual_ipaddress {\n10.1.0.100/24\n}\n}",
 ];
 
-/// Instance lines, each with an event.
+/// Test cases as lines of a `vrrp_instance`, each with an event to trigger.
 const EVENTS: &[(&str, Then)] = &[
     ("priority 100", Then::Advert(50)),
     ("priority 100\ngarp_master_delay 0", Then::Advert(100)),
@@ -145,7 +146,7 @@ const EVENTS: &[(&str, Then)] = &[
     ("", Then::Ip("address add 10.0.0.150/24 dev eth0")),
 ];
 
-/// Instance lines before and after a reload.
+/// Test cases as lines of a `vrrp_instance` before and after a reload.
 const RELOADS: &[(&str, &str)] = &[
     ("", "virtual_ipaddress {\n10.0.0.100/24\n10.0.0.101/24\n}"),
     ("garp_master_delay 1\nvirtual_ipaddress {\n10.0.0.100/24\n192.168.7.1/24\n}", "garp_master_delay 1"),

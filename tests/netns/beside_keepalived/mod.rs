@@ -30,7 +30,8 @@ const PAIRS: usize = 16;
 const WATCHED: Duration = Duration::from_millis(5_500);
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// Substrings of lines that may differ, with the reason. Most are described in docs/differences.md.
+/// Substrings of output lines that may differ between vrrpd and keepalived, with the reason. Most are
+/// described in docs/differences.md.
 const KNOWN: &[(&str, &str)] = &[
     ("/arp_announce", "keepalived lets the parent of a VMAC speak in the name of the virtual address"),
     ("left: net/ipv4/conf/eth0/arp_", "keepalived does not put the settings of a parent back"),
@@ -86,7 +87,8 @@ fn differences(case: &Case) -> Vec<String> {
     [only("subject", &ours, &theirs), only("peer", &theirs, &ours)].concat()
 }
 
-/// Runs one case with one program and returns everything comparable, one line per fact.
+/// Runs one test case with vrrpd or keepalived, and returns the resulting kernel state, packets and dumps as
+/// comparable lines.
 fn observe(program: Program, case: &Case) -> BTreeSet<String> {
     let lab = Lab::new(1).with_second_link();
     let place = lab.place(1);

@@ -8,7 +8,7 @@ use crate::tap::{Frame, Tap};
 
 const AH: u8 = 51;
 const ICMPV6: u8 = 58;
-/// Announcements that are closer together than this belong to one burst.
+/// Gratuitous ARPs or neighbour advertisements that are closer together than this belong to one burst.
 const BURST: Duration = Duration::from_millis(60);
 
 /// Returns the number of adverts captured so far.
@@ -55,7 +55,8 @@ struct Burst {
     /// Seconds since the first advert, rounded to a half.
     after: f64,
     last: Duration,
-    /// Each distinct frame with its count, in order of first appearance, because instances interleave.
+    /// Returns each distinct frame with its count, in order of first appearance, because the frames of
+    /// several instances interleave.
     frames: Vec<(String, u32)>,
 }
 

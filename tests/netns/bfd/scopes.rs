@@ -37,7 +37,7 @@ fn add_address(lab: &Lab, node: usize, address: &str, interface: &str) {
     lab.place(node).ip(&format!("address add {address} dev {interface} {options}"));
 }
 
-/// Two nodes with two links. Node 2 is `fe80::2` on both.
+/// Creates a test network of two nodes with two links. Node 2 is `fe80::2` on both.
 fn link_local_lab() -> Lab {
     let lab = Lab::new(2).with_second_link();
     add_address(&lab, 1, "fe80::10/64", "eth0");
@@ -118,7 +118,8 @@ fn with_vrf_support(name: &str, test: fn()) {
     assert!(output.status.success() && text.contains("1 passed"), "{text}");
 }
 
-/// Two nodes with two links. Node 1 has `eth1` in the VRF `blue`, and `eth0` in the default VRF.
+/// Creates a test network of two nodes with two links. Node 1 has `eth1` in the VRF `blue`, and `eth0` in the
+/// default VRF.
 fn vrf_lab() -> Lab {
     let lab = Lab::new(2).with_second_link();
     lab.place(1).ip("link add blue up type vrf table 10");

@@ -53,7 +53,7 @@ const COLUMNS: &[(&str, Protocol)] =
 /// Combinations that do not apply: VRRPv3 has no authentication type.
 const NOT_APPLICABLE: &[(&str, Protocol)] = &[("4.6", Protocol::V3), ("4.6", Protocol::V3Ipv6)];
 
-/// A known violation of a rule, and how it shows.
+/// A known violation of a conformance rule, and the test failure that it causes.
 struct Violation {
     number: &'static str,
     protocols: &'static [Protocol],
@@ -64,7 +64,7 @@ struct Violation {
 
 const ALL: &[Protocol] = &[Protocol::V2, Protocol::V3, Protocol::V3Ipv6];
 
-/// Violations by keepalived 2.4.3 that vrrpd shares for compatibility.
+/// Conformance rules that keepalived 2.4.3 violates, and that vrrpd violates too for compatibility.
 const SHARED_VIOLATIONS: &[Violation] = &[Violation {
     number: "2.2",
     protocols: ALL,
@@ -72,7 +72,7 @@ const SHARED_VIOLATIONS: &[Violation] = &[Violation {
     why: "the VMAC of a backup is up, since it hears adverts there, and the kernel forwards what comes in",
 }];
 
-/// Violations by keepalived 2.4.3 only.
+/// Conformance rules that only keepalived 2.4.3 violates.
 const KEEPALIVED_VIOLATIONS: &[Violation] = &[
     Violation {
         number: "2.5",
@@ -91,7 +91,7 @@ const KEEPALIVED_VIOLATIONS: &[Violation] = &[
 /// Number of concurrent tests. They mostly wait, so this exceeds the number of CPUs.
 const AT_A_TIME: usize = 20;
 
-/// The result of one table cell, with the panic message on failure.
+/// The result of one conformance test for one protocol variant, with the panic message on failure.
 type Verdict = Result<(), String>;
 
 #[test]

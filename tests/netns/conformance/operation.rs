@@ -1,4 +1,4 @@
-//! Parts 1 and 2 of the conformance list: interoperation, and the behaviour of each state.
+//! Parts 1 and 2 of the VRRP conformance tests: interoperation, and the behaviour of each state.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -20,7 +20,7 @@ pub(super) const PUBLISHES_PARENT_MAC: &str = "the virtual address goes with the
 /// An advert interval that keeps the routers' timers far enough apart for a busy machine.
 const SLOWLY: &[&str] = &["advert_int 1"];
 
-/// Waits until only `serving` holds the VIP, and asserts that only one router advertises.
+/// Waits until only the node `serving` holds the VIP, and asserts that only one router advertises.
 fn settle(bench: &Bench, serving: &Node, others: &[&Node]) {
     let vip = bench.protocol.vip();
     let alone = || serving.has_address(vip) && others.iter().all(|node| !node.has_address(vip));
@@ -74,7 +74,7 @@ pub(super) fn initialize(protocol: Protocol) {
     assert!(waited >= protocol.master_down(LOW), "the node claims {waited:?} after its start");
 }
 
-/// Sets up forwarding between two links on the node under test, and a tap on the second link.
+/// Sets up forwarding between two links on the node under test, and a packet capture on the second link.
 fn between_two_links(protocol: Protocol) -> (Bench, Tap) {
     let mut bench = Bench::new(protocol);
     bench.lab = bench.lab.with_second_link();

@@ -1,4 +1,4 @@
-//! Part 3 of the conformance list: configurable timers and modes.
+//! Part 3 of the VRRP conformance tests: configurable timers and modes.
 
 use std::time::Duration;
 

@@ -1,6 +1,7 @@
-//! Part 4 of the conformance list: which adverts are discarded, and what is sent.
+//! Part 4 of the VRRP conformance tests: which adverts are discarded, and what is sent.
 //!
-//! An invalid advert must have no effect. Each test also shows that the valid form of the advert has one.
+//! An invalid advert must have no effect. Each test also shows that the same advert does have an effect when
+//! it is valid.
 
 use crate::bench::{Bench, HIGHEST, START};
 use crate::forged::{Forged, octets};

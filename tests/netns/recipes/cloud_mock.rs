@@ -1,4 +1,4 @@
-//! A mock of the parts of EC2 that the `awsvip` agent uses. It listens on the bridge of one lab.
+//! A mock of the parts of EC2 that the `awsvip` agent uses. It listens on the bridge of one test network.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -14,7 +14,8 @@ const FLOATING_IP: &str = "10.0.0.100";
 
 #[derive(Default)]
 struct State {
-    /// The instance that has the floating IP. A node's IP address serves as its instance ID and interface ID.
+    /// The EC2 instance that has the floating IP. A node's IP address serves as its instance ID and interface
+    /// ID.
     owner: Option<String>,
     is_down: bool,
     /// Requests to assign the floating IP that failed because of an outage.

@@ -18,10 +18,11 @@ use crate::real_agents::start_isolated;
 use crate::script::executable;
 
 const VIP: &str = "10.0.0.100/24";
-/// An election, a BGP hold time or a few retries, on a busy machine.
+/// Time limit for an election, a BGP hold time or a few retries on a busy machine.
 const LIMIT: Duration = Duration::from_secs(45);
 
-/// Code block `index` under `heading`, adapted to node 1 or 2 as the page describes.
+/// Returns code block `index` under `heading` in `docs/recipes.md`, adapted to node 1 or 2 as that page
+/// describes.
 fn recipe(heading: &str, index: usize, node: usize) -> String {
     let page = include_str!("../../../docs/recipes.md");
     let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
@@ -43,7 +44,7 @@ fn recipe(heading: &str, index: usize, node: usize) -> String {
     swapped.flatten().collect::<String>().replace("priority 150", "priority 100")
 }
 
-/// Starts node 1, and node 2 when node 1 holds `vip`.
+/// Starts node 1, waits until it holds `vip`, and then starts node 2.
 fn start_pair(lab: &Lab, vip: &str, start: impl Fn(usize) -> Node) -> [Node; 2] {
     let first = start(1);
     lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(vip));
@@ -80,7 +81,7 @@ fn a_floating_ip_stays_during_an_api_outage_and_follows_a_failover() {
     assert_eq!(second.place().count_removals(VIP), 0);
 }
 
-/// The upstream router, which installs the routes of both nodes in its kernel.
+/// Configuration of the upstream BGP router, which installs the routes of both nodes in its kernel.
 const ROUTER: &str = "router id 10.0.0.254;
 protocol device {}
 protocol kernel { ipv4 { export all; }; }
@@ -144,7 +145,7 @@ fn start_firewall(lab: &Lab, node: usize, directory: &Path) -> Auxiliary {
     conntrackd
 }
 
-/// Sends a message each way.
+/// Sends one message in each direction over a TCP connection through the firewall.
 fn exchange(mut client: &TcpStream, mut server: &TcpStream) {
     let mut message = [0; 4];
     client.write_all(b"ping").unwrap();

@@ -1,4 +1,5 @@
-//! `switchover` and `maintenance` with services between real daemons: the peer's confirmation crosses a real link.
+//! `vrrpd switchover` and `vrrpd maintenance` for instances with services, between real daemons, so that the
+//! peer confirms its start over a real link.
 
 use std::fs;
 use std::path::PathBuf;
@@ -15,7 +16,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const IPV4_VIP: &str = "10.0.0.100/24";
 const IPV6_VIP: &str = "fe80::100/64";
 
-/// The start is slow enough that a command which returns at the peer's first advert finds the service not running.
+/// A resource agent whose start is so slow that a switchover command would find the service stopped if it
+/// returned at the peer's first advert.
 const AGENT: &str = r#"state=$OCF_RESKEY_state
 if [ -e "$state.fail-$1" ]; then
     echo "ocf-exit-reason:device is busy" >&2
@@ -36,7 +38,7 @@ struct Pair {
 }
 
 impl Pair {
-    /// `order` is the content of the `services` block. Node 0 is active.
+    /// Starts two nodes and waits until node 0 is active. `order` holds the lines of their `services` block.
     fn new(vip: &'static str, lines: &str, order: [&str; 2]) -> Self {
         let directory = TempDir::with_prefix("vrrpd-handover-").unwrap();
         let agent = executable(directory.path(), "agent", AGENT);
@@ -66,7 +68,8 @@ impl Pair {
         self.nodes[node].has_address(self.vip) && self.file(node, "running").exists()
     }
 
-    /// Runs a command on `node`, checks its exit status and output, and waits for the VIP on `active`.
+    /// Runs a vrrpd subcommand on `node`, checks its exit status and output, and waits until the node
+    /// `active` holds the VIP.
     #[track_caller]
     fn expect(&self, node: usize, command: &[&str], status: i32, text: &str, active: usize) {
         let (actual, output) = run_command(&self.nodes[node], command);

@@ -1,4 +1,4 @@
-//! Valid and invalid uses of keywords that no other probe covers.
+//! Valid and invalid uses of keywords that no other test configuration covers.
 
 use super::table::inside;
 use super::{Probe, file};

@@ -114,7 +114,7 @@ pub(crate) const INNER: &[&str] = &[
     "min_rx 10s",
 ];
 
-/// Whole files.
+/// Complete test configurations with BFD instances.
 #[rustfmt::skip]
 pub(crate) const FILES: &[&str] = &[
     "bfd_instance {\n}\n",

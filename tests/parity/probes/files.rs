@@ -1,10 +1,12 @@
-//! Whole files: includes, line syntax, braces, scripts, conflicts and intended differences.
+//! Complete test configurations for includes, line syntax, braces, scripts, conflicts and intended
+//! differences.
 
 use super::{Probe, file};
 
 const AFTER_2_4_3: &str = "keepalived sets supplementary groups only after 2.4.3";
 
-/// Returns the probes that need more than one extra line in a valid file. `@V@` stands for a valid instance.
+/// Returns the test configurations that need more than one extra line in a valid file. `@V@` stands for a
+/// valid instance.
 #[rustfmt::skip]
 pub(crate) fn probes() -> Vec<Probe> {
     vec![

@@ -101,7 +101,7 @@ pub(crate) const GLOBAL: &[&str] = &[
     "notification_email {\n}",
 ];
 
-/// Lines at root level.
+/// Lines to test outside of any block.
 #[rustfmt::skip]
 pub(crate) const ROOT: &[&str] = &[
     "child_wait_time",

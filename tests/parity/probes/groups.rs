@@ -51,7 +51,7 @@ const SYNC: &[&str] = &[
     "track_file {\nf weight 5\n}\nnotify_stop /bin/true",
 ];
 
-/// Blocks after a `track_group`.
+/// Static address, route and rule blocks to test after the definition of a `track_group`.
 #[rustfmt::skip]
 const STATIC: &[&str] = &[
     "static_routes {\ndefault dev eth0 track_group tg\n}",
@@ -82,7 +82,7 @@ const STATIC: &[&str] = &[
     "",
 ];
 
-/// Blocks before an instance.
+/// Top-level blocks to test, each followed by a valid instance.
 #[rustfmt::skip]
 const ROOT: &[&str] = &[
     "vrrp_sync_group {\ngroup {\nV\n}\n}",
@@ -112,7 +112,7 @@ const ROOT: &[&str] = &[
     "track_group tg {\ngroup {\n}\n}\nstatic_routes {\ndefault dev eth0 track_group tg\n}",
 ];
 
-/// Whole files.
+/// Complete test configurations with sync groups or track groups.
 #[rustfmt::skip]
 const WHOLE: &[&str] = &[
     "vrrp_sync_group G {\ngroup {\nV\n}\n}",

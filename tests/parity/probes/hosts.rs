@@ -112,7 +112,7 @@ const KINDS: &[&str] = &[
     "use_ipvlan mv0 192.0.2.5",
 ];
 
-/// Whole files.
+/// Complete test configurations that refer to the host.
 #[rustfmt::skip]
 const WHOLE: &[&str] = &[
     "@V@vrrp_instance W {\ninterface mv0\nvirtual_router_id 51\nvirtual_ipaddress {\n192.0.2.11\n}\n}",
@@ -150,7 +150,7 @@ const WHOLE: &[&str] = &[
     "global_defs {\nenable_script_security\nscript_user root\n}\nvrrp_instance V {\ninterface eth0\nvirtual_router_id 51\nnotify \"/usr/bin/true \\\"x\"\nvirtual_ipaddress {\n192.0.2.10\n}\n}",
 ];
 
-/// Errors that follow a `net_namespace` that cannot be entered.
+/// Test configurations with an error after a `net_namespace` that cannot be entered.
 const HIDDEN: &[&str] =
     &["bogus 1\n@V@", "net_namespace other\n@V@", "vrrp_instance V {\npriority\n}", "vrrp_instance V {\n}"];
 

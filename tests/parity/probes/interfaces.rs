@@ -152,7 +152,7 @@ const GARP: &[&str] = &[
     "interface lo",
 ];
 
-/// Blocks before an instance.
+/// Top-level blocks to test, each followed by a valid instance.
 #[rustfmt::skip]
 const ROOT: &[&str] = &[
     "static_routes {\n}",
@@ -218,7 +218,7 @@ const ROOT: &[&str] = &[
     "global_defs {\ndefault_interface nope\n}\nstatic_ipaddress {\n192.0.2.5\nbogus\n}",
 ];
 
-/// Whole files.
+/// Complete test configurations with interface settings.
 #[rustfmt::skip]
 const WHOLE: &[&str] = &[
     "garp_group {\ngarp_interval 1\ninterface eth0\n}",

@@ -1,8 +1,10 @@
-//! The probes for which keepalived 2.2.7 (Debian 12) differs from vrrpd, whose reference is 2.4.3.
+//! The test configurations on which keepalived 2.2.7 (Debian 12) differs from vrrpd, whose reference is
+//! 2.4.3.
 //!
-//! An entry that no longer differs or that names no probe fails the test and must be removed.
+//! An entry that no longer differs or that names no test configuration fails the test and must be removed.
 
-/// A reason, and the probes or samples that it explains, each with the exit status of keepalived 2.2.7.
+/// The reason for a difference, and the test configurations or samples that it affects, each with the exit
+/// status of keepalived 2.2.7.
 type Group = (&'static str, &'static [(&'static str, i32)]);
 
 #[rustfmt::skip]
@@ -226,7 +228,8 @@ const IN_2_2_7: &[Group] = &[
     ]),
 ];
 
-/// Returns the exit status of keepalived 2.2.7 for the probe or sample `name`, if it is a known difference.
+/// Returns the exit status of keepalived 2.2.7 for the test configuration or sample `name`, if it is a known
+/// difference.
 pub(crate) fn in_2_2_7(name: &str) -> Option<i32> {
     listed().find(|(known, _)| *known == name).map(|(_, status)| status)
 }

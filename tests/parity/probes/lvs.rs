@@ -479,7 +479,7 @@ pub(crate) const REAL: &[&str] = &[
     "quorum 1",
 ];
 
-/// Whole files.
+/// Complete test configurations with virtual servers.
 #[rustfmt::skip]
 pub(crate) const FILES: &[&str] = &[
     "virtual_server 192.0.2.100 80 {\n\n}\n",

@@ -1,4 +1,4 @@
-//! The small configurations (probes) that both programs test.
+//! The small test configurations (probes) that both vrrpd and keepalived check with `-t`.
 
 mod accepted;
 mod bfd;
@@ -19,7 +19,7 @@ mod tracking;
 
 use std::fmt::Write;
 
-/// A configuration to test with both programs.
+/// A configuration to check with both `vrrpd -t` and `keepalived -t`.
 pub(crate) struct Probe {
     pub(crate) name: String,
     /// Path and content of each file, relative to a temporary directory for which `@D@` stands.
@@ -30,11 +30,12 @@ pub(crate) struct Probe {
     pub(crate) strict: bool,
     /// Path of the main configuration file.
     pub(crate) main: &'static str,
-    /// The reason for an intended difference; empty if both must agree.
+    /// The reason why vrrpd intentionally differs from keepalived on this configuration; empty if both must
+    /// agree.
     pub(crate) differs: &'static str,
 }
 
-/// Returns all probes.
+/// Returns all test configurations.
 pub(crate) fn all() -> Vec<Probe> {
     let inner = instance::INNER.iter().map(|line| file(line, &valid(line, "192.0.2.10")));
     let addresses = instance::ADDRESSES.iter().map(|line| file(line, &valid("", line)));
@@ -71,14 +72,14 @@ pub(crate) fn all() -> Vec<Probe> {
     lines.chain([empty, condition]).chain(files::probes()).chain(blocks).chain(servers::probes()).collect()
 }
 
-/// Creates a probe with a single file. `@V@` in `text` stands for a valid instance.
+/// Creates a test configuration with a single file. `@V@` in `text` stands for a valid instance.
 pub(crate) fn file(name: &str, text: &str) -> Probe {
     let files = vec![("k.conf", text.replace("@V@", &valid("", "192.0.2.10")))];
     Probe { name: name.replace('\n', "; "), files, strict: false, main: "k.conf", differs: "" }
 }
 
 impl Probe {
-    /// Adds another file.
+    /// Adds another file to the test configuration.
     pub(crate) fn with(mut self, name: &'static str, text: &str) -> Self {
         self.files.push((name, text.replace("@V@", &valid("", "192.0.2.10"))));
         self

@@ -1,8 +1,9 @@
-//! Builds the probes for virtual servers, health checks and BFD.
+//! Builds the test configurations for virtual servers, health checks and BFD.
 
 use super::{Probe, bfd, checker, file, lvs};
 
-/// A group whose line replaces `@L@`, and a virtual server that uses it.
+/// Template of a `virtual_server_group` and a virtual server that uses it. The line under test replaces
+/// `@L@`.
 const GROUP: &str = "virtual_server_group g {\n@L@\n}\nvirtual_server group g {\nprotocol TCP\nlb_algo rr\n\
                      lb_kind NAT\nreal_server 192.0.2.200 80 {\n}\n}\n";
 

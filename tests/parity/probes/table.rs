@@ -1,4 +1,4 @@
-//! Probes that are generated from `keywords.tsv`, the list of keepalived's keywords.
+//! Test configurations that are generated from `keywords.tsv`, the list of keepalived's keywords.
 
 use super::{Probe, file, valid};
 
@@ -17,7 +17,7 @@ pub(crate) struct Row {
 }
 
 impl Row {
-    /// Returns whether the list implies that some use of the keyword is invalid.
+    /// Returns whether `keywords.tsv` implies that some use of the keyword is invalid.
     pub(crate) fn can_be_wrong(self) -> bool {
         self.bare_is_wrong()
             || self.kind == "bool"
@@ -29,7 +29,7 @@ impl Row {
     }
 }
 
-/// Returns the keywords of all blocks, without the tokens of line grammars such as routes.
+/// Returns the keywords of all blocks, without the tokens of free-form lines such as routes.
 pub(crate) fn rows() -> impl Iterator<Item = Row> {
     let lines = KEYWORDS.lines().filter(|line| !line.starts_with(['#', '@'])).skip(1);
     lines.map(|line| {
@@ -38,7 +38,8 @@ pub(crate) fn rows() -> impl Iterator<Item = Row> {
     })
 }
 
-/// Omits each required argument, and gives each boolean an invalid value.
+/// Returns test configurations that omit each required argument and give each boolean keyword an invalid
+/// value.
 pub(super) fn probes() -> impl Iterator<Item = Probe> {
     rows().flat_map(|row| {
         let bare = row.bare_is_wrong().then(|| row.keyword.to_owned());

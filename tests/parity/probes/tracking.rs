@@ -104,7 +104,7 @@ const PROCESS: &[&str] = &[
     "bogus",
 ];
 
-/// Blocks before an instance.
+/// Top-level blocks to test, each followed by a valid instance.
 #[rustfmt::skip]
 const ROOT: &[&str] = &[
     "track_file {\nfile /tmp/x\n}",
@@ -129,7 +129,7 @@ const ROOT: &[&str] = &[
     "vrrp_track_process p {\nprocess averyveryverylongprocessnamethatisover15\n}",
 ];
 
-/// Lines of an instance.
+/// Lines to test in a `vrrp_instance`.
 #[rustfmt::skip]
 const INNER: &[&str] = &[
     "track_file {\nf\n}",
@@ -178,7 +178,7 @@ const INNER: &[&str] = &[
     "priority 255\nstate MASTER\ntrack_interface {\neth1 weight 5\n}",
 ];
 
-/// Defines one tracked object of each kind.
+/// Configuration text that defines one tracked object of each kind.
 pub(crate) const DEFINED: &str = "vrrp_script s {\nscript \"</etc/passwd\"\n}\ntrack_file f {\nfile /tmp/x\n}\nvrrp_track_process p {\nprocess sleep\n}\nbfd_instance b {\nneighbor_ip 192.0.2.9\n}\n";
 
 pub(crate) fn probes() -> impl Iterator<Item = Probe> {

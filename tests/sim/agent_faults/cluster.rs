@@ -21,7 +21,8 @@ pub(super) const TASKS: [Task; 4] = [Task::Probe, Task::Start, Task::Stop, Task:
 pub(super) const AGENT_TIMEOUT: Duration = secs(10);
 const SERVICES: [&str; 3] = ["fs", "db", "app"];
 const TRACKED_FILE: &str = "/run/standby";
-/// A store process that dies more often than this costs the lease, like a store that cannot be reached.
+/// Minimum time between two crashes of the etcd client process. More frequent crashes lose the lease, as an
+/// unreachable etcd does.
 const STORE_CRASH_INTERVAL: Duration = secs(5);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,13 +37,13 @@ pub(super) enum Protection {
 pub(super) enum Revision {
     Original,
     Timeouts,
-    /// Other `params` for this service.
+    /// The service with this name gets different `params`.
     Params(&'static str),
-    /// This service is removed, unless it is the only one.
+    /// The service with this name is removed, unless it is the only service.
     Without(&'static str),
 }
 
-/// What stays the same during a run.
+/// The properties of a simulated cluster that stay the same during a run.
 #[derive(Debug)]
 pub(super) struct Layout {
     priorities: &'static [u8],
@@ -51,7 +52,7 @@ pub(super) struct Layout {
     service_count: usize,
     /// How many services start before the VIP.
     before_vip: usize,
-    /// The normal behaviour of the agents, in which they differ from [`AgentBehavior::Works`].
+    /// The resource agent actions whose normal behaviour differs from [`AgentBehavior::Works`], by service.
     habits: Vec<(&'static str, Task, AgentBehavior)>,
     /// The service with `on_fail retry`.
     retried: Option<&'static str>,
@@ -201,7 +202,7 @@ impl<'a> Cluster<'a> {
         self.lan.run_for(time);
     }
 
-    /// Ignores an event that is impossible in the node's state.
+    /// Applies a fault or command to its target node, unless it is impossible in the node's current state.
     pub(super) fn apply(&mut self, Event { target, change }: Event) {
         let node = match target {
             Target::Master => self.lan.observer.last_master(),
@@ -285,7 +286,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Ends all faults, and expects one node to run everything within `limit` and then for `stable_for`.
+    /// Ends all faults, and asserts that one node has all VIPs and services within `limit` and keeps them for
+    /// `stable_for`.
     pub(super) fn recover(&mut self, limit: Duration, stable_for: Duration) {
         let repairs = [
             Change::RepairAgents,
@@ -319,7 +321,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// What an operator does for a node that is off, in maintenance, or has another configuration than its peers.
+    /// Acts as an operator would: starts a node that is off, and then restores its original configuration or
+    /// ends its maintenance.
     fn return_to_service(&mut self, node: usize) {
         let target = Target::Node(node);
         self.apply(Event { target, change: Change::Start });

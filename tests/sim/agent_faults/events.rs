@@ -11,10 +11,10 @@ use super::cluster::{AGENT_TIMEOUT, Layout, Revision, TASKS};
 use crate::harness::conf::{ms, pick, secs};
 
 const EVENTS_PER_RUN: usize = 30;
-/// The number of arms in [`Change::random`].
+/// The number of match arms in [`Change::random`].
 const KINDS: usize = 21;
 
-/// A change and the node to which it happens.
+/// A fault or command, and the node to which it applies.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Event {
     pub(super) target: Target,
@@ -23,7 +23,7 @@ pub(super) struct Event {
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Target {
-    /// The node that is MASTER at that moment, or was last.
+    /// The node that is MASTER when the event happens, or else the most recent MASTER.
     Master,
     Node(usize),
 }
@@ -44,7 +44,7 @@ pub(super) enum Change {
     Command(Command),
     Reload(Revision),
     Upgrade,
-    /// The supervisor starts a successor after this time.
+    /// Kills the VRRP process. The supervisor replaces it after this time.
     KillWorker(Duration),
     KillSupervisor,
     KillStoreProcess,
@@ -101,7 +101,7 @@ impl Change {
         }
     }
 
-    /// The change that ends this one, if it lasts.
+    /// Returns the change that undoes this change, or `None` if there is nothing to undo.
     fn reversal(self) -> Option<Self> {
         match self {
             Self::TrackScript { passes: false } => Some(Self::TrackScript { passes: true }),

@@ -24,13 +24,13 @@ use crate::harness::conf::secs;
 use crate::harness::seeds::seeds;
 
 const DEFAULT_SEEDS: u64 = 300;
-/// From the end of the faults until one node runs everything: the longest backoff (60 s), plus the time to stop and start
-/// three slow services twice.
+/// Time limit from the end of all faults until one node runs all services: the longest backoff (60 s), plus
+/// the time to stop and start three slow services twice.
 const RECOVERY_LIMIT: Duration = secs(180);
-/// How long that node must then keep everything running. Longer than any backoff.
+/// How long the active node must keep all services running after the recovery. Longer than any backoff.
 const STABLE_FOR: Duration = secs(70);
 
-/// Events, each with the time that passes after it.
+/// A sequence of faults and commands, each with the time that passes after it.
 type Schedule = Vec<(Event, Duration)>;
 
 fn run(layout: &Layout, schedule: &Schedule, is_traced: bool) -> Result<(), Violation> {
@@ -48,7 +48,7 @@ fn run(layout: &Layout, schedule: &Schedule, is_traced: bool) -> Result<(), Viol
     })
 }
 
-/// Removes every event that is not needed to break `rule`.
+/// Shrinks a failing run by removing every event that is not needed to violate the invariant `rule`.
 fn minimize(layout: &Layout, mut schedule: Schedule, rule: Rule) -> Schedule {
     for index in (0..schedule.len()).rev() {
         let mut shorter = schedule.clone();
@@ -70,7 +70,7 @@ fn scenario(seed: u64) -> (Layout, Schedule) {
     (layout, schedule)
 }
 
-/// The trace of the shortest run in which this seed breaks `rule`.
+/// Returns the trace of the shortest run in which this seed violates the invariant `rule`.
 fn explain(seed: u64, rule: Rule) -> String {
     let (layout, schedule) = scenario(seed);
     let schedule = minimize(&layout, schedule, rule);

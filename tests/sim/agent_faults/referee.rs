@@ -16,27 +16,29 @@ use super::events::Change;
 use super::log;
 use crate::harness::conf::secs;
 
-/// A failed stop raises an alert after 3 s.
+/// Time limit for the alert about a failed service stop, which is due after 3 s.
 const ALERT_LIMIT: Duration = secs(5);
-/// More steps than this at one instant are a busy loop.
+/// More engine steps than this at one simulated instant count as a busy loop.
 const MAX_BURST: u32 = 1_000;
 /// How many lines of the trace are printed.
 const TRACE_LINES: usize = 150;
 
-/// The invariants.
+/// The invariants that a simulated cluster with services must keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rule {
-    /// A service runs on one node at most, except after a failed stop without a fence.
+    /// A service runs on at most one node, except after a failed stop without fencing.
     RunsOnce,
     /// A service that runs twice after a failed stop raises an alert.
     FailedStopIsReported,
     /// A service is never started or stopped while another start or stop of it is in progress on that node.
     OneActionAtATime,
-    /// A command that moves the VIP, or reports that a node has it, succeeds only if a node has it.
+    /// A command that moves the VIP, or reports that a node holds it, succeeds only if some node holds the
+    /// VIP.
     SuccessMeansVip,
-    /// Without a fence or `--force`, such a command succeeds only if the services have stopped on the old node.
+    /// Without fencing or `--force`, a command that moves the VIP succeeds only if the services have stopped
+    /// on the old node.
     SuccessMeansStopped,
-    /// Every command is answered, unless its worker exits.
+    /// Every operator command gets a response, unless the VRRP process exits first.
     CommandsAreAnswered,
     /// No node is fenced without a power loss or a faulty agent.
     NoNeedlessFencing,
@@ -56,13 +58,13 @@ pub(super) struct Violation {
     pub(super) trace: Vec<String>,
 }
 
-/// The failed stops of a service on a node.
+/// The record of one service's failed stops on one node.
 #[derive(Default)]
 struct StopFault {
     count: u32,
     /// A stop has failed, and the service has been neither stopped nor put back into service since.
     has_failed: bool,
-    /// When the current worker must have raised an alert.
+    /// Deadline by which the current VRRP process must raise an alert about the failed stop.
     alert_due: Option<Instant>,
 }
 
@@ -81,16 +83,16 @@ pub(super) struct Referee {
     stop_faults: BTreeMap<(usize, &'static str), StopFault>,
     /// Whether each node has an active alert about a failed stop.
     alerts: Vec<bool>,
-    /// An agent fails to stop a service that is not running.
+    /// Whether some resource agent returns an error when it is asked to stop a service that is not running.
     has_strict_stop: bool,
-    /// A service has exited, or an agent has been made to fail.
+    /// Whether a service has exited or a resource agent has been made to fail during this run.
     has_service_faults: bool,
     is_fencing_justified: bool,
     commands: Vec<OpenCommand>,
     last_command: u32,
-    /// Recorded only when a failed run is repeated.
+    /// The trace, which is recorded only when a failed run is repeated.
     trace: Option<Vec<String>>,
-    /// The last line about the hosts in the trace.
+    /// The most recent summary of all hosts' states in the trace, kept to avoid repeating it.
     summary: String,
     /// The time of the last step, and how many steps there were at that time.
     burst: (Option<Instant>, u32),
@@ -135,14 +137,14 @@ impl Referee {
         self.is_fencing_justified |= self.has_service_faults && self.has_strict_stop;
     }
 
-    /// Returns the number for the command.
+    /// Records an operator command that awaits a response, and returns its sequence number.
     pub(super) fn record_command(&mut self, node: usize, task: Command) -> u32 {
         self.last_command += 1;
         self.commands.push(OpenCommand { number: self.last_command, node, task });
         self.last_command
     }
 
-    /// The node that has the VIPs and all services, if no other node has any of them.
+    /// Returns the node that has the VIPs and all services, if no other node has any of them.
     pub(super) fn sole_active_node(&self, hosts: &[Host]) -> Option<usize> {
         let has_any = |host: &Host| host.services().next().is_some() || host.addresses().next().is_some();
         let has_all =
@@ -159,7 +161,7 @@ impl Referee {
         std::panic::resume_unwind(Box::new(Violation { rule, detail, trace }))
     }
 
-    /// The checks at the end of a run in which nodes were fenced `fencings` times.
+    /// Checks the invariants that apply at the end of a run. `fencings` is how often nodes were fenced.
     pub(super) fn finish(&self, fencings: u32) {
         if let Some(OpenCommand { node, task, .. }) = self.commands.first() {
             self.fail(Rule::CommandsAreAnswered, format!("node {node} has not answered {task:?}"));
@@ -323,7 +325,7 @@ impl Observer for Referee {
     }
 }
 
-/// Whether a successful command with this ending has moved the VIP to another node.
+/// Whether a successful command with this outcome has moved the VIP to another node.
 fn moves_vip(ending: &TargetOutcome) -> bool {
     matches!(
         ending,
@@ -331,7 +333,7 @@ fn moves_vip(ending: &TargetOutcome) -> bool {
     )
 }
 
-/// The agent calls of a step, by service.
+/// Returns the resource agent calls of a simulation step, as service name and action.
 fn calls<'a>(step: &Step<'a>) -> impl Iterator<Item = (&'a str, Task)> {
     step.actions.iter().filter_map(|action| match action {
         Action::Service(ServiceCommand::Call(_, service, task)) => Some((service.name.as_str(), *task)),
@@ -348,7 +350,7 @@ fn is_active(host: &Host, service: &str) -> bool {
     host.services().any(|name| name == service)
 }
 
-/// The VRRP state, in which a node is MASTER as soon as it advertises.
+/// Returns the VRRP state of the host's first instance, which is MASTER as soon as it advertises.
 fn state(host: &Host) -> Option<State> {
     Some(host.engine()?.instances().next()?.state())
 }

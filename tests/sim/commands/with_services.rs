@@ -79,7 +79,7 @@ const LAYOUTS: [(&str, Layout); 4] =
     [("plain", plain), ("lease", with_lease), ("VIP last", vip_last), ("sync group", sync_group)];
 
 impl Cluster {
-    /// Node 0 has the highest priority and is active.
+    /// Starts a simulated cluster in which node 0 has the highest priority and is active.
     fn new(nodes: usize, layout: Layout) -> Self {
         let models = [200, 150, 100]
             .into_iter()
@@ -96,7 +96,7 @@ impl Cluster {
         cluster
     }
 
-    /// The only node with the VIP, if it runs both services.
+    /// Returns the node that holds the VIP, if it is the only such node and runs both services.
     fn active(&self) -> Option<usize> {
         let [holder] = self.lan.holders(address(51))[..] else { return None };
         self.lan.hosts()[holder.host].services().eq(["app", "fs"]).then_some(holder.host)
@@ -132,7 +132,8 @@ impl Cluster {
         self.reply(node)
     }
 
-    /// The command has failed with `words` in its output, and node 0 is active as before and stays so.
+    /// Asserts that the command failed with `words` in its output, and that node 0 is still active and stays
+    /// active.
     #[track_caller]
     fn assert_undone(&mut self, reply: &Reply, words: &str, case: &str) {
         assert!(!reply.succeeded && reply.text.contains(words), "{case}: {reply:?}");

@@ -1,4 +1,5 @@
-//! A builder for models with one virtual router per node, which needs no configuration file.
+//! A builder for parsed configurations (`Model`) with one virtual router per node, which needs no
+//! configuration file.
 
 use std::net::IpAddr;
 use std::num::NonZeroU32;
@@ -186,7 +187,7 @@ impl Conf {
         if self.empty { Vec::new() } else { (0..self.addresses).map(address).collect() }
     }
 
-    /// Builds the model for node `node` in a LAN of `nodes` nodes.
+    /// Builds the parsed configuration for node `node` in a LAN of `nodes` nodes.
     pub(crate) fn model(&self, node: usize, nodes: usize) -> Model {
         let mut model = Model::default();
         model.global.startup_delay = self.startup_delay;

@@ -1,4 +1,4 @@
-//! The referee's own master down timer, computed from the adverts that a backup received.
+//! A reference implementation of the master down timer, computed from the adverts that a backup received.
 //!
 //! It implements RFC 9568 §6.4.2, `nopreempt`, `preempt_delay` and `vrrp_startup_delay` independently of the
 //! engine.
@@ -11,7 +11,7 @@ use vrrpd::units::{AdvertInterval, Instant, Version};
 
 use crate::harness::conf::Conf;
 
-/// The fields of a received advert that the referee needs.
+/// The fields of a received advert that the invariant checks need.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReceivedAdvert {
     pub(crate) source: IpAddr,
@@ -37,7 +37,7 @@ pub(crate) struct DownTimer {
 pub(crate) enum Wait {
     Down,
     Skew,
-    /// One advert interval, for an address owner after `vrrp_startup_delay`.
+    /// The node waits for one advert interval, as an address owner does after `vrrp_startup_delay`.
     OwnInterval,
 }
 
@@ -82,7 +82,8 @@ impl DownTimer {
         self.preempt_delay_ends = self.preempt_delay_ends.map(|ends| ends + time);
     }
 
-    /// Applies a reload. The configured interval takes effect unless one was learnt from a VRRPv3 master.
+    /// Updates the master down timer for a reload. The configured interval takes effect unless an interval
+    /// was learnt from a VRRPv3 master.
     pub(crate) fn reload(&mut self, conf: &Conf) {
         if !self.has_received || conf.interval.version() == Version::V2 {
             self.interval = conf.interval;

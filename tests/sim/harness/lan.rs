@@ -1,4 +1,4 @@
-//! A simulated LAN with one virtual router, in which the referee checks every event.
+//! A simulated LAN with one virtual router that checks the invariants after every event.
 
 use std::cell::Cell;
 use std::net::IpAddr;
@@ -16,7 +16,7 @@ use crate::harness::down_timer::ReceivedAdvert;
 use crate::harness::referee::{Cause, Record, Step};
 use crate::harness::trace::{ActionKind, Trace};
 
-/// The segment that all nodes are on.
+/// Index of the simulated Ethernet segment to which all nodes are connected.
 const SEGMENT: usize = 0;
 
 /// A transition of a node to MASTER.
@@ -34,7 +34,7 @@ pub(crate) struct Sent {
     pub(crate) priority: u8,
 }
 
-/// The configuration of a node, and the referee's record of it.
+/// The configuration of a node, and the state that the invariant checks keep for it.
 pub(crate) struct Node {
     pub(crate) conf: Conf,
     pub(crate) record: Record,
@@ -44,21 +44,21 @@ pub(crate) struct Node {
     election_deadline: Option<Instant>,
 }
 
-/// The observer: it records what the nodes did, and has the referee check each event.
+/// Observes the simulation: records what the nodes did, and checks each event against the invariants.
 pub(crate) struct Monitor {
     pub(crate) nodes: Vec<Node>,
     /// Whether [`Self::sent`] and [`Self::announced`] are recorded.
     pub(crate) records: bool,
     pub(crate) sent: Vec<Sent>,
     pub(crate) claims: Vec<Claim>,
-    /// Every announcement, as time, node and address.
+    /// Every gratuitous ARP or unsolicited neighbour advertisement, as time, node and address.
     pub(crate) announced: Vec<(Instant, usize, IpAddr)>,
     /// Number of events that the engines have handled.
     pub(crate) events: u64,
     seed: u64,
     /// Maximum allowed delay of a timer.
     pub(crate) lateness: Duration,
-    /// The packet being injected is invalid and must have no effect.
+    /// Whether the packet being injected is invalid and must have no effect.
     is_injecting_invalid: bool,
     trace: Trace,
     did: Vec<ActionKind>,
@@ -281,7 +281,7 @@ impl Lan {
         self.sim.network.cut(SEGMENT, from, to);
     }
 
-    /// Partitions the network, so that only nodes within the same one of `islands` reach each other.
+    /// Partitions the network, so that nodes reach each other only within the same element of `islands`.
     pub(crate) fn partition(&mut self, islands: &[&[usize]]) {
         self.sim.network.partition(SEGMENT, islands);
     }
@@ -412,7 +412,7 @@ impl Monitor {
         }
     }
 
-    /// Converts the simulator's event into the referee's.
+    /// Converts a simulator event into the form that the invariant checks use.
     fn cause(&self, seen: &lan::Step<'_>) -> Cause {
         match seen.cause {
             lan::Cause::Start => Cause::Start,

@@ -1,5 +1,5 @@
-//! The simulation harness that `tests/sim` and `tests/long` share: node configurations, fault injection, and LANs in which a
-//! referee checks every event.
+//! The simulation harness that `tests/sim` and `tests/long` share: node configurations, fault injection, and
+//! LANs that check invariants after every event.
 
 #![allow(dead_code, reason = "each of the two test targets uses only a part of the harness")]
 

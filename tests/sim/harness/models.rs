@@ -1,4 +1,4 @@
-//! Models of nodes with services, a lease or fencing, built from configuration text.
+//! Parsed configurations (`Model`) of nodes with services, a lease or fencing, built from text.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -87,7 +87,7 @@ pub(crate) fn leased_with(on_loss: StoreLoss, priority: u8, lines: &str) -> Mode
     model
 }
 
-/// Returns a model with two instances in a sync group that has the lease.
+/// Returns a configuration with two instances in a sync group that requires an etcd lease.
 pub(crate) fn grouped(priority: u8) -> Model {
     let lines = " state BACKUP\n nopreempt\n";
     let both = instance("VI", 51, "eth0", priority, lines) + &instance("VJ", 52, "eth0", priority, lines);
@@ -104,7 +104,7 @@ pub(crate) fn preempting(mut model: Model) -> Model {
     model
 }
 
-/// Returns the model of node `own` with services, a lease, and a fence device for every node.
+/// Returns the configuration of node `own` with services, a lease, and a fence device for every node.
 pub(crate) fn fenced(own: usize, priority: u8) -> Model {
     let mut fenced = leased(priority, "");
     let services = model(&(instance("VI", 51, "eth0", priority, "") + SERVICES)).takeovers.remove(0);

@@ -31,24 +31,24 @@ pub(crate) enum Cause {
     Stop,
 }
 
-/// Compares only the variant, not its data.
+/// Compares two events by their enum variant, ignoring their data.
 impl PartialEq for Cause {
     fn eq(&self, other: &Self) -> bool {
         std::mem::discriminant(self) == std::mem::discriminant(other)
     }
 }
 
-/// What the referee remembers about one node.
+/// The state that the invariant checks keep for one node between events.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Record {
-    /// State after the last event.
+    /// The node's VRRP state after the last event.
     pub(crate) state: Option<State>,
     /// The last state that was notified.
     pub(crate) notified: Option<State>,
     pub(crate) last_sent: Instant,
     /// In MASTER: when the next advert is due.
     next_advert: Instant,
-    /// A stalled master must only listen until this time.
+    /// The time until which a master that was stalled must listen for another master instead of advertising.
     pub(crate) listening_until: Option<Instant>,
     /// In BACKUP: when the node may become MASTER.
     pub(crate) down_timer: Option<DownTimer>,
@@ -60,7 +60,7 @@ pub(crate) struct Record {
     changed: Instant,
     /// In MASTER: the time of the last or the next scheduled response to another router's advert.
     answered: Instant,
-    /// The advert interval before this event. The next field is the stall limit before this event.
+    /// The advert interval before the current event. `stall_limit` is also the value from before the event.
     interval: Duration,
     stall_limit: Duration,
 }
@@ -83,7 +83,8 @@ pub(crate) struct Step<'a> {
 
 /// Minimum time between two responses to other routers' adverts.
 const ANSWER_GAP: Duration = Duration::from_millis(10);
-/// For this long after a response, the next response may omit the announcement.
+/// For this long after a master has responded to another router's advert, its next response may omit the
+/// gratuitous ARP.
 const ANNOUNCE_BACKOFF: Duration = Duration::from_secs(20);
 
 type CheckResult = Result<(), String>;
@@ -111,7 +112,7 @@ impl Record {
         }
     }
 
-    /// Checks one step against the rules and updates the record.
+    /// Checks one simulation step against the invariants and updates the node's recorded state.
     pub(crate) fn check_and_update(&mut self, step: &Step<'_>) -> CheckResult {
         if let Cause::Received(ReceivedAdvert { is_invalid: true, .. }) = step.cause {
             rule(step.actions.is_empty(), "a rejected packet had a consequence")?;
@@ -507,7 +508,8 @@ fn vrrp_actions(step: &Step<'_>) -> Vec<ActionKind> {
     step.actions.iter().filter(is_relevant).copied().collect()
 }
 
-/// Whether the actions match in kind and order, ignoring the numbers of addresses and rounds.
+/// Whether two lists of actions match in kind and order, ignoring how many addresses and repetitions they
+/// contain.
 fn is_like(did: &[ActionKind], wanted: &[ActionKind]) -> bool {
     let bare = |did: &ActionKind| match did {
         ActionKind::Add(_) => ActionKind::Add(0),

@@ -23,7 +23,7 @@ pub fn daemon_arguments() -> Option<impl Iterator<Item = OsString>> {
     match arguments.get(1)?.to_str()? {
         // The daemon's workers repeat its command line.
         DAEMON => drop(arguments.remove(1)),
-        // Internal roles such as `__script` have a command line of their own.
+        // Helper processes such as `__script` have a command line of their own.
         role if role.starts_with("__") => {}
         _ => return None,
     }

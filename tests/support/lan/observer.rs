@@ -76,12 +76,12 @@ impl Observer {
         Ok(Self { events: seen, wire })
     }
 
-    /// Waits for the first event that `wanted` accepts and discards the earlier ones.
+    /// Waits for the first event that matches `wanted`, and discards earlier events.
     pub fn wait(&self, limit: Duration, wanted: impl Fn(&NetworkEvent) -> bool) -> io::Result<Observation> {
         self.collect(limit, wanted)?.pop().ok_or_else(|| io::Error::other("no event was observed"))
     }
 
-    /// Returns all events up to and including the first one that `last` accepts.
+    /// Returns all events up to and including the first that matches `last`.
     pub fn collect(
         &self,
         limit: Duration,

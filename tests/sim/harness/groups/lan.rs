@@ -1,4 +1,4 @@
-//! A simulated LAN of sync groups, in which the referee checks every event.
+//! A simulated LAN of sync groups that checks the invariants after every event.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -26,7 +26,7 @@ pub(super) struct Lan {
     script_good: Vec<[bool; GROUPS]>,
 }
 
-/// The observer: the referee's record of each host, and a trace of recent steps.
+/// Observes the simulation: keeps the state for each host's invariant checks, and a trace of recent steps.
 pub(super) struct Monitor {
     pub(super) events: u64,
     records: Vec<Record>,
@@ -234,7 +234,7 @@ impl Observer for Monitor {
     }
 }
 
-/// Returns the machine for one node, with an interface on each link.
+/// Returns the simulated machine of one node, with an interface on each link.
 fn machine((node, model): (usize, vrrpd::config::model::Model)) -> Machine {
     let on = |link| {
         let addresses = vec![Prefix::new(own_address(link, node), 24).unwrap()];

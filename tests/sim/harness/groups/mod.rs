@@ -195,7 +195,8 @@ fn number_in(name: &str) -> usize {
     name[1..].parse().unwrap()
 }
 
-/// Returns the link of an interface. Indices start at 2 and follow the order of the links.
+/// Returns the number of the link that an interface is on. Interface indices start at 2 and follow the order
+/// of the links.
 fn link_of(index: IfIndex) -> usize {
     index.get() as usize - 2
 }

@@ -25,7 +25,7 @@ pub(super) enum Cause {
         waited: Duration,
     },
     Link,
-    /// An address was added.
+    /// An IP address was added to one of the host's interfaces.
     Address,
     /// Another program removed one of the host's addresses, routes or rules.
     Removed,
@@ -78,7 +78,7 @@ const STALE: Duration = Duration::from_secs(5);
 
 type CheckResult = Result<(), String>;
 
-/// What the referee remembers about one host.
+/// The state that the invariant checks keep for one host between events.
 #[derive(Debug)]
 pub(super) struct Record {
     /// The state of each link's instance after the last event. For a new worker, the states it inherits.
@@ -89,7 +89,8 @@ pub(super) struct Record {
     links: [bool; LINKS],
     /// The link of each instance, by its ID in the engine.
     links_by_id: HashMap<InstanceId, usize>,
-    /// The last state notified for each instance. The next field has the same for each group.
+    /// The last state that was notified for each instance. `notified_groups` has the same for each sync
+    /// group.
     notified: [Option<State>; LINKS],
     notified_groups: [Option<State>; GROUPS],
     /// When each backup last received an advert from a master.
@@ -117,7 +118,7 @@ impl Default for Record {
 }
 
 impl Record {
-    /// Resets the record for a new daemon, which notifies every state again.
+    /// Resets the host's recorded state for a new daemon, which notifies every state again.
     pub(super) fn reset(&mut self) {
         *self = Self::default();
     }
@@ -145,7 +146,7 @@ impl Record {
         self.links_by_id.get(&id).copied()
     }
 
-    /// Checks one step against the invariants and updates the record.
+    /// Checks one simulation step against the invariants and updates the host's recorded state.
     pub(super) fn check_and_update(&mut self, step: &Step<'_>) -> CheckResult {
         self.check(step)?;
         self.before = step.after;
