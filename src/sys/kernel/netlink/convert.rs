@@ -5,15 +5,14 @@ use netlink_packet_route::address::{AddressAttribute, AddressFlags, AddressMessa
 use netlink_packet_route::link::{
     InfoPortKind, LinkAttribute, LinkFlags, LinkInfo, LinkLayerType, LinkMessage,
 };
+use rtnetlink::LinkUnspec;
 use vrrpd_host::netlink::{Kind, RouteNetlinkMessage, link_infos, local_address, name_of, parent_of};
 use vrrpd_model::units::{IfIndex, IfName, MacAddr};
 use vrrpd_proto::track::{Link, LinkAddress, Stacking, StackingKind};
 
 /// The netlink request that queries one interface.
 pub(crate) fn request_link(index: IfIndex) -> RouteNetlinkMessage {
-    let mut message = LinkMessage::default();
-    message.header.index = index.get();
-    RouteNetlinkMessage::GetLink(message)
+    RouteNetlinkMessage::GetLink(LinkUnspec::new_with_index(index.get()).build())
 }
 
 /// Converts a link message. Returns `None` for messages of another family, such as those about bridge ports.

@@ -1,9 +1,10 @@
 //! Builds the netlink messages that create, change and delete VMAC and ipvlan interfaces.
 
 use netlink_packet_route::link::{
-    InfoData, InfoIpVlan, InfoKind, InfoMacVlan, IpVlanFlags, IpVlanMode, LinkAttribute, LinkFlags, LinkInfo,
+    InfoData, InfoIpVlan, InfoKind, InfoMacVlan, IpVlanFlags, IpVlanMode, LinkAttribute, LinkInfo,
     LinkMessage, MacVlanMode,
 };
+use rtnetlink::LinkUnspec;
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::{IpvlanMode, OwnInterface, OwnKind};
 use vrrpd_model::units::{IfIndex, IfName, MacAddr};
@@ -11,14 +12,12 @@ use vrrpd_proto::engine::InterfaceRequest;
 
 /// Queries an interface by name.
 pub(super) fn get_by_name(name: &IfName) -> RouteNetlinkMessage {
-    let mut message = LinkMessage::default();
-    message.attributes.push(LinkAttribute::IfName(name.as_str().to_owned()));
-    RouteNetlinkMessage::GetLink(message)
+    RouteNetlinkMessage::GetLink(LinkUnspec::new_with_name(name.as_str()).build())
 }
 
 /// Queries an interface by index.
 pub(super) fn get_by_index(index: IfIndex) -> RouteNetlinkMessage {
-    RouteNetlinkMessage::GetLink(link_message(index))
+    RouteNetlinkMessage::GetLink(LinkUnspec::new_with_index(index.get()).build())
 }
 
 /// Creates the interface in the down state.
@@ -39,42 +38,29 @@ pub(super) fn create(make: &InterfaceRequest, group: u32) -> RouteNetlinkMessage
 
 /// Moves an interface into a VRF, or out of any with `None`.
 pub(super) fn set_vrf(index: IfIndex, vrf: Option<IfIndex>) -> RouteNetlinkMessage {
-    let mut message = link_message(index);
-    message.attributes.push(LinkAttribute::Controller(vrf.map_or(0, IfIndex::get)));
-    RouteNetlinkMessage::SetLink(message)
+    let link = LinkUnspec::new_with_index(index.get()).controller(vrf.map_or(0, IfIndex::get));
+    RouteNetlinkMessage::SetLink(link.build())
 }
 
 /// Sets an interface up or down.
 pub(super) fn set_up(index: IfIndex, up: bool) -> RouteNetlinkMessage {
-    let mut message = link_message(index);
-    message.header.flags = if up { LinkFlags::Up } else { LinkFlags::empty() };
-    message.header.change_mask = LinkFlags::Up;
-    RouteNetlinkMessage::SetLink(message)
+    let link = LinkUnspec::new_with_index(index.get());
+    RouteNetlinkMessage::SetLink(if up { link.up() } else { link.down() }.build())
 }
 
 /// Changes the MAC address of an interface.
 pub(super) fn set_mac(index: IfIndex, mac: MacAddr) -> RouteNetlinkMessage {
-    let mut message = link_message(index);
-    message.attributes.push(LinkAttribute::Address(mac.0.to_vec()));
-    RouteNetlinkMessage::SetLink(message)
+    RouteNetlinkMessage::SetLink(LinkUnspec::new_with_index(index.get()).address(mac.0.to_vec()).build())
 }
 
 /// Renames an interface.
 pub(super) fn rename(index: IfIndex, name: &IfName) -> RouteNetlinkMessage {
-    let mut message = link_message(index);
-    message.attributes.push(LinkAttribute::IfName(name.as_str().to_owned()));
-    RouteNetlinkMessage::SetLink(message)
+    RouteNetlinkMessage::SetLink(LinkUnspec::new_with_index(index.get()).name(name.as_str()).build())
 }
 
 /// Deletes an interface.
 pub(super) fn remove(index: IfIndex) -> RouteNetlinkMessage {
-    RouteNetlinkMessage::DelLink(link_message(index))
-}
-
-fn link_message(index: IfIndex) -> LinkMessage {
-    let mut message = LinkMessage::default();
-    message.header.index = index.get();
-    message
+    RouteNetlinkMessage::DelLink(LinkUnspec::new_with_index(index.get()).build())
 }
 
 fn kind(own: &OwnInterface) -> Vec<LinkInfo> {
