@@ -73,6 +73,7 @@ tests/newest-etcd.sh > /dev/null 2>&1 &
 heading "peer: ${KEEPALIVED:-$(command -v keepalived)}, subject: ${SUBJECT:-vrrpd}"
 heading "all tests except the network tests"
 cargo test --release --workspace --lib --bins --examples
+cargo test --release --doc
 for test in tests/*.rs tests/*/main.rs; do
     name=${test#tests/} name=${name%/main.rs} name=${name%.rs}
     [ "$name" = netns ] || cargo test --release --test "$name"

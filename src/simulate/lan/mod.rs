@@ -16,7 +16,7 @@
 //! lan.settle(Duration::from_secs(600));
 //! lan.crash(0)?;
 //! lan.settle(Duration::from_secs(600));
-//! for entry in lan.witness.happenings() {
+//! for entry in lan.observer.entries() {
 //!     println!("{} host {}: {:?}", entry.at, entry.host, entry.what);
 //! }
 //! # Ok(())
