@@ -16,6 +16,8 @@ pub use vrrpd_proto::packet;
 
 /// Reads keepalived.conf into a validated [`Model`](config::model::Model) and a list of problems.
 pub mod config {
+    /// The deprecated former name of [`ProblemKind`]. It is a re-export because variants cannot be imported through a type alias.
+    pub use vrrpd_config::ProblemKind as Fault;
     #[expect(deprecated, reason = "part of the stable API")]
     pub use vrrpd_config::read_again;
     pub use vrrpd_config::{
@@ -24,10 +26,6 @@ pub mod config {
     };
     pub use vrrpd_model::config as model;
     pub use vrrpd_model::text::{visible, visible_path};
-
-    /// The former name of [`ProblemKind`].
-    #[deprecated(note = "renamed to `ProblemKind`")]
-    pub type Fault = ProblemKind;
 }
 
 /// The argument with which the daemon executes itself to start a script; see [`main`].
