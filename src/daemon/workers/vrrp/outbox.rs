@@ -150,7 +150,7 @@ mod tests {
         let pending: Vec<String> =
             std::iter::from_fn(|| outbox.take()).map(|report| format!("{report:?}")).collect();
         assert_eq!(pending.len(), 4, "{pending:?}");
-        assert!(pending[0].starts_with("Memories"));
-        assert_eq!(pending[1..], ["Ready", "Reloaded", "ReloadWanted"]);
+        assert!(pending[0].starts_with("ReplayStates"));
+        assert_eq!(pending[1..], ["Ready", "Reloaded", "ReloadRequested"]);
     }
 }
