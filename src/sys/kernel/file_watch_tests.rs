@@ -57,7 +57,10 @@ async fn file_without_inotify_events_is_polled() {
     fs::write(other.path().join("next"), "3").unwrap();
     fs::rename(other.path().join("next"), &target).unwrap();
     nix::sys::prctl::set_name(c"4").unwrap();
-    assert_eq!([value(&mut watch).await, value(&mut watch).await], [3, 4]);
+    // Each file is polled on its own thread, so the updates arrive in either order.
+    let mut values = [value(&mut watch).await, value(&mut watch).await];
+    values.sort_unstable();
+    assert_eq!(values, [3, 4]);
     fs::remove_file(&target).unwrap();
     assert_eq!(value(&mut watch).await, 0);
     fs::write(&target, "5").unwrap();
