@@ -8,17 +8,53 @@ use std::hash::Hasher;
 use rustc_hash::{FxHashMap, FxHasher};
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::virtual_server::{Checker, Service};
-use vrrpd_model::config::{Model, VirtualServer};
+use vrrpd_model::config::{GlobalDefs, Model, VirtualServer};
 
 use crate::draft::Located;
 use crate::problem::Problems;
 use crate::text::{Lines, offset};
 
+/// A configuration whose virtual servers are kept elsewhere, so that a reload need not parse or decode the unchanged ones.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct BaseModel(Model);
+
+impl BaseModel {
+    /// Discards the virtual servers of `model`.
+    pub fn new(model: Model) -> Self {
+        Self(Model { virtual_servers: Vec::new(), ..model })
+    }
+
+    pub fn global(&self) -> &GlobalDefs {
+        &self.0.global
+    }
+
+    /// Borrows the configuration as a [`Model`] that has no virtual servers, for code that does not use them.
+    pub fn without_servers(&self) -> &Model {
+        &self.0
+    }
+
+    /// Mutably borrows the configuration as a [`Model`] that has no virtual servers. The caller must not add any.
+    pub fn without_servers_mut(&mut self) -> &mut Model {
+        &mut self.0
+    }
+
+    /// Converts the configuration into a [`Model`] that has no virtual servers, for code that does not use them.
+    pub fn into_without_servers(self) -> Model {
+        self.0
+    }
+
+    /// Builds the complete [`Model`] from this configuration and its virtual servers.
+    pub fn with_servers(self, virtual_servers: Vec<VirtualServer>) -> Model {
+        Model { virtual_servers, ..self.0 }
+    }
+}
+
 /// The result of an incremental read. It describes a [`Model`] only together with the previous configuration.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ModelUpdate {
-    /// The configuration without any virtual servers.
-    pub base: Model,
+    /// Everything except the virtual servers.
+    pub base: BaseModel,
     /// The virtual servers, in file order.
     pub virtual_servers: Vec<ServerUpdate>,
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use vrrpd_host::Offline;
-use vrrpd_model::config::{Model, VirtualServer};
+use vrrpd_model::config::VirtualServer;
 
 use super::read::{read_from, read_update_from};
 use super::source::memory::Memory;
@@ -117,7 +117,7 @@ struct Known {
 fn complete(reading: Reading<ModelUpdate>, before: &Known) -> (Reading, Known, usize) {
     let (mut known, mut count) = (Known::default(), 0);
     let reading = reading.map(|update| {
-        assert_eq!(update.base.virtual_servers, []);
+        assert_eq!(update.base.without_servers().virtual_servers, []);
         for server in update.virtual_servers {
             let (server, text) = match server {
                 ServerUpdate::Parsed(server, text) => (*server, text),
@@ -129,7 +129,7 @@ fn complete(reading: Reading<ModelUpdate>, before: &Known) -> (Reading, Known, u
             known.servers.push(server);
             known.texts.push(text);
         }
-        Model { virtual_servers: known.servers.clone(), ..update.base }
+        update.base.with_servers(known.servers.clone())
     });
     (reading, known, count)
 }

@@ -65,7 +65,7 @@ mod vanished_tests;
 
 pub use self::consequence::{Class, Consequence};
 pub use self::excerpt::Excerpt;
-pub use self::incremental::{Fingerprint, ModelUpdate, Origin, ServerUpdate};
+pub use self::incremental::{BaseModel, Fingerprint, ModelUpdate, Origin, ServerUpdate};
 pub use self::keyword::{Listed, Status, keywords};
 pub use self::outline::Outline;
 pub use self::problem::{Problem, Related, Severity};

@@ -60,15 +60,15 @@ pub fn read_update(
 pub(crate) fn read_from(files: &dyn Files, request: &Request<'_>, host: &dyn Host) -> Reading {
     let mut origins = Vec::new();
     let mut reading = read_update_from(files, request, host, &[]).map(|update| {
-        let ModelUpdate { base: mut model, virtual_servers } = update;
+        let mut servers = Vec::new();
         // Without previous fingerprints, no block has been skipped.
-        for server in virtual_servers {
+        for server in update.virtual_servers {
             if let ServerUpdate::Parsed(server, fingerprint) = server {
-                model.virtual_servers.push(*server);
+                servers.push(*server);
                 origins.push(Origin::Read(fingerprint));
             }
         }
-        model
+        update.base.with_servers(servers)
     });
     reading.origins = origins;
     reading
@@ -128,7 +128,7 @@ fn read_once(
     let has_ssl = draft.ssl.is_some();
     let update = validate::complete(draft, &mut context);
     let namespace_unavailable = context.namespace_unavailable;
-    let wants_copy = update.base.global.reload.copies.is_some();
+    let wants_copy = update.base.global().reload.copies.is_some();
     let copy = wants_copy.then(|| lines.copy());
     let mut reading =
         Reading::new(update, problems.into_problems(&lines), all_problems_fatal, namespace_unavailable);

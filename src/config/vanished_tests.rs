@@ -50,7 +50,7 @@ fn a_deleted_interface_is_one_warning_and_an_unknown_one_stays_an_error() {
         };
         assert!(reported(&read(&request)).contains(&Severity::Error), "{text}");
 
-        let reading = read_update(&request, &[], &known).map(|update| update.base);
+        let reading = read_update(&request, &[], &known).map(|update| update.base.into_without_servers());
         assert_eq!(reported(&reading), [Severity::Warning], "{text}");
         let model = reading.for_reload().unwrap();
         assert_eq!(Some(model), read(&Request::offline(file.path())).model, "{text}");

@@ -140,14 +140,14 @@ fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), u8> {
     let LoadedConfig { model, pools, permissions, envelope } = findings.for_start()?;
     let model = model.unpack();
     if options.dump_conf {
-        dumps::log_configuration(&model, handle);
+        dumps::log_configuration(model.without_servers(), handle);
     }
     // An upgrade returns to this directory, so that relative paths name the same files.
     let directory = std::env::current_dir().ok();
     let caller = if options.dont_fork { Caller::default() } else { to_background()? }.with_log(handle);
     pid_files.write_daemon_pid();
     run_supervisor(options, || {
-        let mut fifos = FifoFiles::new(options.umask.or(model.global.process.umask));
+        let mut fifos = FifoFiles::new(options.umask.or(model.global().process.umask));
         let config = WorkerConfig::new(model, pools, permissions, &mut fifos);
         let (log, inherited) = (handle.cloned(), None);
         Ok(Startup { logs, log, directory, config, envelope, fifos, pid_files, caller, inherited })
@@ -192,10 +192,10 @@ fn take_over(options: &Options, handle: Option<&LogHandle>, mut inherited: Inher
     }
     found.warnings.iter().for_each(|line| warn!("{line}"));
     let PreparedConfig { model, pools, permissions, envelope, .. } = found;
-    let logs = configure_logs(options, handle, &model.global.place);
-    os::prepare_supervisor(&model.global.process, options.umask);
+    let logs = configure_logs(options, handle, &model.global().place);
+    os::prepare_supervisor(&model.global().process, options.umask);
     run_supervisor(options, || {
-        let mut fifos = FifoFiles::new(options.umask.or(model.global.process.umask));
+        let mut fifos = FifoFiles::new(options.umask.or(model.global().process.umask));
         inherited.restore_fifos(&mut fifos)?;
         let config = WorkerConfig::new(model, pools, permissions, &mut fifos);
         let (log, inherited, caller) = (handle.cloned(), Some(inherited), Caller::default());

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::context::Context;
 use crate::draft::{Draft, GlobalDraft, InstanceDraft, TrackGroupDraft};
-use crate::incremental::{ModelUpdate, add_fingerprints};
+use crate::incremental::{BaseModel, ModelUpdate, add_fingerprints};
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
 
@@ -67,7 +67,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let virtual_server_groups: Vec<_> = virtual_server_groups.into_iter().map(|group| group.value).collect();
     marks::assign(&mut global, &parsed, &virtual_server_groups);
     let announce_limits = AnnounceLimits { alone: global.announce_gaps, groups: draft.garp_groups };
-    let base = Model {
+    let base = BaseModel::new(Model {
         global: global.model,
         scripts,
         track_files,
@@ -83,7 +83,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         bfd_interfaces: draft.bfd_interfaces,
         virtual_server_groups,
         virtual_servers: Vec::new(),
-    };
+    });
     ModelUpdate { base, virtual_servers: add_fingerprints(virtual_servers, context.lines, context.problems) }
 }
 

@@ -4,44 +4,46 @@ use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
+use vrrpd_config::BaseModel;
 use vrrpd_model::config::{GlobalDefs, Model, NotifyScripts, Test, VrrpInstance};
 
 use crate::daemon::ipc::state_file::build_hash;
 use crate::daemon::process::packed::{PackedList, unpack};
 
-/// A [`Model`] with serialized instances, which the supervisor forwards in a reload without decoding them.
+/// A [`BaseModel`] with serialized instances, which the supervisor forwards in a reload without decoding them.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct SplitModel {
     /// The configuration without its VRRP instances.
-    base: Model,
+    base: BaseModel,
     instances: Instances,
     has_own_interfaces: bool,
 }
 
 impl SplitModel {
-    pub(crate) fn new(mut model: Model) -> Self {
-        let has_own_interfaces = !model.own_interfaces().is_empty();
-        let instances = Instances::take(&mut model);
+    pub(crate) fn new(mut model: BaseModel) -> Self {
+        let has_own_interfaces = !model.without_servers().own_interfaces().is_empty();
+        let instances = Instances::take(model.without_servers_mut());
         Self { base: model, instances, has_own_interfaces }
     }
 
     /// Deserializes the instances.
-    pub(crate) fn unpack(self) -> Model {
-        Model { instances: self.instances.unpack(), ..self.base }
+    pub(crate) fn unpack(mut self) -> BaseModel {
+        self.base.without_servers_mut().instances = self.instances.unpack();
+        self.base
     }
 
     pub(crate) fn global(&self) -> &GlobalDefs {
-        &self.base.global
+        self.base.global()
     }
 
     /// Returns the command or probe of each track script.
     pub(crate) fn tests(&self) -> impl Iterator<Item = &Test> {
-        self.base.scripts.iter().map(|script| &script.test)
+        self.base.without_servers().scripts.iter().map(|script| &script.test)
     }
 
     /// Marks the track scripts in `proven` as having succeeded once.
     pub(crate) fn trust(&mut self, proven: &[Test]) {
-        self.base.trust(proven);
+        self.base.without_servers_mut().trust(proven);
     }
 
     /// Whether an instance needs a VMAC or ipvlan interface, whose name must still be chosen.
@@ -50,7 +52,7 @@ impl SplitModel {
     }
 
     /// Returns the model without instances, and the instances.
-    pub(super) fn into_parts(self) -> (Model, Instances) {
+    pub(super) fn into_parts(self) -> (BaseModel, Instances) {
         (self.base, self.instances)
     }
 }

@@ -7,7 +7,7 @@ use caps::{Capability, CapsHashSet};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
-use vrrpd_config::Fingerprint;
+use vrrpd_config::{BaseModel, Fingerprint};
 use vrrpd_control::{Description, InstanceTransition, StatusBatch};
 use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::config::{
@@ -48,9 +48,10 @@ impl PackedServer {
     }
 }
 
-/// Moves the virtual servers out of `model`. They get no fingerprints.
-pub(in crate::daemon) fn take_virtual_servers(model: &mut Model) -> PackedServers {
-    model.virtual_servers.drain(..).map(|server| PackedServer::new(&server, None)).collect()
+/// Separates the virtual servers from `model` and serializes them. They get no fingerprints.
+pub(in crate::daemon) fn split_virtual_servers(model: Model) -> (BaseModel, PackedServers) {
+    let servers = model.virtual_servers.iter().map(|server| PackedServer::new(server, None)).collect();
+    (BaseModel::new(model), servers)
 }
 
 /// A configuration with its host lookups (users, paths, permissions) resolved.
@@ -59,8 +60,7 @@ pub(in crate::daemon) fn take_virtual_servers(model: &mut Model) -> PackedServer
 /// the VRRP worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(in crate::daemon) struct WorkerConfig<S = PackedServer> {
-    /// The configuration without its virtual servers.
-    pub(in crate::daemon) model: Model,
+    pub(in crate::daemon) model: BaseModel,
     pub(in crate::daemon) virtual_servers: Vec<S>,
     pub(in crate::daemon) permissions: ScriptPermissions,
     /// Paths of the notify FIFOs that exist and can be written, in configuration order.
@@ -70,7 +70,7 @@ pub(in crate::daemon) struct WorkerConfig<S = PackedServer> {
 impl<S> WorkerConfig<S> {
     /// The capabilities that the VRRP process needs for this configuration.
     pub(in crate::daemon) fn capabilities(&self) -> CapsHashSet {
-        let Self { model, permissions, fifos, .. } = self;
+        let (model, permissions, fifos) = (self.model.without_servers(), &self.permissions, &self.fifos);
         let (process, dumps) = (&model.global.process, &model.global.dumps);
         let names_a_dump = [&dumps.state, &dumps.stats, &dumps.json].into_iter().any(Option::is_some);
         let calls_agents = model.takeovers.iter().any(|one| !one.above.is_empty() || !one.below.is_empty());
@@ -97,35 +97,32 @@ impl<S> WorkerConfig<S> {
 impl WorkerConfig {
     /// Chooses the names of the VMAC interfaces in `model`, and creates its notify FIFOs.
     pub(in crate::daemon) fn new(
-        mut model: Model,
+        mut model: BaseModel,
         pools: PackedServers,
         permissions: ScriptPermissions,
         fifos: &mut FifoFiles,
     ) -> Self {
-        if let Err(error) = kernel::choose_names(&mut model) {
+        if let Err(error) = kernel::choose_names(model.without_servers_mut()) {
             warn!("names of VMACs are not checked against this host: {error}");
         }
-        let has_instances = !model.instances.is_empty();
+        let has_instances = !model.without_servers().instances.is_empty();
         Self::with_names(model, has_instances, pools, permissions, fifos)
     }
 
     /// Creates the notify FIFOs of a model whose interface names are final. Its instances may have been split off.
     fn with_names(
-        model: Model,
+        model: BaseModel,
         has_instances: bool,
         pools: PackedServers,
         permissions: ScriptPermissions,
         fifos: &mut FifoFiles,
     ) -> Self {
         permissions.log();
-        if !has_instances
-            && model.statics == Statics::default()
-            && pools.is_empty()
-            && model.bfd_instances.is_empty()
-        {
+        let Model { global, statics, bfd_instances, .. } = model.without_servers();
+        if !has_instances && *statics == Statics::default() && pools.is_empty() && bfd_instances.is_empty() {
             warn!("there is nothing to do: no vrrp_instance is to run");
         }
-        let fifos = fifos.prepare(&model.global.fifos, &permissions);
+        let fifos = fifos.prepare(&global.fifos, &permissions);
         Self { model, virtual_servers: pools, permissions, fifos }
     }
 
@@ -136,18 +133,17 @@ impl WorkerConfig {
 
     /// Describes the configuration for the control process. Only SNMP needs the virtual servers to be deserialized.
     pub(in crate::daemon) fn description(&self, node: &str) -> Description {
-        if self.model.global.snmp.checkers {
-            Description::of(&self.clone().whole().model, node)
+        if self.model.global().snmp.checkers {
+            Description::of(&self.clone().into_model(), node)
         } else {
-            Description::of(&self.model, node).with_balancing(!self.virtual_servers.is_empty())
+            Description::of(self.model.without_servers(), node)
+                .with_balancing(!self.virtual_servers.is_empty())
         }
     }
 
-    /// Deserializes all virtual servers and moves them into the model.
-    pub(in crate::daemon) fn whole(mut self) -> Self {
-        let pools = std::mem::take(&mut self.virtual_servers);
-        self.model.virtual_servers = pools.iter().map(|pool| pool.server.unpack()).collect();
-        self
+    /// Deserializes all virtual servers and returns the complete model.
+    pub(in crate::daemon) fn into_model(self) -> Model {
+        self.model.with_servers(self.virtual_servers.iter().map(|pool| pool.server.unpack()).collect())
     }
 
     /// Returns the virtual servers that differ from those of `before`, each with its index. Returns `None` if
@@ -205,13 +201,16 @@ impl PackedConfig {
     ) -> (WorkerConfig<Service>, Vec<u64>) {
         let mut config = self.rest.unpack();
         let (instances, fingerprints) = self.instances.unpack_after(known);
-        config.model.instances = instances;
+        config.model.without_servers_mut().instances = instances;
         (config, fingerprints)
     }
 
     /// Deserializes the model with only the VRRP instances that are new or changed since `before`.
     pub(in crate::daemon) fn differences(&self, before: &Self) -> Model {
-        Model { instances: self.instances.new_after(&before.instances), ..self.rest.unpack().model }
+        Model {
+            instances: self.instances.new_after(&before.instances),
+            ..self.rest.unpack().model.into_without_servers()
+        }
     }
 
     /// The capabilities that the VRRP process needs for this configuration.
@@ -219,16 +218,21 @@ impl PackedConfig {
         self.rest.unpack().capabilities()
     }
 
+    /// Deserializes the instances and everything else that the VRRP process configures, which excludes virtual servers.
+    pub(in crate::daemon) fn vrrp_model(&self) -> Model {
+        self.unpack().model.into_without_servers()
+    }
+
     pub(in crate::daemon) fn unpack(&self) -> WorkerConfig<Service> {
         let mut config = self.rest.unpack();
-        config.model.instances = self.instances.unpack();
+        config.model.without_servers_mut().instances = self.instances.unpack();
         config
     }
 }
 
 impl StoredConfig {
     pub(in crate::daemon) fn new(mut config: WorkerConfig) -> Self {
-        let instances = Instances::take(&mut config.model);
+        let instances = Instances::take(config.model.without_servers_mut());
         Self::with_instances(config, instances)
     }
 
@@ -252,8 +256,8 @@ impl StoredConfig {
         let WorkerConfig { model, virtual_servers: pools, permissions, fifos } = config;
         let config = WorkerConfig { model, virtual_servers: services, permissions, fifos };
         let longest = |one: &VrrpTakeover| one.longest_stop() + one.longest_farewell();
-        let longest_stop = config.model.takeovers.iter().map(longest).sum();
-        let global = config.model.global.clone();
+        let longest_stop = config.model.without_servers().takeovers.iter().map(longest).sum();
+        let global = config.model.global().clone();
         Self { global, longest_stop, config: PackedConfig { rest: Packed::of(&config), instances }, pools }
     }
 

@@ -107,7 +107,7 @@ impl<'a> Supervisor<'a> {
         let changes = inherited.as_mut().map(InheritedState::take_changes).unwrap_or_default();
         let previous = inherited.as_ref();
         let handover = previous.map(InheritedState::handover);
-        let model = &config.model;
+        let model = config.model.without_servers();
         let inherited_bfd = previous.and_then(InheritedState::bfd);
         let (bfd, sessions) =
             BfdProcess::new(logs.bfd, model, options.without_bfd, inherited_bfd, pid_files.bfd())?;
@@ -222,7 +222,7 @@ impl<'a> Supervisor<'a> {
         }
         let resumed = match self.upgrade.inherited() {
             Some(inherited) => {
-                let model = self.config.config.unpack().model;
+                let model = self.config.config.vrrp_model();
                 let records = inherited.cut_over(&model).await;
                 self.recovery.inherit(&model, inherited.handover(), &records)
             }
@@ -449,7 +449,7 @@ impl<'a> Supervisor<'a> {
         if let Some(config) = self.reload.take_applying() {
             // The previous process may have applied any part of the reload, so the new configuration takes effect.
             let mut new = config.unpack();
-            self.recovery.remove_difference(&self.config.config.unpack().model, &new.model);
+            self.recovery.remove_difference(&self.config.config.vrrp_model(), new.model.without_servers());
             self.config = config;
             self.configure(&mut new);
         }
@@ -466,13 +466,13 @@ impl<'a> Supervisor<'a> {
     }
 
     fn resume_states(&self) -> Vec<ResumeState> {
-        self.recovery.resume_states(&self.config.config.unpack().model)
+        self.recovery.resume_states(&self.config.config.vrrp_model())
     }
 
     /// Unpacks the configurations whose entries may be in the kernel: the running one, and the new one during a reload.
     fn models(&self) -> Vec<Model> {
         let configs = [Some(&self.config), self.reload.applying()];
-        configs.into_iter().flatten().map(|config| config.config.unpack().model).collect()
+        configs.into_iter().flatten().map(|config| config.config.vrrp_model()).collect()
     }
 
     fn write_inventory(&self) {
@@ -549,9 +549,9 @@ impl<'a> Supervisor<'a> {
     fn revert_reload(&mut self) {
         drop(self.reload.take_applying());
         let WorkerConfig { model, mut permissions, .. } = self.config.config.unpack();
-        self.mailer.reload(Envelope::new(&model.global));
-        self.alerts.set_faults(model.global.mail.faults);
-        self.fifos.prepare(&model.global.fifos, &permissions);
+        self.mailer.reload(Envelope::new(model.global()));
+        self.alerts.set_faults(model.global().mail.faults);
+        self.fifos.prepare(&model.global().fifos, &permissions);
         self.fifos.commit(&mut permissions);
         self.write_inventory();
     }
@@ -598,11 +598,11 @@ impl<'a> Supervisor<'a> {
 
     /// Applies a new running configuration to everything except the VRRP process.
     fn configure(&mut self, config: &mut WorkerConfig) {
-        self.reload.configure(&config.model);
+        self.reload.configure(config.model.without_servers());
         self.fifos.commit(&mut config.permissions);
-        self.recovery.retain_instances(&config.model);
+        self.recovery.retain_instances(config.model.without_servers());
         self.children.configure(config, &self.options.config_id);
-        self.commands.configure(&config.model.global);
+        self.commands.configure(config.model.global());
     }
 
     // Upgrade.
@@ -634,7 +634,7 @@ impl<'a> Supervisor<'a> {
 
     /// Collects the state for the next binary, without descriptors.
     fn handover(&self) -> Handover {
-        let model = self.config.unpack().whole().model;
+        let model = self.config.unpack().into_model();
         let mut handover = Handover::new(&model, self.pid_files.paths());
         handover.fifos =
             self.fifos.held().map(|(fifo, _, made)| OpenFifo { fifo: fifo.clone(), open: 0, made }).collect();

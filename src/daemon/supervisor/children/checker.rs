@@ -8,6 +8,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use tracing::info;
+use vrrpd_config::BaseModel;
 use vrrpd_control::{RealServerAction, RealServerCommand};
 use vrrpd_model::config::{Balancing, Command, FirewallMarks, GlobalDefs, InstanceKey, Model};
 use vrrpd_proto::balancer::{OverrideKind, RealServerOverride, ServerTransition, StatusCursor, StatusPage};
@@ -21,7 +22,7 @@ use super::server_overrides::{OverrideError, ServerOverrides};
 use super::undo_log::UndoLogFile;
 use crate::daemon::ipc::checker::{FromChecker, Start, ToChecker, UndoLog};
 use crate::daemon::ipc::state_file::StateFile;
-use crate::daemon::ipc::vrrp::{WorkerConfig, select_fifos, take_virtual_servers};
+use crate::daemon::ipc::vrrp::{WorkerConfig, select_fifos, split_virtual_servers};
 use crate::daemon::process::child::{Child, heartbeat_file};
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::other_daemon::orphan_named_in;
@@ -136,7 +137,7 @@ impl CheckerProcess {
             config: None,
             is_idle: true,
             applied: None,
-            keeps_table: config.model.global.process.keep_table,
+            keeps_table: config.model.global().process.keep_table,
             marks: FirewallMarks::default(),
             has_filled_table: false,
             quorum_pending: false,
@@ -156,9 +157,10 @@ impl CheckerProcess {
         checker.set_config(config);
         if needs_undo && checker.config.is_none() {
             // A process that starts with an empty configuration and then stops restores the kernel settings.
-            let place = config.model.global.place.clone();
+            let place = config.model.global().place.clone();
             let model = Model { global: GlobalDefs { place, ..GlobalDefs::default() }, ..Model::default() };
-            let (pools, permissions, fifos) = Default::default();
+            let (model, pools) = split_virtual_servers(model);
+            let (permissions, fifos) = Default::default();
             checker.applied =
                 Some(Packed::of(&WorkerConfig { model, virtual_servers: pools, permissions, fifos }));
         }
@@ -167,9 +169,10 @@ impl CheckerProcess {
 
     /// Stores a new configuration. Returns whether server overrides were dropped because their servers are gone.
     fn set_config(&mut self, config: &WorkerConfig) -> bool {
-        let Balancing { sync_daemon, marks, .. } = &config.model.global.balancing;
+        let Balancing { sync_daemon, marks, .. } = &config.model.global().balancing;
         let name = sync_daemon.as_ref().and_then(|daemon| daemon.instance.as_ref());
-        let instance = config.model.instances.iter().find(|instance| Some(&instance.name) == name);
+        let instance =
+            config.model.without_servers().instances.iter().find(|instance| Some(&instance.name) == name);
         self.sync_instance = instance.map(|instance| instance.key());
         let old_marks = std::mem::replace(&mut self.marks, marks.clone());
         self.marks.keep(&old_marks);
@@ -207,7 +210,7 @@ impl CheckerProcess {
 
     /// Unpacks the checker's configuration with all real servers. The model is empty if there is none.
     fn model(&self) -> Model {
-        self.config.as_ref().map(|config| config.unpack().whole().model).unwrap_or_default()
+        self.config.as_ref().map(|config| config.unpack().into_model()).unwrap_or_default()
     }
 
     fn send_overrides(&mut self) {
@@ -507,9 +510,8 @@ impl CheckerProcess {
         if has_filled_table && !is_same {
             // The new process starts with the old virtual servers and then removes those that are no longer configured.
             let global =
-                GlobalDefs { balancing: old.global.balancing.clone(), ..config.model.global.clone() };
-            let mut model = Model { global, ..old.clone() };
-            let pools = take_virtual_servers(&mut model);
+                GlobalDefs { balancing: old.global.balancing.clone(), ..config.model.global().clone() };
+            let (model, pools) = split_virtual_servers(Model { global, ..old.clone() });
             let (permissions, fifos) = (config.permissions.clone(), config.fifos.clone());
             self.applied = Some(checker_part(
                 &WorkerConfig { model, virtual_servers: pools, permissions, fifos },
@@ -522,16 +524,16 @@ impl CheckerProcess {
 /// Whether this configuration needs a checker process.
 fn is_needed(WorkerConfig { model, virtual_servers: pools, .. }: &WorkerConfig) -> bool {
     let follows_instance =
-        model.global.balancing.sync_daemon.as_ref().is_some_and(|daemon| daemon.instance.is_some());
-    model.global.process.runs_checker || !pools.is_empty() || follows_instance
+        model.global().balancing.sync_daemon.as_ref().is_some_and(|daemon| daemon.instance.is_some());
+    model.global().process.runs_checker || !pools.is_empty() || follows_instance
 }
 
 /// Extracts the part of the configuration that the checker process uses.
 fn checker_part(config: &WorkerConfig, marks: &FirewallMarks) -> Packed<WorkerConfig> {
-    let Model { global, virtual_server_groups, track_files, .. } = &config.model;
+    let Model { global, virtual_server_groups, track_files, .. } = config.model.without_servers();
     let mut own = global.clone();
     own.balancing.marks = marks.clone();
-    let vips = config.model.instances.iter().flat_map(|instance| instance.all_addresses());
+    let vips = config.model.without_servers().instances.iter().flat_map(|instance| instance.all_addresses());
     own.balancing.instance_vips = vips.map(|vip| vip.prefix.address()).collect();
     let model = Model {
         global: own,
@@ -541,7 +543,7 @@ fn checker_part(config: &WorkerConfig, marks: &FirewallMarks) -> Packed<WorkerCo
     };
     let fifos = select_fifos(global, &config.fifos, |fifo| !fifo.instances_only);
     let (pools, permissions) = (config.virtual_servers.clone(), config.permissions.clone());
-    Packed::of(&WorkerConfig { model, virtual_servers: pools, permissions, fifos })
+    Packed::of(&WorkerConfig { model: BaseModel::new(model), virtual_servers: pools, permissions, fifos })
 }
 
 #[cfg(test)]
@@ -559,10 +561,10 @@ mod tests {
                 "global_defs {{\nnotify_fifo /a\nvrrp_notify_fifo /b\nlvs_notify_fifo /c\n}}\n{servers}"
             );
             std::fs::write(&file, text).unwrap();
-            let mut model = read(&Request::offline(&file)).for_start().unwrap();
+            let model = read(&Request::offline(&file)).for_start().unwrap();
             let fifos = model.global.fifos.iter().map(|fifo| fifo.path.clone()).collect();
             let (marks, permissions) = Default::default();
-            let pools = take_virtual_servers(&mut model);
+            let (model, pools) = split_virtual_servers(model);
             let config = WorkerConfig { model, virtual_servers: pools, permissions, fifos };
             is_needed(&config).then(|| checker_part(&config, &marks))
         };

@@ -111,8 +111,8 @@ impl ControlProcess {
 
     /// Applies a configuration and opens or closes sockets accordingly. `node` is the node's name if it has no `router_id`.
     pub(crate) fn configure(&mut self, config: &WorkerConfig, node: &str) {
-        let global = &config.model.global;
-        self.history.apply_reload(&config.model.instances);
+        let global = config.model.global();
+        self.history.apply_reload(&config.model.without_servers().instances);
         let listeners = self.listeners();
         let sockets_changed =
             if global.control { listeners.open(&global.metrics.addresses) } else { listeners.close() };

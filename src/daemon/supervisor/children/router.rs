@@ -105,7 +105,7 @@ impl Children {
     /// Applies a reloaded configuration to all children except the VRRP process. `node` is the node's name if it has no
     /// `router_id`.
     pub(crate) fn configure(&mut self, config: &WorkerConfig, node: &str) {
-        self.bfd.configure(&config.model);
+        self.bfd.configure(config.model.without_servers());
         self.checker.configure(config);
         self.update_sync_role();
         self.control.configure(config, node);

@@ -107,7 +107,7 @@ mod tests {
         let packed = |model: Model| {
             let permissions = ScriptPermissions::of(&model);
             StoredConfig::new(WorkerConfig {
-                model,
+                model: vrrpd_config::BaseModel::new(model),
                 virtual_servers: PackedServers::new(),
                 permissions,
                 fifos: Vec::new(),

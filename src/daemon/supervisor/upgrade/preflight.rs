@@ -19,7 +19,8 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::{Child, ChildStderr, ChildStdout, Command};
 use tokio::time::error::Elapsed;
 use tokio::time::timeout;
-use vrrpd_model::config::{GlobalDefs, Model};
+use vrrpd_config::BaseModel;
+use vrrpd_model::config::GlobalDefs;
 use vrrpd_sys::notify::Envelope;
 use vrrpd_sys::script::ScriptPermissions;
 
@@ -66,7 +67,7 @@ struct Verdict {
 /// A configuration that is passed across `execve`. Only the binary that has serialized it can deserialize it.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct PreparedConfig {
-    pub(crate) model: Model,
+    pub(crate) model: BaseModel,
     pub(crate) pools: PackedServers,
     pub(crate) permissions: ScriptPermissions,
     pub(crate) envelope: Envelope,
@@ -281,7 +282,7 @@ fn prepare(
         })?;
     let LoadedConfig { model, pools, permissions, envelope } = config;
     let model = model.unpack();
-    let keys: HashSet<_> = model.instances.iter().map(|instance| instance.key()).collect();
+    let keys: HashSet<_> = model.without_servers().instances.iter().map(|instance| instance.key()).collect();
     let drops_instances = handover.instances.iter().any(|saved| !keys.contains(&saved.instance));
     Ok((PreparedConfig { model, pools, permissions, envelope, warnings }, drops_instances))
 }

@@ -41,7 +41,7 @@ impl Dumps {
         }
         info!("Printing checker data for process({}) on signal", std::process::id());
         let snapshot = Snapshot {
-            model: Arc::new(self.config.unpack().whole().model),
+            model: Arc::new(self.config.unpack().into_model()),
             unix_at_zero: kernel::unix_time().saturating_sub(kernel::now().since(Instant::ZERO)),
             ..Snapshot::default()
         };

@@ -60,7 +60,7 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
         return Ok(());
     };
     let mut config = start.config.unpack();
-    os::apply_scheduling("checker", &config.model.global.process.of_checkers());
+    os::apply_scheduling("checker", &config.model.global().process.of_checkers());
     // Write the log file on another thread, so that a hanging disk does not stop the health checks.
     let _log_aside = log.as_ref().map(LogHandle::spawn_file_thread);
     if let Some(orphan) = start.orphan {
@@ -69,10 +69,10 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
     let mut known = None;
     let (ipvs, table) = loop {
         let has_servers = !config.virtual_servers.is_empty();
-        match open(&config.model.global, start.is_first).map_err(|error| error.to_string()) {
+        match open(config.model.global(), start.is_first).map_err(|error| error.to_string()) {
             Ok(opened) => break opened,
             // An idle process does not need IPVS.
-            Err(_) if !has_servers && config.model.global.balancing.sync_daemon.is_none() => known = None,
+            Err(_) if !has_servers && config.model.global().balancing.sync_daemon.is_none() => known = None,
             Err(reason) if known == Some((reason.clone(), has_servers)) => {}
             Err(reason) => {
                 if has_servers {
@@ -197,8 +197,9 @@ impl Worker {
         } = start;
         let Links { mut reports, sessions, heartbeat: sign } = links;
         let mut surroundings = IpvsSettings::new(traces, is_master, is_first);
-        let vips = Vips::of(&config.model, config.services());
+        let vips = Vips::of(config.model.without_servers(), config.services());
         let WorkerConfig { model, virtual_servers: pools, permissions, fifos } = config;
+        let model = model.into_without_servers();
         let leaves_table = model.global.process.keep_table;
         let (monitor, facts) =
             LinkMonitor::start(OwnRemovals::default()).await.context("read the addresses of this host")?;
@@ -316,7 +317,7 @@ impl Worker {
                     self.stop();
                 }
                 Wake::Order(Some(ToChecker::RemoveAll)) => {
-                    let global = self.dumps.config().unpack().model.global;
+                    let global = self.dumps.config().unpack().model.into_without_servers().global;
                     self.handle(Event::Reload(Box::new(Model { global, ..Model::default() })));
                     self.stop();
                 }
@@ -328,7 +329,7 @@ impl Worker {
 
     /// Sends the supervisor the final status of the virtual servers, for the SNMP traps at shutdown.
     fn report_last_status(&mut self) {
-        let snmp = self.dumps.config().unpack().model.global.snmp;
+        let snmp = self.dumps.config().unpack().model.into_without_servers().global.snmp;
         if snmp.checkers && snmp.traps {
             self.report(&FromChecker::LastStatus(
                 self.balancer.status_page(StatusCursor::default(), usize::MAX),
@@ -377,10 +378,10 @@ impl Worker {
     fn reload(&mut self, config: WorkerConfig, before: &WorkerConfig) {
         // A reload of tens of thousands of real servers may take as long as a start.
         self.heartbeat.heartbeat(kernel::now() + heartbeat::START_TIMEOUT);
-        let vips = Vips::of(&config.model, config.services());
+        let vips = Vips::of(config.model.without_servers(), config.services());
         let changed = config.changed_servers(before);
-        let config = if changed.is_some() { config } else { config.whole() };
-        let WorkerConfig { model, permissions, fifos, .. } = config;
+        let (permissions, fifos) = (config.permissions.clone(), config.fifos.clone());
+        let model = if changed.is_some() { config.model.into_without_servers() } else { config.into_model() };
         self.traffic.configure(&model.global.snmp);
         self.means =
             ProbeContext::new(permissions.clone(), model.global.balancing.tls.clone()).with_vips(vips);
@@ -408,9 +409,9 @@ impl Worker {
     /// Checks whether another program has emptied the IPVS table, and repairs it.
     fn poll_table(&mut self, now: Instant) {
         let open_again = || {
-            let config = self.dumps.config().unpack().whole();
-            let (mut ipvs, table) = open(&config.model.global, false)?;
-            self.settings.restore_after_module_reload(&config.model, &mut ipvs);
+            let model = self.dumps.config().unpack().into_model();
+            let (mut ipvs, table) = open(&model.global, false)?;
+            self.settings.restore_after_module_reload(&model, &mut ipvs);
             Ok((ipvs, table))
         };
         let found = self.table_watch.poll(now, &self.balancer, &mut self.ipvs, open_again);
@@ -521,7 +522,8 @@ impl Worker {
     async fn finish(&mut self) {
         self.heartbeat.heartbeat(kernel::now() + 2 * SHUTDOWN_TIMEOUT);
         self.probes.abort_all();
-        let child_wait_time = self.dumps.config().unpack().model.global.child_wait_time;
+        let child_wait_time =
+            self.dumps.config().unpack().model.into_without_servers().global.child_wait_time;
         let scripts = self
             .scripts
             .finish(child_wait_time, || self.heartbeat.heartbeat(kernel::now() + 2 * SHUTDOWN_TIMEOUT));

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
+use vrrpd_config::BaseModel;
 use vrrpd_config::ServerUpdate;
 use vrrpd_model::config::{GlobalDefs, InstanceKey, Model, Place, TimedCommand, VrrpInstance};
 use vrrpd_sys::notify::Envelope;
@@ -89,7 +90,7 @@ impl ReadResult {
         let unusable_authentication =
             unusable.map(|instance| (instance.name.clone(), instance.key())).collect();
         let config = LoadedConfig {
-            model: SplitModel::new(model),
+            model: SplitModel::new(BaseModel::new(model)),
             pools: PackedServers::new(),
             permissions,
             envelope,

@@ -117,7 +117,7 @@ impl ReadRequest {
         let (reading, shortage) = shortage::detect(|| {
             read_update(&self.command_line.request(), &self.fingerprints, &self.interfaces)
         });
-        let global = reading.model.as_ref().map(|update| update.base.global.clone()).unwrap_or_default();
+        let global = reading.model.as_ref().map(|update| update.base.global().clone()).unwrap_or_default();
         let mut messages = reading.problems.iter().map(|problem| (problem.to_string(), false)).collect();
         let mut result = self.validate(reading, &mut messages);
         if let Some(cause) = shortage {
@@ -126,7 +126,7 @@ impl ReadRequest {
         }
         before_lookups();
         let (model, servers, refusal) = match result {
-            Ok(update) => (update.base, update.virtual_servers, None),
+            Ok(update) => (update.base.into_without_servers(), update.virtual_servers, None),
             Err(refusal) => (Model { global, ..Model::default() }, Vec::new(), Some(refusal)),
         };
         let mut model = self.command_line.apply_overrides(model);
@@ -206,7 +206,7 @@ fn write_report(reading: &Reading<ModelUpdate>, path: &Path) -> Option<String> {
 
 /// Implements `config_save_dir`: saves a copy of the text that was read. Returns a warning if that fails.
 fn save_copy(reading: &Reading<ModelUpdate>, number: u32) -> Option<String> {
-    let directory = reading.model.as_ref()?.base.global.reload.copies.as_ref()?;
+    let directory = reading.model.as_ref()?.base.global().reload.copies.as_ref()?;
     let text = reading.copy.as_ref()?;
     // The file name has the supervisor's pid.
     let path = directory.join(format!("keepalived.conf.{}.{number}", parent_id()));

@@ -55,8 +55,8 @@ impl Reloader {
         let unpack = move || {
             let (config, fingerprints) =
                 packed.unpack_after(&fingerprints.into_iter().zip(instances).collect());
-            let files = FileWatch::start(&config.model.track_files);
-            let identities = Identity::of_all(&config.model.instances);
+            let files = FileWatch::start(&config.model.without_servers().track_files);
+            let identities = Identity::of_all(&config.model.without_servers().instances);
             Unpacked { config, identities, files, fingerprints }
         };
         self.unpacking = Some((blocking::spawn_or_run(unpack), kernel::now() + READ_TIMEOUT));

@@ -130,11 +130,12 @@ impl Worker {
         let Start { config, past, settings, proven, duties, unmanaged, balanced, takeover_file, is_stopping } =
             start;
         let (mut config, fingerprints) = config.unpack_after(&Default::default());
-        config.model.trust(&proven);
-        os::apply_scheduling("vrrp", &config.model.global.process.of_worker());
+        config.model.without_servers_mut().trust(&proven);
+        os::apply_scheduling("vrrp", &config.model.global().process.of_worker());
         privileges::drop_unneeded(&config);
         let log_thread = log.as_ref().map(DeferredLog::spawn_file_thread);
         let WorkerConfig { model, virtual_servers: pools, permissions, fifos } = config;
+        let model = model.into_without_servers();
         let own_removals = OwnRemovals::default();
         let (monitor, facts) =
             LinkMonitor::start(own_removals.clone()).await.context("read the links of this host")?;
@@ -293,7 +294,7 @@ impl Worker {
             }
             Wake::Unpacked(Some(unpacked)) => {
                 let firewall = self.executor.firewall();
-                let rules = firewall.guard_all(&unpacked.config.model.own_interfaces());
+                let rules = firewall.guard_all(&unpacked.config.model.without_servers().own_interfaces());
                 firewall.begin();
                 self.reloader.stage(*unpacked, rules);
             }
@@ -440,6 +441,7 @@ impl Worker {
             files,
             ..
         } = unpacked;
+        let model = model.into_without_servers();
         let running = self.driver.engine().model();
         release_units(&running.takeovers, &model.takeovers);
         self.executor.reload(running, &model, permissions, &fifos);
