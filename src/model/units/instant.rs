@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 /// simulation.
 ///
 /// Only the event loops read a clock. Protocol code receives the time of each event as an argument.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Instant(u64);
 
 impl Instant {
