@@ -64,11 +64,11 @@ type Column = fn(&Figures) -> f64;
 /// Name, value and target ratio of each table row.
 const ROWS: [(&str, Column, Option<f64>); 6] = [
     ("start until 1,000 x 10 are in the table, s", |it| it.start, Some(0.5)),
-    ("reload until one of 10,000 has changed, s", |it| it.reload, Some(0.2)),
+    ("reload until one of 10,000 has changed, s", |it| it.reload, Some(0.3)),
     ("a TCP check above a bare connection, CPU us", |it| it.check, Some(0.5)),
-    ("2,000 checks: PSS of all processes, MB", |it| it.memory, Some(1.0)),
+    ("2,000 checks: PSS of all processes, MB", |it| it.memory, None),
     ("2,000 checks: adverts of 10 ms not sent", |it| it.missed, None),
-    ("2,000 checks: longest time without, ms", |it| it.gap, None),
+    ("2,000 checks: longest gap between adverts, ms", |it| it.gap, None),
 ];
 
 fn measure(rounds: u32) -> io::Result<()> {

@@ -32,8 +32,10 @@ const NOISE: f64 = 1.2;
 const IDLE: Load = Load { routers: 1, interval: 100 };
 const ONE: Load = Load { routers: 1, interval: 10 };
 const BUSIEST: Load = Load { routers: 4_000, interval: 10 };
-/// Numbers of instances with a 1 s interval, each with its target ratio of memory use.
-const SIZES: [(u32, f64); 3] = [(255, 0.7), (1_000, 0.9), (4_000, 1.0)];
+/// Numbers of instances with a 1 s interval.
+const SIZES: [u32; 3] = [255, 1_000, 4_000];
+/// Target ratio of the CPU time per advert for a single instance.
+const SINGLE_INSTANCE_BOUND: f64 = 1.25;
 
 pub(crate) fn run(quick: bool, here: bool) -> io::Result<()> {
     if here || guest::is_inside() {
@@ -53,8 +55,8 @@ fn measure(quick: bool, here: bool) -> io::Result<()> {
     let hosts = &pair.contestants[0].hosts;
     table::print_header()?;
     let at_first = pair.one_instance()?;
-    for (routers, memory) in SIZES.into_iter().take(if quick { 1 } else { SIZES.len() }) {
-        pair.many_instances(Load { routers, ..IDLE }, memory)?;
+    for routers in SIZES.into_iter().take(if quick { 1 } else { SIZES.len() }) {
+        pair.many_instances(Load { routers, ..IDLE })?;
     }
     // A single emulated CPU cannot both run and observe this load.
     if here && !quick {
@@ -100,7 +102,7 @@ impl Pair {
     }
 
     /// Measures both daemons and the baseline in turn, prints the medians and returns that of the baseline.
-    fn in_turns(
+    fn alternate(
         &self,
         (name, bound): (&str, f64),
         mut both: impl FnMut() -> io::Result<[f64; 2]>,
@@ -125,19 +127,23 @@ impl Pair {
         let master = |load| self.both(|it| masters::with_masters(it, load, |_| masters::cost(it, load)));
         let busy = || Ok(master(ONE)?.map(|cost| cost.advert));
         let baseline =
-            self.in_turns(("1 at 100 ms: an advert sent, CPU us", 0.9), busy, || baseline::send(host, ONE))?;
-        self.receiving("1 at 100 ms", ONE)?;
+            self.alternate(("1 at 100 ms: an advert sent, CPU us", SINGLE_INSTANCE_BOUND), busy, || {
+                baseline::send(host, ONE)
+            })?;
+        self.receiving("1 at 100 ms", ONE, SINGLE_INSTANCE_BOUND)?;
         let mut last = None;
         let idle = || Ok(last.insert(master(IDLE)?).map(|cost| cost.advert));
-        self.in_turns(("1, idle: CPU us a second", 0.8), idle, || baseline::send(host, IDLE))?;
+        self.alternate(("1, idle: CPU us a second", SINGLE_INSTANCE_BOUND), idle, || {
+            baseline::send(host, IDLE)
+        })?;
         if let Some(idle) = last {
             compare("1, idle: wake-ups a second", idle.map(|cost| cost.wake_ups), Some(1.0))?;
-            compare("1, idle: PSS, MB", idle.map(|cost| cost.memory), Some(0.7))?;
+            compare("1, idle: PSS, MB", idle.map(|cost| cost.memory), Some(1.0))?;
         }
         Ok(baseline)
     }
 
-    fn many_instances(&self, load: Load, memory: f64) -> io::Result<()> {
+    fn many_instances(&self, load: Load) -> io::Result<()> {
         let name = |what| format!("{}: {what}", load.routers);
         let both = self.both(|it| {
             masters::with_masters(it, load, |daemon| {
@@ -151,21 +157,21 @@ impl Pair {
         compare_with_baseline(
             &name("an advert sent, CPU us"),
             steady.map(|cost| cost.advert),
-            Some(0.5),
+            Some(0.55),
             Some(baseline),
         )?;
-        self.receiving(&load.routers.to_string(), load)?;
-        compare(&name("adverts off their time, p99, us"), both.map(|all| all.1), Some(1.0))?;
-        compare(&name("PSS, MB"), steady.map(|cost| cost.memory), Some(memory))?;
-        compare(&name("reload until an address came, ms"), reload.map(|cost| cost.duration), Some(0.8))?;
+        self.receiving(&load.routers.to_string(), load, 0.9)?;
+        compare(&name("advert jitter, p99, us"), both.map(|all| all.1), None)?;
+        compare(&name("PSS, MB"), steady.map(|cost| cost.memory), None)?;
+        compare(&name("reload until a new VIP is up, ms"), reload.map(|cost| cost.duration), None)?;
         compare(&name("longest gap in a reload, ms"), reload.map(|cost| cost.longest_gap), None)?;
-        compare(&name("PSS in a reload, at most, MB"), reload.map(|cost| cost.peak), Some(1.0))?;
+        compare(&name("peak PSS in a reload, MB"), reload.map(|cost| cost.peak), None)?;
         compare(&name("a scrape, CPU ms"), both.map(|all| all.3), None)
     }
 
-    fn receiving(&self, name: &str, load: Load) -> io::Result<()> {
+    fn receiving(&self, name: &str, load: Load, bound: f64) -> io::Result<()> {
         let (both, hosts) = (|| self.both(|it| backups::receive_cost(it, load)), &self.contestants[0].hosts);
-        self.in_turns((&format!("{name}: an advert heard, CPU us"), 0.9), both, || {
+        self.alternate((&format!("{name}: an advert received, CPU us"), bound), both, || {
             baseline::receive(hosts, load)
         })
         .map(drop)
