@@ -10,6 +10,8 @@
 //! To keep the tests free of races:
 //! - Wait for every effect separately. A log line, an advert and an address change do not arrive in a fixed
 //!   order.
+//! - Do not retry. A failed timing measurement may be repeated only if a `stall::StallProbe` shows that the
+//!   machine stalled during it.
 //! - Put a test into a module named `exclusive` if it occupies a CPU, changes thousands of addresses or
 //!   allows only milliseconds of jitter. `tests/run.sh` runs those one at a time. All namespaces share the
 //!   kernel's RTNL lock, so a test that holds it delays the address changes of every other test.
@@ -34,6 +36,7 @@ mod protocol;
 mod routing_table;
 mod script;
 mod seccomp;
+mod stall;
 mod tap;
 mod wire;
 

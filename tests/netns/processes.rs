@@ -162,15 +162,17 @@ fn a_worker_that_was_late_rises() {
     let worker = served(&lab, &node);
     let stopped = || proc(worker, "stat").contains(") T ");
     let raised = || scheduling(worker)[1..] == ["1", "2"];
-    // keepalived does not raise its priority after every delay.
     let rises = |_| {
         kill(worker, Signal::SIGSTOP).unwrap();
         lab.wait(LIMIT, "the worker is stopped", stopped);
-        lab.assert_holds(Duration::from_millis(1_200), "the worker is stopped", stopped);
+        // The next advert is due within 1 s, so its timer is at least 700 ms late.
+        lab.assert_holds(Duration::from_millis(1_700), "the worker is stopped", stopped);
         kill(worker, Signal::SIGCONT).unwrap();
-        node.place().wait(Duration::from_millis(1_500), raised).is_some()
+        node.place().wait(Duration::from_secs(3), raised).is_some()
     };
-    assert!((0..4).any(rises), "{:?}", scheduling(worker));
+    // keepalived does not raise its priority after every delay.
+    let attempts = if Program::is_keepalived_under_test() { 4 } else { 1 };
+    assert!((0..attempts).any(rises), "{:?}", scheduling(worker));
 }
 
 #[test]

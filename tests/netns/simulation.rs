@@ -16,6 +16,7 @@ use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::pair::{EARLY, assert_due, wait_for_vip};
 use crate::protocol::{HIGH, LOW, Protocol};
+use crate::stall::{StallProbe, report_discarded};
 
 const LIMIT: Duration = Duration::from_secs(10);
 
@@ -74,10 +75,13 @@ fn a_failover_happens_as_it_was_simulated() {
     }
 }
 
-/// How much later than simulated a real takeover may be. One of [`TRIES`] attempts must achieve this on a
-/// busy machine.
-const EXACT: Duration = Duration::from_millis(5);
-const TRIES: usize = 6;
+/// How much later than simulated a real takeover may be.
+const MAX_LATENESS: Duration = Duration::from_millis(5);
+/// Shortest stall of the machine that excuses a late takeover. It is half of [`MAX_LATENESS`] because a stall can
+/// delay both the reception of the last advert and the master down timer.
+const HARMFUL_STALL: Duration = Duration::from_micros(2_500);
+/// Maximum number of failovers per test. A failover is repeated only if it was late while the machine stalled.
+const MAX_MEASUREMENTS: usize = 6;
 
 /// The sequence of states for each node number and instance name.
 type StateSequences = BTreeMap<(usize, String), Vec<String>>;
@@ -133,8 +137,7 @@ fn as_simulated(names: [&str; 2], options: &[&str]) {
         localised_example(name, directory.path()).replace("/usr/bin/pgrep -x nginx", "/bin/true")
     });
     let Prediction { before, whole, waits } = predict(&texts, directory.path());
-    let mut off = Vec::new();
-    for _ in 0..TRIES {
+    for _ in 0..MAX_MEASUREMENTS {
         let lab = Lab::new(2).with_second_link();
         let start = |node: usize| {
             let id = format!("node{node}");
@@ -157,6 +160,7 @@ fn as_simulated(names: [&str; 2], options: &[&str]) {
         let second = start(2);
         let settled = || is_at(&first, 1, &before) && is_at(&second, 2, &before);
         lab.wait(LIMIT, "node 2 follows", settled);
+        let probe = StallProbe::start(HARMFUL_STALL);
         // The capture must contain an advert of node 1, to measure the takeover from it.
         lab.assert_holds(Duration::from_millis(2_500), "nothing happens", settled);
         first.kill();
@@ -168,19 +172,24 @@ fn as_simulated(names: [&str; 2], options: &[&str]) {
             assert_eq!(state_sequences(node), foretold, "node {number} of {names:?}");
         }
         // The directors' second link is not captured, so its VRID has no adverts here.
-        let late = waits.iter().filter_map(|(vrid, wait)| {
+        let takeovers = waits.iter().filter_map(|(vrid, wait)| {
             let last = frames.of_router(*vrid, 1).next_back()?.at;
-            let taken = frames.of_router(*vrid, 2).find(|advert| advert.at > last)?.at - last;
+            let first = frames.of_router(*vrid, 2).find(|advert| advert.at > last)?.at;
+            let taken = first - last;
             assert!(taken + EARLY >= *wait, "router {vrid}: {taken:?} instead of {wait:?}");
-            Some(taken.saturating_sub(*wait))
+            Some((taken.saturating_sub(*wait), last..first))
         });
-        let late = late.max().expect("a takeover");
-        if late <= EXACT {
+        let (late, period) = takeovers.max_by_key(|(late, _)| *late).expect("a takeover");
+        if late <= MAX_LATENESS {
             return;
         }
-        off.push(late);
+        let failure = format!("{names:?}: the takeover came {late:?} later than simulated");
+        match probe.longest(period) {
+            Some(stall) => report_discarded(stall, &failure),
+            None => panic!("{failure}, and the machine did not stall"),
+        }
     }
-    panic!("{names:?}: each takeover came later than simulated: {off:?}");
+    panic!("{names:?}: all {MAX_MEASUREMENTS} takeovers came later than simulated");
 }
 
 fn predict(texts: &[String; 2], directory: &Path) -> Prediction {

@@ -6,6 +6,7 @@ mod cases;
 mod traffic;
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
@@ -20,14 +21,18 @@ use crate::forged::Forged;
 use crate::lab::Lab;
 use crate::node::{Host, Node, Program};
 use crate::protocol::Protocol;
+use crate::stall::{StallProbe, report_discarded, unix_time};
 use crate::tap::Tap;
 use crate::wire::Wire;
 
 /// Number of daemon pairs that run concurrently. They mostly wait.
 const PAIRS: usize = 16;
-/// Observation time from the first advert. It covers the second burst of announcements, which follows after 5
-/// s.
-const WATCHED: Duration = Duration::from_millis(5_500);
+/// Observation time from the first advert. It covers the second burst of announcements, which follows 5 s after
+/// the start or the event. It ends between whole seconds, so that no burst races with the end.
+const OBSERVATION: Duration = Duration::from_millis(6_500);
+/// Shortest stall of the machine that can change the result. The tightest tolerance is 40 ms: announcements that
+/// are 100 ms apart must not merge into one burst.
+const HARMFUL_STALL: Duration = Duration::from_millis(25);
 const LIMIT: Duration = Duration::from_secs(10);
 
 /// Substrings of output lines that may differ between vrrpd and keepalived, with the reason. Most are
@@ -35,7 +40,7 @@ const LIMIT: Duration = Duration::from_secs(10);
 const KNOWN: &[(&str, &str)] = &[
     ("/arp_announce", "keepalived lets the parent of a VMAC speak in the name of the virtual address"),
     ("left: net/ipv4/conf/eth0/arp_", "keepalived does not put the settings of a parent back"),
-    ("left: net/ipv4/conf/eth1/arp_", "the same"),
+    ("left: net/ipv4/conf/eth1/arp_", "the same for the second link"),
     ("left: eth0 inet 10.0.0.105 peer", "keepalived leaves an address with a peer behind"),
     ("left: 10.0.0.200 dev eth0", "the route to that peer"),
     ("left: local 10.0.0.105 dev eth0", "the same"),
@@ -45,26 +50,45 @@ const KNOWN: &[(&str, &str)] = &[
 #[test]
 fn configurations_do_what_they_do_in_keepalived() {
     let cases = cases::all();
-    // Load distorts the timing, so cases that differ are repeated with less concurrency.
-    let again = differing(&cases, PAIRS);
-    let again: Vec<Case> =
-        cases.iter().filter(|case| again.iter().any(|(of, _)| of == *case)).cloned().collect();
-    let wrong = differing(&again, 2);
-    let reported: Vec<String> =
-        wrong.iter().map(|(case, lines)| format!("{case}:\n{}", lines.join("\n"))).collect();
-    assert!(wrong.is_empty(), "{} of {} differ\n{}", wrong.len(), cases.len(), reported.join("\n"));
+    let probe = StallProbe::start(HARMFUL_STALL);
+    // Only a case that differed while the machine stalled runs again, with less concurrency. Its second result is
+    // final.
+    let (mut wrong, mut disturbed) = (Vec::new(), Vec::new());
+    for mismatch in mismatches(&cases, PAIRS) {
+        match probe.longest(mismatch.period) {
+            Some(stall) => {
+                report_discarded(stall, &mismatch.report);
+                disturbed.push(mismatch.case);
+            }
+            None => wrong.push(mismatch.report),
+        }
+    }
+    wrong.extend(mismatches(&disturbed, 2).into_iter().map(|mismatch| mismatch.report));
+    assert!(wrong.is_empty(), "{} of {} differ\n{}", wrong.len(), cases.len(), wrong.join("\n"));
 }
 
-/// Returns the cases that differ, each with the lines that only one of the two programs produced.
-fn differing(cases: &[Case], pairs: usize) -> Vec<(Case, Vec<String>)> {
+/// A test case in which vrrpd and keepalived behaved differently.
+struct Mismatch {
+    case: Case,
+    /// The test case, followed by the lines that only one of the two programs produced.
+    report: String,
+    /// When the test case ran, in Unix time.
+    period: Range<Duration>,
+}
+
+/// Runs `cases`, `pairs` of them at a time.
+fn mismatches(cases: &[Case], pairs: usize) -> Vec<Mismatch> {
     let (next, found) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
     thread::scope(|scope| {
         for _ in 0..pairs {
             scope.spawn(|| {
                 while let Some(case) = cases.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    let started = unix_time();
                     let differences = differences(case);
                     if !differences.is_empty() {
-                        found.lock().unwrap().push((case.clone(), differences));
+                        let report = format!("{case}:\n{}", differences.join("\n"));
+                        let period = started..unix_time();
+                        found.lock().unwrap().push(Mismatch { case: case.clone(), report, period });
                     }
                 }
             });
@@ -108,7 +132,8 @@ fn observe(program: Program, case: &Case) -> BTreeSet<String> {
             node.signal(Signal::SIGHUP);
         }
     }
-    let _silent = lab.bell.wait(WATCHED, || traffic::span(&tap) > WATCHED);
+    let end = traffic::first_advert(&tap).unwrap_or_else(unix_time) + OBSERVATION;
+    thread::sleep(end.saturating_sub(unix_time()));
     let mut seen = BTreeSet::new();
     seen.extend(state(&place).into_iter().map(|line| format!("now: {line}")));
     for instance in dumped(&node) {
@@ -118,7 +143,7 @@ fn observe(program: Program, case: &Case) -> BTreeSet<String> {
     }
     node.stop(LIMIT);
     seen.extend(state(&place).into_iter().map(|line| format!("left: {line}")));
-    seen.extend(traffic::lines(&tap));
+    seen.extend(traffic::lines(&tap, end));
     seen
 }
 

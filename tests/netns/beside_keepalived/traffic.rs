@@ -16,20 +16,28 @@ pub(super) fn adverts(tap: &Tap) -> usize {
     tap.filter(is_advert).len()
 }
 
-/// Returns the time between the first and the last captured advert.
-pub(super) fn span(tap: &Tap) -> Duration {
-    let adverts = tap.filter(is_advert);
-    adverts.first().zip(adverts.last()).map_or(Duration::ZERO, |(first, last)| last.at - first.at)
+/// Returns the capture time of the first advert.
+pub(super) fn first_advert(tap: &Tap) -> Option<Duration> {
+    tap.filter(is_advert).first().map(|advert| advert.at)
 }
 
-pub(super) fn lines(tap: &Tap) -> Vec<String> {
+/// Summarizes the captured packets. Ignores the announcements between the time `end` and the last advert, because
+/// their number depends on when the daemon was stopped.
+pub(super) fn lines(tap: &Tap, end: Duration) -> Vec<String> {
     let adverts = tap.filter(is_advert);
     let began = adverts.first().map_or(Duration::ZERO, |advert| advert.at);
     let mut lines: Vec<String> =
         adverts.iter().map(|advert| format!("advert: {}", hex(&without_counters(&advert.bytes)))).collect();
     lines.extend(pace(&adverts));
     let mut bursts: Vec<Burst> = Vec::new();
+    let stopped = adverts.last().map_or(end, |advert| advert.at);
     for Frame { at, bytes } in tap.filter(is_announcement) {
+        if at > end {
+            if at > stopped {
+                lines.push(format!("announced at the stop: {}", hex(&bytes)));
+            }
+            continue;
+        }
         if bursts.last().is_none_or(|burst| at - burst.last > BURST) {
             let after = (at.saturating_sub(began).as_secs_f64() * 2.0).round() / 2.0;
             bursts.push(Burst { after, last: at, frames: Vec::new() });
@@ -55,7 +63,7 @@ struct Burst {
     /// Seconds since the first advert, rounded to a half.
     after: f64,
     last: Duration,
-    /// Returns each distinct frame with its count, in order of first appearance, because the frames of
+    /// Each distinct frame with its count, in order of first appearance, because the frames of
     /// several instances interleave.
     frames: Vec<(String, u32)>,
 }

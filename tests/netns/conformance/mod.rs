@@ -15,9 +15,11 @@ use std::io::Write as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::thread;
+use std::time::Duration;
 
 use crate::node::Program;
 use crate::protocol::Protocol;
+use crate::stall::{StallProbe, report_discarded, unix_time};
 
 type Test = fn(Protocol);
 
@@ -91,6 +93,10 @@ const KEEPALIVED_VIOLATIONS: &[Violation] = &[
 /// Number of concurrent tests. They mostly wait, so this exceeds the number of CPUs.
 const AT_A_TIME: usize = 20;
 
+/// Shortest stall of the machine that can make a conformance test fail. The tightest tolerance is 175 ms, and
+/// several stalls can add up.
+const HARMFUL_STALL: Duration = Duration::from_millis(80);
+
 /// The result of one conformance test for one protocol variant, with the panic message on failure.
 type Verdict = Result<(), String>;
 
@@ -104,26 +110,33 @@ fn the_published_list_is_kept() {
     let waiting =
         cells.filter(|((number, ..), protocol)| is_applicable(*number, *protocol) && is_wanted(*number));
     let waiting = Mutex::new(waiting);
+    let probe = StallProbe::start(HARMFUL_STALL);
     let verdicts = Mutex::new(BTreeMap::new());
+    let disturbed = Mutex::new(Vec::new());
     thread::scope(|scope| {
         for _ in 0..AT_A_TIME {
             scope.spawn(|| {
                 loop {
                     let next = waiting.lock().unwrap().next();
                     let Some(((number, _, test), protocol)) = next else { break };
+                    let (started, column) = (unix_time(), column_of(protocol));
                     let verdict = run_test(*test, protocol);
-                    verdicts.lock().unwrap().insert((*number, column_of(protocol)), verdict);
+                    if let Some(failure) = unexpected_result(number, column, &verdict)
+                        && let Some(stall) = probe.longest(started..unix_time())
+                    {
+                        report_discarded(stall, &failure);
+                        disturbed.lock().unwrap().push((*number, *test, protocol));
+                    }
+                    verdicts.lock().unwrap().insert((*number, column), verdict);
                 }
             });
         }
     });
     let mut verdicts: BTreeMap<_, _> = verdicts.into_inner().unwrap();
     assert!(!verdicts.is_empty(), "there is no such title");
-    // Load distorts the timing, so each unexpected result is repeated alone.
-    for ((number, column), verdict) in &mut verdicts {
-        if unexpected_result(number, column, verdict).is_some() {
-            *verdict = run_test(test_of(number), protocol_of(column));
-        }
+    // Only a test that failed while the machine stalled runs again, alone. Its second result is final.
+    for (number, test, protocol) in disturbed.into_inner().unwrap() {
+        verdicts.insert((number, column_of(protocol)), run_test(test, protocol));
     }
     // Bypass libtest's output capture, so that the table is also printed on success.
     std::io::stdout().write_all(table(&verdicts).as_bytes()).unwrap();
@@ -162,14 +175,6 @@ pub(crate) fn panic_message(panic: Box<dyn Any + Send>) -> String {
 
 fn column_of(protocol: Protocol) -> &'static str {
     COLUMNS.iter().find(|column| column.1 == protocol).expect("a column").0
-}
-
-fn protocol_of(column: &str) -> Protocol {
-    COLUMNS.iter().find(|known| known.0 == column).expect("a column").1
-}
-
-fn test_of(number: &str) -> Test {
-    TITLES.iter().find(|title| title.0 == number).expect("a title").2
 }
 
 fn known_violations() -> impl Iterator<Item = &'static Violation> {

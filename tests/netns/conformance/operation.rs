@@ -1,7 +1,7 @@
 //! Parts 1 and 2 of the VRRP conformance tests: interoperation, and the behaviour of each state.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use crate::bench::{Bench, HIGHEST, START, SUBJECT};
 use crate::forged::octets;
@@ -9,6 +9,7 @@ use crate::namespace::write_sysctl;
 use crate::node::{Node, Program};
 use crate::pair::SLACK;
 use crate::protocol::{HIGH, LOW, Protocol};
+use crate::stall::unix_time;
 use crate::tap::Tap;
 
 /// Failure message of a backup that forwards packets.
@@ -47,6 +48,8 @@ pub(super) fn two_routers(protocol: Protocol) {
 pub(super) fn three_routers(protocol: Protocol) {
     let bench = Bench::with_routers(protocol, 3);
     let best = bench.start_at(1, Program::Peer, HIGH, SLOWLY);
+    // The timer of node 1 must expire first, so it must also start first.
+    best.wait_for_log("Entering BACKUP STATE");
     let subject = bench.start(LOW, SLOWLY);
     let worst = bench.start_at(3, Program::Peer, 1, SLOWLY);
     settle(&bench, &best, &[&subject, &worst]);
@@ -67,7 +70,7 @@ pub(super) fn initialize(protocol: Protocol) {
     assert!(bench.vip_macs_after(Duration::ZERO).iter().all(|mac| *mac == bench.virtual_mac()));
 
     let bench = Bench::new(protocol);
-    let began = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
+    let began = unix_time();
     let _node = bench.start(LOW, &[]);
     bench.lab.wait(START, "another claims", || !bench.adverts().is_empty());
     let waited = bench.adverts()[0].at - began;
