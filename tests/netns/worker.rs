@@ -1,6 +1,7 @@
-//! A crash of the VRRP process must not cause a failover.
+//! A crash or a pause of the VRRP process must not cause a failover.
 
 use std::fs;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
@@ -47,6 +48,31 @@ fn the_successor_of_a_terminated_worker_starts_as_backup() {
     let again =
         || pair.master.count_log("Entering MASTER STATE") == 2 && pair.master.has_address("10.0.0.100/24");
     pair.lab.wait(pair.master_down() * 2, "the new worker becomes MASTER", again);
+}
+
+/// After SIGCONT, the master down timer has expired and the adverts that cancel it wait in the socket.
+#[test]
+fn a_backup_that_was_stopped_reads_its_queued_adverts_before_its_timers() {
+    // keepalived does not guarantee this order.
+    if Program::is_keepalived_under_test() {
+        return;
+    }
+    let pair = Pair::settled(Protocol::V3, SubjectIs::Backup);
+    let worker = pair.backup.worker().expect("the vrrp pid file names a process");
+    // In the second round, a dump request competes with the sockets for the first wake-up.
+    for pending in [None, Some(Signal::SIGUSR1)] {
+        kill(worker, Signal::SIGSTOP).unwrap();
+        thread::sleep(pair.master_down() * 2);
+        if let Some(signal) = pending {
+            kill(worker, signal).unwrap();
+        }
+        kill(worker, Signal::SIGCONT).unwrap();
+        let is_backup = || pair.backup.count_log("Entering MASTER STATE") == 0;
+        pair.lab.assert_holds(pair.master_down() * 2, "node 2 stays BACKUP", is_backup);
+    }
+    assert_eq!(pair.backup.worker(), Some(worker), "the VRRP process was replaced");
+    let frames = pair.validated_frames();
+    assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
 }
 
 #[test]
