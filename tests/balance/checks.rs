@@ -6,7 +6,7 @@ use vrrpd::units::Instant;
 use vrrpd_proto::balancer::{Event, Outcome};
 use vrrpd_proto::bfd::SessionUpdate;
 
-use crate::stage::Harness;
+use crate::harness::Harness;
 
 /// Returns the configuration of a virtual server whose only real server has weight 10 and the health checks
 /// `checks`.
@@ -18,12 +18,12 @@ fn server(settings: &str, checks: &str) -> String {
 }
 
 /// Returns the start times, in milliseconds, of all health check probes that started at or after `from`.
-fn probe_times(stage: &Harness, from: u64) -> Vec<u64> {
-    stage.started_probes.iter().map(|(at, _)| *at).filter(|at| *at >= from).collect()
+fn probe_times(harness: &Harness, from: u64) -> Vec<u64> {
+    harness.started_probes.iter().map(|(at, _)| *at).filter(|at| *at >= from).collect()
 }
 
-fn is_in_pool(stage: &Harness) -> bool {
-    stage.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80").is_some_and(|weight| weight > 0)
+fn is_in_pool(harness: &Harness) -> bool {
+    harness.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80").is_some_and(|weight| weight > 0)
 }
 
 #[test]
@@ -42,26 +42,26 @@ fn each_kind_has_its_retries_and_pauses() {
         ("TCP_CHECK {\n retry 0\n delay_loop 10\n }", &[11, 21, 31]),
     ];
     for (check, times) in cases {
-        let mut stage = Harness::new(&server("", check));
-        stage.run(5);
-        let label = stage.started_probes[0].1.clone();
-        stage.fails(&label);
-        stage.run(60);
-        let seconds: Vec<u64> = probe_times(&stage, 10_000).into_iter().map(|at| at / 1_000).collect();
+        let mut harness = Harness::new(&server("", check));
+        harness.run(5);
+        let label = harness.started_probes[0].1.clone();
+        harness.fails(&label);
+        harness.run(60);
+        let seconds: Vec<u64> = probe_times(&harness, 10_000).into_iter().map(|at| at / 1_000).collect();
         assert_eq!(&seconds[..times.len()], times, "{check}");
-        assert!(!is_in_pool(&stage), "{check}");
+        assert!(!is_in_pool(&harness), "{check}");
     }
 }
 
 #[test]
 fn a_failed_first_probe_removes_the_server_but_smtp_is_retried() {
     for (check, left_at) in [("TCP_CHECK { }", 1), ("DNS_CHECK { }", 1), ("SMTP_CHECK { }", 2)] {
-        let mut stage = Harness::new(&server("", check));
-        stage.fails("10.1.0.1:80");
-        stage.run_for(Duration::from_millis(left_at * 1_000 - 1));
-        assert!(is_in_pool(&stage), "{check}");
-        stage.run_for(Duration::from_millis(1));
-        assert!(!is_in_pool(&stage), "{check}");
+        let mut harness = Harness::new(&server("", check));
+        harness.fails("10.1.0.1:80");
+        harness.run_for(Duration::from_millis(left_at * 1_000 - 1));
+        assert!(is_in_pool(&harness), "{check}");
+        harness.run_for(Duration::from_millis(1));
+        assert!(!is_in_pool(&harness), "{check}");
     }
 }
 
@@ -74,11 +74,11 @@ fn settings_pass_from_the_virtual_server_to_the_real_server_to_the_check() {
         ("connect_timeout 7", "connect_timeout 8\n TCP_CHECK {\n connect_timeout 9\n }", 9),
     ];
     for (virtual_options, real_options, seconds) in cases {
-        let mut stage = Harness::new(&server(virtual_options, real_options));
-        stage.run(0);
+        let mut harness = Harness::new(&server(virtual_options, real_options));
+        harness.run(0);
         let mut out = Vec::new();
-        let then = stage.now + Duration::from_secs(1);
-        stage.balancer.handle(then, Event::Due, &mut out);
+        let then = harness.now + Duration::from_secs(1);
+        harness.balancer.handle(then, Event::Due, &mut out);
         let vrrpd_proto::balancer::Action::Check(_, probe) = &out[0] else { panic!("{out:?}") };
         assert_eq!(probe.target.timeout, Duration::from_secs(seconds), "{virtual_options} {real_options}");
     }
@@ -90,9 +90,9 @@ fn first_runs_are_spread_over_the_warm_up() {
     let reals: String = (1..=100).map(real).collect();
     let text =
         format!("virtual_server 10.0.0.1 80 {{\n delay_loop 1000\n warmup 100\n protocol TCP\n {reals} }}\n");
-    let mut stage = Harness::new(&text);
-    stage.run(160);
-    let mut times = probe_times(&stage, 0);
+    let mut harness = Harness::new(&text);
+    harness.run(160);
+    let mut times = probe_times(&harness, 0);
     times.sort_unstable();
     assert_eq!(times.len(), 100);
     assert!(times[0] >= 1_000 && times[99] <= 101_000);
@@ -101,17 +101,17 @@ fn first_runs_are_spread_over_the_warm_up() {
 
 #[test]
 fn with_alpha_a_server_is_added_and_notified_after_its_checks_pass() {
-    let mut stage =
+    let mut harness =
         Harness::new(&server("alpha", "notify_up /bin/up\n notify_down /bin/down\n TCP_CHECK { }"));
-    stage.run(0);
-    stage.expect(&["add 10.0.0.1:tcp:80"]);
-    stage.expect_log(&["Activating healthchecker for service [10.1.0.1]:tcp:80 for VS [10.0.0.1]:tcp:80"]);
-    stage.fails("10.1.0.1:80");
-    stage.run(15);
-    stage.expect(&["run /bin/down", "RS [10.1.0.1]:tcp:80 [10.0.0.1]:tcp:80 DOWN"]);
-    stage.passes("10.1.0.1:80");
-    stage.run(10);
-    stage.expect(&[
+    harness.run(0);
+    harness.expect(&["add 10.0.0.1:tcp:80"]);
+    harness.expect_log(&["Activating healthchecker for service [10.1.0.1]:tcp:80 for VS [10.0.0.1]:tcp:80"]);
+    harness.fails("10.1.0.1:80");
+    harness.run(15);
+    harness.expect(&["run /bin/down", "RS [10.1.0.1]:tcp:80 [10.0.0.1]:tcp:80 DOWN"]);
+    harness.passes("10.1.0.1:80");
+    harness.run(10);
+    harness.expect(&[
         "add 10.0.0.1:tcp:80 > 10.1.0.1:80 10",
         "run /bin/up",
         "RS [10.1.0.1]:tcp:80 [10.0.0.1]:tcp:80 UP",
@@ -122,18 +122,18 @@ fn with_alpha_a_server_is_added_and_notified_after_its_checks_pass() {
 #[test]
 fn urls_are_checked_in_turn_and_a_failed_one_is_retried_alone() {
     let check = "HTTP_GET {\n url {\n path /a\n }\n url {\n path /b\n }\n }";
-    let mut stage = Harness::new(&server("", check));
-    stage.run(12);
-    stage.fails("10.1.0.1:80/b");
-    stage.run(50);
-    assert!(!is_in_pool(&stage));
-    stage.passes("10.1.0.1:80/b");
-    let since = stage.started_probes.len();
-    while !is_in_pool(&stage) {
-        stage.run(1);
+    let mut harness = Harness::new(&server("", check));
+    harness.run(12);
+    harness.fails("10.1.0.1:80/b");
+    harness.run(50);
+    assert!(!is_in_pool(&harness));
+    harness.passes("10.1.0.1:80/b");
+    let since = harness.started_probes.len();
+    while !is_in_pool(&harness) {
+        harness.run(1);
     }
     let requested: Vec<&str> =
-        stage.started_probes.iter().map(|(_, label)| &label[label.len() - 1..]).collect();
+        harness.started_probes.iter().map(|(_, label)| &label[label.len() - 1..]).collect();
     assert_eq!(requested[..since].concat(), "ababbbb");
     assert_eq!(requested[since..].concat(), "bab", "the failed URL, then all URLs");
 }
@@ -141,11 +141,11 @@ fn urls_are_checked_in_turn_and_a_failed_one_is_retried_alone() {
 #[test]
 fn fast_recovery_checks_all_urls_at_once() {
     let urls = "url {\n path /a\n }\n url {\n path /b\n }\n url {\n path /c\n }\n";
-    let mut stage = Harness::new(&server("alpha", &format!("HTTP_GET {{\n fast_recovery\n {urls} }}")));
-    stage.run(1);
-    assert!(is_in_pool(&stage));
-    assert_eq!(probe_times(&stage, 0), [1_000; 3]);
-    let log = stage.log();
+    let mut harness = Harness::new(&server("alpha", &format!("HTTP_GET {{\n fast_recovery\n {urls} }}")));
+    harness.run(1);
+    assert!(is_in_pool(&harness));
+    assert_eq!(probe_times(&harness, 0), [1_000; 3]);
+    let log = harness.log();
     let lines = [
         "HTTP status code success to [10.1.0.1]:tcp:80 url(/a)",
         "HTTP status code success to [10.1.0.1]:tcp:80 url(/b)",
@@ -155,36 +155,36 @@ fn fast_recovery_checks_all_urls_at_once() {
         "Gained quorum 1+0=1 <= 10 for VS [10.0.0.1]:tcp:80",
     ];
     assert_eq!(log[1..], lines);
-    stage.run(30);
-    assert_eq!(probe_times(&stage, 2_000), [11_000, 21_000, 31_000], "then one at a time");
+    harness.run(30);
+    assert_eq!(probe_times(&harness, 2_000), [11_000, 21_000, 31_000], "then one at a time");
 }
 
 #[test]
 fn dynamic_weights_of_misc_checks_add_up() {
     let program = |path: &str| format!("MISC_CHECK {{\n misc_path {path}\n misc_dynamic\n }}\n");
-    let mut stage = Harness::new(&server("", &(program("/bin/a") + &program("/bin/b"))));
-    let weight = |stage: &Harness| stage.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80");
-    stage.reports_weight("/bin/a", 40);
-    stage.run(0);
-    stage.log();
-    stage.run(5);
-    assert_eq!(weight(&stage), Some(40));
-    stage.expect_log(&[
+    let mut harness = Harness::new(&server("", &(program("/bin/a") + &program("/bin/b"))));
+    let weight = |harness: &Harness| harness.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80");
+    harness.reports_weight("/bin/a", 40);
+    harness.run(0);
+    harness.log();
+    harness.run(5);
+    assert_eq!(weight(&harness), Some(40));
+    harness.expect_log(&[
         "Changing weight from 10 to 40 for active service [10.1.0.1]:tcp:80 of VS [10.0.0.1]:tcp:80",
         "Misc check for [[10.1.0.1]:tcp:80 VS [10.0.0.1]:tcp:80] by [/bin/a] succeeded.",
         "Misc check for [[10.1.0.1]:tcp:80 VS [10.0.0.1]:tcp:80] by [/bin/b] succeeded.",
     ]);
-    stage.reports_weight("/bin/b", 5);
-    stage.run(10);
-    assert_eq!(weight(&stage), Some(35));
-    stage.reports_weight("/bin/a", 0);
-    stage.run(10);
-    assert_eq!(weight(&stage), Some(0), "the weight is never negative");
-    stage.log();
-    stage.results.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".to_owned()));
-    stage.run(10);
-    assert_eq!(weight(&stage), None);
-    let log = stage.log();
+    harness.reports_weight("/bin/b", 5);
+    harness.run(10);
+    assert_eq!(weight(&harness), Some(35));
+    harness.reports_weight("/bin/a", 0);
+    harness.run(10);
+    assert_eq!(weight(&harness), Some(0), "the weight is never negative");
+    harness.log();
+    harness.results.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".to_owned()));
+    harness.run(10);
+    assert_eq!(weight(&harness), None);
+    let log = harness.log();
     let line = "Misc check for [[10.1.0.1]:tcp:80 VS [10.0.0.1]:tcp:80] by [/bin/a] failed with retry disabled \
                 (exited with status 1).";
     assert!(log.iter().any(|known| known == line), "{log:?}");
@@ -192,25 +192,25 @@ fn dynamic_weights_of_misc_checks_add_up() {
 
 #[test]
 fn a_misc_check_keeps_its_interval_however_long_it_runs() {
-    let mut stage = Harness::new(&server("", "MISC_CHECK {\n misc_path /bin/a\n }"));
-    stage.probe_duration = Duration::from_secs(4);
-    stage.run(30);
-    assert_eq!(probe_times(&stage, 0), [1_000, 11_000, 21_000]);
-    stage.probe_duration = Duration::from_secs(14);
-    stage.run(40);
-    assert_eq!(probe_times(&stage, 30_000), [31_000, 45_000, 59_000], "at once when it is late");
+    let mut harness = Harness::new(&server("", "MISC_CHECK {\n misc_path /bin/a\n }"));
+    harness.probe_duration = Duration::from_secs(4);
+    harness.run(30);
+    assert_eq!(probe_times(&harness, 0), [1_000, 11_000, 21_000]);
+    harness.probe_duration = Duration::from_secs(14);
+    harness.run(40);
+    assert_eq!(probe_times(&harness, 30_000), [31_000, 45_000, 59_000], "at once when it is late");
 }
 
 #[test]
 fn a_local_error_does_not_fail_the_real_server() {
-    let mut stage = Harness::new(&server("", "TCP_CHECK { }"));
-    stage.results.insert("10.1.0.1:80".to_owned(), Outcome::Unknown("too many open files".to_owned()));
-    stage.run(0);
-    stage.log();
-    stage.run(12);
-    assert!(is_in_pool(&stage));
+    let mut harness = Harness::new(&server("", "TCP_CHECK { }"));
+    harness.results.insert("10.1.0.1:80".to_owned(), Outcome::Unknown("too many open files".to_owned()));
+    harness.run(0);
+    harness.log();
+    harness.run(12);
+    assert!(is_in_pool(&harness));
     // The error is logged once, not on every run.
-    stage.expect_log(&["TCP_CHECK for [10.1.0.1]:tcp:80: too many open files. Rescheduling."]);
+    harness.expect_log(&["TCP_CHECK for [10.1.0.1]:tcp:80: too many open files. Rescheduling."]);
 }
 
 #[test]
@@ -230,16 +230,16 @@ fn numbers_in_files_are_multiplied_and_added() {
         let check = format!("FILE_CHECK {{\n track_file f\n weight {weight}\n }}");
         let text = format!("track_file f {{\n file /tmp/f\n}}\n{}", server("", &check));
         for before_the_start in [true, false] {
-            let mut stage = Harness::new(&text);
+            let mut harness = Harness::new(&text);
             if !before_the_start {
-                stage.run(0);
+                harness.run(0);
             }
-            stage.handle(Event::File { path: "/tmp/f".to_owned(), value });
-            stage.run(0);
-            let is = stage.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80");
+            harness.handle(Event::File { path: "/tmp/f".to_owned(), value });
+            harness.run(0);
+            let is = harness.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80");
             assert_eq!(is, becomes, "{value} * {weight}, {before_the_start}");
-            stage.handle(Event::File { path: "/tmp/f".to_owned(), value: 0 });
-            assert_eq!(stage.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80"), Some(10));
+            harness.handle(Event::File { path: "/tmp/f".to_owned(), value: 0 });
+            assert_eq!(harness.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80"), Some(10));
         }
     }
 }
@@ -258,35 +258,35 @@ const SESSION_IS: &str = "BFD check of [b] RS([10.1.0.1]:tcp:80) is ";
 
 #[test]
 fn a_session_that_is_down_takes_its_server_out() {
-    let mut stage = with_session("");
+    let mut harness = with_session("");
     // Ignore the debug line that is logged for every BFD event.
-    let log_lines = |stage: &mut Harness| {
-        let mut lines = stage.log();
+    let log_lines = |harness: &mut Harness| {
+        let mut lines = harness.log();
         lines.retain(|line| !line.starts_with("Received BFD event"));
         lines
     };
-    stage.run(0);
-    stage.log();
+    harness.run(0);
+    harness.log();
     for (up, state) in [(false, "DOWN"), (true, "UP"), (false, "DOWN")] {
-        stage.handle(session(up));
-        assert_eq!(is_in_pool(&stage), up);
-        assert_eq!(log_lines(&mut stage)[0], format!("{SESSION_IS}{state}"));
-        stage.handle(session(up));
-        assert!(log_lines(&mut stage).is_empty(), "a repeated state was logged");
+        harness.handle(session(up));
+        assert_eq!(is_in_pool(&harness), up);
+        assert_eq!(log_lines(&mut harness)[0], format!("{SESSION_IS}{state}"));
+        harness.handle(session(up));
+        assert!(log_lines(&mut harness).is_empty(), "a repeated state was logged");
     }
 }
 
 #[test]
 fn a_bfd_session_that_is_down_at_startup_keeps_its_server_out_and_is_logged() {
     for settings in ["", "alpha"] {
-        let mut stage = with_session(settings);
-        stage.handle(session(false));
-        stage.run(0);
-        assert!(!is_in_pool(&stage), "{settings}");
-        let actions = stage.log().iter().filter(|line| **line == format!("{SESSION_IS}DOWN")).count();
+        let mut harness = with_session(settings);
+        harness.handle(session(false));
+        harness.run(0);
+        assert!(!is_in_pool(&harness), "{settings}");
+        let actions = harness.log().iter().filter(|line| **line == format!("{SESSION_IS}DOWN")).count();
         assert_eq!(actions, 1, "{settings}");
-        stage.handle(session(true));
-        assert!(is_in_pool(&stage), "{settings}");
+        harness.handle(session(true));
+        assert!(is_in_pool(&harness), "{settings}");
     }
 }
 
@@ -296,22 +296,22 @@ fn ha_suspend_pauses_checks_while_the_vip_is_absent() {
     let group =
         own.replace("10.0.0.1 80", "group G") + "virtual_server_group G {\n 10.0.0.1 80\n 10.0.0.5-9 80\n}\n";
     for (text, address) in [(&own, "10.0.0.1"), (&group, "10.0.0.7")] {
-        let mut stage = Harness::new(text);
-        let held = |stage: &mut Harness, address: &str, is_held| {
-            stage.handle(Event::AddressHeld(address.parse().unwrap(), is_held));
+        let mut harness = Harness::new(text);
+        let held = |harness: &mut Harness, address: &str, is_held| {
+            harness.handle(Event::AddressHeld(address.parse().unwrap(), is_held));
         };
-        stage.fails("10.1.0.1:80");
-        held(&mut stage, "10.0.0.200", true);
-        stage.run(60);
-        assert_eq!((probe_times(&stage, 0).len(), is_in_pool(&stage)), (0, true), "nothing changes");
-        held(&mut stage, address, true);
-        stage.run(11);
-        assert!(!is_in_pool(&stage));
-        held(&mut stage, address, false);
-        let probes = stage.started_probes.len();
-        stage.passes("10.1.0.1:80");
-        stage.run(60);
-        assert_eq!((stage.started_probes.len(), is_in_pool(&stage)), (probes, false));
+        harness.fails("10.1.0.1:80");
+        held(&mut harness, "10.0.0.200", true);
+        harness.run(60);
+        assert_eq!((probe_times(&harness, 0).len(), is_in_pool(&harness)), (0, true), "nothing changes");
+        held(&mut harness, address, true);
+        harness.run(11);
+        assert!(!is_in_pool(&harness));
+        held(&mut harness, address, false);
+        let probes = harness.started_probes.len();
+        harness.passes("10.1.0.1:80");
+        harness.run(60);
+        assert_eq!((harness.started_probes.len(), is_in_pool(&harness)), (probes, false));
     }
 }
 
@@ -348,13 +348,13 @@ fn each_check_type_logs_keepalived_s_failure_message() {
         ),
     ];
     for (check, why, line) in cases {
-        let mut stage = Harness::new(&server("", check));
-        stage.run(5);
-        stage.log();
-        let label = stage.started_probes[0].1.clone();
-        stage.results.insert(label, Outcome::Failed(why.to_owned()));
-        stage.run(50);
-        let log = stage.log();
+        let mut harness = Harness::new(&server("", check));
+        harness.run(5);
+        harness.log();
+        let label = harness.started_probes[0].1.clone();
+        harness.results.insert(label, Outcome::Failed(why.to_owned()));
+        harness.run(50);
+        let log = harness.log();
         assert_eq!(log.iter().filter(|known| **known == line).count(), 1, "{line}: {log:#?}");
     }
 }
@@ -362,27 +362,27 @@ fn each_check_type_logs_keepalived_s_failure_message() {
 #[test]
 fn a_mail_reports_the_state_of_the_real_server_not_of_the_check() {
     let checks = "smtp_alert yes\n TCP_CHECK { }\n MISC_CHECK {\n misc_path /bin/a\n }";
-    let mut stage = Harness::new(&server("alpha", checks));
-    stage.fails("10.1.0.1:80");
-    stage.run(5);
-    let mails = |stage: &mut Harness| {
-        let actions = stage.actions().into_iter().filter(|line| line.starts_with("mail"));
+    let mut harness = Harness::new(&server("alpha", checks));
+    harness.fails("10.1.0.1:80");
+    harness.run(5);
+    let mails = |harness: &mut Harness| {
+        let actions = harness.actions().into_iter().filter(|line| line.starts_with("mail"));
         actions.map(|line| line.split(" - ").nth(1).unwrap().to_owned()).collect::<Vec<_>>()
     };
-    assert_eq!(mails(&mut stage), ["DOWN => MISC CHECK succeeded on service <="]);
-    stage.passes("10.1.0.1:80");
-    stage.run(10);
-    assert_eq!(mails(&mut stage), ["UP => TCP CHECK succeed on service <="]);
+    assert_eq!(mails(&mut harness), ["DOWN => MISC CHECK succeeded on service <="]);
+    harness.passes("10.1.0.1:80");
+    harness.run(10);
+    assert_eq!(mails(&mut harness), ["UP => TCP CHECK succeed on service <="]);
 }
 
 #[test]
 fn without_nat_the_destination_has_the_virtual_port_and_checks_use_the_configured_one() {
     let text = server("", "lvs_method DR\n TCP_CHECK { }")
         .replace("real_server 10.1.0.1 80", "real_server 10.1.0.1 81");
-    let mut stage = Harness::new(&text);
-    stage.run(5);
-    assert_eq!(stage.kernel.lines(), ["10.0.0.1:tcp:80 > 10.1.0.1:80 10"]);
-    assert_eq!(stage.started_probes[0].1, "10.1.0.1:81");
+    let mut harness = Harness::new(&text);
+    harness.run(5);
+    assert_eq!(harness.kernel.lines(), ["10.0.0.1:tcp:80 > 10.1.0.1:80 10"]);
+    assert_eq!(harness.started_probes[0].1, "10.1.0.1:81");
 }
 
 #[test]
@@ -396,11 +396,11 @@ fn mails_about_smtp_checks_use_keepalived_s_wording() {
         ("no answer in 5 s", "Could not connect to"),
         ("connection refused", "Could not connect to"),
     ] {
-        let mut stage = Harness::new(&server("", "smtp_alert yes\n SMTP_CHECK {\n retry 0\n }"));
-        stage.results.insert("10.1.0.1:80".to_owned(), Outcome::Failed(why.to_owned()));
-        stage.run(20);
+        let mut harness = Harness::new(&server("", "smtp_alert yes\n SMTP_CHECK {\n retry 0\n }"));
+        harness.results.insert("10.1.0.1:80".to_owned(), Outcome::Failed(why.to_owned()));
+        harness.run(20);
         let mail = format!("DOWN => CHECK failed on service : {wording} server [10.1.0.1]:80 <=");
-        let actions = stage.actions();
+        let actions = harness.actions();
         assert!(actions.iter().any(|line| line.ends_with(&mail)), "{why}: {actions:#?}");
     }
 }
@@ -409,16 +409,16 @@ fn mails_about_smtp_checks_use_keepalived_s_wording() {
 fn misc_check_failures_are_logged_with_the_configured_retries() {
     let failures = |retry: u32, passes_first: bool| {
         let check = format!("MISC_CHECK {{\nmisc_path /bin/a\nretry {retry}\nlog_all_failures\n}}");
-        let mut stage = Harness::new(&server("", &check));
+        let mut harness = Harness::new(&server("", &check));
         if passes_first {
-            stage.run(5);
+            harness.run(5);
         }
-        stage.results.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".to_owned()));
-        stage.run(60);
+        harness.results.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".to_owned()));
+        harness.run(60);
         let retries = |line: &String| {
             Some(line.split_once("[/bin/a] failed")?.1.strip_suffix(" (exited with status 1).")?.to_owned())
         };
-        stage.log().iter().filter_map(retries).collect::<Vec<_>>()
+        harness.log().iter().filter_map(retries).collect::<Vec<_>>()
     };
     assert_eq!(failures(0, false), [" with retry disabled"]);
     assert_eq!(failures(1, false), [" after 1 retry"]);

@@ -3,24 +3,24 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "all of this is test code: a failure ends the test")]
 
+mod harness;
 mod kernel;
-mod stage;
 
 mod checks;
 mod edits;
-mod farm;
-mod orders;
 mod outcome;
+mod overrides;
 mod quorum;
-mod referee;
+mod random_config;
+mod reference;
 mod rejections;
 mod reload;
 mod reload_differential;
+mod respawn;
 mod restart;
 mod simulation;
 mod start;
 mod status;
 mod storm;
-mod successor;
 mod table;
 mod unproven;

@@ -8,8 +8,8 @@ use vrrpd_proto::balancer::HookId;
 use vrrpd_simulate::lan::Random;
 
 use crate::edits::{Config, HOSTS, health_address};
+use crate::harness::Harness;
 use crate::kernel::Kernel;
-use crate::stage::Harness;
 
 /// Path of the simulated notify script, which is never executed.
 pub(crate) const SCRIPT: &str = "/bin/notify";
@@ -62,7 +62,7 @@ impl Effects {
 /// A load balancer whose notify scripts pass through the real script queue and finish after a random
 /// simulated time.
 pub(crate) struct Simulated {
-    pub(crate) stage: Harness,
+    pub(crate) harness: Harness,
     pub(crate) effects: Effects,
     /// The virtual servers that the notify FIFO last reported as up.
     pub(crate) fifo_up: BTreeSet<String>,
@@ -71,9 +71,10 @@ pub(crate) struct Simulated {
 }
 
 impl Simulated {
-    pub(crate) fn new(stage: Harness, config: &Config, health: Health, seed: u64) -> Self {
+    pub(crate) fn new(harness: Harness, config: &Config, health: Health, seed: u64) -> Self {
         let (effects, fifo_up) = Default::default();
-        let mut simulated = Self { stage, effects, fifo_up, running: Vec::new(), random: Random::new(seed) };
+        let mut simulated =
+            Self { harness, effects, fifo_up, running: Vec::new(), random: Random::new(seed) };
         simulated.effects.configure(config);
         simulated.set_health(health);
         simulated
@@ -88,18 +89,18 @@ impl Simulated {
 
     pub(crate) fn set_health(&mut self, health: Health) {
         for (address, is_up) in (1..).map(health_address).zip(health) {
-            if is_up { self.stage.passes(&address) } else { self.stage.fails(&address) }
+            if is_up { self.harness.passes(&address) } else { self.harness.fails(&address) }
         }
     }
 
     pub(crate) fn run_for(&mut self, time: Duration) {
-        let end = self.stage.now + time;
-        while self.stage.now < end {
+        let end = self.harness.now + time;
+        while self.harness.now < end {
             self.run_scripts();
             let exits = self.running.iter().map(|(exit, ..)| *exit);
-            self.stage.step(exits.chain(self.stage.scripts.deadline()).fold(end, Instant::min));
+            self.harness.step(exits.chain(self.harness.scripts.deadline()).fold(end, Instant::min));
         }
-        for line in self.stage.actions() {
+        for line in self.harness.actions() {
             // The IPv4 and the IPv6 service of a fwmark have the same name.
             let name = line.strip_prefix("VS ").filter(|name| !name.starts_with("FWM"));
             match name.and_then(|name| name.rsplit_once(' ')) {
@@ -111,17 +112,17 @@ impl Simulated {
     }
 
     fn run_scripts(&mut self) {
-        let now = self.stage.now;
+        let now = self.harness.now;
         for (_, id, argv) in self.running.extract_if(.., |(exit, ..)| *exit <= now) {
             self.effects.record(&argv[1], &argv[2]);
-            self.stage.scripts.ended(id);
+            self.harness.scripts.ended(id);
         }
-        while let Some((id, hook)) = self.stage.scripts.next(now) {
+        while let Some((id, hook)) = self.harness.scripts.next(now) {
             self.running.push((now + self.random.up_to(Duration::from_secs(2)), id, hook.command.argv));
         }
     }
 
     pub(crate) fn outcome(&self) -> Outcome {
-        Outcome { table: self.stage.kernel.clone(), up: self.effects.up() }
+        Outcome { table: self.harness.kernel.clone(), up: self.effects.up() }
     }
 }

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use vrrpd_proto::balancer::{Event, StatusCursor, StatusItem};
 
-use crate::stage::Harness;
+use crate::harness::Harness;
 
 const REASON: &str = "no scheduler fo";
 
@@ -21,27 +21,27 @@ fn config(services: &[(&str, &str)]) -> String {
 
 /// Returns a load balancer that has not handled any event yet, on a simulated kernel without the IPVS
 /// scheduler `fo`.
-fn stage(services: &[(&str, &str)]) -> Harness {
-    let mut stage = Harness::new(&config(services));
-    stage.missing_scheduler = Some("fo");
-    stage
+fn harness(services: &[(&str, &str)]) -> Harness {
+    let mut harness = Harness::new(&config(services));
+    harness.missing_scheduler = Some("fo");
+    harness
 }
 
 /// Returns the VIPs whose IPVS services the kernel rejected, separated by spaces, or `all`.
-fn lost(stage: &Harness) -> String {
-    let Some(outage) = stage.balancer.outage() else { return String::new() };
+fn lost(harness: &Harness) -> String {
+    let Some(outage) = harness.balancer.outage() else { return String::new() };
     assert_eq!(outage.reason, REASON);
     let join = |addresses: Vec<IpAddr>| addresses.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(" ");
     outage.addresses.map_or_else(|| "all".to_owned(), join)
 }
 
 /// Returns the IPVS error in the status of each virtual server.
-fn errors(stage: &Harness) -> Vec<Option<String>> {
+fn errors(harness: &Harness) -> Vec<Option<String>> {
     let error = |piece| match piece {
         StatusItem::Server(server) => Some(server.ipvs_error),
         StatusItem::Real(_) | StatusItem::Transition(_) => None,
     };
-    stage.balancer.status_page(StatusCursor::default(), 100).items.into_iter().filter_map(error).collect()
+    harness.balancer.status_page(StatusCursor::default(), 100).items.into_iter().filter_map(error).collect()
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn a_virtual_ip_is_lost_only_if_all_of_its_services_are_rejected() {
         (&[("10.0.0.1 80", "fo"), ("fwmark 1", "fo")], "all"),
     ];
     for (services, expected) in cases {
-        let mut started = stage(services);
+        let mut started = harness(services);
         started.handle(Event::Due);
         started.balancer.confirm_rejections();
         assert_eq!(lost(&started), expected, "start with {services:?}");
@@ -65,7 +65,7 @@ fn a_virtual_ip_is_lost_only_if_all_of_its_services_are_rejected() {
         started.balancer.confirm_rejections();
         assert_eq!(lost(&started), expected, "respawn with {services:?}");
 
-        let mut reloaded = stage(&[("10.0.0.9 80", "rr")]);
+        let mut reloaded = harness(&[("10.0.0.9 80", "rr")]);
         reloaded.run(1);
         reloaded.reload(&config(services));
         assert_eq!(lost(&reloaded), "", "the first rejection may be transient");
@@ -77,33 +77,33 @@ fn a_virtual_ip_is_lost_only_if_all_of_its_services_are_rejected() {
 #[test]
 fn a_rejected_service_is_logged_once_and_reported_until_a_retry_succeeds() {
     let services = [("10.0.0.1 80", "rr"), ("10.0.0.1 81", "fo")];
-    let mut stage = stage(&services);
-    stage.run(600);
-    stage.reload(&config(&services));
-    stage.handle(Event::Reconcile(stage.kernel.entries()));
-    stage.run(600);
-    let mut log = stage.log();
+    let mut harness = harness(&services);
+    harness.run(600);
+    harness.reload(&config(&services));
+    harness.handle(Event::Reconcile(harness.kernel.entries()));
+    harness.run(600);
+    let mut log = harness.log();
     log.retain(|line| !line.starts_with("Gained quorum"));
     assert_eq!(log, [REASON]);
-    assert_eq!(errors(&stage), [None, Some(REASON.to_owned())]);
+    assert_eq!(errors(&harness), [None, Some(REASON.to_owned())]);
 
-    stage.missing_scheduler = None;
-    stage.run(600);
-    assert_eq!(stage.kernel.weight("10.0.0.1:tcp:81", "10.1.0.1:80"), Some(1));
-    assert_eq!(errors(&stage), [None, None]);
+    harness.missing_scheduler = None;
+    harness.run(600);
+    assert_eq!(harness.kernel.weight("10.0.0.1:tcp:81", "10.1.0.1:80"), Some(1));
+    assert_eq!(errors(&harness), [None, None]);
 }
 
 #[test]
 fn a_service_whose_change_is_rejected_keeps_serving() {
-    let mut stage = stage(&[("10.0.0.1 80", "rr")]);
-    stage.run(1);
+    let mut harness = harness(&[("10.0.0.1 80", "rr")]);
+    harness.run(1);
     for _ in 0..2 {
-        stage.log();
-        stage.reload(&config(&[("10.0.0.1 80", "fo")]));
-        stage.run(600);
-        stage.expect_log(&[REASON]);
-        assert_eq!((lost(&stage), errors(&stage)), (String::new(), vec![Some(REASON.to_owned())]));
-        stage.reload(&config(&[("10.0.0.1 80", "rr")]));
-        assert_eq!(errors(&stage), [None]);
+        harness.log();
+        harness.reload(&config(&[("10.0.0.1 80", "fo")]));
+        harness.run(600);
+        harness.expect_log(&[REASON]);
+        assert_eq!((lost(&harness), errors(&harness)), (String::new(), vec![Some(REASON.to_owned())]));
+        harness.reload(&config(&[("10.0.0.1 80", "rr")]));
+        assert_eq!(errors(&harness), [None]);
     }
 }

@@ -8,8 +8,8 @@ use vrrpd_proto::balancer::Event;
 use vrrpd_simulate::lan::Random;
 
 use crate::edits::{Config, HOSTS};
+use crate::harness::{Harness, model};
 use crate::outcome::{Health, SCRIPT, SETTLE_TIME, Simulated};
-use crate::stage::{Harness, model};
 
 const SEEDS: u64 = 100;
 const ROUNDS: usize = 15;
@@ -45,8 +45,8 @@ impl Run {
 
     fn round(&mut self) {
         self.history = format!("seed {}, health {:?}\n{}", self.seed, self.health, self.config.text(SCRIPT));
-        self.subject.stage.log();
-        self.subject.stage.probe_duration = self.random.up_to(Duration::from_millis(500));
+        self.subject.harness.log();
+        self.subject.harness.probe_duration = self.random.up_to(Duration::from_millis(500));
         let old = self.config.clone();
         if self.random.chance(100) {
             self.restart_over_table();
@@ -84,10 +84,10 @@ impl Run {
         let changed = pairs()
             .enumerate()
             .filter(|(_, (old, new))| old != new)
-            .map(|(place, (_, new))| (place, new.clone()))
+            .map(|(index, (_, new))| (index, new.clone()))
             .collect();
         self.subject.effects.configure(&self.config);
-        self.subject.stage.handle(if is_partial {
+        self.subject.harness.handle(if is_partial {
             Event::ReloadSome(new, changed)
         } else {
             Event::Reload(new)
@@ -97,8 +97,9 @@ impl Run {
     /// Simulates a reboot that restores the IPVS table but loses the effects of earlier notify scripts.
     fn restart_over_table(&mut self) {
         self.history += "\nrestart";
-        let stage = Harness::daemon_over(&self.config.text(SCRIPT), &self.subject.stage.kernel.entries());
-        self.subject = Simulated::new(stage, &self.config, self.health, self.random.draw());
+        let harness =
+            Harness::daemon_with_table(&self.config.text(SCRIPT), &self.subject.harness.kernel.entries());
+        self.subject = Simulated::new(harness, &self.config, self.health, self.random.draw());
         self.subject.run_for(Duration::from_millis(1));
     }
 
@@ -120,7 +121,7 @@ impl Run {
         };
         let was_dead = dead(old);
         for (service, real) in dead(&self.config).iter().filter(|entry| was_dead.contains(entry)) {
-            let weight = self.subject.stage.kernel.weight(service, real).unwrap_or(0);
+            let weight = self.subject.harness.kernel.weight(service, real).unwrap_or(0);
             assert_eq!(weight, 0, "{real} is back in {service}: {}", self.history);
         }
     }
@@ -128,15 +129,15 @@ impl Run {
     fn shut_down(&mut self) {
         let mut fresh = Simulated::fresh(&self.config, self.health);
         for simulated in [&mut fresh, &mut self.subject] {
-            simulated.stage.handle(Event::Stop);
-            simulated.stage.scripts.stop(simulated.stage.now);
+            simulated.harness.handle(Event::Stop);
+            simulated.harness.scripts.stop(simulated.harness.now);
             simulated.run_for(SETTLE_TIME);
         }
         self.assert_same_as(&fresh);
     }
 
     fn assert_same_as(&mut self, fresh: &Simulated) {
-        let context = format!("{}\n{}", self.history, self.subject.stage.log().join("\n"));
+        let context = format!("{}\n{}", self.history, self.subject.harness.log().join("\n"));
         assert_eq!(self.subject.outcome(), fresh.outcome(), "{context}");
         assert_eq!(self.subject.fifo_up, fresh.fifo_up, "{context}");
     }

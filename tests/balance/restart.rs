@@ -1,6 +1,6 @@
 //! A daemon that starts over an existing IPVS table: after `ipvsadm -R` at boot, or after a stop with `-I`.
 
-use crate::stage::Harness;
+use crate::harness::Harness;
 use crate::start::pool;
 
 const UP: &str = "VS [10.0.0.1]:tcp:80 UP";
@@ -13,9 +13,9 @@ fn restarted(options: &str, dead: &[&str]) -> Harness {
     let mut earlier = Harness::new(&text);
     dead.iter().for_each(|server| earlier.fails(server));
     earlier.run(5);
-    let mut stage = Harness::daemon_over(&text, &earlier.kernel.entries());
-    stage.run(0);
-    stage
+    let mut harness = Harness::daemon_with_table(&text, &earlier.kernel.entries());
+    harness.run(0);
+    harness
 }
 
 #[test]
@@ -37,22 +37,22 @@ fn a_restored_service_without_servers_starts_like_a_new_one() {
 
 #[test]
 fn with_alpha_a_restored_quorum_is_reported_only_after_a_check_has_passed() {
-    let mut stage = restarted("alpha", &[]);
-    stage.expect(&[]);
-    assert!(stage.balancer.has_unreported_quorum());
-    stage.run(1);
-    assert!(!stage.balancer.has_unreported_quorum());
-    stage.expect(&[
+    let mut harness = restarted("alpha", &[]);
+    harness.expect(&[]);
+    assert!(harness.balancer.has_unreported_quorum());
+    harness.run(1);
+    assert!(!harness.balancer.has_unreported_quorum());
+    harness.expect(&[
         "RS [10.1.0.1]:tcp:80 [10.0.0.1]:tcp:80 UP",
         UP,
         "RS [10.1.0.2]:tcp:80 [10.0.0.1]:tcp:80 UP",
     ]);
 
-    let mut stage = restarted("alpha", &[]);
-    stage.fails("10.1.0.1:80");
-    stage.fails("10.1.0.2:80");
-    stage.run(30);
-    let actions = stage.actions();
+    let mut harness = restarted("alpha", &[]);
+    harness.fails("10.1.0.1:80");
+    harness.fails("10.1.0.2:80");
+    harness.run(30);
+    let actions = harness.actions();
     assert!(!actions.iter().any(|line| line.ends_with("UP")), "{actions:?}");
     assert_eq!(actions.last().unwrap(), DOWN);
 }

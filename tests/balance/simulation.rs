@@ -8,9 +8,9 @@ use std::time::Duration;
 use vrrpd_proto::balancer::{Event, Outcome};
 use vrrpd_simulate::lan::Random;
 
-use crate::farm::{Farm, Kind};
-use crate::referee::Referee;
-use crate::stage::Harness;
+use crate::harness::Harness;
+use crate::random_config::{Kind, RandomConfig};
+use crate::reference::ReferenceModel;
 
 const SEEDS: u64 = 60;
 const FAULTS: usize = 60;
@@ -27,9 +27,9 @@ fn a_server_gets_traffic_exactly_when_it_should() {
             simulation.run_for(pause);
         }
         simulation.reject_changes();
-        simulation.stage.handle(Event::Stop);
-        assert!(simulation.stage.kernel.is_empty(), "seed {seed}");
-        probes += simulation.stage.started_probes.len();
+        simulation.harness.handle(Event::Stop);
+        assert!(simulation.harness.kernel.is_empty(), "seed {seed}");
+        probes += simulation.harness.started_probes.len();
     }
     println!("{probes} probes over {seeds} seeds");
 }
@@ -37,45 +37,45 @@ fn a_server_gets_traffic_exactly_when_it_should() {
 struct Simulation {
     seed: u64,
     random: Random,
-    farm: Farm,
-    stage: Harness,
-    referee: Referee,
+    config: RandomConfig,
+    harness: Harness,
+    reference: ReferenceModel,
 }
 
 impl Simulation {
     fn new(seed: u64) -> Self {
         let mut random = Random::new(seed);
-        let farm = Farm::any(&mut random);
-        let mut stage = Harness::new(&farm.text());
-        stage.probe_duration = random.up_to(Duration::from_millis(900));
-        let mut simulation = Self { seed, random, farm, stage, referee: Referee::default() };
+        let config = RandomConfig::any(&mut random);
+        let mut harness = Harness::new(&config.text());
+        harness.probe_duration = random.up_to(Duration::from_millis(900));
+        let mut simulation = Self { seed, random, config, harness, reference: ReferenceModel::default() };
         // The first event fills the table and the second sends the notifications.
-        simulation.stage.handle(Event::Due);
-        simulation.stage.handle(Event::Due);
-        simulation.referee.load(&simulation.farm, true);
+        simulation.harness.handle(Event::Due);
+        simulation.harness.handle(Event::Due);
+        simulation.reference.load(&simulation.config, true);
         simulation.verify("the start");
         simulation
     }
 
     fn verify(&mut self, after: &str) {
-        let actions = self.stage.actions();
-        if let Err(mismatch) = self.referee.verify(&self.stage.kernel, actions.clone()) {
-            let log = self.stage.log();
+        let actions = self.harness.actions();
+        if let Err(mismatch) = self.reference.verify(&self.harness.kernel, actions.clone()) {
+            let log = self.harness.log();
             let last = log[log.len().saturating_sub(20)..].join("\n");
             panic!(
                 "seed {}, after {after}: {mismatch}\n\nactions\n{}\n\nlog\n{last}\n\n{}",
                 self.seed,
                 actions.join("\n"),
-                self.farm.text()
+                self.config.text()
             );
         }
     }
 
     fn run_for(&mut self, time: Duration) {
-        let end = self.stage.now + time;
-        while self.stage.step(end) {
-            for (label, outcome) in std::mem::take(&mut self.stage.finished_probes) {
-                self.referee.record_probe(&label, &outcome);
+        let end = self.harness.now + time;
+        while self.harness.step(end) {
+            for (label, outcome) in std::mem::take(&mut self.harness.finished_probes) {
+                self.reference.record_probe(&label, &outcome);
             }
             self.verify("a step");
         }
@@ -84,24 +84,25 @@ impl Simulation {
     fn inject_fault(&mut self) {
         match self.random.below(20) {
             0..3 => {
-                self.farm.mutate(&mut self.random);
-                self.stage.reload(&self.farm.text());
-                self.referee.load(&self.farm, false);
+                self.config.mutate(&mut self.random);
+                self.harness.reload(&self.config.text());
+                self.reference.load(&self.config, false);
                 self.verify("a reload");
             }
             3 => {
-                self.referee.respawn(&self.stage.kernel);
-                self.stage.replace_worker(&self.farm.text());
+                self.reference.respawn(&self.harness.kernel);
+                self.harness.replace_worker(&self.config.text());
                 self.verify("the death of a worker");
             }
-            4..9 => self.stage.results.clear(),
+            4..9 => self.harness.results.clear(),
             _ => self.change_one_result(),
         }
     }
 
     /// Changes the result of one random health check.
     fn change_one_result(&mut self) {
-        let checks = self.farm.servers.iter().flat_map(|server| &server.reals).flat_map(|real| &real.checks);
+        let checks =
+            self.config.servers.iter().flat_map(|server| &server.reals).flat_map(|real| &real.checks);
         let checks: Vec<_> = checks.collect();
         if checks.is_empty() {
             return;
@@ -114,35 +115,35 @@ impl Simulation {
             1..3 => Outcome::Passed { weight: None },
             _ => Outcome::Failed("no route to host".to_owned()),
         };
-        self.stage.results.insert(check.label.clone(), result);
+        self.harness.results.insert(check.label.clone(), result);
     }
 
     /// Makes the simulated kernel reject a third of all IPVS changes for a while. The table must be correct
     /// afterwards.
     fn reject_changes(&mut self) {
-        self.stage.rejection_rate = Some((Random::new(self.seed), 3));
+        self.harness.rejection_rate = Some((Random::new(self.seed), 3));
         for _ in 0..10 {
             self.change_one_result();
             if self.random.chance(300) {
-                self.farm.mutate(&mut self.random);
-                self.stage.reload(&self.farm.text());
-                self.referee.load(&self.farm, false);
+                self.config.mutate(&mut self.random);
+                self.harness.reload(&self.config.text());
+                self.reference.load(&self.config, false);
             }
-            let end = self.stage.now + Duration::from_secs(10);
-            while self.stage.step(end) {
-                for (label, outcome) in std::mem::take(&mut self.stage.finished_probes) {
-                    self.referee.record_probe(&label, &outcome);
+            let end = self.harness.now + Duration::from_secs(10);
+            while self.harness.step(end) {
+                for (label, outcome) in std::mem::take(&mut self.harness.finished_probes) {
+                    self.reference.record_probe(&label, &outcome);
                 }
             }
         }
-        self.stage.rejection_rate = None;
-        let end = self.stage.now + Duration::from_secs(130);
-        while self.stage.step(end) {
-            for (label, outcome) in std::mem::take(&mut self.stage.finished_probes) {
-                self.referee.record_probe(&label, &outcome);
+        self.harness.rejection_rate = None;
+        let end = self.harness.now + Duration::from_secs(130);
+        while self.harness.step(end) {
+            for (label, outcome) in std::mem::take(&mut self.harness.finished_probes) {
+                self.reference.record_probe(&label, &outcome);
             }
         }
-        self.stage.has_rejected = false;
+        self.harness.has_rejected = false;
         self.verify("refusals");
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use vrrpd::units::Instant;
 use vrrpd_proto::balancer::{Event, Hook, HookId, HookQueue};
 
-use crate::stage::Harness;
+use crate::harness::Harness;
 
 const SERVERS: usize = 100;
 const REALS: usize = 100;
@@ -26,20 +26,20 @@ struct Scripts {
 
 impl Scripts {
     /// Completes running notify scripts and starts queued scripts, as the checker process does.
-    fn advance(&mut self, stage: &mut Harness) {
-        while let Some(first) = self.running.first_entry().filter(|first| first.key().0 <= stage.now) {
-            stage.scripts.ended(first.remove());
+    fn advance(&mut self, harness: &mut Harness) {
+        while let Some(first) = self.running.first_entry().filter(|first| first.key().0 <= harness.now) {
+            harness.scripts.ended(first.remove());
         }
-        while let Some((id, Hook { command, .. })) = stage.scripts.next(stage.now) {
+        while let Some((id, Hook { command, .. })) = harness.scripts.next(harness.now) {
             self.started += 1;
-            self.running.insert((stage.now + SCRIPT_DURATION, self.started), id);
+            self.running.insert((harness.now + SCRIPT_DURATION, self.started), id);
             self.last_script.insert(command.argv[1].clone(), command.argv[0].clone());
         }
         self.max_concurrent = self.max_concurrent.max(self.running.len());
     }
 }
 
-fn farm() -> String {
+fn large_config() -> String {
     let mut text = String::new();
     for server in 0..SERVERS {
         let head = "delay_loop 10\n retry 0\n lb_algo rr\n lb_kind NAT\n protocol TCP\n smtp_alert";
@@ -56,37 +56,37 @@ fn farm() -> String {
 
 #[test]
 fn ten_thousand_that_flap_start_few_scripts_at_a_time_and_few_mails() {
-    let (mut stage, mut scripts, mut mails) = (Harness::new(&farm()), Scripts::default(), 0);
+    let (mut harness, mut scripts, mut mails) = (Harness::new(&large_config()), Scripts::default(), 0);
     // Skip the comparison of the whole table after each event, which would take too long.
-    stage.has_rejected = true;
-    let mut run = |stage: &mut Harness, scripts: &mut Scripts, seconds: u64| {
-        let end = stage.now + Duration::from_secs(seconds);
-        while stage.now < end {
-            let next = (stage.now + SCRIPT_DURATION / 4).min(end);
-            while stage.step(next) {}
-            scripts.advance(stage);
-            mails += stage.actions().iter().filter(|line| line.starts_with("mail ")).count();
-            stage.log();
+    harness.has_rejected = true;
+    let mut run = |harness: &mut Harness, scripts: &mut Scripts, seconds: u64| {
+        let end = harness.now + Duration::from_secs(seconds);
+        while harness.now < end {
+            let next = (harness.now + SCRIPT_DURATION / 4).min(end);
+            while harness.step(next) {}
+            scripts.advance(harness);
+            mails += harness.actions().iter().filter(|line| line.starts_with("mail ")).count();
+            harness.log();
         }
     };
-    run(&mut stage, &mut scripts, 15);
+    run(&mut harness, &mut scripts, 15);
     let all: Vec<String> =
         (0..SERVERS * REALS).map(|n| format!("10.1.{}.{}:80", n / REALS, n % REALS)).collect();
     for round in 0..5 {
-        all.iter().for_each(|real| if round % 2 == 0 { stage.fails(real) } else { stage.passes(real) });
-        run(&mut stage, &mut scripts, 12);
+        all.iter().for_each(|real| if round % 2 == 0 { harness.fails(real) } else { harness.passes(real) });
+        run(&mut harness, &mut scripts, 12);
     }
     // Half of the real servers stay down.
-    all.iter().step_by(2).for_each(|real| stage.passes(real));
-    run(&mut stage, &mut scripts, 120);
+    all.iter().step_by(2).for_each(|real| harness.passes(real));
+    run(&mut harness, &mut scripts, 120);
     assert!(scripts.max_concurrent <= HookQueue::MAX_AWAITED, "{} scripts at a time", scripts.max_concurrent);
-    assert!(stage.scripts.is_empty());
+    assert!(harness.scripts.is_empty());
     assert!(mails < 70, "{mails} mails");
-    for (place, real) in all.iter().enumerate() {
-        let script = if place % 2 == 0 { "/bin/up" } else { "/bin/down" };
+    for (index, real) in all.iter().enumerate() {
+        let script = if index % 2 == 0 { "/bin/up" } else { "/bin/down" };
         assert_eq!(scripts.last_script[real.trim_end_matches(":80")], script, "{real}");
     }
-    stage.has_rejected = false;
-    stage.handle(Event::Due);
-    assert_eq!(stage.kernel.lines().len(), SERVERS * REALS / 2);
+    harness.has_rejected = false;
+    harness.handle(Event::Due);
+    assert_eq!(harness.kernel.lines().len(), SERVERS * REALS / 2);
 }

@@ -3,19 +3,19 @@
 use vrrpd::config::model::virtual_server::Forwarding;
 use vrrpd_proto::balancer::{DestinationId, Event, StatusCursor, StatusItem, TableEntry};
 
+use crate::harness::Harness;
 use crate::kernel::Kernel;
-use crate::stage::Harness;
 use crate::start::pool;
 
 fn after_a_stop(settings: &str) -> Vec<String> {
     let servers = pool("omega\nquorum_down /bin/qdown", "notify_down /bin/down", "");
-    let mut stage = Harness::new(&format!("global_defs {{\n{settings}\n}}\n{servers}"));
-    stage.run(2);
-    stage.actions();
-    stage.log();
-    stage.handle(Event::Stop);
-    stage.expect_log(&[]);
-    stage.actions()
+    let mut harness = Harness::new(&format!("global_defs {{\n{settings}\n}}\n{servers}"));
+    harness.run(2);
+    harness.actions();
+    harness.log();
+    harness.handle(Event::Stop);
+    harness.expect_log(&[]);
+    harness.actions()
 }
 
 #[test]
@@ -28,24 +28,24 @@ fn lvs_flush_on_stop_notifies_only_the_quorum() {
 
 #[test]
 fn a_flushed_table_is_restored_but_an_incomplete_one_is_left_alone() {
-    let mut stage = Harness::new(&pool("", "weight 2", ""));
-    stage.run(2);
-    stage.actions();
-    stage.log();
-    let mut entries = stage.kernel.entries();
-    stage.handle(Event::Table(entries.clone()));
+    let mut harness = Harness::new(&pool("", "weight 2", ""));
+    harness.run(2);
+    harness.actions();
+    harness.log();
+    let mut entries = harness.kernel.entries();
+    harness.handle(Event::Table(entries.clone()));
     entries[0].destinations.pop();
-    stage.kernel = Kernel::of(entries.clone());
-    stage.handle(Event::Table(entries));
-    stage.expect(&[]);
-    stage.expect_log(&[]);
-    stage.kernel = Kernel::default();
-    stage.handle(Event::Table(Vec::new()));
-    let mut actions = stage.actions();
+    harness.kernel = Kernel::of(entries.clone());
+    harness.handle(Event::Table(entries));
+    harness.expect(&[]);
+    harness.expect_log(&[]);
+    harness.kernel = Kernel::default();
+    harness.handle(Event::Table(Vec::new()));
+    let mut actions = harness.actions();
     actions.sort();
     let server = "add 10.0.0.1:tcp:80 > 10.1.0";
     assert_eq!(actions, ["add 10.0.0.1:tcp:80", &format!("{server}.1:80 2"), &format!("{server}.2:80 1")]);
-    stage.expect_log(&["The IPVS table was flushed; restoring the virtual servers"]);
+    harness.expect_log(&["The IPVS table was flushed; restoring the virtual servers"]);
 }
 
 #[test]
@@ -58,9 +58,9 @@ fn a_group_with_a_mark_is_one_service_for_each_family() {
     };
     let addresses = group("addresses", "10.0.0.1-10.0.0.9 80\nfd00::1 80");
     let marked = group("marked", "10.0.1.1 80\nfwmark 7");
-    let mut stage = Harness::new(&format!("global_defs {{\nnftables_ipvs\n}}\n{marked}{addresses}"));
-    stage.run(0);
-    let actions = stage.actions();
+    let mut harness = Harness::new(&format!("global_defs {{\nnftables_ipvs\n}}\n{marked}{addresses}"));
+    harness.run(0);
+    let actions = harness.actions();
     let services: Vec<&str> = actions
         .iter()
         .filter(|line| line.starts_with("add") && !line.contains('>'))
@@ -72,20 +72,20 @@ fn a_group_with_a_mark_is_one_service_for_each_family() {
 /// Returns a running virtual server that has a sorry server and two real servers, of which the second is
 /// down.
 fn with_one_server_down() -> Harness {
-    let mut stage =
+    let mut harness =
         Harness::new(&pool("sorry_server 10.1.0.9 80\npersistence_granularity 255.255.255.255", "", ""));
-    stage.fails("10.1.0.2:80");
-    stage.run(5);
-    stage.actions();
-    stage.log();
-    stage
+    harness.fails("10.1.0.2:80");
+    harness.run(5);
+    harness.actions();
+    harness.log();
+    harness
 }
 
 /// Changes the kernel's table as `ipvsadm` would, and returns the result.
-fn tamper(stage: &mut Harness, change: impl FnOnce(&mut Vec<TableEntry>)) -> Vec<TableEntry> {
-    let mut entries = stage.kernel.entries();
+fn tamper(harness: &mut Harness, change: impl FnOnce(&mut Vec<TableEntry>)) -> Vec<TableEntry> {
+    let mut entries = harness.kernel.entries();
     change(&mut entries);
-    stage.kernel = Kernel::of(entries.clone());
+    harness.kernel = Kernel::of(entries.clone());
     entries
 }
 
@@ -107,41 +107,41 @@ fn a_reload_restores_entries_that_were_removed_or_changed() {
         |entries| add_destination(entries, 9),
     ];
     for (case, change) in changes.into_iter().enumerate() {
-        let mut stage = with_one_server_down();
-        let before = stage.kernel.clone();
-        let entries = tamper(&mut stage, change);
-        stage.handle(Event::Reconcile(entries));
-        assert_eq!(stage.kernel, before, "case {case}");
-        assert_eq!(stage.log().len(), 1, "case {case}");
-        assert!(stage.scripts.is_empty(), "case {case}");
+        let mut harness = with_one_server_down();
+        let before = harness.kernel.clone();
+        let entries = tamper(&mut harness, change);
+        harness.handle(Event::Reconcile(entries));
+        assert_eq!(harness.kernel, before, "case {case}");
+        assert_eq!(harness.log().len(), 1, "case {case}");
+        assert!(harness.scripts.is_empty(), "case {case}");
     }
 }
 
 #[test]
 fn a_reload_leaves_correct_and_unconfigured_entries_alone() {
-    let mut stage = with_one_server_down();
+    let mut harness = with_one_server_down();
     // The balancer does not track unconfigured entries, so its view cannot equal the kernel's.
-    stage.has_rejected = true;
-    let entries = tamper(&mut stage, |entries| {
+    harness.has_rejected = true;
+    let entries = tamper(&mut harness, |entries| {
         // The kernel's reply does not distinguish a full-length granularity from the default.
         entries[0].settings.granularity = None;
         add_destination(entries, 77);
     });
-    stage.handle(Event::Reconcile(entries));
-    stage.expect(&[]);
-    stage.expect_log(&[]);
+    harness.handle(Event::Reconcile(entries));
+    harness.expect(&[]);
+    harness.expect_log(&[]);
 }
 
 #[test]
 fn status_reports_the_kernel_state_without_changing_it() {
-    let mut stage = with_one_server_down();
-    let service = stage.kernel.entries()[0].id;
+    let mut harness = with_one_server_down();
+    let service = harness.kernel.entries()[0].id;
     let mut status_after = |change: fn(&mut Vec<TableEntry>)| {
-        let entries = tamper(&mut stage, change);
-        stage.balancer.observe_table(&entries);
-        stage.run(30);
-        stage.expect(&[]);
-        match &stage.balancer.status_page(StatusCursor::default(), 2).items[..] {
+        let entries = tamper(&mut harness, change);
+        harness.balancer.observe_table(&entries);
+        harness.run(30);
+        harness.expect(&[]);
+        match &harness.balancer.status_page(StatusCursor::default(), 2).items[..] {
             [StatusItem::Server(server), StatusItem::Real(real)] => (server.clone(), real.clone()),
             pieces => panic!("{pieces:?}"),
         }
@@ -158,5 +158,5 @@ fn status_reports_the_kernel_state_without_changing_it() {
     );
     let (server, _) = status_after(Vec::clear);
     assert!(server.is_missing && server.ipvs_error.is_some());
-    assert_eq!(stage.balancer.service_in_table(), Some(service), "the flush must still be detected");
+    assert_eq!(harness.balancer.service_in_table(), Some(service), "the flush must still be detected");
 }

@@ -1,6 +1,6 @@
 //! A `MISC_CHECK` that keepalived would have disabled takes effect only after its first success.
 
-use crate::stage::Harness;
+use crate::harness::Harness;
 
 /// Returns a command line that is too long for keepalived. Its other reasons to disable a check depend on the
 /// host, which these tests do not inspect.
@@ -18,55 +18,55 @@ fn config(options: &str, other_checks: &str) -> String {
 }
 
 /// Runs for one simulated minute and returns the real server's weight in the IPVS table.
-fn weight(stage: &mut Harness) -> Option<u32> {
-    stage.run(60);
-    stage.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80")
+fn weight(harness: &mut Harness) -> Option<u32> {
+    harness.run(60);
+    harness.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80")
 }
 
 #[test]
 fn failures_are_ignored_with_one_warning_until_the_first_success() {
-    let mut stage = Harness::new(&config("", ""));
-    stage.fails(&command());
-    assert_eq!(weight(&mut stage), Some(3));
-    stage.reload(&config("", ""));
-    assert_eq!(weight(&mut stage), Some(3));
-    assert_eq!(stage.log().iter().filter(|line| line.ends_with("only after its first success")).count(), 1);
-    stage.passes(&command());
-    assert_eq!(weight(&mut stage), Some(3));
-    stage.reload(&config("", ""));
-    stage.fails(&command());
-    assert_eq!(weight(&mut stage), None);
+    let mut harness = Harness::new(&config("", ""));
+    harness.fails(&command());
+    assert_eq!(weight(&mut harness), Some(3));
+    harness.reload(&config("", ""));
+    assert_eq!(weight(&mut harness), Some(3));
+    assert_eq!(harness.log().iter().filter(|line| line.ends_with("only after its first success")).count(), 1);
+    harness.passes(&command());
+    assert_eq!(weight(&mut harness), Some(3));
+    harness.reload(&config("", ""));
+    harness.fails(&command());
+    assert_eq!(weight(&mut harness), None);
 }
 
 #[test]
 fn with_alpha_the_server_stays_out_until_the_first_success() {
-    let mut stage = Harness::new(&config("alpha", ""));
-    stage.fails(&command());
-    assert_eq!(weight(&mut stage), None);
-    stage.passes(&command());
-    assert_eq!(weight(&mut stage), Some(3));
+    let mut harness = Harness::new(&config("alpha", ""));
+    harness.fails(&command());
+    assert_eq!(weight(&mut harness), None);
+    harness.passes(&command());
+    assert_eq!(weight(&mut harness), Some(3));
 }
 
 #[test]
 fn a_dynamic_weight_of_zero_is_not_a_first_success() {
-    let mut stage = Harness::new(&config("misc_dynamic", ""));
+    let mut harness = Harness::new(&config("misc_dynamic", ""));
     for (reported, expected) in [(0, 3), (5, 5), (0, 0)] {
-        stage.reports_weight(&command(), reported);
-        assert_eq!(weight(&mut stage), Some(expected));
+        harness.reports_weight(&command(), reported);
+        assert_eq!(weight(&mut harness), Some(expected));
     }
 }
 
 #[test]
 fn an_unproven_check_does_not_keep_a_recovered_server_out() {
     let text = config("", "TCP_CHECK {\n}");
-    let mut stage = Harness::new(&text);
-    stage.fails(&command());
-    stage.fails("10.1.0.1:80");
-    assert_eq!(weight(&mut stage), None);
-    stage.replace_worker(&text);
-    assert_eq!(weight(&mut stage), None);
-    stage.passes("10.1.0.1:80");
-    assert_eq!(weight(&mut stage), Some(3));
+    let mut harness = Harness::new(&text);
+    harness.fails(&command());
+    harness.fails("10.1.0.1:80");
+    assert_eq!(weight(&mut harness), None);
+    harness.replace_worker(&text);
+    assert_eq!(weight(&mut harness), None);
+    harness.passes("10.1.0.1:80");
+    assert_eq!(weight(&mut harness), Some(3));
 }
 
 #[test]
@@ -83,11 +83,11 @@ fn a_proven_check_still_takes_effect_in_the_next_checker_process() {
 #[test]
 fn editing_the_arguments_of_a_proven_check_keeps_a_dead_server_out() {
     let (text, edited) = (config("", ""), format!("{} -v", command()));
-    let mut stage = Harness::new(&text);
-    assert_eq!(weight(&mut stage), Some(3));
-    stage.fails(&command());
-    stage.fails(&edited);
-    assert_eq!(weight(&mut stage), None);
-    stage.reload(&text.replace(&command(), &edited));
-    assert_eq!(weight(&mut stage), None);
+    let mut harness = Harness::new(&text);
+    assert_eq!(weight(&mut harness), Some(3));
+    harness.fails(&command());
+    harness.fails(&edited);
+    assert_eq!(weight(&mut harness), None);
+    harness.reload(&text.replace(&command(), &edited));
+    assert_eq!(weight(&mut harness), None);
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::{Case, Verdicts};
+use crate::config_test::{Case, Comparison};
 
 const TABLE: &str = include_str!("differences.tsv");
 
@@ -18,12 +18,12 @@ impl Differences {
 
     /// Describes each difference from keepalived that `differences.tsv` lacks, and each listed case that no
     /// longer differs.
-    pub(crate) fn unexplained(&self, cases: &[Case], judged: &[Verdicts]) -> Vec<String> {
+    pub(crate) fn unexplained(&self, cases: &[Case], compared: &[Comparison]) -> Vec<String> {
         let mut errors = Vec::new();
-        for (case, judged) in cases.iter().zip(judged) {
-            let differs = !judged.agrees() || !judged.unknown_keywords.missed.is_empty();
+        for (case, compared) in cases.iter().zip(compared) {
+            let differs = !compared.agrees() || !compared.unknown_keywords.missed.is_empty();
             match (differs, self.0.contains_key(case.id.as_str())) {
-                (true, false) => errors.push(judged.describe(case)),
+                (true, false) => errors.push(compared.describe(case)),
                 (false, true) => {
                     errors.push(format!("{} is listed in differences.tsv, but does not differ", case.id))
                 }

@@ -24,7 +24,7 @@ const VETH_PAIRS: &[[(&str, &str); 2]] = &[
 /// Timeout for one configuration test.
 const TIMEOUT_SECONDS: &str = "20";
 /// Exit statuses of `timeout` from this value up mean that the program did not exit by itself.
-const NO_VERDICT: i32 = 124;
+const ABNORMAL_STATUS: i32 = 124;
 
 /// The namespaces in which configurations are tested. Only the creating thread and the threads that it starts
 /// are inside them.
@@ -34,7 +34,7 @@ pub(crate) struct Lab {
 }
 
 /// The result of one configuration test.
-pub(crate) struct Verdict {
+pub(crate) struct CheckResult {
     /// The exit status, or `None` after a crash or a timeout.
     pub(crate) status: Option<i32>,
     pub(crate) text: String,
@@ -60,7 +60,7 @@ impl Lab {
     }
 
     /// Runs `keepalived -t` on a file.
-    pub(crate) fn keepalived(&self, file: &Path) -> Verdict {
+    pub(crate) fn keepalived(&self, file: &Path) -> CheckResult {
         let mut command = with_timeout(&self.keepalived);
         for (option, name) in [("-p", "pid"), ("-r", "vrrp"), ("-c", "checkers"), ("-b", "bfd")] {
             command.args([option, &format!("{DIRECTORY}/{name}")]);
@@ -69,7 +69,7 @@ impl Lab {
     }
 
     /// Runs `vrrpd -t` on a file.
-    pub(crate) fn vrrpd(&self, file: &Path) -> Verdict {
+    pub(crate) fn vrrpd(&self, file: &Path) -> CheckResult {
         let mut command = with_timeout(Path::new(env!("CARGO_BIN_EXE_vrrpd")));
         let mut answer = answer(command.args(["-t", "--message-format", "json", "-f"]).arg(file));
         // `vrrpd -t` also fails for an unsupported feature or a missing namespace, which `keepalived -t`
@@ -111,8 +111,8 @@ fn with_timeout(program: &Path) -> Command {
     command
 }
 
-fn answer(command: &mut Command) -> Verdict {
+fn answer(command: &mut Command) -> CheckResult {
     let output = command.output().unwrap();
-    let status = output.status.code().filter(|status| *status < NO_VERDICT);
-    Verdict { status, text: String::from_utf8_lossy(&output.stderr).into_owned() }
+    let status = output.status.code().filter(|status| *status < ABNORMAL_STATUS);
+    CheckResult { status, text: String::from_utf8_lossy(&output.stderr).into_owned() }
 }

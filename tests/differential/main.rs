@@ -2,21 +2,21 @@
 //! the dumps.
 //!
 //! Needs root, `ip`, `mount`, keepalived (`KEEPALIVED` or in `PATH`) and its samples; fails if one is
-//! missing. `DIFFERENTIAL_MUTATIONS=N` tests N mutations of each file instead of [`mutation::EACH`].
+//! missing. `DIFFERENTIAL_MUTATIONS=N` tests N mutations of each file instead of [`mutation::MUTATIONS_PER_FILE`].
 
 #![allow(clippy::unwrap_used, clippy::panic, clippy::print_stdout, reason = "the whole crate is a test")]
 
+mod config_test;
 mod corpus;
 mod coverage;
 mod differences;
 mod dump;
-mod judge;
 mod lab;
 mod mutation;
 mod unknown;
 
+use config_test::{Case, Tally};
 use differences::Differences;
-use judge::{Case, Tally};
 use lab::Lab;
 use vrrpd_test_support::keepalived::Release;
 
@@ -44,16 +44,16 @@ fn whole_files_and_their_mutations_are_judged_as_keepalived_judges_them() {
     files.extend(corpus::samples());
     let mut cases: Vec<Case> = files.iter().map(Case::unchanged).collect();
     cases.extend(files.iter().flat_map(mutation::all));
-    let judged = judge::all(&lab, &cases);
-    let tally = Tally::of(&cases, &judged);
+    let compared = config_test::all(&lab, &cases);
+    let tally = Tally::of(&cases, &compared);
     println!("{}", tally.summary());
 
     let differences = Differences::read();
     let (threshold, mut errors) = match lab.release {
-        Release::Reference => (AGREE_WITH_REFERENCE, differences.unexplained(&cases, &judged)),
+        Release::Reference => (AGREE_WITH_REFERENCE, differences.unexplained(&cases, &compared)),
         Release::Debian12 => (AGREE_WITH_DEBIAN_12, Vec::new()),
     };
-    errors.extend(judge::without_verdict(&cases, &judged));
+    errors.extend(config_test::crashes_and_hangs(&cases, &compared));
     assert!(errors.is_empty(), "{}\n{}", tally.summary(), errors.join("\n"));
     assert!(tally.agreed_percent() >= threshold, "{}", tally.summary());
 }

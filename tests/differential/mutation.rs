@@ -1,11 +1,11 @@
 //! Mutates configurations with typical editing mistakes. The seed is fixed, so a file's n-th mutation never
 //! changes.
 
+use crate::config_test::Case;
 use crate::corpus::File;
-use crate::judge::Case;
 
 /// Default number of mutations per file.
-pub(crate) const EACH: u64 = 4;
+pub(crate) const MUTATIONS_PER_FILE: u64 = 4;
 
 /// A kind of editing mistake.
 #[derive(Clone, Copy, Debug)]
@@ -42,20 +42,21 @@ const WORDS: &[&str] = &["foo", "100", "", "\"a b\"", "eth9", "10.1.1.1", "yes",
 
 /// Returns mutated copies of a configuration file. Every fourth copy has two mistakes.
 pub(crate) fn all(file: &File) -> impl Iterator<Item = Case> + '_ {
-    let each = std::env::var("DIFFERENTIAL_MUTATIONS").map_or(EACH, |text| text.parse().unwrap());
+    let each =
+        std::env::var("DIFFERENTIAL_MUTATIONS").map_or(MUTATIONS_PER_FILE, |text| text.parse().unwrap());
     (0..each).map(move |number| {
         let mut random = Random::of(&file.id, number);
         let mut lines: Vec<String> = file.text.lines().map(str::to_owned).collect();
-        let mut slips = vec![mutate(&mut lines, &mut random)];
+        let mut mistakes = vec![mutate(&mut lines, &mut random)];
         if number % 4 == 3 {
-            slips.push(mutate(&mut lines, &mut random));
+            mistakes.push(mutate(&mut lines, &mut random));
         }
         let text = lines.join("\n") + "\n";
         Case {
             id: format!("{}~{number}", file.id),
             directory: file.directory.clone(),
             text,
-            mutations: slips.join(", "),
+            mutations: mistakes.join(", "),
         }
     })
 }

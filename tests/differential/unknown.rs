@@ -58,11 +58,14 @@ pub(crate) fn compare(theirs: &str, ours: &str, file: &str, text: &str) -> Unkno
 /// passes.
 fn unknown(text: &str, file: &str) -> BTreeSet<Unknown> {
     let found = text.lines().filter_map(|line| {
-        let (place, rest) = line.split_once(") Unknown keyword '")?;
+        let (location, rest) = line.split_once(") Unknown keyword '")?;
         let word = rest.strip_suffix('\'')?;
-        let (path, line) = place.strip_prefix('(')?.split_once("Line ")?;
-        let here = path.is_empty() || path.starts_with(file);
-        Some(Unknown { line: if here { line.parse().ok()? } else { OTHER_FILE }, word: word.to_owned() })
+        let (path, line) = location.strip_prefix('(')?.split_once("Line ")?;
+        let is_main_file = path.is_empty() || path.starts_with(file);
+        Some(Unknown {
+            line: if is_main_file { line.parse().ok()? } else { OTHER_FILE },
+            word: word.to_owned(),
+        })
     });
     found.filter(|unknown| !["{", "}"].contains(&unknown.word.as_str())).collect()
 }

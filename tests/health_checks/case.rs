@@ -7,7 +7,7 @@ const WEIGHT: u32 = 10;
 
 /// The result of a health check, as the IPVS table shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum Outcome {
     /// The real server is in the table with this weight.
     Weight(u32),
     Fail,
@@ -15,18 +15,18 @@ pub(crate) enum Verdict {
     Undecided,
 }
 
-impl Verdict {
+impl Outcome {
     pub(crate) const PASS: Self = Self::Weight(WEIGHT);
 
     /// Parses a line from `guest.py`: `verdict`, the case number, and the weight of each real server in the table.
     pub(crate) fn parse(line: &str) -> Option<(u16, Self)> {
         let (number, weights) = line.strip_prefix("verdict ")?.split_once(':')?;
-        let verdict = match weights.split_whitespace().collect::<Vec<_>>()[..] {
+        let outcome = match weights.split_whitespace().collect::<Vec<_>>()[..] {
             [] => Self::Fail,
             [_] => Self::Undecided,
             [weight, ..] => Self::Weight(weight.parse().ok()?),
         };
-        Some((number.parse().ok()?, verdict))
+        Some((number.parse().ok()?, outcome))
     }
 }
 
@@ -38,7 +38,7 @@ enum Keepalived {
     /// on this case.
     Stricter,
     /// keepalived has this different result, and `docs/differences.md` has an entry with this title.
-    Exception(Verdict, &'static str),
+    Exception(Outcome, &'static str),
 }
 
 /// A health check and its scripted server. By default, the check is expected to pass in both vrrpd and
@@ -54,7 +54,7 @@ pub(crate) struct Case {
     /// The actions of the scripted server, separated by ` | `; see `guest.py`. For a file or script check,
     /// the content of the file.
     script: String,
-    expected: Verdict,
+    expected: Outcome,
     keepalived: Keepalived,
 }
 
@@ -67,7 +67,7 @@ impl Case {
             real_server: "",
             transport,
             script,
-            expected: Verdict::PASS,
+            expected: Outcome::PASS,
             keepalived: Keepalived::Same,
         }
     }
@@ -97,12 +97,12 @@ impl Case {
         Self { real_server, ..self }
     }
 
-    pub(crate) fn gives(self, expected: Verdict) -> Self {
+    pub(crate) fn expects(self, expected: Outcome) -> Self {
         Self { expected, ..self }
     }
 
     pub(crate) fn fails(self) -> Self {
-        self.gives(Verdict::Fail)
+        self.expects(Outcome::Fail)
     }
 
     pub(crate) fn passes_if(self, passes: bool) -> Self {
@@ -111,25 +111,25 @@ impl Case {
 
     /// Declares that keepalived may mark this server as down although vrrpd keeps it up.
     pub(crate) fn lenient(self) -> Self {
-        assert_ne!(self.expected, Verdict::Fail, "{self}");
+        assert_ne!(self.expected, Outcome::Fail, "{self}");
         Self { keepalived: Keepalived::Stricter, ..self }
     }
 
     /// Declares an intended difference: keepalived has this result, as `docs/differences.md` explains under
     /// `title`.
-    pub(crate) fn unlike_keepalived(self, verdict: Verdict, title: &'static str) -> Self {
-        Self { keepalived: Keepalived::Exception(verdict, title), ..self }
+    pub(crate) fn unlike_keepalived(self, outcome: Outcome, title: &'static str) -> Self {
+        Self { keepalived: Keepalived::Exception(outcome, title), ..self }
     }
 
-    pub(crate) fn expected(&self) -> Verdict {
+    pub(crate) fn expected(&self) -> Outcome {
         self.expected
     }
 
-    pub(crate) fn expected_of_keepalived(&self) -> Option<Verdict> {
+    pub(crate) fn expected_of_keepalived(&self) -> Option<Outcome> {
         match self.keepalived {
             Keepalived::Same => Some(self.expected),
             Keepalived::Stricter => None,
-            Keepalived::Exception(verdict, _) => Some(verdict),
+            Keepalived::Exception(outcome, _) => Some(outcome),
         }
     }
 

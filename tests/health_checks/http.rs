@@ -2,7 +2,7 @@
 
 use md5::{Digest, Md5};
 
-use crate::case::{Case, Verdict};
+use crate::case::{Case, Outcome};
 use crate::compare;
 
 const OK: &str = r"send HTTP/1.1 200 OK\r\n";
@@ -150,7 +150,7 @@ fn http_regex() {
     for (pattern, response) in [("ready", &chunks), ("ok$", &together)] {
         cases.extend([
             regex(pattern, response).lenient(),
-            forbid(pattern, response).fails().unlike_keepalived(Verdict::PASS, ENTRY),
+            forbid(pattern, response).fails().unlike_keepalived(Outcome::PASS, ENTRY),
         ]);
     }
     cases.extend([
@@ -161,7 +161,7 @@ fn http_regex() {
         regex(&format!("absent; {}", digest("ok")), &together).fails(),
         regex("^k", &format!("{head}o | pause 4 | send k"))
             .fails()
-            .unlike_keepalived(Verdict::PASS, "What `regex` searches"),
+            .unlike_keepalived(Outcome::PASS, "What `regex` searches"),
     ]);
     compare(cases);
 }
@@ -229,6 +229,6 @@ fn connect_timeout_applies_to_each_step() {
         timed("SMTP_CHECK", 1, r"send 220 a\r\n | hold").fails(),
         timed("HTTP_GET", 2, &format!(r"read | {OK}\r\n | drip x"))
             .fails()
-            .unlike_keepalived(Verdict::Undecided, "Responses that never end"),
+            .unlike_keepalived(Outcome::Undecided, "Responses that never end"),
     ]);
 }

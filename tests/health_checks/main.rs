@@ -16,7 +16,7 @@ use std::collections::HashMap;
 use std::process::Command;
 use std::{env, fs};
 
-use case::{Case, Verdict};
+use case::{Case, Outcome};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 /// Time limit for all health checks of a daemon to have a result. Only a failing test waits this long.
@@ -47,15 +47,15 @@ fn compare(cases: Vec<Case>) {
 
 /// Runs one daemon under user-mode Linux. Returns a message for each unexpected result, with the log lines
 /// about that case.
-fn run(daemon: &str, cases: &[(&Case, Verdict)]) -> Vec<String> {
+fn run(daemon: &str, cases: &[(&Case, Outcome)]) -> Vec<String> {
     // guest.py detects that checks are running by the first case, which must pass.
     let first = Case::tcp("TCP_CHECK", "", "");
-    let all = [(&first, Verdict::PASS)].into_iter().chain(cases.iter().copied());
+    let all = [(&first, Outcome::PASS)].into_iter().chain(cases.iter().copied());
     let numbered: Vec<_> = (FIRST_NUMBER..).zip(all).collect();
     let (mut configuration, mut servers) = (PREAMBLE.to_owned(), String::new());
     for (number, (case, expected)) in &numbered {
         configuration += &case.configuration(*number);
-        servers += &case.server(*number, *expected != Verdict::Undecided);
+        servers += &case.server(*number, *expected != Outcome::Undecided);
     }
     // Not TMPDIR, which the guest may mount over.
     let directory = tempfile::tempdir_in("/tmp").unwrap();
@@ -68,11 +68,11 @@ fn run(daemon: &str, cases: &[(&Case, Verdict)]) -> Vec<String> {
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{daemon}: {text}{}", String::from_utf8_lossy(&output.stderr));
 
-    let verdicts: HashMap<u16, Verdict> = text.lines().filter_map(Verdict::parse).collect();
-    let unexpected = numbered.iter().filter(|(number, (_, expected))| verdicts.get(number) != Some(expected));
-    let message = |(number, (case, expected)): &(u16, (&Case, Verdict))| {
+    let outcomes: HashMap<u16, Outcome> = text.lines().filter_map(Outcome::parse).collect();
+    let unexpected = numbered.iter().filter(|(number, (_, expected))| outcomes.get(number) != Some(expected));
+    let message = |(number, (case, expected)): &(u16, (&Case, Outcome))| {
         let log: Vec<_> = text.lines().filter(|line| line.contains(&format!(":{number}"))).collect();
-        let found = verdicts.get(number);
+        let found = outcomes.get(number);
         format!("{daemon}: expected {expected:?}, found {found:?}: {case}\n    {}", log.join("\n    "))
     };
     unexpected.map(message).collect()

@@ -1,6 +1,6 @@
 //! Cases for all checkers except `HTTP_GET` and `SSL_GET`, and path failures for every checker.
 
-use crate::case::{Case, Verdict};
+use crate::case::{Case, Outcome};
 use crate::compare;
 
 #[test]
@@ -86,7 +86,7 @@ fn udp_dns_and_ping() {
         Case::ping("bindto 192.0.2.99", "send {0:}"),
         Case::ping("connect_timeout 3; bind_if silent", "send {0:}")
             .fails()
-            .unlike_keepalived(Verdict::PASS, "`PING_CHECK` options"),
+            .unlike_keepalived(Outcome::PASS, "`PING_CHECK` options"),
     ]);
     compare(cases);
 }
@@ -102,7 +102,7 @@ fn scripts_and_files() {
         misc("", "kill -9 $$").fails(),
         misc("misc_dynamic", "exit 0"),
         misc("misc_dynamic", "exit 1").fails(),
-        misc("misc_dynamic", "exit 7").gives(Verdict::Weight(5)),
+        misc("misc_dynamic", "exit 7").expects(Outcome::Weight(5)),
         misc("", "sleep 600 &"),
         misc("", "head -c 100000 /dev/zero >&2"),
         misc("", "read line || exit 0"),
@@ -123,7 +123,7 @@ fn scripts_and_files() {
         cases.extend([
             Case::file("FILE_CHECK", "weight 0", content).passes_if(value == 0),
             Case::file("FILE_CHECK", "weight 1", content)
-                .gives(Verdict::Weight(10u32.saturating_add_signed(value))),
+                .expects(Outcome::Weight(10u32.saturating_add_signed(value))),
         ]);
     }
     compare(cases);
@@ -140,7 +140,7 @@ fn scripts_that_time_out() {
         misc(r#"trap "exit 0" TERM\nsleep 600 &\nwait"#),
         Case::file("MISC_CHECK", "misc_timeout 10; misc_dynamic", terminated)
             .fails()
-            .unlike_keepalived(Verdict::Weight(141), "A `misc_dynamic` script that times out"),
+            .unlike_keepalived(Outcome::Weight(141), "A `misc_dynamic` script that times out"),
     ]);
 }
 
@@ -171,13 +171,13 @@ fn path_failures() {
         ] {
             cases.push(match keepalived_fails {
                 true => case(path),
-                false => case(path).unlike_keepalived(Verdict::Undecided, "Unreachable real servers"),
+                false => case(path).unlike_keepalived(Outcome::Undecided, "Unreachable real servers"),
             });
         }
         // The address of the virtual servers and the VIP of the instance. A ping would be sent from another address.
         if checker != "PING_CHECK" {
             for vip in ["10.0.0.1", "10.0.0.2"] {
-                let case = case(&format!("198.18.0.2; bindto {vip}")).gives(Verdict::Undecided);
+                let case = case(&format!("198.18.0.2; bindto {vip}")).expects(Outcome::Undecided);
                 cases.push(if keepalived_fails { case.lenient() } else { case });
             }
         }

@@ -422,8 +422,8 @@ fn removing_a_primary_address_keeps_its_secondaries() {
             for stays in ["10.9.0.2", "10.9.0.3"] {
                 assert!(shown_address("hv0", stays).is_some(), "{stays}");
             }
-            while let Some(fact) = monitor.try_next() {
-                assert!(!matches!(fact, LinkChange::AddressGone(_)), "{fact:?}");
+            while let Some(event) = monitor.try_next() {
+                assert!(!matches!(event, LinkChange::AddressGone(_)), "{event:?}");
             }
         });
         assert_eq!(std::fs::read_to_string(setting).unwrap().trim(), "0");

@@ -63,7 +63,7 @@ pub(crate) fn with_peer(test: impl FnOnce(Namespace) + Send) {
 /// Waits for the IPv6 link-local address, which appears some time after the interface comes up.
 fn wait_for_link_local(device: &str) {
     let device = index(device);
-    let is_link_local = |fact: &LinkChange| matches!(fact, LinkChange::Address(it) if it.interface == device && it.address.is_ipv6());
+    let is_link_local = |event: &LinkChange| matches!(event, LinkChange::Address(it) if it.interface == device && it.address.is_ipv6());
     block_on(async {
         let (mut monitor, facts) = LinkMonitor::start(OwnRemovals::default()).await.unwrap();
         let mut found = facts.iter().any(is_link_local);

@@ -24,7 +24,7 @@ fn a_flood_of_an_unknown_vrid_is_filtered_temporarily_and_known_vrids_pass() {
                 let wanted = || Some([Vrid::new(known).unwrap()].into());
                 // Sends packets of an unknown VRID, then one of a known VRID, and counts how many of the
                 // former arrive.
-                let heard = |sockets: &mut VrrpSockets| {
+                let received = |sockets: &mut VrrpSockets| {
                     peer.inside(move || {
                         block_on(async {
                             let mut sockets = VrrpSockets::new().unwrap();
@@ -35,24 +35,26 @@ fn a_flood_of_an_unknown_vrid_is_filtered_temporarily_and_known_vrids_pass() {
                             sockets.send(&own).unwrap();
                         });
                     });
-                    let is_own = |heard: &ReceivedPacket| heard.payload[1] == known;
-                    std::iter::from_fn(|| Some(receive(sockets))).take_while(|heard| !is_own(heard)).count()
+                    let is_own = |received: &ReceivedPacket| received.payload[1] == known;
+                    std::iter::from_fn(|| Some(receive(sockets)))
+                        .take_while(|received| !is_own(received))
+                        .count()
                 };
                 sockets.set_local_vrids(wanted());
-                assert_eq!(heard(&mut sockets), BURST);
+                assert_eq!(received(&mut sockets), BURST);
                 // A busy machine may need many attempts to send enough packets within one second.
-                assert!((0..1_000).any(|_| heard(&mut sockets) == 0), "{group_address}");
+                assert!((0..1_000).any(|_| received(&mut sockets) == 0), "{group_address}");
                 // A change of the VRIDs removes the filter, because the unknown VRID may now be configured.
                 sockets.set_local_vrids(None);
-                assert_eq!(heard(&mut sockets), BURST);
+                assert_eq!(received(&mut sockets), BURST);
                 sockets.set_local_vrids(wanted());
-                assert!((0..1_000).any(|_| heard(&mut sockets) == 0), "{group_address}");
+                assert!((0..1_000).any(|_| received(&mut sockets) == 0), "{group_address}");
                 if let Some(deadline) = sockets.deadline() {
                     assert!(deadline <= kernel::now() + Duration::from_secs(1));
                     kernel::sleep_until(deadline).await;
                     assert!(sockets.try_receive().is_none());
                 }
-                assert_eq!(heard(&mut sockets), BURST, "a second later");
+                assert_eq!(received(&mut sockets), BURST, "a second later");
             });
         });
     }
@@ -68,8 +70,8 @@ struct Link {
 
 impl Link {
     fn new(peer: &Namespace) -> Self {
-        let usual = transmission(None, "10.0.0.2", GROUP4);
-        let from = SocketAddr::new(usual.source, 0);
+        let template = transmission(None, "10.0.0.2", GROUP4);
+        let from = SocketAddr::new(template.source, 0);
         let sender = peer.inside(move || {
             ip("address add 10.0.0.2 dev peer0");
             let socket =
@@ -82,7 +84,7 @@ impl Link {
         sockets.listen(&group("hv0", GROUP4)).unwrap();
         // All 255 VRIDs give the longest possible filter.
         sockets.set_local_vrids(Some((1..=255).filter_map(Vrid::new).collect()));
-        Self { sender, endpoints: [usual.source, usual.destination], advert: usual.advert, sockets }
+        Self { sender, endpoints: [template.source, template.destination], advert: template.advert, sockets }
     }
 
     fn encode(&self, advert: &Advert, form: ChecksumForm) -> Vec<u8> {
@@ -98,7 +100,7 @@ impl Link {
             self.sender.send_to(message, &SocketAddr::new(self.endpoints[1], 0).into()).unwrap();
         }
         std::iter::repeat_with(|| receive(&mut self.sockets).payload)
-            .take_while(|heard| *heard != last)
+            .take_while(|received| *received != last)
             .collect()
     }
 
@@ -111,8 +113,8 @@ impl Link {
     /// expires after one second.
     fn exchange_in_a_flood(&mut self, messages: &[Vec<u8>]) -> Vec<Vec<u8>> {
         let mut attempt = || {
-            let (before, heard, after) = (self.flood(), self.exchange(messages), self.flood());
-            (before == 0 && after == 0).then_some(heard)
+            let (before, received, after) = (self.flood(), self.exchange(messages), self.flood());
+            (before == 0 && after == 0).then_some(received)
         };
         (0..1_000).find_map(|_| attempt()).expect("the flood is filtered")
     }

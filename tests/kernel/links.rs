@@ -15,15 +15,15 @@ use crate::fixtures::{block_on, in_namespace, index, ip, with_link, with_peer};
 /// Returns the next event that `wanted` accepts, skipping others such as changes of link-local addresses.
 async fn next(monitor: &mut LinkMonitor, wanted: impl Fn(&LinkChange) -> bool) -> LinkChange {
     loop {
-        let fact = monitor.next().await.unwrap();
-        if wanted(&fact) {
-            return fact;
+        let event = monitor.next().await.unwrap();
+        if wanted(&event) {
+            return event;
         }
     }
 }
 
-fn address_of(fact: &LinkChange) -> Option<&LinkAddress> {
-    match fact {
+fn address_of(event: &LinkChange) -> Option<&LinkAddress> {
+    match event {
         LinkChange::Address(address)
         | LinkChange::AddressGone(address)
         | LinkChange::AddressSwept(address) => Some(address),
@@ -31,17 +31,17 @@ fn address_of(fact: &LinkChange) -> Option<&LinkAddress> {
     }
 }
 
-fn is_ipv4(fact: &LinkChange) -> bool {
-    address_of(fact).is_some_and(|address| address.address.is_ipv4())
+fn is_ipv4(event: &LinkChange) -> bool {
+    address_of(event).is_some_and(|address| address.address.is_ipv4())
 }
 
-fn is_link(fact: &LinkChange) -> bool {
-    address_of(fact).is_none()
+fn is_link(event: &LinkChange) -> bool {
+    address_of(event).is_none()
 }
 
 /// Formats an event briefly, for example as `hv0 up`, `gone` or `+192.0.2.1/24`.
-fn short(fact: &LinkChange) -> String {
-    match fact {
+fn short(event: &LinkChange) -> String {
+    match event {
         LinkChange::Link(link) => format!("{} {}", link.name, if link.up { "up" } else { "down" }),
         LinkChange::LinkGone(_) => "gone".to_owned(),
         LinkChange::Address(address) => format!("+{}/{}", address.address, address.prefix_len),
@@ -105,12 +105,12 @@ fn a_recreated_link_has_a_new_index() {
             ip("link del d0");
             assert_eq!(short(&next(&mut monitor, is_ipv4).await), "-192.0.2.1/24");
             assert_eq!(
-                next(&mut monitor, |fact| matches!(fact, LinkChange::LinkGone(_))).await,
+                next(&mut monitor, |event| matches!(event, LinkChange::LinkGone(_))).await,
                 LinkChange::LinkGone(first)
             );
             ip("link add d0 type veth peer name d1");
             let is_d0 =
-                |fact: &LinkChange| matches!(fact, LinkChange::Link(link) if link.name.as_str() == "d0");
+                |event: &LinkChange| matches!(event, LinkChange::Link(link) if link.name.as_str() == "d0");
             let LinkChange::Link(again) = next(&mut monitor, is_d0).await else { panic!("a link") };
             assert_eq!(again.index, index("d0"));
             assert_ne!(again.index, first);
@@ -128,7 +128,7 @@ fn a_bridge_that_loses_a_port_does_not_lose_the_link() {
             let (mut monitor, _) = LinkMonitor::start(OwnRemovals::default()).await.unwrap();
             ip("link set d0 nomaster");
             ip("link set d0 mtu 1300");
-            let reported = next(&mut monitor, |fact| match fact {
+            let reported = next(&mut monitor, |event| match event {
                 LinkChange::Link(link) => link.name.as_str() == "d0",
                 other => is_link(other),
             });
@@ -213,9 +213,10 @@ fn a_tentative_address_is_reported_again_after_dad() {
             let (mut monitor, _) = LinkMonitor::start(OwnRemovals::default()).await.unwrap();
             crate::fixtures::write("/proc/sys/net/ipv6/conf/hv0/accept_dad", "1");
             ip("addr add 2001:db8::1/64 dev hv0");
-            let is_new_address =
-                |fact: &LinkChange| address_of(fact).is_some_and(|a| a.address.to_string() == "2001:db8::1");
-            let tentative = |fact: &LinkChange| address_of(fact).map(|address| address.tentative);
+            let is_new_address = |event: &LinkChange| {
+                address_of(event).is_some_and(|a| a.address.to_string() == "2001:db8::1")
+            };
+            let tentative = |event: &LinkChange| address_of(event).map(|address| address.tentative);
             assert_eq!(tentative(&next(&mut monitor, is_new_address).await), Some(true));
             assert_eq!(tentative(&next(&mut monitor, is_new_address).await), Some(false));
         });

@@ -34,7 +34,7 @@ fn the_end_of_a_process_is_noticed() {
         fork_delay: Duration::ZERO,
     };
     let (mut watch, initial) = ProcessWatch::start(&[block], ReceiveBuffer::default());
-    assert_eq!(initial.iter().map(|fact| fact.count).collect::<Vec<_>>(), [1]);
+    assert_eq!(initial.iter().map(|event| event.count).collect::<Vec<_>>(), [1]);
     sleeper.kill().unwrap();
     sleeper.wait().unwrap();
     assert_eq!(block_on(watch.next()).count, 0);

@@ -52,7 +52,7 @@ fn a_dead_file_server_does_not_block_other_files() {
     block_on(async {
         write_initial_contents(&files);
         let (mut watch, reported) = FileWatch::start(&files);
-        let reported: Vec<_> = reported.into_iter().map(|fact| (fact.path, fact.value)).collect();
+        let reported: Vec<_> = reported.into_iter().map(|event| (event.path, event.value)).collect();
         assert_eq!(reported, [(path.display().to_string(), 5)], "the remote file has no value yet");
         fs::write(&path, "6").unwrap();
         assert_eq!(watch.next().await.value, 6);

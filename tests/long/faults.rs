@@ -157,8 +157,8 @@ impl Run {
         let other = (node + 1 + self.lan.rng().below(nodes - 1)) % nodes;
         let kind = self.lan.rng().below(15);
         let lan = &mut self.lan;
-        let life = lan.host(node).state();
-        match (kind, life) {
+        let state = lan.host(node).state();
+        match (kind, state) {
             (0, HostState::Off | HostState::Stopped) => lan.start(node),
             (0 | 1, _) => {
                 lan.crash(node);

@@ -14,7 +14,7 @@ use nix::sys::signal::{Signal, kill};
 
 use crate::bench::Bench;
 use crate::forged::neighbour_advertisement;
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Host, Node, Program};
 use crate::pair::{Pair, SLACK, SubjectIs, wait_for_vip};
@@ -64,18 +64,17 @@ fn whether_an_ipv6_master_answers_follows_its_accept_mode() {
 
 #[test]
 fn master_and_backup_learn_the_new_mac_of_a_neighbour() {
-    for serves in [true, false] {
+    for holds_vip in [true, false] {
         let bench = Bench::new(Protocol::V3Ipv6);
-        let start = if serves { Bench::start_master } else { Bench::start_backup };
+        let start = if holds_vip { Bench::start_master } else { Bench::start_backup };
         let node = start(&bench, HIGH, &["no_accept"]);
-        node.place().ip("neighbour replace 2001:db8::50 lladdr 02:00:00:00:00:50 dev eth0 nud reachable");
+        node.host().ip("neighbour replace 2001:db8::50 lladdr 02:00:00:00:00:50 dev eth0 nud reachable");
         let reported = neighbour_advertisement("2001:db8::50".parse().unwrap(), [0x02, 0, 0, 0, 0, 0x51]);
         bench.send_frame(&reported);
-        let is_accepted = || {
-            node.place().ip_output("neighbour show to 2001:db8::50 dev eth0").contains("02:00:00:00:00:51")
-        };
+        let is_accepted =
+            || node.host().ip_output("neighbour show to 2001:db8::50 dev eth0").contains("02:00:00:00:00:51");
         bench.lab.wait(SLACK, "the neighbour entry is updated", is_accepted);
-        assert_eq!(node.has_address("2001:db8::100/64"), serves);
+        assert_eq!(node.has_address("2001:db8::100/64"), holds_vip);
     }
 }
 
@@ -115,7 +114,7 @@ fn no_packet_gets_through_from_the_first_moment_to_the_last() {
 
 #[test]
 fn a_reload_changes_whether_packets_are_taken_and_nothing_else() {
-    differs("a_reload_changes_whether_packets_are_taken_and_nothing_else", || {
+    fails_in_keepalived("a_reload_changes_whether_packets_are_taken_and_nothing_else", || {
         let lab = lab();
         let node = start_master(&lab, Protocol::V3, HIGH, &[]);
         for (lines, answers) in [(&["no_accept"] as &[&str], false), (&[], true), (&["no_accept"], false)] {
@@ -124,7 +123,7 @@ fn a_reload_changes_whether_packets_are_taken_and_nothing_else() {
             let done = || is_answered(&lab, "10.0.0.100") == answers;
             lab.wait(Duration::from_secs(5), &format!("answers: {answers}"), done);
         }
-        assert_eq!(node.place().count_removals("10.0.0.100/24"), 0);
+        assert_eq!(node.host().count_removals("10.0.0.100/24"), 0);
         node.assert_logged("Entering MASTER STATE", 1);
     });
 }
@@ -137,28 +136,28 @@ fn the_table_is_named_as_configured_and_goes_with_the_daemon() {
         text.replacen("global_defs {", &format!("global_defs {{\n    {globals}"), 1)
     };
     let globals = "nftables guard\n    nftables_priority 5\n    nftables_counters";
-    let node = lab.place(1).start(Program::Subject, &configuration(globals));
+    let node = lab.host(1).start(Program::Subject, &configuration(globals));
     wait_for_vip(&lab, &node, Protocol::V3);
     assert!(!is_answered(&lab, "10.0.0.100"));
-    let rules = nft(node.place(), "list table ip guard");
+    let rules = nft(node.host(), "list table ip guard");
     for words in
         ["10.0.0.100", "hook input priority filter + 5", "ip daddr @vips counter packets", "ip saddr @vips"]
     {
         assert!(rules.contains(words), "{words}: {rules}");
     }
     node.stop(Duration::from_secs(5));
-    assert_eq!(nft(node.place(), "list ruleset"), "");
+    assert_eq!(nft(node.host(), "list ruleset"), "");
 }
 
 #[test]
 fn another_table_on_reload_takes_the_place_of_the_first() {
-    differs("another_table_on_reload_takes_the_place_of_the_first", || {
+    fails_in_keepalived("another_table_on_reload_takes_the_place_of_the_first", || {
         let lab = lab();
         let node = start_master(&lab, Protocol::V3, HIGH, &["no_accept"]);
         let text = Protocol::V3.configuration(1, HIGH, &["no_accept"]);
         node.write_configuration(&text.replacen("global_defs {", "global_defs {\n    nftables guard", 1));
         node.signal(Signal::SIGHUP);
-        let moved = || nft(node.place(), "list tables").trim() == "table ip guard";
+        let moved = || nft(node.host(), "list tables").trim() == "table ip guard";
         lab.wait(Duration::from_secs(5), "the table has moved", moved);
         assert!(!is_answered(&lab, "10.0.0.100"));
     });
@@ -166,26 +165,30 @@ fn another_table_on_reload_takes_the_place_of_the_first() {
 
 #[test]
 fn a_firewall_that_a_dead_daemon_left_goes_although_nothing_is_blocked_any_more() {
-    differs("a_firewall_that_a_dead_daemon_left_goes_although_nothing_is_blocked_any_more", || {
-        let lab = lab();
-        let dead = start_master(&lab, Protocol::V3, HIGH, &["no_accept"]);
-        dead.kill();
-        assert!(nft(dead.place(), "list ruleset").contains("10.0.0.100"));
-        let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &[]));
-        let serves = || node.count_log("Entering MASTER STATE") == 1 && node.has_address("10.0.0.100/24");
-        lab.wait(Duration::from_secs(5), "the new daemon holds the VIP", serves);
-        assert_eq!(nft(dead.place(), "list ruleset"), "");
-        assert_answered(&lab, "10.0.0.100", true, "the next one");
-    });
+    fails_in_keepalived(
+        "a_firewall_that_a_dead_daemon_left_goes_although_nothing_is_blocked_any_more",
+        || {
+            let lab = lab();
+            let dead = start_master(&lab, Protocol::V3, HIGH, &["no_accept"]);
+            dead.kill();
+            assert!(nft(dead.host(), "list ruleset").contains("10.0.0.100"));
+            let node = lab.host(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &[]));
+            let holds_vip =
+                || node.count_log("Entering MASTER STATE") == 1 && node.has_address("10.0.0.100/24");
+            lab.wait(Duration::from_secs(5), "the new daemon holds the VIP", holds_vip);
+            assert_eq!(nft(dead.host(), "list ruleset"), "");
+            assert_answered(&lab, "10.0.0.100", true, "the next one");
+        },
+    );
 }
 
 #[test]
 fn iptables_and_ipsets_use_nftables_and_that_is_logged_once() {
-    differs("iptables_and_ipsets_use_nftables_and_that_is_logged_once", || {
+    fails_in_keepalived("iptables_and_ipsets_use_nftables_and_that_is_logged_once", || {
         let lab = lab();
         let text = Protocol::V3.configuration(1, HIGH, &["no_accept"]);
         let lines = "global_defs {\n    vrrp_iptables INPUT OUTPUT\n    vrrp_ipsets guard";
-        let node = lab.place(1).start(Program::Subject, &text.replacen("global_defs {", lines, 1));
+        let node = lab.host(1).start(Program::Subject, &text.replacen("global_defs {", lines, 1));
         wait_for_vip(&lab, &node, Protocol::V3);
         assert!(!is_answered(&lab, "10.0.0.100"));
         for keyword in ["`vrrp_iptables` is served by nftables", "`vrrp_ipsets` is served by nftables"] {
@@ -196,12 +199,12 @@ fn iptables_and_ipsets_use_nftables_and_that_is_logged_once() {
 
 #[test]
 fn a_flushed_ruleset_is_restored_and_logged_once() {
-    differs("a_flushed_ruleset_is_restored_and_logged_once", || {
+    fails_in_keepalived("a_flushed_ruleset_is_restored_and_logged_once", || {
         let lab = lab();
         let node = start_master(&lab, Protocol::V3, HIGH, &["no_accept"]);
         for _ in 0..2 {
-            nft(node.place(), "flush ruleset");
-            let back = || nft(node.place(), "list ruleset").contains("10.0.0.100");
+            nft(node.host(), "flush ruleset");
+            let back = || nft(node.host(), "list ruleset").contains("10.0.0.100");
             lab.wait(Duration::from_secs(5), "the rules are back", back);
             assert!(!is_answered(&lab, "10.0.0.100"));
         }
@@ -212,10 +215,10 @@ fn a_flushed_ruleset_is_restored_and_logged_once() {
 
 #[test]
 fn a_busy_nftables_delays_no_advert() {
-    differs("a_busy_nftables_delays_no_advert", || {
+    fails_in_keepalived("a_busy_nftables_delays_no_advert", || {
         let pair = Pair::settled_with(Protocol::V3, SubjectIs::Master, &["no_accept"], &["no_accept"]);
         let node = &pair.master;
-        let busy = Busy::start(node);
+        let busy = PausedFirewallThread::start(node);
         let lines = ["no_accept", "virtual_ipaddress_excluded {", "10.0.0.101/24", "}"];
         let open = "vrrp_instance OPEN {
             interface eth0
@@ -238,7 +241,7 @@ fn a_busy_nftables_delays_no_advert() {
         pair.lab.wait(SLACK * 2, "the blocked address is added with its rules", || {
             node.has_address("10.0.0.101/24")
         });
-        assert!(nft(node.place(), "list ruleset").contains("10.0.0.101"));
+        assert!(nft(node.host(), "list ruleset").contains("10.0.0.101"));
     });
 }
 
@@ -249,7 +252,7 @@ fn lab() -> Lab {
 }
 
 fn start_master(lab: &Lab, protocol: Protocol, priority: u8, lines: &[&str]) -> Node {
-    let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, priority, lines));
+    let node = lab.host(1).start(Program::Subject, &protocol.configuration(1, priority, lines));
     wait_for_vip(lab, &node, protocol);
     node
 }
@@ -288,9 +291,9 @@ fn socket_address(address: &str) -> SocketAddr {
     }
 }
 
-fn nft(place: &Host, arguments: &str) -> String {
+fn nft(host: &Host, arguments: &str) -> String {
     let output = Command::new("ip")
-        .args(["netns", "exec", place.namespace_name(), "nft"])
+        .args(["netns", "exec", host.namespace_name(), "nft"])
         .args(arguments.split_whitespace())
         .output()
         .expect("`ip` of iproute2 is needed");
@@ -337,9 +340,9 @@ impl Drop for Probe {
 }
 
 /// Stops the daemon's firewall thread, to imitate a kernel that is busy with other nftables transactions.
-struct Busy(Child);
+struct PausedFirewallThread(Child);
 
-impl Busy {
+impl PausedFirewallThread {
     /// Python script that interrupts the thread with ptrace. The thread resumes when the script exits.
     const SCRIPT: &str = "
 import ctypes, sys
@@ -352,11 +355,11 @@ sys.stdin.read()";
 
     fn start(node: &Node) -> Self {
         let tasks = format!("/proc/{}/task", node.worker().expect("the vrrp pid file names a process"));
-        let is_it = |task: &PathBuf| {
+        let is_match = |task: &PathBuf| {
             std::fs::read_to_string(task.join("comm")).is_ok_and(|name| name.trim() == "firewall")
         };
         let mut tasks = std::fs::read_dir(tasks).unwrap().map(|task| task.unwrap().path());
-        let task = tasks.find(is_it).expect("nftables has a thread of its own");
+        let task = tasks.find(is_match).expect("nftables has a thread of its own");
         let mut python = Command::new("python3");
         python.args(["-c", Self::SCRIPT]).arg(task.file_name().unwrap());
         let mut python = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
@@ -367,7 +370,7 @@ sys.stdin.read()";
     }
 }
 
-impl Drop for Busy {
+impl Drop for PausedFirewallThread {
     fn drop(&mut self) {
         drop(self.0.stdin.take());
         let _status = self.0.wait();

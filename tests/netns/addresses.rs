@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 
 use crate::capture::Capture;
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::namespace::{Namespace, write_sysctl};
 use crate::node::Program;
@@ -20,11 +20,11 @@ const LIMIT: Duration = Duration::from_secs(10);
 fn a_virtual_address_removed_by_hand_comes_back_within_the_skew_time() {
     for protocol in [Protocol::V2, Protocol::V3, Protocol::V3Ipv6] {
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
+        let node = lab.host(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
         wait_for_vip(&lab, &node, protocol);
 
         let removed = Instant::now();
-        node.place().ip(&format!("address del {} dev eth0", protocol.vip()));
+        node.host().ip(&format!("address del {} dev eth0", protocol.vip()));
         let back = || node.has_address(protocol.vip()) && node.logged_since(removed, "Entering MASTER STATE");
         lab.wait(protocol.skew(HIGH) + SLACK, "the address is back and the node MASTER again", back);
     }
@@ -33,7 +33,7 @@ fn a_virtual_address_removed_by_hand_comes_back_within_the_skew_time() {
 #[test]
 fn a_backup_takes_the_address_that_was_removed_from_the_master_for_no_longer_than_it_is_away() {
     let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
-    pair.master.place().ip("address del 10.0.0.100/24 dev eth0");
+    pair.master.host().ip("address del 10.0.0.100/24 dev eth0");
     let limit = Protocol::V3.skew(HIGH) + SLACK;
     pair.lab.wait(limit, "node 1 has the address back", || pair.master.has_address("10.0.0.100/24"));
     let alone = || !pair.backup.has_address("10.0.0.100/24") && pair.master.has_address("10.0.0.100/24");
@@ -46,8 +46,8 @@ fn a_backup_takes_the_address_that_was_removed_from_the_master_for_no_longer_tha
 fn an_address_that_a_dead_predecessor_left_is_removed_at_a_start() {
     let protocol = Protocol::V2;
     let lab = Lab::new(1);
-    lab.place(1).ip("address add 10.0.0.100/24 dev eth0");
-    let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
+    lab.host(1).ip("address add 10.0.0.100/24 dev eth0");
+    let node = lab.host(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
     // The node becomes MASTER only after 3.2 s, so the VIP must be absent until then.
     lab.wait(Duration::from_secs(2), "the address is gone", || !node.has_address(protocol.vip()));
 }
@@ -56,23 +56,23 @@ fn an_address_that_a_dead_predecessor_left_is_removed_at_a_start() {
 fn an_address_that_was_left_on_an_interface_without_others_is_removed_at_a_start() {
     let protocol = Protocol::V2;
     let lab = Lab::new(1);
-    lab.place(1).ip("address flush dev eth0 scope global");
-    lab.place(1).ip("address add 10.0.0.100/24 dev eth0");
-    let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
+    lab.host(1).ip("address flush dev eth0 scope global");
+    lab.host(1).ip("address add 10.0.0.100/24 dev eth0");
+    let node = lab.host(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
     // The instance has no source address and stays in FAULT, while another node may hold the VIP.
     lab.wait(Duration::from_secs(2), "the address is gone", || !node.has_address(protocol.vip()));
 }
 
 #[test]
 fn an_address_goes_without_the_others_of_its_subnet() {
-    differs("an_address_goes_without_the_others_of_its_subnet", || {
+    fails_in_keepalived("an_address_goes_without_the_others_of_its_subnet", || {
         let lab = Lab::new(1);
-        let place = lab.place(1);
+        let host = lab.host(1);
         let configuration = |first: &str| {
             let lines = ["virtual_ipaddress_excluded {", first, "10.9.0.2/24", "}"];
             Protocol::V3.configuration(1, HIGH, &lines)
         };
-        let node = place.start(Program::Subject, &configuration("10.9.0.1/24"));
+        let node = host.start(Program::Subject, &configuration("10.9.0.1/24"));
         wait_for_vip(&lab, &node, Protocol::V3);
         lab.wait(SLACK, "both of a subnet", || {
             node.has_address("10.9.0.1/24") && node.has_address("10.9.0.2/24")
@@ -81,7 +81,7 @@ fn an_address_goes_without_the_others_of_its_subnet() {
         node.signal(Signal::SIGHUP);
         lab.wait(Duration::from_secs(5), "the first is gone", || !node.has_address("10.9.0.1/24"));
         lab.assert_holds(Duration::from_secs(1), "the second stays", || node.has_address("10.9.0.2/24"));
-        assert_eq!(place.count_removals("10.9.0.2/24"), 0);
+        assert_eq!(host.count_removals("10.9.0.2/24"), 0);
         node.assert_logged("Entering MASTER STATE", 1);
     });
 }
@@ -90,33 +90,33 @@ fn an_address_goes_without_the_others_of_its_subnet() {
 fn promote_secondaries_is_set_while_the_daemon_runs() {
     const SETTING: &str = "net/ipv4/conf/eth0/promote_secondaries";
     let lab = Lab::new(1);
-    let place = lab.place(1);
+    let host = lab.host(1);
     let second = "10.9.0.2/24";
     let lines = ["promote_secondaries", "virtual_ipaddress_excluded {", "10.9.0.1/24", second, "}"];
-    let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &lines));
+    let node = host.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &lines));
     wait_for_vip(&lab, &node, Protocol::V3);
     lab.wait(SLACK, "both of a subnet", || node.has_address("10.9.0.1/24") && node.has_address(second));
-    assert_eq!(place.sysctl(SETTING), "1");
+    assert_eq!(host.sysctl(SETTING), "1");
     node.stop(Duration::from_secs(5));
-    assert_eq!(place.sysctl(SETTING), "0");
+    assert_eq!(host.sysctl(SETTING), "0");
 }
 
 #[test]
 fn promote_secondaries_is_set_on_an_interface_that_comes_later() {
-    differs("promote_secondaries_is_set_on_an_interface_that_comes_later", || {
+    fails_in_keepalived("promote_secondaries_is_set_on_an_interface_that_comes_later", || {
         const SETTING: &str = "net/ipv4/conf/eth0/promote_secondaries";
         let lab = Lab::new(1);
-        let place = lab.place(1);
+        let host = lab.host(1);
         let node =
-            place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["promote_secondaries"]));
+            host.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["promote_secondaries"]));
         wait_for_vip(&lab, &node, Protocol::V3);
-        place.ip("link del eth0");
+        host.ip("link del eth0");
         lab.reconnect(1);
         lab.wait(Duration::from_secs(5), "the setting is applied to the new interface", || {
-            place.sysctl(SETTING) == "1"
+            host.sysctl(SETTING) == "1"
         });
         node.stop(Duration::from_secs(5));
-        assert_eq!(place.sysctl(SETTING), "0");
+        assert_eq!(host.sysctl(SETTING), "0");
     });
 }
 
@@ -124,16 +124,16 @@ fn promote_secondaries_is_set_on_an_interface_that_comes_later() {
 fn a_process_that_keeps_removing_the_vip_is_logged_once() {
     let protocol = Protocol::V3;
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
+    let node = lab.host(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
     // All removals come from one process, as they would from a network manager.
-    let mut batch = Batch::new(node.place().namespace());
+    let mut batch = Batch::new(node.host().namespace());
     for removals in 1..=4 {
         wait_for_vip(&lab, &node, protocol);
         lab.assert_holds(Duration::from_millis(100), "the node has the address", || {
             node.has_address(protocol.vip())
         });
         batch.run("address del 10.0.0.100/24 dev eth0");
-        let gone = || node.place().count_removals("10.0.0.100/24") >= removals;
+        let gone = || node.host().count_removals("10.0.0.100/24") >= removals;
         lab.wait(SLACK, "the address is gone", gone);
     }
     wait_for_vip(&lab, &node, protocol);
@@ -172,12 +172,12 @@ impl Batch {
 /// The kernel rejects IPv6 addresses while `disable_ipv6` is set, and accepts them once it is cleared.
 #[test]
 fn a_rejected_address_is_retried_while_it_is_configured() {
-    differs("a_rejected_address_is_retried_while_it_is_configured", || {
+    fails_in_keepalived("a_rejected_address_is_retried_while_it_is_configured", || {
         let lab = Lab::new(1);
         let capture = Capture::start(&lab);
-        let place = lab.place(1);
+        let host = lab.host(1);
         let switch_off =
-            |value| place.namespace().inside(|| write_sysctl("net/ipv6/conf/eth0/disable_ipv6", value));
+            |value| host.namespace().inside(|| write_sysctl("net/ipv6/conf/eth0/disable_ipv6", value));
         let plain = Protocol::V2.configuration(1, 255, &["garp_master_delay 0"]);
         let text = plain.replacen(
             "virtual_ipaddress",
@@ -185,7 +185,7 @@ fn a_rejected_address_is_retried_while_it_is_configured() {
             1,
         );
         switch_off("1");
-        let node = place.start(Program::Subject, &text);
+        let node = host.start(Program::Subject, &text);
         let refused = || node.count_log("2001:db8::100/64 on interface");
         lab.wait(LIMIT, "the node holds the VIP and logs the rejected address", || {
             node.has_address("10.0.0.100/24") && refused() == 1
@@ -220,19 +220,19 @@ fn a_rejected_address_is_retried_while_it_is_configured() {
 #[test]
 fn an_address_that_was_refused_is_not_taken_by_a_node_that_gave_up_without_it() {
     let lab = Lab::new(1).with_second_link();
-    let place = lab.place(1);
-    place.namespace().inside(|| write_sysctl("net/ipv6/conf/eth1/disable_ipv6", "1"));
+    let host = lab.host(1);
+    host.namespace().inside(|| write_sysctl("net/ipv6/conf/eth1/disable_ipv6", "1"));
     let lines = ["virtual_ipaddress_excluded {", "2001:db8:1::100/64 dev eth1 no_track", "}"];
-    let node = place.start(Program::Subject, &Protocol::V2.configuration(1, 255, &lines));
+    let node = host.start(Program::Subject, &Protocol::V2.configuration(1, 255, &lines));
     wait_for_vip(&lab, &node, Protocol::V2);
-    let number = place.namespace().inside(|| nix::net::if_::if_nametoindex("eth1")).unwrap();
-    place.ip("link del eth1");
-    place.unplug();
+    let number = host.namespace().inside(|| nix::net::if_::if_nametoindex("eth1")).unwrap();
+    host.ip("link del eth1");
+    host.unplug();
     lab.wait(LIMIT, "the node gives up", || {
         node.count_log("Entering FAULT STATE") == 1 && !node.has_address("10.0.0.100/24")
     });
-    place.ip(&format!("link add eth1 index {number} type veth"));
-    place.ip("link set eth1 up");
+    host.ip(&format!("link add eth1 index {number} type veth"));
+    host.ip("link set eth1 up");
     lab.assert_holds(Duration::from_secs(4), "the unwanted address stays absent", || {
         !node.has_address("2001:db8:1::100/64")
     });
@@ -247,28 +247,28 @@ mod exclusive {
     /// notifications.
     #[test]
     fn a_vip_removed_during_a_netlink_overflow_is_restored() {
-        differs("a_vip_removed_during_a_netlink_overflow_is_restored", || {
+        fails_in_keepalived("a_vip_removed_during_a_netlink_overflow_is_restored", || {
             let protocol = Protocol::V3;
             let lab = Lab::new(1);
             // With a short advert interval, the daemon would assume that a peer took over during the pause,
             // and restore everything anyway.
             let text =
                 protocol.configuration(1, 255, &["state MASTER"]).replace("advert_int 0.3", "advert_int 30");
-            let node = lab.place(1).start(Program::Subject, &text);
+            let node = lab.host(1).start(Program::Subject, &text);
             wait_for_vip(&lab, &node, protocol);
             let worker = node.worker().expect("the vrrp pid file names a process");
             // The supervisor is stopped too, because it would kill the worker as hung.
             node.signal(Signal::SIGSTOP);
             kill(worker, Signal::SIGSTOP).unwrap();
             // 20,000 notifications about unrelated addresses.
-            let mut batch = Batch::new(node.place().namespace());
+            let mut batch = Batch::new(node.host().namespace());
             for n in 0..10_000 {
                 let address = format!("127.2.{}.{}/32 dev lo", n / 250, n % 250 + 1);
                 batch.run(&format!("address add {address}"));
                 batch.run(&format!("address del {address}"));
             }
             batch.end();
-            node.place().ip("address del 10.0.0.100/24 dev eth0");
+            node.host().ip("address del 10.0.0.100/24 dev eth0");
             assert!(!node.has_address(protocol.vip()));
             node.signal(Signal::SIGCONT);
             kill(worker, Signal::SIGCONT).unwrap();
@@ -285,7 +285,7 @@ mod exclusive {
         let lab = Lab::new(1);
         let addresses: String = (1..=COUNT).map(|n| format!("2001:db8:9::{n:x}/128\n")).collect();
         let lines = ["virtual_ipaddress_excluded {", &addresses, "}"];
-        let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, 255, &lines));
+        let node = lab.host(1).start(Program::Subject, &Protocol::V3.configuration(1, 255, &lines));
         let last = format!("2001:db8:9::{COUNT:x}/128");
         lab.wait(Duration::from_secs(30), "all are there", || node.has_address(&last));
         node.signal(Signal::SIGTERM);
@@ -298,15 +298,15 @@ mod exclusive {
     fn a_stop_leaves_undone_what_is_still_to_be_added() {
         const COUNT: u32 = 20_000;
         let lab = Lab::new(1);
-        let place = lab.place(1);
+        let host = lab.host(1);
         let addresses: String = (1..=COUNT).map(|n| format!("2001:db8:9::{n:x}/128\n")).collect();
         let lines = ["state MASTER", "virtual_ipaddress_excluded {", &addresses, "}"];
-        let node = place.start(Program::Subject, &Protocol::V3.configuration(1, 255, &lines));
+        let node = host.start(Program::Subject, &Protocol::V3.configuration(1, 255, &lines));
         lab.wait(Duration::from_secs(30), "the first effect is visible", || {
             node.has_address("2001:db8:9::1/128")
         });
         node.stop(Duration::from_secs(30));
-        assert_eq!(place.count_events(&format!("2001:db8:9::{COUNT:x}/128")), 0, "the last one never came");
+        assert_eq!(host.count_events(&format!("2001:db8:9::{COUNT:x}/128")), 0, "the last one never came");
         assert!(!node.has_address("2001:db8:9::1/128"));
     }
 }

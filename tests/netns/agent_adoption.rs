@@ -93,9 +93,9 @@ impl Pair {
             fs::write(files.path(1, flag), "").unwrap();
         }
         let first =
-            lab.place(1).start_copy_of(binary, &files.configuration(1, &["fs", "db"], start_timeout), &[]);
+            lab.host(1).start_copy_of(binary, &files.configuration(1, &["fs", "db"], start_timeout), &[]);
         lab.wait(TIMEOUT, "node 1 starts db", || files.log(1).ends_with("start db"));
-        let second = lab.place(2).start(Program::Subject, &files.configuration(2, &["fs", "db"], 60));
+        let second = lab.host(2).start(Program::Subject, &files.configuration(2, &["fs", "db"], 60));
         lab.wait(TIMEOUT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
         let pair = Self { first, second, files, lab };
         pair.clear("quiet");

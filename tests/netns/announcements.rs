@@ -32,7 +32,7 @@ fn configuration(global: &str, lines: &str, root: &str) -> String {
 fn announced(configuration: &str, wanted: usize) -> Vec<(Duration, String)> {
     let lab = Lab::new(1);
     let capture = Capture::start(&lab);
-    let node = lab.place(1).start(Program::Subject, configuration);
+    let node = lab.host(1).start(Program::Subject, configuration);
     lab.wait(Duration::from_secs(5), "the node is MASTER", || node.count_log("Entering MASTER STATE") == 1);
     // Three more intervals show that no extra announcement follows.
     let span = GAP * u32::try_from(wanted + 3).unwrap();
@@ -66,12 +66,12 @@ fn one_group_without_an_interval_for_arp_lets_bursts_go() {
 fn queued_announcements_are_dropped_on_leaving_master() {
     let lab = Lab::new(1);
     let global = "vrrp_garp_interval 0.2\n    vrrp_garp_master_delay 0";
-    let node = lab.place(1).start(Program::Subject, &configuration(global, "", ""));
+    let node = lab.host(1).start(Program::Subject, &configuration(global, "", ""));
     lab.wait(Duration::from_secs(5), "the node is MASTER", || node.has_address("10.0.0.111/24"));
-    node.place().unplug();
+    node.host().unplug();
     lab.wait(Duration::from_secs(5), "the node is in FAULT", || node.count_log("Entering FAULT STATE") == 1);
     let capture = Capture::start(&lab);
-    node.place().plug();
+    node.host().plug();
     lab.wait(Duration::from_secs(5), "the node runs again", || node.count_log("Entering MASTER STATE") == 2);
     lab.assert_holds(GAP * 15, "the daemon runs", || node.exit_status().is_none());
     let sent = capture.frames().announcements;
@@ -85,21 +85,21 @@ fn queued_announcements_are_dropped_on_leaving_master() {
 /// per period.
 #[test]
 fn refreshes_do_not_multiply_with_masterships() {
-    crate::known_differences::differs("refreshes_do_not_multiply_with_masterships", || {
+    crate::known_differences::fails_in_keepalived("refreshes_do_not_multiply_with_masterships", || {
         let lab = Lab::new(1);
         let global = "vrrp_garp_master_delay 1\n    vrrp_garp_master_repeat 1";
         let text = configuration(global, "garp_master_refresh 2", "");
-        let node = lab.place(1).start(Program::Subject, &text);
+        let node = lab.host(1).start(Program::Subject, &text);
         for mastership in 1..=3 {
             let wanted = mastership;
             lab.wait(Duration::from_secs(5), "the node is MASTER", || {
                 node.count_log("Entering MASTER STATE") == wanted
             });
-            node.place().unplug();
+            node.host().unplug();
             lab.wait(Duration::from_secs(5), "the node is in FAULT", || {
                 node.count_log("Entering FAULT STATE") == wanted
             });
-            node.place().plug();
+            node.host().plug();
         }
         lab.wait(Duration::from_secs(9), "the node is MASTER again", || {
             node.count_log("Entering MASTER STATE") == 4
@@ -117,41 +117,47 @@ fn refreshes_do_not_multiply_with_masterships() {
 #[test]
 fn a_deleted_no_track_address_is_not_announced_until_it_returns() {
     const LIMIT: Duration = Duration::from_secs(20);
-    crate::known_differences::differs("a_deleted_no_track_address_is_not_announced_until_it_returns", || {
-        let lab = Lab::new(1);
-        let lines = [
-            "garp_master_delay 1\ngarp_master_refresh 1\nvirtual_ipaddress_excluded {",
-            "10.0.0.111/32 no_track\n2001:db8::111/128 no_track\n10.0.0.112/32 no_track\n}",
-        ];
-        let text = Protocol::V3.configuration(1, HIGH, &lines);
-        let node = lab.place(1).start(Program::Subject, &text);
-        let reload = |text: &str, count| {
-            node.write_configuration(text);
-            node.signal(Signal::SIGHUP);
-            lab.wait(LIMIT, "the reload completes", || node.count_log("Reload complete") == count);
-        };
-        lab.wait(LIMIT, "the addresses are added", || node.has_address("10.0.0.112/32"));
-        node.place().ip("address del 10.0.0.111/32 dev eth0");
-        node.place().ip("address del 2001:db8::111/128 dev eth0");
-        // A reload reads all pending notifications, so the worker has seen both deletions afterwards.
-        reload(&text, 1);
+    crate::known_differences::fails_in_keepalived(
+        "a_deleted_no_track_address_is_not_announced_until_it_returns",
+        || {
+            let lab = Lab::new(1);
+            let lines = [
+                "garp_master_delay 1\ngarp_master_refresh 1\nvirtual_ipaddress_excluded {",
+                "10.0.0.111/32 no_track\n2001:db8::111/128 no_track\n10.0.0.112/32 no_track\n}",
+            ];
+            let text = Protocol::V3.configuration(1, HIGH, &lines);
+            let node = lab.host(1).start(Program::Subject, &text);
+            let reload = |text: &str, count| {
+                node.write_configuration(text);
+                node.signal(Signal::SIGHUP);
+                lab.wait(LIMIT, "the reload completes", || node.count_log("Reload complete") == count);
+            };
+            lab.wait(LIMIT, "the addresses are added", || node.has_address("10.0.0.112/32"));
+            node.host().ip("address del 10.0.0.111/32 dev eth0");
+            node.host().ip("address del 2001:db8::111/128 dev eth0");
+            // A reload reads all pending notifications, so the worker has seen both deletions afterwards.
+            reload(&text, 1);
 
-        // The addresses announced by `trigger` and by the delayed bursts and refreshes of the next three seconds.
-        let announced = |trigger: &dyn Fn()| {
-            let capture = Capture::start(&lab);
-            trigger();
-            lab.assert_holds(Duration::from_secs(3), "the daemon runs", || node.exit_status().is_none());
-            let sent = capture.frames().announcements;
-            ["10.0.0.111", "2001:db8::111", "10.0.0.112"]
-                .map(|address| sent.iter().any(|one| one.address == address))
-        };
-        let add_address_and_send_advert = || {
-            reload(&text.replace("10.0.0.112/32", "10.0.0.113/32\n10.0.0.112/32"), 2);
-            Wire::new(&lab.bridge, "br0").send(&losing_advert(1));
-        };
-        assert_eq!(announced(&add_address_and_send_advert), [false, false, true]);
-        assert_eq!(announced(&|| node.place().ip("address add 10.0.0.111/32 dev eth0")), [true, false, true]);
-    });
+            // The addresses announced by `trigger` and by the delayed bursts and refreshes of the next three seconds.
+            let announced = |trigger: &dyn Fn()| {
+                let capture = Capture::start(&lab);
+                trigger();
+                lab.assert_holds(Duration::from_secs(3), "the daemon runs", || node.exit_status().is_none());
+                let sent = capture.frames().announcements;
+                ["10.0.0.111", "2001:db8::111", "10.0.0.112"]
+                    .map(|address| sent.iter().any(|one| one.address == address))
+            };
+            let add_address_and_send_advert = || {
+                reload(&text.replace("10.0.0.112/32", "10.0.0.113/32\n10.0.0.112/32"), 2);
+                Wire::new(&lab.bridge, "br0").send(&losing_advert(1));
+            };
+            assert_eq!(announced(&add_address_and_send_advert), [false, false, true]);
+            assert_eq!(
+                announced(&|| node.host().ip("address add 10.0.0.111/32 dev eth0")),
+                [true, false, true]
+            );
+        },
+    );
 }
 
 /// Tests that run alone, because they allow only 50 ms of jitter and a wait for the RTNL lock can delay the

@@ -5,7 +5,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 
 use crate::cli::run_command;
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::pair::{Pair, SubjectIs, wait_for_vip};
@@ -19,7 +19,7 @@ fn sequence(frame: &[u8]) -> u32 {
 }
 
 /// Returns the frames with an authentication header that `node` has sent.
-fn sealed_by(tap: &Tap, node: u8) -> Vec<Vec<u8>> {
+fn ah_frames_from(tap: &Tap, node: u8) -> Vec<Vec<u8>> {
     tap.frames().into_iter().filter(|frame| frame[23] == 51 && frame[29] == node).collect()
 }
 
@@ -34,10 +34,10 @@ fn a_new_master_continues_the_received_sequence_numbers() {
         let pair = Pair::settled(Protocol::V2Ah, subject);
         let tap = Tap::new(&pair.lab);
         let interval = Protocol::V2Ah.interval();
-        pair.lab.wait(interval * 3, "an advert", || !sealed_by(&tap, 1).is_empty());
+        pair.lab.wait(interval * 3, "an advert", || !ah_frames_from(&tap, 1).is_empty());
         pair.master.kill();
         pair.wait_for_takeover();
-        let (before, after) = (sealed_by(&tap, 1), sealed_by(&tap, 2));
+        let (before, after) = (ah_frames_from(&tap, 1), ah_frames_from(&tap, 2));
         assert_eq!(sequence(&after[0]), sequence(before.last().unwrap()) + 1, "{subject:?}");
     }
 }
@@ -46,34 +46,34 @@ fn a_new_master_continues_the_received_sequence_numbers() {
 fn a_reload_goes_on_counting() {
     let pair = Pair::settled(Protocol::V2Ah, SubjectIs::Master);
     let tap = Tap::new(&pair.lab);
-    pair.lab.wait(Duration::from_secs(3), "an advert", || !sealed_by(&tap, 1).is_empty());
+    pair.lab.wait(Duration::from_secs(3), "an advert", || !ah_frames_from(&tap, 1).is_empty());
     pair.master.write_configuration(&Protocol::V2Ah.configuration(1, HIGH - 1, &[]));
     pair.master.signal(Signal::SIGHUP);
     let reported = |frame: &Vec<u8>| frame[60] == HIGH - 1;
     pair.lab.wait(Duration::from_secs(4), "an advert after the reload", || {
-        sealed_by(&tap, 1).iter().any(reported)
+        ah_frames_from(&tap, 1).iter().any(reported)
     });
     pair.lab.assert_holds(pair.master_down(), "node 2 accepts the adverts", || {
         pair.backup.count_log("Entering MASTER") == 0
     });
-    let numbers: Vec<u32> = sealed_by(&tap, 1).iter().map(|frame| sequence(frame)).collect();
+    let numbers: Vec<u32> = ah_frames_from(&tap, 1).iter().map(|frame| sequence(frame)).collect();
     assert!(numbers.windows(2).all(|pair| pair[1] == pair[0] + 1), "{numbers:?}");
 }
 
 #[test]
 fn adverts_of_a_replacement_worker_are_accepted() {
-    differs("adverts_of_a_replacement_worker_are_accepted", || {
+    fails_in_keepalived("adverts_of_a_replacement_worker_are_accepted", || {
         for protocol in [Protocol::V2Ah, Protocol::V2AhUnicast, Protocol::V2Hmac] {
             let pair = Pair::settled(protocol, SubjectIs::Master);
             let worker = pair.master.worker().expect("the vrrp pid file names a process");
             kill(worker, Signal::SIGKILL).unwrap();
-            let serves = || {
+            let holds_vip = || {
                 pair.master.has_address(protocol.vip()) && pair.backup.count_log("Entering MASTER STATE") == 0
             };
             pair.lab.assert_holds(
                 pair.master_down() * 2,
                 "node 2 accepts the adverts of the new worker",
-                serves,
+                holds_vip,
             );
             assert_eq!(pair.validated_frames().of(2).count(), 0, "{protocol:?}");
         }
@@ -92,28 +92,28 @@ fn a_restarted_node_is_accepted_by_peers_that_know_its_sequence_numbers() {
             pair.backup.count_log("Entering MASTER STATE") == 0
         });
         pair.master.kill();
-        pair.master.place().ip("address del 10.0.0.100/24 dev eth0");
-        let again = pair.lab.place(1).start(program, &protocol.configuration(1, HIGH, &[]));
+        pair.master.host().ip("address del 10.0.0.100/24 dev eth0");
+        let again = pair.lab.host(1).start(program, &protocol.configuration(1, HIGH, &[]));
         let agreed = || again.has_address(protocol.vip()) && !pair.backup.has_address(protocol.vip());
         pair.lab.wait(protocol.master_down(LOW) * 3, "node 1 holds the VIP, node 2 does not", agreed);
         // A node that reuses old sequence numbers is rejected until it has received an advert from its peer.
-        let _settling = pair.lab.bell.wait(protocol.master_down(LOW), || false);
+        let _settling = pair.lab.notifier.wait(protocol.master_down(LOW), || false);
         pair.lab.assert_holds(protocol.master_down(LOW), "only node 1 holds the VIP", agreed);
     }
 }
 
 #[test]
 fn a_master_that_restarts_immediately_is_accepted_immediately() {
-    differs("a_master_that_restarts_immediately_is_accepted_immediately", || {
+    fails_in_keepalived("a_master_that_restarts_immediately_is_accepted_immediately", || {
         let protocol = Protocol::V2Ah;
         let pair = Pair::settled(protocol, SubjectIs::Master);
         let claims = || pair.backup.count_log("Entering MASTER STATE") > 0;
         pair.lab.assert_holds(protocol.interval() * 3, "node 2 is BACKUP", || !claims());
         pair.master.kill();
-        pair.master.place().ip("address del 10.0.0.100/24 dev eth0");
-        let again = pair.lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
-        let serves = || again.has_address(protocol.vip());
-        pair.lab.wait(protocol.master_down(HIGH) + Duration::from_secs(2), "node 1 holds the VIP", serves);
+        pair.master.host().ip("address del 10.0.0.100/24 dev eth0");
+        let again = pair.lab.host(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
+        let holds_vip = || again.has_address(protocol.vip());
+        pair.lab.wait(protocol.master_down(HIGH) + Duration::from_secs(2), "node 1 holds the VIP", holds_vip);
         // Node 2 waits longer than node 1 only by the difference in skew time, which a slow start may use up.
         let claimed_before = claims();
         pair.lab.assert_holds(protocol.master_down(LOW) * 2, "node 2 accepts the adverts", || {
@@ -143,7 +143,7 @@ fn replay(protocol: Protocol, recorded: impl Fn(&Tap) -> Vec<Vec<u8>>) {
 
 #[test]
 fn replayed_ah_adverts_do_not_delay_a_takeover() {
-    replay(Protocol::V2Ah, |tap| sealed_by(tap, 1));
+    replay(Protocol::V2Ah, |tap| ah_frames_from(tap, 1));
 }
 
 #[test]
@@ -153,7 +153,7 @@ fn replayed_signed_adverts_do_not_delay_a_takeover() {
 
 #[test]
 fn replays_are_known_after_a_reload() {
-    differs("replays_are_known_after_a_reload", || {
+    fails_in_keepalived("replays_are_known_after_a_reload", || {
         let protocol = Protocol::V3Hmac;
         let pair = Pair::settled(protocol, SubjectIs::Backup);
         let tap = Tap::new(&pair.lab);
@@ -169,9 +169,9 @@ fn replays_are_known_after_a_reload() {
         });
         let wire = Wire::new(&pair.lab.bridge, "br0");
         frames.iter().for_each(|frame| wire.send(frame));
-        let serves =
+        let holds_vip =
             || pair.backup.has_address(protocol.vip()) && pair.backup.count_log("Entering BACKUP") == 1;
-        pair.lab.assert_holds(protocol.interval() * 2, "node 2 keeps the VIP", serves);
+        pair.lab.assert_holds(protocol.interval() * 2, "node 2 keeps the VIP", holds_vip);
     });
 }
 
@@ -182,7 +182,7 @@ fn in_mode(mode: &str, node: usize, priority: u8) -> String {
 }
 
 fn start(lab: &Lab, node: usize, program: Program, text: &str) -> Node {
-    lab.place(node).start(program, text)
+    lab.host(node).start(program, text)
 }
 
 #[test]
@@ -251,7 +251,7 @@ fn an_instance_whose_key_is_unusable_never_advertises_without_authentication() {
         )
     };
     let tap = Tap::new(&lab);
-    let node = lab.place(1).start_copy(&with_other("10.0.0.101/24"), &[]);
+    let node = lab.host(1).start_copy(&with_other("10.0.0.101/24"), &[]);
     lab.wait(LIMIT, "the other instance holds its VIP", || node.has_address("10.0.0.101/24"));
     assert!(run_command(&node, &["why", "VI_1"]).1.contains("authentication is unusable"));
 
@@ -270,5 +270,5 @@ fn an_instance_whose_key_is_unusable_never_advertises_without_authentication() {
         assert_eq!(status, Some(1), "{output}");
         assert!(output.contains("the authentication of vrrp_instance `VI_1` is unusable"), "{output}");
     }
-    assert_eq!(node.place().count_removals("10.0.0.100/24"), 0);
+    assert_eq!(node.host().count_removals("10.0.0.100/24"), 0);
 }

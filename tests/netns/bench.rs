@@ -45,7 +45,7 @@ impl Bench {
 
     pub(crate) fn start_at(&self, node: usize, program: Program, priority: u8, lines: &[&str]) -> Node {
         let lines = [&["use_vmac"], lines].concat();
-        self.lab.place(node).start(program, &self.protocol.configuration(node, priority, &lines))
+        self.lab.host(node).start(program, &self.protocol.configuration(node, priority, &lines))
     }
 
     /// Starts the router under test and keeps it in BACKUP with higher-priority adverts.
@@ -55,9 +55,9 @@ impl Bench {
 
     pub(crate) fn start_backup_of(&self, high: &Forged, priority: u8, lines: &[&str]) -> Node {
         let node = self.start(priority, lines);
-        let began = Instant::now();
+        let started_at = Instant::now();
         while node.count_log("Entering BACKUP STATE") == 0 {
-            assert!(began.elapsed() < START, "the node is not BACKUP after {START:?}");
+            assert!(started_at.elapsed() < START, "the node is not BACKUP after {START:?}");
             self.advertise(high, 1);
         }
         self.advertise(high, 2);
@@ -134,7 +134,7 @@ impl Bench {
     /// `after`.
     pub(crate) fn vip_macs_after(&self, after: Duration) -> BTreeSet<[u8; 6]> {
         let vip = octets(self.vip());
-        let tells = |frame: &Frame| {
+        let publishes_vip = |frame: &Frame| {
             let bytes = &frame.bytes;
             if self.is_ipv6() {
                 // ICMPv6 type 136 for the VIP, with a target link-layer address option.
@@ -148,12 +148,12 @@ impl Bench {
             }
         };
         let hardware = if self.is_ipv6() { 80..86 } else { 22..28 };
-        let telling = self.tap.filter(|frame| frame.at > after && tells(frame));
-        telling.iter().map(|frame| frame.bytes[hardware.clone()].try_into().unwrap()).collect()
+        let publishing = self.tap.filter(|frame| frame.at > after && publishes_vip(frame));
+        publishing.iter().map(|frame| frame.bytes[hardware.clone()].try_into().unwrap()).collect()
     }
 
     /// Whether the router under test sent this advert.
-    pub(crate) fn is_of_subject(&self, advert: &Frame) -> bool {
+    pub(crate) fn is_from_subject(&self, advert: &Frame) -> bool {
         let source = if self.is_ipv6() { 22..38 } else { 26..30 };
         advert.bytes[source] == octets(self.subject())
     }

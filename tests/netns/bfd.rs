@@ -72,8 +72,8 @@ impl Neighbors {
     /// Starts the neighbors on nodes 2 and 3, and waits until all sessions with `ours` are up.
     fn start(lab: &Lab, ours: &Node) -> Self {
         let neighbors = Self {
-            single_hop: lab.place(2).start(Program::Peer, &single_hop(1)),
-            multihop: lab.place(3).start(Program::Subject, &multihop(3, 1)),
+            single_hop: lab.host(2).start(Program::Peer, &single_hop(1)),
+            multihop: lab.host(3).start(Program::Subject, &multihop(3, 1)),
         };
         wait_until_up(lab, &[ours, &neighbors.single_hop], &SINGLE_HOP);
         wait_until_up(lab, &[ours, &neighbors.multihop], &MULTIHOP);
@@ -106,8 +106,8 @@ fn bfd_process(node: &Node) -> Option<Pid> {
 /// it restarts, and end when node 1 stops.
 fn follow_keepalived(our_sessions: &str, their_sessions: &str, names: &[&str]) {
     let lab = Lab::new(2);
-    let ours = lab.place(1).start(Program::Subject, our_sessions);
-    let theirs = lab.place(2).start(Program::Peer, their_sessions);
+    let ours = lab.host(1).start(Program::Subject, our_sessions);
+    let theirs = lab.host(2).start(Program::Peer, their_sessions);
     wait_until_up(&lab, &[&ours, &theirs], names);
     let is_fast = || ours.count_log("Detection time is 1000000 us") == names.len();
     lab.wait(UP_TIMEOUT, "the configured intervals take effect", is_fast);
@@ -144,8 +144,8 @@ fn either_end_may_wait_for_the_other() {
     for passive in [Program::Subject, Program::Peer] {
         let lab = Lab::new(2);
         let lines = |program| if program == passive { "passive" } else { "" };
-        let ours = lab.place(1).start(Program::Subject, &block("a", 2, false, lines(Program::Subject)));
-        let theirs = lab.place(2).start(Program::Peer, &block("a", 1, false, lines(Program::Peer)));
+        let ours = lab.host(1).start(Program::Subject, &block("a", 2, false, lines(Program::Subject)));
+        let theirs = lab.host(2).start(Program::Peer, &block("a", 1, false, lines(Program::Peer)));
         wait_until_up(&lab, &[&ours, &theirs], &["a"]);
     }
 }
@@ -153,7 +153,7 @@ fn either_end_may_wait_for_the_other() {
 #[test]
 fn no_neighbor_notices_reloads_and_crashes_of_the_bfd_process() {
     let lab = Lab::new(3);
-    let ours = lab.place(1).start(Program::Subject, &Neighbors::sessions());
+    let ours = lab.host(1).start(Program::Subject, &Neighbors::sessions());
     let neighbors = Neighbors::start(&lab, &ours);
     let are_started = |count: usize| {
         let started = || ours.count_log("Starting BFD child process") == count;
@@ -180,7 +180,7 @@ fn no_neighbor_notices_reloads_and_crashes_of_the_bfd_process() {
 #[test]
 fn no_neighbor_notices_that_another_program_takes_over() {
     let lab = Lab::new(3);
-    let ours = lab.place(1).start_copy(&Neighbors::sessions(), &[]);
+    let ours = lab.host(1).start_copy(&Neighbors::sessions(), &[]);
     let neighbors = Neighbors::start(&lab, &ours);
     for _ in 0..2 {
         let before = bfd_process(&ours);
@@ -212,8 +212,8 @@ fn frame(source: u8, ttl: u8, packet: &[u8]) -> Vec<u8> {
 fn what_is_sent_is_what_keepalived_sends() {
     let packets = |program: Program| {
         let lab = Lab::new(2);
-        let ours = lab.place(1).start(program, &block("a", 2, false, ""));
-        let theirs = lab.place(2).start(Program::Peer, &block("a", 1, false, ""));
+        let ours = lab.host(1).start(program, &block("a", 2, false, ""));
+        let theirs = lab.host(2).start(Program::Peer, &block("a", 1, false, ""));
         let mut tcpdump = Command::new("tcpdump");
         tcpdump.args(["-i", "br0", "-c", "12", "-Z", "root", "-w", "-"]);
         tcpdump.arg("udp dst port 3784 and src host 10.0.0.1").stderr(Stdio::null());
@@ -238,7 +238,7 @@ fn what_is_sent_is_what_keepalived_sends() {
 
 /// FRR's zebra and bfdd on one node. Both are killed on drop.
 struct Frr {
-    place: Host,
+    host: Host,
     daemons: Vec<Child>,
     log: Lines,
     directory: TempDir,
@@ -246,7 +246,7 @@ struct Frr {
 
 impl Frr {
     fn start(lab: &Lab, number: usize, configuration: &str) -> Self {
-        let place = lab.place(number);
+        let host = lab.host(number);
         let frr = User::from_name("frr").unwrap().expect("the package frr is needed");
         let directory = TempDir::with_prefix("vrrpd-frr-").unwrap();
         chown(directory.path(), Some(frr.uid), Some(frr.gid)).unwrap();
@@ -263,15 +263,15 @@ impl Frr {
             }
             command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
             let mut child =
-                place.namespace().inside(move || command.spawn()).expect("the package frr is needed");
-            log.follow(child.stdout.take().unwrap(), &lab.bell);
+                host.namespace().inside(move || command.spawn()).expect("the package frr is needed");
+            log.follow(child.stdout.take().unwrap(), &lab.notifier);
             child
         };
         let zebra = start("zebra");
         lab.wait(UP_TIMEOUT, "zebra listens", || path("zserv").exists());
         let daemons = vec![zebra, start("bfdd")];
         lab.wait(UP_TIMEOUT, "bfdd listens", || path("bfdd.vty").exists());
-        Self { place, daemons, log, directory }
+        Self { host, daemons, log, directory }
     }
 
     /// Applies a configuration command to a BFD peer through vtysh.
@@ -285,7 +285,7 @@ impl Frr {
 
 impl Drop for Frr {
     fn drop(&mut self) {
-        self.place.namespace().kill_all();
+        self.host.namespace().kill_all();
         self.daemons.iter_mut().for_each(|daemon| drop(daemon.wait()));
         if std::thread::panicking() {
             eprintln!("log of FRR:\n{}", self.log.text());
@@ -306,7 +306,7 @@ fn frr_is_a_neighbor_over_both_families_that_may_go_out_of_service() {
     ];
     let peers = peers.map(|peer| format!(" {peer}\n {timers}")).concat();
     let frr = Frr::start(&lab, 2, &format!("bfd\n{peers}exit\n"));
-    let ours = lab.place(1).start(Program::Subject, &(single_hop(2) + &multihop(1, 2)));
+    let ours = lab.host(1).start(Program::Subject, &(single_hop(2) + &multihop(1, 2)));
     let names = [SINGLE_HOP, MULTIHOP].concat();
     wait_until_up(&lab, &[&ours], &names);
     frr.configure_peer(PEER, "shutdown");
@@ -326,14 +326,14 @@ mod exclusive {
     #[test]
     fn packets_that_are_wrong_or_forged_are_dropped_and_counted() {
         let lab = Lab::new(2);
-        let ours = lab.place(1).start(Program::Subject, &block("a", 2, false, ""));
-        let theirs = lab.place(2).start(Program::Peer, &block("a", 1, false, ""));
+        let ours = lab.host(1).start(Program::Subject, &block("a", 2, false, ""));
+        let theirs = lab.host(2).start(Program::Peer, &block("a", 1, false, ""));
         wait_until_up(&lab, &[&ours, &theirs], &["a"]);
         let wire = Wire::new(&lab.bridge, "br0");
         let down = [0x20, 0x40, 3, 24, 0, 0, 0, 9, 0, 0, 0, 0, 0, 15, 66, 64, 0, 15, 66, 64, 0, 0, 0, 0];
-        let with = |place: usize, byte: u8| {
+        let with = |offset: usize, byte: u8| {
             let mut packet = down;
-            packet[place] = byte;
+            packet[offset] = byte;
             packet
         };
         // One invalid field per packet, then packets that match no session: an unknown sender or an unknown
@@ -344,9 +344,9 @@ mod exclusive {
         let mut frames: Vec<_> = wrong.map(of_neighbor).collect();
         frames.extend([frame(2, 254, &down), frame(7, 255, &down)]);
         frames.extend((0..=255).map(|byte| of_neighbor(with(8, byte.max(1)))));
-        let began = Instant::now();
+        let started_at = Instant::now();
         let mut sent = 0;
-        while began.elapsed() < Duration::from_secs(3) {
+        while started_at.elapsed() < Duration::from_secs(3) {
             frames.iter().for_each(|frame| wire.send(frame));
             sent += frames.len();
         }

@@ -26,7 +26,7 @@ const SECOND_VRID: u8 = 52;
 
 /// Marker frame (broadcast, local experimental EtherType). Once it is in the file, all earlier frames are
 /// too.
-const MARK: &[u8] =
+const END_MARKER: &[u8] =
     b"\xff\xff\xff\xff\xff\xff\x02\x00\x00\x00\x00\xfe\x88\xb5the capture ends here, says the observer....";
 const FILTER: &str = "ip proto 112 or ip proto 51 or ip6 proto 112 or arp or icmp6 or ether proto 0x88b5";
 /// The tshark fields to print, in the order that [`Frames::read`] expects.
@@ -59,7 +59,7 @@ pub(crate) struct Capture {
     bridge: Arc<Namespace>,
     tcpdump: RefCell<Child>,
     directory: TempDir,
-    bell: crate::notifier::Notifier,
+    notifier: crate::notifier::Notifier,
 }
 
 /// One captured VRRP advert.
@@ -76,7 +76,7 @@ pub(crate) struct Advert {
     pub(crate) version: u8,
     pub(crate) hop_limit: u8,
     pub(crate) auth_type: Option<u8>,
-    pub(crate) checksum_is_right: bool,
+    pub(crate) has_valid_checksum: bool,
 }
 
 /// A gratuitous ARP or an unsolicited neighbour advertisement.
@@ -111,19 +111,25 @@ impl Capture {
         command.arg(directory.path().join("pcap")).arg(FILTER).stderr(Stdio::piped()).stdout(Stdio::null());
         let mut tcpdump = lab.bridge.inside(move || command.spawn()).expect("tcpdump is needed");
         let output = Lines::default();
-        output.follow(tcpdump.stderr.take().unwrap(), &lab.bell);
+        output.follow(tcpdump.stderr.take().unwrap(), &lab.notifier);
         lab.wait(LIMIT, "tcpdump listens", || output.count(|line| line.contains("listening on")) > 0);
-        Self { bridge: Arc::clone(&lab.bridge), tcpdump: tcpdump.into(), directory, bell: lab.bell.clone() }
+        Self {
+            bridge: Arc::clone(&lab.bridge),
+            tcpdump: tcpdump.into(),
+            directory,
+            notifier: lab.notifier.clone(),
+        }
     }
 
     /// Stops the capture and decodes it with tshark.
     pub(crate) fn frames(&self) -> Frames {
         let path = self.directory.path().join("pcap");
-        Wire::new(&self.bridge, "br0").send(MARK);
+        Wire::new(&self.bridge, "br0").send(END_MARKER);
         // More adverts may follow the marker, so it is not necessarily at the end of the file.
-        let complete =
-            || fs::read(&path).is_ok_and(|bytes| bytes.windows(MARK.len()).any(|part| part == MARK));
-        assert!(self.bell.wait(LIMIT, complete).is_some(), "tcpdump did not see the end mark");
+        let complete = || {
+            fs::read(&path).is_ok_and(|bytes| bytes.windows(END_MARKER.len()).any(|part| part == END_MARKER))
+        };
+        assert!(self.notifier.wait(LIMIT, complete).is_some(), "tcpdump did not see the end mark");
         kill(Pid::from_raw(self.tcpdump.borrow().id().cast_signed()), Signal::SIGTERM).unwrap();
         let _status = self.tcpdump.borrow_mut().wait();
 
@@ -200,7 +206,7 @@ impl Frames {
                 version: number(version),
                 hop_limit: number(if ttl.is_empty() { hops } else { ttl }),
                 auth_type: auth.parse().ok(),
-                checksum_is_right: matches!(sum, "1" | "Good"),
+                has_valid_checksum: matches!(sum, "1" | "Good"),
             });
         } else if op == "2" {
             self.answers.push((sha.to_owned(), spa.to_owned()));
@@ -247,8 +253,8 @@ impl Frames {
     pub(crate) fn assert_valid(&self, protocol: Protocol) {
         assert!(!self.adverts.is_empty(), "no advert was captured");
         for advert in &self.adverts {
-            let judged = protocol.has_a_checksum_for_tshark();
-            assert!(advert.checksum_is_right || !judged, "tshark reports a bad checksum: {advert:?}");
+            let is_verifiable = protocol.is_checksum_verifiable();
+            assert!(advert.has_valid_checksum || !is_verifiable, "tshark reports a bad checksum: {advert:?}");
             assert_eq!(advert.version, protocol.version(), "{advert:?}");
             assert_eq!(advert.auth_type, protocol.auth_type(), "{advert:?}");
             assert_eq!(advert.hop_limit, protocol.hop_limit(), "{advert:?}");

@@ -8,6 +8,6 @@ use crate::node::Node;
 pub(crate) fn run_command(node: &Node, text: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
     let output = command.arg("-r").arg(node.directory().join("vrrp.pid")).args(text).output().unwrap();
-    let said = [output.stdout, output.stderr].concat();
-    (output.status.code(), String::from_utf8(said).unwrap())
+    let text = [output.stdout, output.stderr].concat();
+    (output.status.code(), String::from_utf8(text).unwrap())
 }

@@ -68,27 +68,30 @@ impl ArpProber {
         let (ends, notes) = (Arc::clone(&is_over), Arc::clone(&heard));
         let thread = std::thread::spawn(move || {
             while !ends.load(Ordering::Relaxed) {
-                let asked = Instant::now();
+                let requested_at = Instant::now();
                 cables.iter().for_each(send_probe);
                 std::thread::park_timeout(PROBE_INTERVAL);
-                notes.lock().unwrap().push((asked, [has_replied(&cables[0], 1), has_replied(&cables[1], 2)]));
+                notes
+                    .lock()
+                    .unwrap()
+                    .push((requested_at, [has_replied(&cables[0], 1), has_replied(&cables[1], 2)]));
             }
         });
         Self { is_over, replies: heard, thread: Some(thread) }
     }
 
     /// Returns the split brain and outage times since `began`.
-    pub(crate) fn since(&self, began: Instant) -> Disruption {
-        self.seen_by(began, |_| true)
+    pub(crate) fn since(&self, started_at: Instant) -> Disruption {
+        self.seen_by(started_at, |_| true)
     }
 
     /// Like [`Self::since`], for a client that can reach only the nodes for which `reaches` is true. Nodes
     /// are numbered from 0.
-    pub(crate) fn seen_by(&self, began: Instant, reaches: impl Fn(usize) -> bool) -> Disruption {
-        let heard = self.replies.lock().unwrap();
-        let (mut last, mut before) = (began, began);
+    pub(crate) fn seen_by(&self, started_at: Instant, reaches: impl Fn(usize) -> bool) -> Disruption {
+        let replies = self.replies.lock().unwrap();
+        let (mut last, mut before) = (started_at, started_at);
         let mut times = Disruption { split_brain: Duration::ZERO, outage: Duration::ZERO };
-        for (at, found) in heard.iter().filter(|(at, _)| *at >= began) {
+        for (at, found) in replies.iter().filter(|(at, _)| *at >= started_at) {
             match (0..2).filter(|node| found[*node] && reaches(*node)).count() {
                 0 => {}
                 1 => last = *at,
@@ -117,10 +120,10 @@ const PROBER_MAC: [u8; 6] = [2, 0, 0, 0, 0, 0xfd];
 
 fn send_probe(cable: &OwnedFd) {
     let ethernet = [&[0xff; 6][..], &PROBER_MAC, &[8, 6]].concat();
-    let question =
+    let request =
         [&[0, 1, 8, 0, 6, 4, 0, 1][..], &PROBER_MAC, &[10, 0, 0, 253], &[0; 6], &[10, 0, 0, 100]].concat();
     // The link may be down temporarily.
-    let _ = send(cable.as_raw_fd(), &[ethernet, question].concat(), MsgFlags::empty());
+    let _ = send(cable.as_raw_fd(), &[ethernet, request].concat(), MsgFlags::empty());
 }
 
 /// Whether `node` has replied on this port. The source is checked, because the bridge also floods the other
@@ -168,7 +171,7 @@ impl EtcdCluster {
             command.args(["--listen-client-urls", &url(2379), "--advertise-client-urls", &url(2379)]);
             command.args(["--listen-peer-urls", &url(2380), "--initial-advertise-peer-urls", &url(2380)]);
             command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-            let started = lab.place(number).namespace().inside(move || command.spawn());
+            let started = lab.host(number).namespace().inside(move || command.spawn());
             started.unwrap_or_else(|error| panic!("etcd (Debian's etcd-server) is needed: {error}"))
         };
         Self { members: ETCD_NODES.map(start).into(), _data: data }
@@ -191,7 +194,7 @@ impl EtcdCluster {
     pub(crate) fn leader(&self, lab: &Lab) -> usize {
         let leads = |number: &usize| {
             let url = format!("http://10.0.0.{number}:2379/v3/maintenance/status");
-            let output = lab.place(*number).output(&format!("curl --silent --max-time 2 --data {{}} {url}"));
+            let output = lab.host(*number).output(&format!("curl --silent --max-time 2 --data {{}} {url}"));
             let output: serde_json::Value = serde_json::from_str(&output).unwrap();
             output["leader"].is_string() && output["leader"] == output["header"]["member_id"]
         };
@@ -209,7 +212,7 @@ impl Drop for EtcdCluster {
 pub(crate) struct Cluster {
     pub(crate) prober: ArpProber,
     pub(crate) nodes: [Node; 2],
-    pub(crate) store: EtcdCluster,
+    pub(crate) etcd: EtcdCluster,
     pub(crate) lab: Lab,
 }
 
@@ -226,16 +229,16 @@ impl Cluster {
     /// Starts a cluster whose nodes get their configuration from a function of node number and priority.
     pub(crate) fn of(configuration: impl Fn(usize, u8) -> String) -> Self {
         let lab = Lab::new(5);
-        let store = EtcdCluster::start(&lab);
+        let etcd = EtcdCluster::start(&lab);
         let start = |number: usize, priority: u8| {
-            lab.place(number).start(Program::Subject, &configuration(number, priority))
+            lab.host(number).start(Program::Subject, &configuration(number, priority))
         };
         let first = start(1, 150);
         lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(ADDRESS));
         let second = start(2, 100);
         lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
-        let asker = ArpProber::new(&lab);
-        Self { prober: asker, nodes: [first, second], store, lab }
+        let prober = ArpProber::new(&lab);
+        Self { prober, nodes: [first, second], etcd, lab }
     }
 
     pub(crate) fn vip_holders(&self) -> [bool; 2] {
@@ -244,11 +247,11 @@ impl Cluster {
 
     /// Waits until only `node` holds the VIP and keeps it for 2 s. Returns the split brain and outage times
     /// since `began`.
-    pub(crate) fn wait_for_holder(&self, node: usize, began: Instant) -> Disruption {
+    pub(crate) fn wait_for_holder(&self, node: usize, started_at: Instant) -> Disruption {
         let wanted = [node == 0, node == 1];
         self.lab.wait(LIMIT, &format!("node {} holds the VIP", node + 1), || self.vip_holders() == wanted);
         self.assert_holder_stays(Duration::from_secs(2), node);
-        self.prober.since(began)
+        self.prober.since(started_at)
     }
 
     /// Asserts that only `node` holds the VIP for the given time.
@@ -260,7 +263,7 @@ impl Cluster {
 
     /// Sends a signal to every process of the first node.
     pub(crate) fn signal_all(&self, signal: Signal) {
-        for pid in self.nodes[0].place().namespace().processes() {
+        for pid in self.nodes[0].host().namespace().processes() {
             let _gone_already = kill(pid, signal);
         }
     }

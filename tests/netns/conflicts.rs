@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::cli::run_command;
 use crate::frames::losing_advert;
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::Program;
 use crate::notify_fifos::{Reader, configuration, public_directory};
@@ -18,14 +18,14 @@ const END: Duration = Duration::from_secs(20);
 
 #[test]
 fn a_lasting_conflict_raises_one_alert_at_its_beginning_and_one_at_its_end() {
-    differs("a_lasting_conflict_raises_one_alert_at_its_beginning_and_one_at_its_end", || {
+    fails_in_keepalived("a_lasting_conflict_raises_one_alert_at_its_beginning_and_one_at_its_end", || {
         let directory = public_directory();
         let (fifo, reported) = (directory.path().join("fifo"), directory.path().join("told"));
         let script = executable(directory.path(), "alert", &format!("echo \"$*\" >>{}", reported.display()));
         let global =
             [format!("notify_fifo {}", fifo.display()), format!("@vrrpd notify_alert {}", script.display())];
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
+        let node = lab.host(1).start(Program::Subject, &configuration(&global, &[]));
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         let mut reader = Reader::open(&fifo);
         let mut lines = |event: &str| {

@@ -4,7 +4,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use crate::cli::run_command;
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 
@@ -29,9 +29,9 @@ fn run_command_as(node: &Node, user: u32, group: u32, text: &[&str]) -> (Option<
 
 #[test]
 fn the_reload_command_reports_its_result_and_the_diagnostics() {
-    differs("the_reload_command_reports_its_result_and_the_diagnostics", || {
+    fails_in_keepalived("the_reload_command_reports_its_result_and_the_diagnostics", || {
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Program::Subject, &configuration(100, ""));
+        let node = lab.host(1).start(Program::Subject, &configuration(100, ""));
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         node.write_configuration(&configuration(120, "vrrp_skip_chek_adv_addr\n"));
         let (status, output) = run_command(&node, &["reload"]);
@@ -58,9 +58,9 @@ fn the_reload_command_reports_its_result_and_the_diagnostics() {
 
 #[test]
 fn only_root_and_the_control_group_may_send_commands() {
-    differs("only_root_and_the_control_group_may_send_commands", || {
+    fails_in_keepalived("only_root_and_the_control_group_may_send_commands", || {
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Program::Subject, &configuration(100, "@vrrpd control_group daemon\n"));
+        let node = lab.host(1).start(Program::Subject, &configuration(100, "@vrrpd control_group daemon\n"));
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         // Other users must be able to reach the socket.
         let open = std::os::unix::fs::PermissionsExt::from_mode(0o755);

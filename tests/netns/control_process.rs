@@ -7,7 +7,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::cli::run_command;
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 
@@ -18,7 +18,7 @@ const CONFIGURATION: &str = "global_defs {\nvrrp_version 3\n}\nvrrp_instance web
 
 #[test]
 fn a_hung_control_process_is_replaced_and_an_idle_one_is_not() {
-    differs("a_hung_control_process_is_replaced_and_an_idle_one_is_not", || {
+    fails_in_keepalived("a_hung_control_process_is_replaced_and_an_idle_one_is_not", || {
         let lab = Lab::new(1);
         let node = start_master(&lab);
         assert_succeeds(&node, &["status"]);
@@ -37,7 +37,7 @@ fn a_hung_control_process_is_replaced_and_an_idle_one_is_not() {
 
 #[test]
 fn a_reload_recreates_removed_control_sockets() {
-    differs("a_reload_recreates_removed_control_sockets", || {
+    fails_in_keepalived("a_reload_recreates_removed_control_sockets", || {
         let lab = Lab::new(1);
         let node = start_master(&lab);
         let directory = node.directory().join("vrrp.pid.d");
@@ -66,7 +66,7 @@ fn a_reload_recreates_removed_control_sockets() {
 }
 
 fn start_master(lab: &Lab) -> Node {
-    let node = lab.place(1).start(Program::Subject, CONFIGURATION);
+    let node = lab.host(1).start(Program::Subject, CONFIGURATION);
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     node
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::pair::{Pair, SubjectIs};
@@ -30,7 +30,7 @@ fn pair() -> Pair {
 
 /// Starts an address owner, which becomes MASTER immediately.
 fn owner(lab: &Lab, options: &[&str]) -> Node {
-    let node = lab.place(1).start_with(Program::Subject, &Protocol::V2.configuration(1, 255, &[]), options);
+    let node = lab.host(1).start_with(Program::Subject, &Protocol::V2.configuration(1, 255, &[]), options);
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     node
 }
@@ -41,7 +41,7 @@ fn releases(pair: &Pair) -> usize {
 
 #[test]
 fn a_stop_just_after_the_worker_died_is_an_orderly_one() {
-    differs("a_stop_just_after_the_worker_died_is_an_orderly_one", || {
+    fails_in_keepalived("a_stop_just_after_the_worker_died_is_an_orderly_one", || {
         let pair = pair();
         kill(worker(&pair.master), Signal::SIGKILL).unwrap();
         assert!(pair.master.stop(LIMIT).success());
@@ -54,7 +54,7 @@ fn a_stop_just_after_the_worker_died_is_an_orderly_one() {
 
 #[test]
 fn a_daemon_whose_worker_hangs_can_be_stopped() {
-    differs("a_daemon_whose_worker_hangs_can_be_stopped", || {
+    fails_in_keepalived("a_daemon_whose_worker_hangs_can_be_stopped", || {
         let lab = Lab::new(1);
         let node = owner(&lab, &[]);
         node.signal(Signal::SIGHUP);
@@ -73,14 +73,18 @@ fn a_daemon_whose_worker_hangs_can_be_stopped() {
 
 #[test]
 fn a_worker_that_hangs_is_replaced() {
-    differs("a_worker_that_hangs_is_replaced", || {
+    fails_in_keepalived("a_worker_that_hangs_is_replaced", || {
         let pair = pair();
         let hung = worker(&pair.master);
         kill(hung, Signal::SIGSTOP).unwrap();
-        let began = Instant::now();
+        let started_at = Instant::now();
         let replaced = || pair.master.worker().is_some_and(|now| now != hung);
         pair.lab.wait(LIMIT, "another worker runs", replaced);
-        assert!(began.elapsed() > Duration::from_secs(3), "a worker may be busy: {:?}", began.elapsed());
+        assert!(
+            started_at.elapsed() > Duration::from_secs(3),
+            "a worker may be busy: {:?}",
+            started_at.elapsed()
+        );
         // The new worker starts as BACKUP, and then preempts node 2.
         let alone = || pair.master.has_address(VIP) && !pair.backup.has_address(VIP);
         pair.lab.wait(LIMIT, "node 1 holds the VIP alone", alone);
@@ -119,13 +123,13 @@ fn a_worker_whose_supervisor_was_killed_gives_everything_up_in_order() {
 
 #[test]
 fn before_a_pause_nothing_is_left() {
-    differs("before_a_pause_nothing_is_left", || {
+    fails_in_keepalived("before_a_pause_nothing_is_left", || {
         let lab = Lab::new(1);
         let text = format!(
             "static_ipaddress {{\n 10.0.0.77/24 dev eth0\n}}\n{}",
             Protocol::V2.configuration(1, 255, &[])
         );
-        let node = lab.place(1).start(Program::Subject, &text);
+        let node = lab.host(1).start(Program::Subject, &text);
         let mut last = None;
         for _ in 0..6 {
             let before = last;
@@ -150,20 +154,23 @@ fn before_a_pause_nothing_is_left() {
 
 #[test]
 fn a_daemon_that_shall_not_restart_its_worker_ends_with_a_status_and_leaves_nothing() {
-    differs("a_daemon_that_shall_not_restart_its_worker_ends_with_a_status_and_leaves_nothing", || {
-        let lab = Lab::new(1);
-        let node = owner(&lab, &["-R"]);
-        kill(worker(&node), Signal::SIGKILL).unwrap();
-        lab.wait(LIMIT, "the daemon ends", || node.exit_status().is_some());
-        assert_eq!(node.exit_status().unwrap().code(), Some(1));
-        assert!(!node.has_address(VIP));
-    });
+    fails_in_keepalived(
+        "a_daemon_that_shall_not_restart_its_worker_ends_with_a_status_and_leaves_nothing",
+        || {
+            let lab = Lab::new(1);
+            let node = owner(&lab, &["-R"]);
+            kill(worker(&node), Signal::SIGKILL).unwrap();
+            lab.wait(LIMIT, "the daemon ends", || node.exit_status().is_some());
+            assert_eq!(node.exit_status().unwrap().code(), Some(1));
+            assert!(!node.has_address(VIP));
+        },
+    );
 }
 
 #[test]
 fn a_daemon_that_was_down_for_too_long_restarts_as_backup() {
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &Protocol::V2.configuration(1, HIGH, &[]));
+    let node = lab.host(1).start(Program::Subject, &Protocol::V2.configuration(1, HIGH, &[]));
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     node.kill();
     lab.assert_holds(Duration::from_secs(2), "the address is left", || node.has_address(VIP));
@@ -175,7 +182,7 @@ fn a_daemon_that_was_down_for_too_long_restarts_as_backup() {
 
 #[test]
 fn what_left_the_configuration_while_no_daemon_ran_is_removed() {
-    differs("what_left_the_configuration_while_no_daemon_ran_is_removed", || {
+    fails_in_keepalived("what_left_the_configuration_while_no_daemon_ran_is_removed", || {
         let lab = Lab::new(1);
         let other = Protocol::V2
             .configuration(1, 255, &[])
@@ -183,7 +190,7 @@ fn what_left_the_configuration_while_no_daemon_ran_is_removed() {
             .replace("router_id 51", "router_id 52");
         let other = other.replace("10.0.0.100", "10.0.0.101");
         let one = Protocol::V2.configuration(1, 255, &[]);
-        let node = lab.place(1).start(Program::Subject, &format!("{one}\n{other}"));
+        let node = lab.host(1).start(Program::Subject, &format!("{one}\n{other}"));
         lab.wait(LIMIT, "the node holds the VIP", || {
             node.has_address(VIP) && node.has_address("10.0.0.101/24")
         });
@@ -192,13 +199,13 @@ fn what_left_the_configuration_while_no_daemon_ran_is_removed() {
         node.restart();
         lab.wait(LIMIT, "the other address goes", || !node.has_address("10.0.0.101/24"));
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
-        assert_eq!(node.place().count_removals(VIP), 0, "the remaining VIP was not removed");
+        assert_eq!(node.host().count_removals(VIP), 0, "the remaining VIP was not removed");
     });
 }
 
 #[test]
 fn files_of_a_predecessor_that_are_not_ours_are_refused() {
-    differs("files_of_a_predecessor_that_are_not_ours_are_refused", || {
+    fails_in_keepalived("files_of_a_predecessor_that_are_not_ours_are_refused", || {
         let lab = Lab::new(1);
         let node = owner(&lab, &[]);
         node.kill();
@@ -209,7 +216,7 @@ fn files_of_a_predecessor_that_are_not_ours_are_refused() {
         }
         node.restart();
         lab.wait(LIMIT, "the node restarts as BACKUP and regains the VIP", || {
-            node.place().count_removals(VIP) == 1 && node.has_address(VIP)
+            node.host().count_removals(VIP) == 1 && node.has_address(VIP)
         });
         assert_eq!(node.count_log("Resuming MASTER STATE"), 0);
         assert!(node.stop(LIMIT).success());
@@ -225,15 +232,15 @@ mod exclusive {
     /// intervals of its last advert.
     #[test]
     fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on() {
-        differs("a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on", || {
+        fails_in_keepalived("a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on", || {
             let pair = pair();
             pair.master.kill();
             pair.master.restart();
             pair.lab.wait(LIMIT, "the node resumes", || pair.master.count_log("Resuming MASTER STATE") == 1);
-            let serves =
+            let holds_vip =
                 || pair.master.has_address(VIP) && pair.backup.count_log("Entering MASTER STATE") == 0;
-            pair.lab.assert_holds(pair.master_down(), "node 1 has the address, node 2 is BACKUP", serves);
-            assert_eq!(pair.master.place().count_removals(VIP), 0, "the address was never away");
+            pair.lab.assert_holds(pair.master_down(), "node 1 has the address, node 2 is BACKUP", holds_vip);
+            assert_eq!(pair.master.host().count_removals(VIP), 0, "the address was never away");
             assert_eq!(pair.validated_frames().of(2).count(), 0);
         });
     }

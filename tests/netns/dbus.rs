@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 use tempfile::TempDir;
 
 use crate::cli::run_command;
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 
@@ -66,10 +66,10 @@ impl Bus {
         daemon.args(["--nofork", "--nopidfile"]).arg(format!("--config-file={}", file.display()));
         self.processes.push(daemon.stderr(Stdio::null()).spawn().expect("dbus is installed"));
         lab.wait(LIMIT, "there is a bus", || self.directory.path().join("bus").exists());
-        let said = File::create(self.directory.path().join("said")).unwrap();
+        let output = File::create(self.directory.path().join("said")).unwrap();
         let mut monitor = Command::new("dbus-monitor");
         monitor.args(["--address", &Self::address(&self.directory), "type=signal"]);
-        self.processes.push(monitor.stdout(said).stderr(Stdio::null()).spawn().unwrap());
+        self.processes.push(monitor.stdout(output).stderr(Stdio::null()).spawn().unwrap());
         lab.wait(LIMIT, "the monitor is connected", || !self.monitor_output().is_empty());
     }
 
@@ -83,7 +83,7 @@ impl Bus {
     /// Starts a daemon that uses this bus as its system bus.
     fn start(&self, lab: &Lab, number: u8, text: &str) -> Node {
         let address = format!("DBUS_SYSTEM_BUS_ADDRESS={}", Self::address(&self.directory));
-        lab.place(number.into()).start_wrapped(&["env", &address], Program::Subject, text)
+        lab.host(number.into()).start_wrapped(&["env", &address], Program::Subject, text)
     }
 
     fn monitor_output(&self) -> String {
@@ -92,8 +92,8 @@ impl Bus {
 
     /// Returns the instance states and the daemon signals that the monitor has received.
     fn signals(&self) -> (Vec<String>, Vec<String>) {
-        let said = self.monitor_output();
-        let lines: Vec<&str> = said.lines().collect();
+        let output = self.monitor_output();
+        let lines: Vec<&str> = output.lines().collect();
         let is_status = |line: &&[&str]| line[0].ends_with("member=VrrpStatusChange");
         let states = lines.windows(2).filter(is_status).map(|line| line[1].trim().replace("uint32 ", ""));
         let of_daemon = lines.iter().filter_map(|line| line.split_once("Vrrp1.Vrrp; member=Vrrp"));
@@ -134,8 +134,8 @@ impl Bus {
 
     /// The values of all `VrrpStatusChange` signals of the instance with this VRID.
     fn statuses(&self, vrid: u8) -> Vec<String> {
-        let said = self.monitor_output();
-        let lines: Vec<&str> = said.lines().collect();
+        let output = self.monitor_output();
+        let lines: Vec<&str> = output.lines().collect();
         let signals = lines.windows(2).filter(|pair| pair[0].contains(&format!("/{vrid}/IPv4;")));
         signals.map(|pair| pair[1].trim().replace("uint32 ", "")).collect()
     }
@@ -147,7 +147,7 @@ fn strings(text: &[&str]) -> Vec<String> {
 
 #[test]
 fn a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does() {
-    differs("a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does", || {
+    fails_in_keepalived("a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does", || {
         let (lab, mut bus) = (Lab::new(1), Bus::new());
         let node = bus.start(&lab, 1, &configuration("enable_dbus\n"));
         lab.wait(LIMIT, "the node holds the VIP without a bus", || node.has_address("10.0.0.100/24"));
@@ -175,7 +175,7 @@ fn a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does() {
 
 #[test]
 fn every_call_that_the_bus_policy_allows_is_executed() {
-    differs("every_call_that_the_bus_policy_allows_is_executed", || {
+    fails_in_keepalived("every_call_that_the_bus_policy_allows_is_executed", || {
         let (lab, mut bus) = (Lab::new(1), Bus::new());
         bus.start_bus(&lab);
         let node = bus.start(&lab, 1, &configuration("enable_dbus\n"));
@@ -204,7 +204,7 @@ fn every_call_that_the_bus_policy_allows_is_executed() {
 
 #[test]
 fn of_two_daemons_the_second_gets_the_name_when_the_first_ends() {
-    differs("of_two_daemons_the_second_gets_the_name_when_the_first_ends", || {
+    fails_in_keepalived("of_two_daemons_the_second_gets_the_name_when_the_first_ends", || {
         let (lab, mut bus) = (Lab::new(2), Bus::new());
         bus.start_bus(&lab);
         let first = bus.start(&lab, 1, &configuration("enable_dbus\n"));
@@ -230,7 +230,7 @@ fn of_two_daemons_the_second_gets_the_name_when_the_first_ends() {
 
 #[test]
 fn state_follows_the_instance_when_a_reload_changes_names() {
-    differs("state_follows_the_instance_when_a_reload_changes_names", || {
+    fails_in_keepalived("state_follows_the_instance_when_a_reload_changes_names", || {
         let configuration = |instances: &[(&str, u8, &str)]| {
             let blocks = instances.iter().map(|(name, vrid, more)| {
             format!(

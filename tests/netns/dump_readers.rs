@@ -138,17 +138,17 @@ pub(crate) fn monitors_read_json(text: &str) -> Vec<Value> {
 }
 
 /// Requests a dump and waits, as VyOS does, until the file `name` has been closed after writing.
-pub(crate) fn vyos_waits_for(directory: &Path, name: &str, ask: impl FnOnce()) {
+pub(crate) fn vyos_waits_for(directory: &Path, name: &str, request: impl FnOnce()) {
     let inotify = Inotify::init(InitFlags::IN_NONBLOCK).unwrap();
     inotify.add_watch(directory, AddWatchFlags::IN_CLOSE_WRITE).unwrap();
-    ask();
-    let began = Instant::now();
+    request();
+    let started_at = Instant::now();
     loop {
         let events = inotify.read_events().unwrap_or_default();
         if events.iter().any(|event| event.name.as_deref().is_some_and(|closed| closed == name)) {
             return;
         }
-        assert!(began.elapsed() < Duration::from_secs(30), "{name} was never closed");
+        assert!(started_at.elapsed() < Duration::from_secs(30), "{name} was never closed");
         let mut waits =
             [nix::poll::PollFd::new(std::os::fd::AsFd::as_fd(&inotify), nix::poll::PollFlags::POLLIN)];
         nix::poll::poll(&mut waits, 1000u16).unwrap();

@@ -75,14 +75,14 @@ vrrp_instance DB {
 
 impl Node {
     /// Sends a signal to the process `to`, waits until `file` is complete, and returns its content.
-    fn dumps_by(&self, to: Pid, signal: i32, file: &str) -> String {
+    fn dump_of_process(&self, to: Pid, signal: i32, file: &str) -> String {
         vyos_waits_for(self.directory(), file, || send(to, signal));
         fs::read_to_string(self.file(file)).unwrap()
     }
 
     /// Sends a signal to the supervisor, waits until `file` is complete, and returns its content.
     pub(crate) fn dumps(&self, signal: i32, file: &str) -> String {
-        self.dumps_by(self.supervisor(), signal, file)
+        self.dump_of_process(self.supervisor(), signal, file)
     }
 
     fn file(&self, name: &str) -> PathBuf {
@@ -102,7 +102,7 @@ fn send(to: Pid, signal: i32) {
 fn monitors_parse_our_dumps_like_those_of_keepalived() {
     let read = |program| {
         let lab = Lab::new(1);
-        let node = lab.place(1).start(program, CONFIGURATION);
+        let node = lab.host(1).start(program, CONFIGURATION);
         lab.wait(SECONDS, "both instances are MASTER", || node.count_log("Entering MASTER STATE") == 2);
         let (instances, scripts) = exporter_reads_data(&node.dumps(DATA, "keepalived.data"));
         let stats = exporter_reads_stats(&node.dumps(STATS, "keepalived.stats"));
@@ -136,12 +136,15 @@ fn monitors_parse_our_dumps_like_those_of_keepalived() {
 #[test]
 fn both_processes_take_the_signals_and_clearing_starts_from_0() {
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Subject, CONFIGURATION);
+    let node = lab.host(1).start(Subject, CONFIGURATION);
     lab.wait(SECONDS, "both instances are MASTER", || node.count_log("Entering MASTER STATE") == 2);
     let worker = node.worker().unwrap();
-    assert_eq!(exporter_reads_data(&node.dumps_by(worker, DATA, "keepalived.data")).0["WEB"].state, "MASTER");
+    assert_eq!(
+        exporter_reads_data(&node.dump_of_process(worker, DATA, "keepalived.data")).0["WEB"].state,
+        "MASTER"
+    );
     let masters = |text: &str| exporter_reads_stats(text)["WEB"]["Became master"];
-    assert_eq!(masters(&node.dumps_by(worker, STATS, "keepalived.stats")), 1);
+    assert_eq!(masters(&node.dump_of_process(worker, STATS, "keepalived.stats")), 1);
     assert_eq!(masters(&node.dumps(STATS_CLEAR, "keepalived.stats")), 1);
     assert_eq!(masters(&node.dumps(STATS, "keepalived.stats")), 0);
     let parent = node.dumps(DATA, "keepalived_parent.data");
@@ -155,7 +158,7 @@ fn both_processes_take_the_signals_and_clearing_starts_from_0() {
 #[test]
 fn dump_signals_during_the_start_terminate_no_process() {
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Subject, CONFIGURATION);
+    let node = lab.host(1).start(Subject, CONFIGURATION);
     lab.wait(SECONDS, "the daemon starts", || node.count_log("Starting") > 0);
     for signal in [DATA, STATS, JSON, STATS_CLEAR] {
         send(node.supervisor(), signal);
@@ -170,7 +173,7 @@ fn a_failed_dump_is_logged_and_keeps_the_old_file() {
     let named = |path: &str| {
         CONFIGURATION.replace("script_user root", &format!("script_user root\n    state_dump_file {path}"))
     };
-    let node = lab.place(1).start(Subject, &named("old.data"));
+    let node = lab.host(1).start(Subject, &named("old.data"));
     lab.wait(SECONDS, "both instances are MASTER", || node.count_log("Entering MASTER STATE") == 2);
     // A symbolic link is replaced, and its target is not modified.
     fs::write(node.file("shadow"), "secret").unwrap();
@@ -183,8 +186,8 @@ fn a_failed_dump_is_logged_and_keeps_the_old_file() {
     node.signal(Signal::SIGHUP);
     lab.wait(SECONDS, "the reload completes", || node.count_log("Reload complete") == 1);
     send(node.supervisor(), DATA);
-    let complaint = "/nonexistent/new.data: No such file or directory";
-    lab.wait(SECONDS, "the log names the file", || node.count_log(complaint) == 1);
+    let error = "/nonexistent/new.data: No such file or directory";
+    lab.wait(SECONDS, "the log names the file", || node.count_log(error) == 1);
     node.assert_logged("Entering MASTER STATE", 2);
     assert!(fs::metadata(node.file("old.data")).unwrap().len() > 0);
 }
@@ -193,7 +196,7 @@ fn a_failed_dump_is_logged_and_keeps_the_old_file() {
 fn the_configuration_is_logged_when_asked_for() {
     let lab = Lab::new(1);
     let configuration = Protocol::V2Pass.configuration(1, HIGH, &[]);
-    let node = lab.place(1).start_with(Subject, &configuration, &["-d"]);
+    let node = lab.host(1).start_with(Subject, &configuration, &["-d"]);
     lab.wait(SECONDS, "the process runs", || node.count_log("Entering BACKUP STATE") == 1);
     for line in ["------< Global definitions >------", " VRRP Instance = VI_1", "   Virtual Router ID = 51"] {
         node.assert_logged(&format!(": {line}"), 1);
@@ -206,21 +209,21 @@ const UNCOUNTED: &[&str] = &["another interval"];
 
 #[test]
 fn what_is_counted_of_vrrp_version_2_is_what_keepalived_counts() {
-    counts_alike(Protocol::V2Pass);
+    assert_same_counters(Protocol::V2Pass);
 }
 
 #[test]
 fn what_is_counted_of_vrrp_version_3_is_what_keepalived_counts() {
-    counts_alike(Protocol::V3);
+    assert_same_counters(Protocol::V3);
 }
 
 /// Sends the same invalid packets to vrrpd and keepalived, and compares their error counters.
-fn counts_alike(protocol: Protocol) {
+fn assert_same_counters(protocol: Protocol) {
     let lab = Lab::new(3);
-    let master = lab.place(1).start(Peer, &protocol.configuration(1, HIGH, &[]));
+    let master = lab.host(1).start(Peer, &protocol.configuration(1, HIGH, &[]));
     lab.wait(SECONDS, "a master holds the VIP", || master.has_address(protocol.vip()));
-    let ours = lab.place(2).start(Subject, &protocol.configuration(2, LOW, &[]));
-    let theirs = lab.place(3).start(Peer, &protocol.configuration(2, LOW, &[]));
+    let ours = lab.host(2).start(Subject, &protocol.configuration(2, LOW, &[]));
+    let theirs = lab.host(3).start(Peer, &protocol.configuration(2, LOW, &[]));
     let nodes = [(2, &ours), (3, &theirs)];
     for (_, node) in nodes {
         lab.wait(SECONDS, "the node is BACKUP", || node.count_log("Entering BACKUP STATE") == 1);
@@ -233,7 +236,7 @@ fn counts_alike(protocol: Protocol) {
         wire.send(&to_ours);
         wire.send(&to_theirs);
         let now = nodes.map(|(_, node)| errors(node));
-        let counted = [0, 1].map(|which| grown(&before[which], &now[which]));
+        let counted = [0, 1].map(|which| increments(&before[which], &now[which]));
         if counted[0] != counted[1] && !UNCOUNTED.contains(&what) {
             differ.push(format!("{what}: {:?}, keepalived {:?}", counted[0], counted[1]));
         }
@@ -256,7 +259,7 @@ fn errors(node: &Node) -> Counters {
     counters
 }
 
-fn grown(before: &Counters, now: &Counters) -> BTreeMap<String, u64> {
-    let grown = now.iter().map(|(key, count)| (key.clone(), count - before.get(key).unwrap_or(&0)));
-    grown.filter(|(_, count)| *count > 0).collect()
+fn increments(before: &Counters, now: &Counters) -> BTreeMap<String, u64> {
+    let increments = now.iter().map(|(key, count)| (key.clone(), count - before.get(key).unwrap_or(&0)));
+    increments.filter(|(_, count)| *count > 0).collect()
 }

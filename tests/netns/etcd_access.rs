@@ -65,7 +65,7 @@ fn keeps_lease_through_authentication_changes(binary: &Path, has_jwt: bool) {
         tokens = format!("jwt,sign-method=HS256,ttl=3s,priv-key={}/jwt", files.path().display());
     }
     let etcd = Etcd::start(&lab, binary, &["--auth-token", &tokens, "--auth-token-ttl", "2"]);
-    let node = lab.place(1).start(Program::Subject, &configuration(150, &write_password(&files, "first")));
+    let node = lab.host(1).start(Program::Subject, &configuration(150, &write_password(&files, "first")));
     lab.wait(TIMEOUT, "the node holds the VIP", || node.has_address(ADDRESS));
     let lease = etcd.lease();
     let keeps_vip = |step: &str| lab.assert_holds(EXPIRY, step, || node.has_address(ADDRESS));
@@ -79,7 +79,7 @@ fn keeps_lease_through_authentication_changes(binary: &Path, has_jwt: bool) {
     keeps_vip("after the password has changed");
     succeeds(&node, &["upgrade"]);
     keeps_vip("after an upgrade");
-    assert_eq!((etcd.lease(), node.place().count_removals(ADDRESS)), (lease, 0));
+    assert_eq!((etcd.lease(), node.host().count_removals(ADDRESS)), (lease, 0));
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn a_rejected_login_a_read_only_role_and_a_full_newest_etcd_are_reported_until_t
     etcd.enable_auth("right");
     etcd.permit("READ");
     let lease = write_password(&files, "wrong");
-    let first = lab.place(1).start(Program::Subject, &configuration(150, &lease));
+    let first = lab.host(1).start(Program::Subject, &configuration(150, &lease));
     wait_for_check(&lab, &first, 2, "rejected the login of user vrrpd");
     write_password(&files, "right");
     wait_for_check(&lab, &first, 2, "needs readwrite permission");
@@ -117,7 +117,7 @@ fn a_rejected_login_a_read_only_role_and_a_full_newest_etcd_are_reported_until_t
         etcd.post("maintenance/alarm", &json!({"action": action, "memberID": member, "alarm": "NOSPACE"}))
     };
     alarm("ACTIVATE");
-    let second = lab.place(2).start(Program::Subject, &configuration(100, &lease));
+    let second = lab.host(2).start(Program::Subject, &configuration(100, &lease));
     for command in [&["switchover", "web"][..], &["maintenance", "on", "web"]] {
         let (status, output) = run_command(&first, command);
         assert!(status == Some(1) && output.contains("NOSPACE"), "{output}");
@@ -125,7 +125,7 @@ fn a_rejected_login_a_read_only_role_and_a_full_newest_etcd_are_reported_until_t
     for node in [&first, &second] {
         wait_for_check(&lab, node, 1, "NOSPACE");
     }
-    assert_eq!(first.place().count_removals(ADDRESS), 0);
+    assert_eq!(first.host().count_removals(ADDRESS), 0);
 
     alarm("DEACTIVATE");
     for node in [&first, &second] {
@@ -152,11 +152,11 @@ fn a_host_name_follows_a_new_address_and_a_resolver_outage_does_not_cost_the_lea
         &installed(),
         &["--listen-client-urls", &urls, "--cert-file", &cert, "--key-file", &key],
     );
-    lab.place(3).ip("address add 10.0.0.31/24 dev eth0");
-    lab.place(3).ip("address add 10.0.0.32/24 dev eth0");
+    lab.host(3).ip("address add 10.0.0.31/24 dev eth0");
+    lab.host(3).ip("address add 10.0.0.32/24 dev eth0");
 
     // The daemon has its own hosts file, and a name server that never responds.
-    let _name_server = lab.place(2).namespace().inside(|| UdpSocket::bind("10.0.0.2:53").unwrap());
+    let _name_server = lab.host(2).namespace().inside(|| UdpSocket::bind("10.0.0.2:53").unwrap());
     let write = |name: &str, text: &str| {
         fs::write(path(name), text).unwrap();
         fs::set_permissions(path(name), fs::Permissions::from_mode(0o644)).unwrap();
@@ -168,13 +168,13 @@ fn a_host_name_follows_a_new_address_and_a_resolver_outage_does_not_cost_the_lea
     let mounts = r#"for f in hosts host.conf resolv.conf nsswitch.conf; do mount --bind "$0/$f" /etc/$f || exit; done; exec "$@""#;
     let lease = format!("etcd https://etcd.test:2479\nca_file {}", path("ca"));
     let wrapper = ["unshare", "--mount", "sh", "-c", mounts, &path("")];
-    let node = lab.place(1).start_wrapped(&wrapper, Program::Subject, &configuration(150, &lease));
+    let node = lab.host(1).start_wrapped(&wrapper, Program::Subject, &configuration(150, &lease));
     lab.wait(TIMEOUT, "the node holds the VIP", || node.has_address(ADDRESS));
     let held = etcd.lease();
     let keeps_vip = |step: &str| lab.assert_holds(EXPIRY, step, || node.has_address(ADDRESS));
 
     write("hosts", "10.0.0.32 etcd.test\n");
-    lab.place(3).ip("address del 10.0.0.31/24 dev eth0");
+    lab.host(3).ip("address del 10.0.0.31/24 dev eth0");
     keeps_vip("after etcd has moved");
 
     write("hosts", "");
@@ -188,5 +188,5 @@ fn a_host_name_follows_a_new_address_and_a_resolver_outage_does_not_cost_the_lea
     lab.wait(TIMEOUT, "the outage is logged", || {
         node.count_log("Cannot resolve the etcd host etcd.test") > 0
     });
-    assert_eq!((etcd.lease(), node.place().count_removals(ADDRESS)), (held, 0));
+    assert_eq!((etcd.lease(), node.host().count_removals(ADDRESS)), (held, 0));
 }

@@ -11,8 +11,8 @@ const LIMIT: Duration = Duration::from_secs(30);
 #[test]
 fn with_keep_a_master_keeps_the_vip_without_etcd_and_no_backup_takes_over() {
     let cluster = Cluster::with("keep");
-    let began = Instant::now();
-    cluster.store.signal(0..3, Signal::SIGSTOP);
+    let started_at = Instant::now();
+    cluster.etcd.signal(0..3, Signal::SIGSTOP);
     cluster.lab.assert_holds(Duration::from_secs(12), "node 1 keeps the VIP", || {
         cluster.vip_holders() == [true, false]
     });
@@ -21,15 +21,15 @@ fn with_keep_a_master_keeps_the_vip_without_etcd_and_no_backup_takes_over() {
         output.contains("serves without its lease") && output.contains("the store does not answer"),
         "{output}"
     );
-    cluster.store.signal(0..3, Signal::SIGCONT);
+    cluster.etcd.signal(0..3, Signal::SIGCONT);
     cluster.lab.assert_holds(Duration::from_secs(8), "node 1 keeps the VIP", || {
         cluster.vip_holders() == [true, false]
     });
-    let times = cluster.prober.since(began);
+    let times = cluster.prober.since(started_at);
     assert!(times.is_unnoticeable(), "{times:?}");
 
     // The worker renews the address lifetimes, so they expire when it is stopped.
-    cluster.store.signal(0..3, Signal::SIGSTOP);
+    cluster.etcd.signal(0..3, Signal::SIGSTOP);
     cluster.lab.assert_holds(Duration::from_secs(8), "node 1 keeps the VIP", || {
         cluster.vip_holders() == [true, false]
     });
@@ -42,28 +42,28 @@ fn with_keep_a_master_keeps_the_vip_without_etcd_and_no_backup_takes_over() {
     cluster.lab.assert_holds(Duration::from_secs(8), "no node is active", || {
         cluster.vip_holders() == [false, false]
     });
-    cluster.store.signal(0..3, Signal::SIGCONT);
+    cluster.etcd.signal(0..3, Signal::SIGCONT);
     cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.vip_holders() == [false, true]);
 }
 
 #[test]
 fn with_vrrp_a_backup_takes_over_without_etcd_and_stays_when_etcd_returns() {
     let cluster = Cluster::with("vrrp");
-    cluster.store.signal(0..3, Signal::SIGSTOP);
+    cluster.etcd.signal(0..3, Signal::SIGSTOP);
     cluster.lab.assert_holds(Duration::from_secs(8), "node 1 keeps the VIP", || {
         cluster.vip_holders() == [true, false]
     });
     cluster.nodes[0].kill();
-    cluster.nodes[0].place().ip("address flush dev eth0");
+    cluster.nodes[0].host().ip("address flush dev eth0");
     let took = cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.vip_holders() == [false, true]);
     eprintln!("node 2 serves after {took:?}");
     assert!(took < Duration::from_secs(9), "{took:?}");
-    let began = Instant::now();
-    cluster.store.signal(0..3, Signal::SIGCONT);
+    let started_at = Instant::now();
+    cluster.etcd.signal(0..3, Signal::SIGCONT);
     cluster.lab.assert_holds(Duration::from_secs(15), "node 2 keeps the VIP", || {
         cluster.vip_holders() == [false, true]
     });
-    let times = cluster.prober.since(began);
+    let times = cluster.prober.since(started_at);
     assert!(times.is_unnoticeable(), "{times:?}");
     cluster.nodes[1].wait_for_log("the lease is ours");
 }

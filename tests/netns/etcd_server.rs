@@ -32,7 +32,7 @@ pub(crate) fn newest() -> PathBuf {
 /// A running etcd, which is killed when dropped.
 pub(crate) struct Etcd {
     process: Child,
-    place: Host,
+    host: Host,
     has_auth: Cell<bool>,
     _data: TempDir,
 }
@@ -45,12 +45,12 @@ impl Etcd {
         command.args(["--listen-client-urls", URL, "--advertise-client-urls", URL, "--bcrypt-cost", "4"]);
         command.arg("--data-dir").arg(data.path().join("data")).args(options);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        let place = lab.place(3);
-        let process = place.namespace().inside(move || command.spawn()).expect("etcd is installed");
+        let host = lab.host(3);
+        let process = host.namespace().inside(move || command.spawn()).expect("etcd is installed");
         lab.wait(TIMEOUT, "etcd is healthy", || {
-            place.output(&format!("curl --silent --max-time 5 {URL}/health")).contains("true")
+            host.output(&format!("curl --silent --max-time 5 {URL}/health")).contains("true")
         });
-        Self { process, place, has_auth: Cell::new(false), _data: data }
+        Self { process, host, has_auth: Cell::new(false), _data: data }
     }
 
     /// Sends a request to etcd as its user `root` and returns the response. The request must succeed.
@@ -64,9 +64,8 @@ impl Etcd {
     }
 
     fn curl(&self, path: &str, body: &Value, options: &str) -> Value {
-        let text = self
-            .place
-            .output(&format!("curl --silent --max-time 30 {options} --data {body} {URL}/v3/{path}"));
+        let text =
+            self.host.output(&format!("curl --silent --max-time 30 {options} --data {body} {URL}/v3/{path}"));
         assert!(text.contains("cluster_id"), "{path}: {text}");
         serde_json::from_str(&text).unwrap()
     }

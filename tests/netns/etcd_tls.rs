@@ -15,14 +15,14 @@ use crate::node::{Node, Program};
 const LIMIT: Duration = Duration::from_secs(30);
 
 /// One vrrpd node, and a secured etcd on node 2.
-struct Secured {
+struct TlsSetup {
     node: Node,
-    store: Child,
+    etcd: Child,
     files: TempDir,
     lab: Lab,
 }
 
-impl Secured {
+impl TlsSetup {
     fn new() -> Self {
         let lab = Lab::new(2);
         let files = TempDir::with_prefix_in("vrrpd-etcd-", "/dev/shm").unwrap();
@@ -55,9 +55,9 @@ impl Secured {
         command.args(["--bcrypt-cost", "4"]);
         command.args(["--client-cert-auth", "--trusted-ca-file", "ca"]);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        let store = lab.place(2).namespace().inside(move || command.spawn()).unwrap();
-        let say = |path: &str, text: &str| say(&lab, files.path(), path, text, "");
-        lab.wait(LIMIT, "etcd answers", || say("kv/range", r#"{"key":"YQ=="}"#).contains("cluster_id"));
+        let etcd = lab.host(2).namespace().inside(move || command.spawn()).unwrap();
+        let post = |path: &str, text: &str| post(&lab, files.path(), path, text, "");
+        lab.wait(LIMIT, "etcd answers", || post("kv/range", r#"{"key":"YQ=="}"#).contains("cluster_id"));
         for (path, text) in [
             ("auth/user/add", r#"{"name":"root","password":"all"}"#),
             ("auth/role/add", r#"{"name":"root"}"#),
@@ -72,11 +72,11 @@ impl Secured {
             ("auth/user/grant", r#"{"user":"vrrpd","role":"vrrpd"}"#),
             ("auth/enable", "{}"),
         ] {
-            let output = say(path, text);
+            let output = post(path, text);
             assert!(output.contains("cluster_id"), "{path}: {output}");
         }
-        let node = lab.place(1).start(Program::Subject, &configuration(files.path(), "ca"));
-        Self { node, store, files, lab }
+        let node = lab.host(1).start(Program::Subject, &configuration(files.path(), "ca"));
+        Self { node, etcd, files, lab }
     }
 
     fn assert_keeps_vip(&self, time: u64) {
@@ -86,9 +86,9 @@ impl Secured {
     }
 }
 
-impl Drop for Secured {
+impl Drop for TlsSetup {
     fn drop(&mut self) {
-        let _ = self.store.kill().and_then(|()| self.store.wait());
+        let _ = self.etcd.kill().and_then(|()| self.etcd.wait());
     }
 }
 
@@ -113,7 +113,7 @@ fn certify(directory: &Path, name: &str, alt_name: &str) {
 }
 
 /// Sends a request to etcd and returns the response body.
-fn say(lab: &Lab, files: &Path, path: &str, text: &str, token: &str) -> String {
+fn post(lab: &Lab, files: &Path, path: &str, text: &str, token: &str) -> String {
     let mut command = Command::new("curl");
     command.args(["--silent", "--cacert", "ca", "--cert", "node", "--key", "node.key", "--data", text]);
     command.args([
@@ -121,7 +121,7 @@ fn say(lab: &Lab, files: &Path, path: &str, text: &str, token: &str) -> String {
         &format!("Authorization: {token}"),
         &format!("https://10.0.0.2:2379/v3/{path}"),
     ]);
-    let answer = lab.place(2).namespace().inside(|| command.current_dir(files).output()).unwrap();
+    let answer = lab.host(2).namespace().inside(|| command.current_dir(files).output()).unwrap();
     String::from_utf8_lossy(&answer.stdout).into_owned()
 }
 
@@ -137,15 +137,15 @@ fn configuration(files: &Path, ca: &str) -> String {
 
 #[test]
 fn a_lease_works_with_client_certificates_and_users() {
-    let secured = Secured::new();
-    let Secured { lab, node, files, .. } = &secured;
+    let secured = TlsSetup::new();
+    let TlsSetup { lab, node, files, .. } = &secured;
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(ADDRESS));
 
     // Changing the password invalidates all of the user's tokens.
-    let root = say(lab, files.path(), "auth/authenticate", r#"{"name":"root","password":"all"}"#, "");
+    let root = post(lab, files.path(), "auth/authenticate", r#"{"name":"root","password":"all"}"#, "");
     let token = root.split('"').skip_while(|word| *word != "token").nth(2).unwrap().to_owned();
     let same = r#"{"name":"vrrpd","password":"secret"}"#;
-    let output = say(lab, files.path(), "auth/user/changepw", same, &token);
+    let output = post(lab, files.path(), "auth/user/changepw", same, &token);
     assert!(output.contains("cluster_id"), "{output}");
     secured.assert_keeps_vip(6);
     assert_eq!(
@@ -164,14 +164,14 @@ fn a_lease_works_with_client_certificates_and_users() {
 
 #[test]
 fn an_untrusted_etcd_certificate_is_rejected_and_reported() {
-    let secured = Secured::new();
-    let Secured { lab, node, files, .. } = &secured;
+    let secured = TlsSetup::new();
+    let TlsSetup { lab, node, files, .. } = &secured;
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(ADDRESS));
     secured.assert_keeps_vip(2);
     node.write_configuration(&configuration(files.path(), "other"));
     node.signal(nix::sys::signal::Signal::SIGHUP);
-    let told = || node.count_log("TLS: its certificate does not count: ") > 0;
-    lab.wait(LIMIT, "the cause is logged", told);
+    let is_logged = || node.count_log("TLS: its certificate does not count: ") > 0;
+    lab.wait(LIMIT, "the cause is logged", is_logged);
     lab.wait(LIMIT, "the node releases the VIP", || !node.has_address(ADDRESS));
     let why = || crate::cli::run_command(node, &["why", "web"]).1;
     lab.wait(LIMIT, "`why` shows the cause", || {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use tempfile::TempDir;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::script::executable;
@@ -26,10 +26,10 @@ fn every_example_passes_the_test_of_the_configuration_on_both_nodes() {
     for file in all() {
         for id in IDS {
             let text = localised(&file, directory.path());
-            let (status, log) = lab.place(1).run(Program::Subject, &text, &["-t", "-i", id]);
+            let (status, log) = lab.host(1).run(Program::Subject, &text, &["-t", "-i", id]);
             assert_eq!(status, Some(0), "{} as {id}:\n{log}", file.display());
-            let spoilt = text.replace("virtual_router_id", "virtual_ruoter_id");
-            let (status, log) = lab.place(1).run(Program::Subject, &spoilt, &["-t", "-i", id]);
+            let invalid = text.replace("virtual_router_id", "virtual_ruoter_id");
+            let (status, log) = lab.host(1).run(Program::Subject, &invalid, &["-t", "-i", id]);
             assert_eq!(status, Some(5), "{} as {id}, spoilt:\n{log}", file.display());
         }
     }
@@ -37,14 +37,14 @@ fn every_example_passes_the_test_of_the_configuration_on_both_nodes() {
 
 #[test]
 fn every_example_passes_check_config_as_it_stands() {
-    differs("every_example_passes_check_config_as_it_stands", || {
+    fails_in_keepalived("every_example_passes_check_config_as_it_stands", || {
         let lab = Lab::new(1);
         for (file, id) in all().into_iter().flat_map(|file| IDS.map(|id| (file.clone(), id))) {
             let text = fs::read_to_string(&file).unwrap();
-            let (status, log) = lab.place(1).run(Program::Subject, &text, &["--check-config", "-i", id]);
+            let (status, log) = lab.host(1).run(Program::Subject, &text, &["--check-config", "-i", id]);
             assert_eq!(status, Some(0), "{} as {id}:\n{log}", file.display());
-            let spoilt = text.replace("virtual_router_id", "virtual_ruoter_id");
-            let (status, log) = lab.place(1).run(Program::Subject, &spoilt, &["--check-config", "-i", id]);
+            let invalid = text.replace("virtual_router_id", "virtual_ruoter_id");
+            let (status, log) = lab.host(1).run(Program::Subject, &invalid, &["--check-config", "-i", id]);
             assert_eq!(status, Some(5), "{} as {id}, spoilt:\n{log}", file.display());
         }
     });
@@ -59,20 +59,20 @@ fn the_pair_with_a_password_and_a_process_check_follows_the_process() {
         let text = localised(&example(&format!("master-backup-{node}.conf")), directory.path());
         text.replace("pgrep -x nginx", &format!("pgrep -x {}", named(node)))
     });
-    let mut service = pretend(directory.path(), &named(1));
-    let mut other_service = pretend(directory.path(), &named(2));
+    let mut service = start_idle_process(directory.path(), &named(1));
+    let mut other_service = start_idle_process(directory.path(), &named(2));
 
     let lab = Lab::new(2);
-    let first = lab.place(1).start(Program::Subject, &texts[0]);
+    let first = lab.host(1).start(Program::Subject, &texts[0]);
     lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(FIRST));
-    let second = lab.place(2).start(Program::Peer, &texts[1]);
+    let second = lab.host(2).start(Program::Peer, &texts[1]);
     lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
-    end(&mut service);
+    kill_process(&mut service);
     lab.wait(LIMIT, "node 2 holds the VIP alone", || second.has_address(FIRST) && !first.has_address(FIRST));
-    let mut service = pretend(directory.path(), &named(1));
+    let mut service = start_idle_process(directory.path(), &named(1));
     lab.wait(LIMIT, "node 1 holds the VIP alone", || first.has_address(FIRST) && !second.has_address(FIRST));
-    end(&mut service);
-    end(&mut other_service);
+    kill_process(&mut service);
+    kill_process(&mut other_service);
 }
 
 #[test]
@@ -95,9 +95,9 @@ fn the_unicast_pair_fails_over_and_does_not_move_back() {
     let lab = Lab::new(2);
     let [first, second] = pair_of("unicast-cloud.conf")(&lab);
     lab.wait(LIMIT, "node 1 alone holds the VIP", || first.has_address(FIRST) && !second.has_address(FIRST));
-    first.place().unplug();
+    first.host().unplug();
     lab.wait(LIMIT, "node 2 alone holds the VIP", || second.has_address(FIRST) && !first.has_address(FIRST));
-    first.place().plug();
+    first.host().plug();
     lab.assert_holds(Duration::from_secs(4), "node 2 keeps the VIP", || {
         second.has_address(FIRST) && !first.has_address(FIRST)
     });
@@ -108,9 +108,9 @@ fn the_ipv6_pair_moves_the_gateway_and_the_server_s_address() {
     let text = fs::read_to_string(example("ipv6.conf")).unwrap();
     let lab = Lab::new(2);
     let both = |node: &Node| node.has_address("fe80::1/64") && node.has_address("2001:db8::100/64");
-    let first = lab.place(1).start_with(Program::Subject, &text, &["-i", IDS[0]]);
+    let first = lab.host(1).start_with(Program::Subject, &text, &["-i", IDS[0]]);
     lab.wait(LIMIT, "node 1 holds the VIP", || both(&first));
-    let second = lab.place(2).start_with(Program::Peer, &text, &["-i", IDS[1]]);
+    let second = lab.host(2).start_with(Program::Peer, &text, &["-i", IDS[1]]);
     lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
     first.signal(Signal::SIGTERM);
     lab.wait(LIMIT, "node 2 holds the VIP alone", || both(&second) && !first.has_address("2001:db8::100/64"));
@@ -127,7 +127,7 @@ fn the_notify_script_keeps_the_role_and_the_state() {
     };
 
     let lab = Lab::new(1);
-    let node = lab.place(1).start_with(Program::Subject, &text, &["-i", "node1"]);
+    let node = lab.host(1).start_with(Program::Subject, &text, &["-i", "node1"]);
     let promoted = || read("role") == "demote\npromote\n" && read("database") == "BACKUP\nMASTER\n";
     lab.wait(LIMIT, "the script ran for BACKUP and MASTER", promoted);
     node.signal(Signal::SIGTERM);
@@ -140,7 +140,7 @@ fn the_notify_script_keeps_the_role_and_the_state() {
 fn pair_of(file: &str) -> impl Fn(&Lab) -> [Node; 2] {
     let text = fs::read_to_string(example(file)).unwrap();
     move |lab| {
-        let start = |node, program, id| lab.place(node).start_with(program, &text, &["-i", id]);
+        let start = |node, program, id| lab.host(node).start_with(program, &text, &["-i", id]);
         let first = start(1, Program::Subject, IDS[0]);
         lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(FIRST));
         [first, start(2, Program::Peer, IDS[1])]
@@ -154,7 +154,7 @@ fn example(name: &str) -> PathBuf {
 fn all() -> Vec<PathBuf> {
     let entries = fs::read_dir(example("")).unwrap().map(|entry| entry.unwrap().path());
     let mut files: Vec<PathBuf> =
-        entries.filter(|path| path.extension().is_some_and(|end| end == "conf")).collect();
+        entries.filter(|path| path.extension().is_some_and(|extension| extension == "conf")).collect();
     assert!(files.len() >= 5, "the examples are not where they are looked for");
     files.push(Path::new(env!("CARGO_MANIFEST_DIR")).join("keepalived.conf.example"));
     files
@@ -176,7 +176,7 @@ fn localise(text: &str, directory: &Path) -> String {
 }
 
 /// Starts an idle process with the given name.
-fn pretend(directory: &Path, name: &str) -> Child {
+fn start_idle_process(directory: &Path, name: &str) -> Child {
     let path = directory.join(name);
     if !path.exists() {
         symlink("/bin/sleep", &path).unwrap();
@@ -184,7 +184,7 @@ fn pretend(directory: &Path, name: &str) -> Child {
     Command::new(path).arg("60").spawn().unwrap()
 }
 
-fn end(service: &mut Child) {
+fn kill_process(service: &mut Child) {
     service.kill().unwrap();
     service.wait().unwrap();
 }

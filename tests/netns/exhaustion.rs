@@ -35,7 +35,7 @@ impl TaskLimit {
 
     fn start(&self, lab: &Lab, configuration: &str) -> Node {
         let enter = format!("echo $$ > {}/cgroup.procs && exec \"$@\"", self.0.display());
-        let node = lab.place(1).start_wrapped(&["sh", "-c", &enter, "sh"], Program::Subject, configuration);
+        let node = lab.host(1).start_wrapped(&["sh", "-c", &enter, "sh"], Program::Subject, configuration);
         lab.wait(LIMIT, "the node is MASTER", || node.has_address(VIP));
         node
     }
@@ -166,7 +166,7 @@ fn without_descriptors_trackers_keep_their_result_and_catch_up() {
         format!("{}track_file number {{\n file {}\n weight 20\n}}", check("/bin/true", ""), number.display());
     let lines = "track_script {\n check\n }\n track_file {\n number\n }";
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &configuration(&blocks, lines));
+    let node = lab.host(1).start(Program::Subject, &configuration(&blocks, lines));
     lab.wait(LIMIT, "the node is MASTER", || node.has_address(VIP));
     let changes = || node.count_log("Changing effective priority");
     let before = changes();
@@ -183,7 +183,7 @@ fn without_descriptors_trackers_keep_their_result_and_catch_up() {
 fn the_process_limit_of_the_script_user_does_not_fail_a_check() {
     let lab = Lab::new(1);
     let blocks = check("/bin/true", "user daemon");
-    let node = lab.place(1).start(Program::Subject, &configuration(&blocks, "track_script {\n check\n }"));
+    let node = lab.host(1).start(Program::Subject, &configuration(&blocks, "track_script {\n check\n }"));
     lab.wait(LIMIT, "the node is MASTER", || node.has_address(VIP));
 
     // The kernel compares the limit with the user's other processes, so there must be one.

@@ -28,12 +28,12 @@ macro_rules! with_role {
 
             #[test]
             fn a_master_that_loses_its_link_is_followed_and_preempts_when_it_is_back() {
-                super::super::lose_the_link($protocol, $role);
+                super::super::link_failure($protocol, $role);
             }
 
             #[test]
             fn only_the_master_sends_while_both_live() {
-                super::super::live($protocol, $role);
+                super::super::steady_state($protocol, $role);
             }
         }
     };
@@ -90,15 +90,15 @@ fn stop(protocol: Protocol, subject: SubjectIs) {
     assert_due(frames.first_after(2, first_release).at - first_release, pair.skew(), "the first advert");
 }
 
-fn lose_the_link(protocol: Protocol, subject: SubjectIs) {
+fn link_failure(protocol: Protocol, subject: SubjectIs) {
     let pair = Pair::settled(protocol, subject);
-    pair.master.place().unplug();
+    pair.master.host().unplug();
     pair.wait_for_takeover();
-    let gave_up =
+    let has_resigned =
         || pair.master.count_log("Entering FAULT STATE") > 0 && !pair.master.has_address(protocol.vip());
-    pair.lab.wait(Duration::from_secs(2), "node 1 is in FAULT and has no address", gave_up);
+    pair.lab.wait(Duration::from_secs(2), "node 1 is in FAULT and has no address", has_resigned);
 
-    pair.master.place().plug();
+    pair.master.host().plug();
     let back = protocol.master_down(HIGH) + SLACK;
     pair.lab.wait(back, "node 1 holds the VIP again", || pair.master.has_address(protocol.vip()));
     pair.lab.wait(SLACK, "node 2 gives way", || !pair.backup.has_address(protocol.vip()));
@@ -110,10 +110,15 @@ fn lose_the_link(protocol: Protocol, subject: SubjectIs) {
     assert_eq!(frames.last_of(1).priority, HIGH);
 }
 
-fn live(protocol: Protocol, subject: SubjectIs) {
+fn steady_state(protocol: Protocol, subject: SubjectIs) {
     let pair = Pair::settled(protocol, subject);
-    let one_serves = || pair.master.has_address(protocol.vip()) && !pair.backup.has_address(protocol.vip());
-    pair.lab.assert_holds(protocol.interval() * 5, "node 1 holds the VIP and node 2 does not", one_serves);
+    let has_one_master =
+        || pair.master.has_address(protocol.vip()) && !pair.backup.has_address(protocol.vip());
+    pair.lab.assert_holds(
+        protocol.interval() * 5,
+        "node 1 holds the VIP and node 2 does not",
+        has_one_master,
+    );
 
     let frames = pair.validated_frames();
     assert_eq!(frames.of(2).count(), 0, "{frames:#?}");

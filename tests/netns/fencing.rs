@@ -43,7 +43,7 @@ esac
 /// Two nodes with a fence device each, and their etcd.
 struct Cluster {
     nodes: [Node; 2],
-    store: Child,
+    etcd: Child,
     directory: TempDir,
     lab: Lab,
 }
@@ -60,8 +60,8 @@ impl Cluster {
             command.args(["--listen-peer-urls", "http://127.0.0.1:2380"]).arg("--data-dir").arg(data);
             command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
         };
-        let store = lab.place(3).namespace().inside(start);
-        let store = store.unwrap_or_else(|error| panic!("etcd (Debian's etcd-server) is needed: {error}"));
+        let etcd = lab.host(3).namespace().inside(start);
+        let etcd = etcd.unwrap_or_else(|error| panic!("etcd (Debian's etcd-server) is needed: {error}"));
         let service = executable(directory.path(), "service", SERVICE);
         let switch = include_str!("fence.sh").split_once('\n').unwrap().1;
         let switch = executable(directory.path(), "fence_lab", switch);
@@ -72,7 +72,7 @@ impl Cluster {
         }
         let start = |number: usize| {
             let text = configuration(&lab, &directory, number, [&service, &switch]);
-            lab.place(number).start_with(Program::Subject, &text, &["-i", &format!("node{number}")])
+            lab.host(number).start_with(Program::Subject, &text, &["-i", &format!("node{number}")])
         };
         let first = start(1);
         lab.wait(LIMIT, "node 1 holds the VIP", || {
@@ -80,7 +80,7 @@ impl Cluster {
         });
         let second = start(2);
         lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
-        Self { nodes: [first, second], store, directory, lab }
+        Self { nodes: [first, second], etcd, directory, lab }
     }
 
     fn path(&self, number: usize, name: &str) -> PathBuf {
@@ -98,7 +98,7 @@ impl Cluster {
     /// Kills all daemon processes on node 1 and leaves its service running.
     fn kill_daemon(&self) {
         let service = self.service(1).unwrap();
-        let processes = self.nodes[0].place().namespace().processes();
+        let processes = self.nodes[0].host().namespace().processes();
         for process in processes.into_iter().filter(|process| *process != service) {
             let _gone_already = kill(process, Signal::SIGKILL);
         }
@@ -116,22 +116,22 @@ impl Cluster {
 
     /// Returns the actions other than `status` that this node's fence agent has received.
     fn fence_actions(&self, number: usize) -> String {
-        let asked = fs::read_to_string(self.path(number, "power.log")).unwrap();
-        asked.lines().filter(|line| *line != "status").collect::<Vec<_>>().join(" ")
+        let calls = fs::read_to_string(self.path(number, "power.log")).unwrap();
+        calls.lines().filter(|line| *line != "status").collect::<Vec<_>>().join(" ")
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        let _ = self.store.kill().and_then(|()| self.store.wait());
+        let _ = self.etcd.kill().and_then(|()| self.etcd.wait());
     }
 }
 
 fn configuration(lab: &Lab, directory: &TempDir, number: usize, [service, switch]: [&PathBuf; 2]) -> String {
     let (directory, priority) = (directory.path().display(), 200 - 50 * number);
     let fence = |number: usize| {
-        let place = lab.place(number);
-        let (switch, netns) = (switch.display(), place.namespace_name());
+        let host = lab.host(number);
+        let (switch, netns) = (switch.display(), host.namespace_name());
         format!(
             " fence node{number} {{\n  agent {switch}\n  action off\n  params {{\n   status_file {directory}/{number}/power\n   \
              netns {netns}\n  }}\n  timeout 20\n }}\n"
@@ -184,13 +184,13 @@ fn a_node_that_leaves_is_fenced_only_if_its_service_does_not_stop() {
 #[test]
 fn a_node_that_leaves_while_etcd_is_stalled_is_not_fenced() {
     let cluster = Cluster::new();
-    let store = Pid::from_raw(cluster.store.id().try_into().unwrap());
-    kill(store, Signal::SIGSTOP).unwrap();
+    let etcd = Pid::from_raw(cluster.etcd.id().try_into().unwrap());
+    kill(etcd, Signal::SIGSTOP).unwrap();
     cluster.nodes[0].signal(Signal::SIGTERM);
     cluster.lab.wait(LIMIT, "the service stops on node 1", || cluster.service(1).is_none());
     // A leader election in etcd takes about this long.
     cluster.lab.assert_holds(Duration::from_secs(2), "no node is active", || cluster.service(2).is_none());
-    kill(store, Signal::SIGCONT).unwrap();
+    kill(etcd, Signal::SIGCONT).unwrap();
     cluster.wait_for_failover();
     assert_eq!((cluster.fence_actions(1).as_str(), cluster.fence_actions(2).as_str()), ("", ""));
 }
@@ -231,17 +231,17 @@ fn an_option_that_the_agent_does_not_know_ends_a_start_and_leaves_a_reload_witho
     let wrong = good.replace(&switch, "fence_dummy").replace("status_file", "status_flie");
     let wrong: String =
         wrong.lines().filter(|line| !line.contains("netns")).map(|line| line.to_owned() + "\n").collect();
-    let says = "fence `node1` has the parameter `status_flie`, which its agent does not know, so no daemon starts; did you \
+    let expected = "fence `node1` has the parameter `status_flie`, which its agent does not know, so no daemon starts; did you \
                 mean `status_file`?";
     node.write_configuration(&wrong);
     node.signal(Signal::SIGHUP);
-    cluster.lab.wait(LIMIT, "the error is logged", || node.count_log(says) > 0);
+    cluster.lab.wait(LIMIT, "the error is logged", || node.count_log(expected) > 0);
     cluster.lab.assert_holds(Duration::from_secs(2), "the node keeps the VIP", || {
         node.has_address(ADDRESS) && cluster.service(1).is_some()
     });
     for options in [&["-i", "node1"][..], &["-i", "node1", "-t"]] {
-        let (status, output) = cluster.lab.place(3).run_beside(Program::Subject, &wrong, options);
-        assert!(status != Some(0) && output.contains(says), "{status:?} {output}");
+        let (status, output) = cluster.lab.host(3).run_alongside(Program::Subject, &wrong, options);
+        assert!(status != Some(0) && output.contains(expected), "{status:?} {output}");
     }
 }
 

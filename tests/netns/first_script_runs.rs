@@ -8,7 +8,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use tempfile::TempDir;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::protocol::{HIGH, Protocol};
@@ -42,12 +42,12 @@ fn public_directory() -> TempDir {
 
 #[test]
 fn a_check_that_keepalived_ignores_takes_effect_after_its_first_success() {
-    differs("a_check_that_keepalived_ignores_takes_effect_after_its_first_success", || {
+    fails_in_keepalived("a_check_that_keepalived_ignores_takes_effect_after_its_first_success", || {
         let directory = public_directory();
         let file = directory.path().join("works");
         let text = configuration(&format!("test -e {}", file.display()), "user daemon");
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Program::Subject, &text);
+        let node = lab.host(1).start(Program::Subject, &text);
         lab.wait(LIMIT, "the script fails", || node.count_log("does not count until it succeeds") == 1);
         wait_for_vip(&lab, &node, "it serves all the same");
         node.wait_for_log("`check` counts from its first success on");
@@ -82,17 +82,17 @@ fn a_check_that_its_user_may_not_run_causes_no_fault() {
     fs::set_permissions(&script, std::os::unix::fs::PermissionsExt::from_mode(0o700)).unwrap();
     let lab = Lab::new(1);
     let text = configuration(&script.display().to_string(), "user daemon");
-    let node = lab.place(1).start(Program::Subject, &text);
+    let node = lab.host(1).start(Program::Subject, &text);
     wait_for_vip(&lab, &node, "as with keepalived, which leaves it out");
 }
 
 #[test]
 fn a_check_that_fails_from_the_start_is_logged_with_its_stderr() {
-    differs("a_check_that_fails_from_the_start_is_logged_with_its_stderr", || {
+    fails_in_keepalived("a_check_that_fails_from_the_start_is_logged_with_its_stderr", || {
         let directory = public_directory();
         let script = executable(directory.path(), "check", "echo no such process >&2\necho more >&2\nexit 3");
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Program::Subject, &configuration(&script.display().to_string(), ""));
+        let node = lab.host(1).start(Program::Subject, &configuration(&script.display().to_string(), ""));
         lab.wait(LIMIT, "why", || node.count_log("exited with status 3; stderr: no such process") == 1);
         lab.wait(LIMIT, "FAULT", || node.count_log("Entering FAULT STATE") == 1);
         lab.assert_holds(Duration::from_millis(1500), "once", || node.count_log("no such process") == 1);

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use nix::unistd::Pid;
 
 use crate::frames::{advert_with_interval_0, junk, losing_adverts, winning_advert};
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::pair::{Pair, SubjectIs};
@@ -21,12 +21,12 @@ const PACE: Duration = Duration::from_millis(3);
 
 #[test]
 fn junk_does_not_silence_a_v2_master() {
-    differs("junk_does_not_silence_a_v2_master", || flood_the_master(Protocol::V2Pass));
+    fails_in_keepalived("junk_does_not_silence_a_v2_master", || flood_the_master(Protocol::V2Pass));
 }
 
 #[test]
 fn junk_does_not_silence_a_v3_master() {
-    differs("junk_does_not_silence_a_v3_master", || flood_the_master(Protocol::V3));
+    fails_in_keepalived("junk_does_not_silence_a_v3_master", || flood_the_master(Protocol::V3));
 }
 
 #[test]
@@ -41,18 +41,19 @@ fn a_v3_backup_flooded_with_junk_takes_over_in_time_and_not_before() {
 
 #[test]
 fn an_advert_with_interval_0_makes_no_master_and_ends_none() {
-    differs("an_advert_with_interval_0_makes_no_master_and_ends_none", || {
+    fails_in_keepalived("an_advert_with_interval_0_makes_no_master_and_ends_none", || {
         let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
         let wire = Wire::new(&pair.lab.bridge, "br0");
         wire.send(&advert_with_interval_0(1));
-        let serves = || pair.master.count_log("Entering") == 2 && pair.master.has_address(Protocol::V3.vip());
-        pair.lab.assert_holds(pair.master_down() * 2, "node 1 stays MASTER", serves);
+        let holds_vip =
+            || pair.master.count_log("Entering") == 2 && pair.master.has_address(Protocol::V3.vip());
+        pair.lab.assert_holds(pair.master_down() * 2, "node 1 stays MASTER", holds_vip);
     });
 }
 
 /// Returns the number of frames that the master's interface has sent.
 fn frames_sent(pair: &Pair) -> u64 {
-    let statistics = pair.master.place().ip_output("-s -o link show eth0");
+    let statistics = pair.master.host().ip_output("-s -o link show eth0");
     let (_, sent) = statistics.split_once("TX:").expect("what was sent stands behind TX:");
     let mut numbers = sent.split_whitespace().filter_map(|word| word.parse().ok());
     numbers.nth(1).expect("bytes, packets")
@@ -71,15 +72,15 @@ fn at_full_speed(wire: &Wire, frames: &[Vec<u8>], body: impl FnOnce()) -> f64 {
     let finally = SetOnDrop(&done);
     thread::scope(|scope| {
         let flood = scope.spawn(|| {
-            let (began, mut sent) = (Instant::now(), 0_u64);
+            let (started_at, mut sent) = (Instant::now(), 0_u64);
             for frame in frames.iter().cycle().take_while(|_| !done.load(Ordering::Relaxed)) {
-                while u128::from(sent) > began.elapsed().as_micros() / 20 {
+                while u128::from(sent) > started_at.elapsed().as_micros() / 20 {
                     thread::yield_now();
                 }
                 wire.send(frame);
                 sent += 1;
             }
-            sent as f64 / began.elapsed().as_secs_f64()
+            sent as f64 / started_at.elapsed().as_secs_f64()
         });
         body();
         drop(finally);
@@ -144,7 +145,7 @@ impl Drop for SetOnDrop<'_> {
 
 /// Returns the number of packets that this node's raw sockets have dropped.
 fn drops(node: &Node) -> u64 {
-    let table = node.place().output("cat /proc/net/raw");
+    let table = node.host().output("cat /proc/net/raw");
     let of = |line: &str| line.split_whitespace().last()?.parse::<u64>().ok();
     table.lines().skip(1).filter_map(of).sum()
 }
@@ -157,31 +158,38 @@ mod exclusive {
     /// response.
     #[test]
     fn a_flood_of_losing_adverts_gets_few_answers_and_neither_silences_nor_keeps_a_master() {
-        differs("a_flood_of_losing_adverts_gets_few_answers_and_neither_silences_nor_keeps_a_master", || {
-            let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
-            let wire = Wire::new(&pair.lab.bridge, "br0");
-            let worker = pair.master.worker().expect("the vrrp pid file names a process");
-            let (memory, sent, began) = (resident_kib(worker), frames_sent(&pair), Instant::now());
-            let frames = losing_adverts(1);
-            let rate = at_full_speed(&wire, &frames, || {
-                let unmoved = || {
-                    pair.master.count_log("Entering") == 2
-                        && pair.backup.count_log("Entering MASTER STATE") == 0
-                };
-                pair.lab.assert_holds(pair.master_down() * 2, "no node changes state", unmoved);
-                let (sent, seconds) = (frames_sent(&pair) - sent, began.elapsed().as_secs_f64());
-                // At most one response per 10 ms, plus a few announcements.
-                assert!(sent as f64 <= seconds * 110.0 + 100.0, "{sent} frames in {seconds} s");
-                wire.send(&winning_advert(1));
-                wire.send(&winning_advert(1));
-                wire.send(&winning_advert(1));
-                let beaten = || !pair.master.has_address(Protocol::V3.vip());
-                pair.lab.wait(Protocol::V3.interval(), "a beaten master gives the address up", beaten);
-            });
-            let grown = resident_kib(worker).saturating_sub(memory);
-            assert!(grown < 4096, "the worker takes {grown} KiB more after {rate:.0} packets a second");
-            eprintln!("{rate:.0} packets a second, {grown} KiB more");
-        });
+        fails_in_keepalived(
+            "a_flood_of_losing_adverts_gets_few_answers_and_neither_silences_nor_keeps_a_master",
+            || {
+                let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
+                let wire = Wire::new(&pair.lab.bridge, "br0");
+                let worker = pair.master.worker().expect("the vrrp pid file names a process");
+                let (memory, sent, started_at) = (resident_kib(worker), frames_sent(&pair), Instant::now());
+                let frames = losing_adverts(1);
+                let rate = at_full_speed(&wire, &frames, || {
+                    let unmoved = || {
+                        pair.master.count_log("Entering") == 2
+                            && pair.backup.count_log("Entering MASTER STATE") == 0
+                    };
+                    pair.lab.assert_holds(pair.master_down() * 2, "no node changes state", unmoved);
+                    let (sent, seconds) = (frames_sent(&pair) - sent, started_at.elapsed().as_secs_f64());
+                    // At most one response per 10 ms, plus a few announcements.
+                    assert!(sent as f64 <= seconds * 110.0 + 100.0, "{sent} frames in {seconds} s");
+                    wire.send(&winning_advert(1));
+                    wire.send(&winning_advert(1));
+                    wire.send(&winning_advert(1));
+                    let is_preempted = || !pair.master.has_address(Protocol::V3.vip());
+                    pair.lab.wait(
+                        Protocol::V3.interval(),
+                        "a beaten master gives the address up",
+                        is_preempted,
+                    );
+                });
+                let grown = resident_kib(worker).saturating_sub(memory);
+                assert!(grown < 4096, "the worker takes {grown} KiB more after {rate:.0} packets a second");
+                eprintln!("{rate:.0} packets a second, {grown} KiB more");
+            },
+        );
     }
 
     /// The socket never drains, but link events and signals must still be handled.
@@ -189,7 +197,7 @@ mod exclusive {
     fn a_flood_that_never_ends_hides_neither_a_lost_link_nor_a_stop() {
         let lab = Lab::new(1).with_second_link();
         let text = Protocol::V3.configuration(1, HIGH, &["track_interface {\n eth1\n }"]);
-        let node = lab.place(1).start(Program::Subject, &text);
+        let node = lab.host(1).start(Program::Subject, &text);
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address(Protocol::V3.vip()));
         let frames = losing_adverts(1);
         let done = AtomicBool::new(false);
@@ -209,12 +217,12 @@ mod exclusive {
             lab.wait(LIMIT, "the socket drops packets", || lost() > before + 1_000);
             let mut worst = Duration::ZERO;
             for round in 1..=5 {
-                node.place().unplug_second();
+                node.host().unplug_second();
                 let took = lab.wait(LIMIT, "the lost link causes FAULT", || {
                     node.count_log("Entering FAULT STATE") == round
                 });
                 worst = worst.max(took);
-                node.place().plug_second();
+                node.host().plug_second();
                 lab.wait(LIMIT, "the restored link ends the FAULT", || {
                     node.count_log("Entering MASTER STATE") == round + 1
                 });

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::capture::{Announcement, Capture};
 use crate::frames::{FOREIGN_MAC_TEXT, arp_claim, foreign_advert, losing_advert, na_claim};
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::pair::wait_for_vip;
@@ -19,12 +19,12 @@ const ONE_BURST: &str = "garp_master_delay 0";
 
 /// Starts a master on node 1 and returns a raw socket on node 2, the conflicting host. The bridge acts as
 /// their neighbour.
-fn served(protocol: Protocol, lines: &[&str]) -> (Node, Wire, Lab) {
+fn start_master(protocol: Protocol, lines: &[&str]) -> (Node, Wire, Lab) {
     let lab = Lab::new(2);
     let lines = [&[ONE_BURST], lines].concat();
-    let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &lines));
+    let node = lab.host(1).start(Program::Subject, &protocol.configuration(1, HIGH, &lines));
     wait_for_vip(&lab, &node, protocol);
-    let foreign = Wire::new(lab.place(2).namespace(), "eth0");
+    let foreign = Wire::new(lab.host(2).namespace(), "eth0");
     (node, foreign, lab)
 }
 
@@ -33,8 +33,8 @@ fn neighbour(lab: &Lab, address: &str) -> String {
     lab.bridge.ip_output(&format!("neigh show {address} dev br0"))
 }
 
-fn comes_back(protocol: Protocol, lines: &[&str], mac: &str, claim: &[u8]) {
-    let (_node, foreign, lab) = served(protocol, lines);
+fn assert_defends_vip(protocol: Protocol, lines: &[&str], mac: &str, claim: &[u8]) {
+    let (_node, foreign, lab) = start_master(protocol, lines);
     let address = protocol.bare_vip();
     lab.bridge.ip(&format!("neigh replace {address} lladdr {mac} dev br0 nud reachable"));
     let capture = Capture::start(&lab);
@@ -47,46 +47,46 @@ fn comes_back(protocol: Protocol, lines: &[&str], mac: &str, claim: &[u8]) {
     });
     let frames = capture.frames();
     let last = |mac: &str| {
-        let of_it = frames.announcements.iter().filter(|sent| sent.mac == mac && sent.address == address);
-        of_it.map(|sent| sent.at).next_back()
+        let matching = frames.announcements.iter().filter(|sent| sent.mac == mac && sent.address == address);
+        matching.map(|sent| sent.at).next_back()
     };
     assert!(last(mac) > last(FOREIGN_MAC_TEXT), "{frames:#?}");
 }
 
 #[test]
 fn an_ipv4_master_defends_its_vip_against_a_foreign_announcement() {
-    differs("an_ipv4_master_defends_its_vip_against_a_foreign_announcement", || {
-        comes_back(Protocol::V3, &[], "02:00:00:00:00:01", &arp_claim(false));
-        comes_back(Protocol::V3, &[], "02:00:00:00:00:01", &arp_claim(true));
+    fails_in_keepalived("an_ipv4_master_defends_its_vip_against_a_foreign_announcement", || {
+        assert_defends_vip(Protocol::V3, &[], "02:00:00:00:00:01", &arp_claim(false));
+        assert_defends_vip(Protocol::V3, &[], "02:00:00:00:00:01", &arp_claim(true));
     });
 }
 
 #[test]
 fn an_ipv6_master_defends_its_vip_against_a_foreign_announcement() {
-    differs("an_ipv6_master_defends_its_vip_against_a_foreign_announcement", || {
-        comes_back(Protocol::V3Ipv6, &[], "02:00:00:00:00:01", &na_claim());
+    fails_in_keepalived("an_ipv6_master_defends_its_vip_against_a_foreign_announcement", || {
+        assert_defends_vip(Protocol::V3Ipv6, &[], "02:00:00:00:00:01", &na_claim());
     });
 }
 
 #[test]
 fn a_master_with_a_vmac_defends_its_vip_against_a_foreign_announcement() {
-    differs("a_master_with_a_vmac_defends_its_vip_against_a_foreign_announcement", || {
-        comes_back(Protocol::V3, &["use_vmac"], "00:00:5e:00:01:33", &arp_claim(false));
-        comes_back(Protocol::V3Ipv6, &["use_vmac"], "00:00:5e:00:02:33", &na_claim());
+    fails_in_keepalived("a_master_with_a_vmac_defends_its_vip_against_a_foreign_announcement", || {
+        assert_defends_vip(Protocol::V3, &["use_vmac"], "00:00:5e:00:01:33", &arp_claim(false));
+        assert_defends_vip(Protocol::V3Ipv6, &["use_vmac"], "00:00:5e:00:02:33", &na_claim());
     });
 }
 
 #[test]
 fn repeated_foreign_announcements_get_few_responses_and_one_log_line() {
-    differs("repeated_foreign_announcements_get_few_responses_and_one_log_line", || {
-        let (node, foreign, lab) = served(Protocol::V3, &[]);
+    fails_in_keepalived("repeated_foreign_announcements_get_few_responses_and_one_log_line", || {
+        let (node, foreign, lab) = start_master(Protocol::V3, &[]);
         let capture = Capture::start(&lab);
-        let (address, began) = (Protocol::V3.bare_vip(), std::time::Instant::now());
+        let (address, started_at) = (Protocol::V3.bare_vip(), std::time::Instant::now());
         lab.assert_holds(Duration::from_secs(5), "the node keeps the VIP", || {
             foreign.send(&arp_claim(false));
             node.has_address(Protocol::V3.vip()) && node.count_log("Entering") == 2
         });
-        let seconds = began.elapsed().as_secs_f64();
+        let seconds = started_at.elapsed().as_secs_f64();
         let sent = capture.frames().announcements;
         let first = sent
             .iter()
@@ -103,8 +103,8 @@ fn repeated_foreign_announcements_get_few_responses_and_one_log_line() {
 
 #[test]
 fn a_master_that_ignores_our_adverts_is_logged() {
-    differs("a_master_that_ignores_our_adverts_is_logged", || {
-        let (node, _, lab) = served(Protocol::V3, &[]);
+    fails_in_keepalived("a_master_that_ignores_our_adverts_is_logged", || {
+        let (node, _, lab) = start_master(Protocol::V3, &[]);
         let wire = Wire::new(&lab.bridge, "br0");
         let text = "10.0.0.77 stays MASTER with priority 1 although ours is 200";
         lab.wait(LIMIT, "the other router is logged", || {
@@ -120,8 +120,8 @@ fn a_master_that_ignores_our_adverts_is_logged() {
 
 #[test]
 fn a_virtual_router_with_our_vrid_or_our_vips_is_logged() {
-    differs("a_virtual_router_with_our_vrid_or_our_vips_is_logged", || {
-        let (node, _, lab) = served(Protocol::V3, &[]);
+    fails_in_keepalived("a_virtual_router_with_our_vrid_or_our_vips_is_logged", || {
+        let (node, _, lab) = start_master(Protocol::V3, &[]);
         let wire = Wire::new(&lab.bridge, "br0");
         // An advert with neither our VRID nor our VIP must be ignored.
         wire.send(&foreign_advert(1, 53, [10, 0, 0, 200]));

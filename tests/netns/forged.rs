@@ -23,9 +23,9 @@ pub(crate) struct Forged {
     pub(crate) addresses: Vec<IpAddr>,
     /// Value of the address count field.
     pub(crate) count: u8,
-    /// Used only by VRRPv2.
+    /// Value of the authentication type field, which only VRRPv2 has.
     pub(crate) auth_type: u8,
-    /// Seconds in VRRPv2, centiseconds in VRRPv3.
+    /// The advert interval: seconds in VRRPv2, centiseconds in VRRPv3.
     pub(crate) interval: u16,
     /// Bits to flip in the low byte of the checksum.
     pub(crate) checksum_error: u8,

@@ -78,9 +78,9 @@ pub(crate) fn a_frozen_machine() -> Disruption {
     let lab = Lab::new(5);
     let _store = EtcdCluster::start(&lab);
     let machine = Machine::start(&lab, &configuration(150, "release"));
-    let asker = ArpProber::new(&lab);
-    lab.wait(LIMIT, "node 1 holds the VIP", || asker.now() == [true, false]);
-    let second = lab.place(2).start(Program::Subject, &configuration(100, "release"));
+    let prober = ArpProber::new(&lab);
+    lab.wait(LIMIT, "node 1 holds the VIP", || prober.now() == [true, false]);
+    let second = lab.host(2).start(Program::Subject, &configuration(100, "release"));
     lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
     machine.send_command("stop").unwrap();
     let stopped = Instant::now();
@@ -93,6 +93,6 @@ pub(crate) fn a_frozen_machine() -> Disruption {
     let woken = Instant::now();
     machine.send_command("cont").unwrap();
     lab.assert_holds(Duration::from_secs(8), "node 2 keeps the VIP", || second.has_address(ADDRESS));
-    assert_eq!(asker.now(), [false, true]);
-    asker.since(woken)
+    assert_eq!(prober.now(), [false, true]);
+    prober.since(woken)
 }

@@ -18,7 +18,7 @@ use crate::protocol::{HIGH, LOW, Protocol};
 const FRR: &str = "/usr/lib/frr";
 /// Name of the macvlan that FRR requires for a virtual router. It has the virtual MAC address and the VIP.
 const MACVLAN: &str = "virtual";
-/// FRR rounds its timers down to centiseconds.
+/// How early a takeover by FRR may be, because it rounds its timers down to centiseconds.
 const ROUNDED: Duration = Duration::from_millis(10);
 
 macro_rules! with_protocols {
@@ -39,7 +39,7 @@ macro_rules! with_protocols {
             #[test]
             fn frr_takes_over_when_an_operator_wants_it_and_gives_it_back() {
                 let name = "frr_takes_over_when_an_operator_wants_it_and_gives_it_back";
-                crate::known_differences::differs(name, || super::switch_over_to_frr($protocol));
+                crate::known_differences::fails_in_keepalived(name, || super::switch_over_to_frr($protocol));
             }
         }
     )*};
@@ -53,7 +53,7 @@ with_protocols! {
 
 /// FRR's zebra and VRRP daemon on node 1. Both are killed on drop.
 struct Frr {
-    place: Host,
+    host: Host,
     daemons: [Child; 2],
     log: Lines,
     _directory: TempDir,
@@ -61,7 +61,7 @@ struct Frr {
 
 impl Frr {
     fn start(bench: &Bench, priority: u8) -> Self {
-        let place = bench.lab.place(1);
+        let host = bench.lab.host(1);
         let frr = User::from_name("frr").unwrap().expect("the package frr is needed");
         let directory = TempDir::with_prefix("vrrpd-frr-").unwrap();
         chown(directory.path(), Some(frr.uid), Some(frr.gid)).unwrap();
@@ -75,14 +75,14 @@ impl Frr {
             command.arg("-z").arg(path("zserv")).arg("--vty_socket").arg(directory.path());
             command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
             let mut child =
-                place.namespace().inside(move || command.spawn()).expect("the package frr is needed");
-            log.follow(child.stdout.take().unwrap(), &bench.lab.bell);
+                host.namespace().inside(move || command.spawn()).expect("the package frr is needed");
+            log.follow(child.stdout.take().unwrap(), &bench.lab.notifier);
             child
         };
         let zebra = start("zebra");
         bench.lab.wait(START, "zebra listens", || directory.path().join("zserv").exists());
         let daemons = [zebra, start("vrrpd")];
-        Self { place, daemons, log, _directory: directory }
+        Self { host, daemons, log, _directory: directory }
     }
 
     fn count_log(&self, text: &str) -> usize {
@@ -91,7 +91,7 @@ impl Frr {
 
     /// Kills all processes of the node, like a power failure.
     fn kill(&self) {
-        self.place.kill_all();
+        self.host.kill_all();
     }
 
     fn stop(&self) {
@@ -123,18 +123,18 @@ fn configuration(bench: &Bench, priority: u8) -> String {
 
 fn bench(protocol: Protocol) -> Bench {
     let bench = Bench::new(protocol);
-    let place = bench.lab.place(1);
+    let host = bench.lab.host(1);
     let mac = bench.virtual_mac().map(|byte| format!("{byte:02x}")).join(":");
-    place.ip(&format!("link add link eth0 name {MACVLAN} address {mac} type macvlan mode bridge"));
-    place.ip(&format!("address add {} dev {MACVLAN}", protocol.vip()));
-    place.ip(&format!("link set {MACVLAN} up"));
+    host.ip(&format!("link add link eth0 name {MACVLAN} address {mac} type macvlan mode bridge"));
+    host.ip(&format!("address add {} dev {MACVLAN}", protocol.vip()));
+    host.ip(&format!("link set {MACVLAN} up"));
     bench
 }
 
 /// Waits until FRR advertises.
 fn wait_for_frr(bench: &Bench, limit: Duration) {
     let since = bench.adverts().last().map_or(Duration::ZERO, |advert| advert.at);
-    let advertises = || bench.adverts_after(since).iter().any(|advert| !bench.is_of_subject(advert));
+    let advertises = || bench.adverts_after(since).iter().any(|advert| !bench.is_from_subject(advert));
     bench.lab.wait(limit, "FRR advertises", advertises);
 }
 
@@ -190,7 +190,7 @@ fn frr_has_lower_priority(protocol: Protocol) {
         frr.count_log("Master -> Backup") == 2 && node.has_address(protocol.vip())
     });
     node.stop(START);
-    let last = bench.adverts().into_iter().rfind(|advert| bench.is_of_subject(advert)).unwrap();
+    let last = bench.adverts().into_iter().rfind(|advert| bench.is_from_subject(advert)).unwrap();
     let due = protocol.skew(LOW) - ROUNDED;
     bench.assert_advertises(last.at, due, "the first advert of FRR after the release of node 2");
 }
@@ -202,13 +202,13 @@ fn switch_over_to_frr(protocol: Protocol) {
     let node = bench.start(HIGH, &[]);
     let gave_way = |times| frr.count_log("Master -> Backup") == times && node.has_address(protocol.vip());
     bench.lab.wait(START, "FRR gives way", || gave_way(1));
-    let (status, said) = run_command(&node, &["switchover", "VI_1"]);
-    assert_eq!((status, node.has_address(protocol.vip())), (Some(0), false), "{said}");
+    let (status, output) = run_command(&node, &["switchover", "VI_1"]);
+    assert_eq!((status, node.has_address(protocol.vip())), (Some(0), false), "{output}");
     bench.lab.wait(START, "FRR logs its second takeover", || frr.count_log("Backup -> Master") == 2);
     bench.lab.assert_holds(protocol.master_down(HIGH) * 3 / 2, "the VIP stays on the peer", || {
         !node.has_address(protocol.vip())
     });
-    let (status, said) = run_command(&node, &["switchover", "--back", "VI_1"]);
-    assert_eq!(status, Some(0), "{said}");
+    let (status, output) = run_command(&node, &["switchover", "--back", "VI_1"]);
+    assert_eq!(status, Some(0), "{output}");
     bench.lab.wait(START, "FRR gives way again", || gave_way(2));
 }

@@ -22,47 +22,53 @@ use crate::frozen_vm::a_frozen_machine;
 type Fault = (&'static str, fn() -> Disruption);
 
 const FAULTS: &[Fault] = &[
-    ("The master loses its power", power),
-    ("The master is cut off from its peer and from the store", cut_off),
+    ("The master loses its power", power_failure),
+    ("The master is cut off from its peer and from the store", isolated_master),
     ("The same, for who reaches the other node alone", cut_off_from_clients),
-    ("All processes of the master are killed", || everything(|cluster| cluster.nodes[0].kill())),
-    ("All processes of the master hang", || everything(|cluster| cluster.signal_all(Signal::SIGSTOP))),
+    ("All processes of the master are killed", || all_processes_fail(|cluster| cluster.nodes[0].kill())),
+    ("All processes of the master hang", || {
+        all_processes_fail(|cluster| cluster.signal_all(Signal::SIGSTOP))
+    }),
     ("The worker is killed", worker),
     ("The nodes do not hear each other and reach the store", || drop_adverts(&[0, 1])),
     ("The backup does not hear the master", || drop_adverts(&[1])),
-    ("The etcd loses its leader", || member(true)),
-    ("The etcd loses another member", || member(false)),
+    ("The etcd loses its leader", || etcd_member_fails(true)),
+    ("The etcd loses another member", || etcd_member_fails(false)),
     ("The etcd loses its leader, and the master its power with it", power_and_leader),
-    ("The store comes back after 10 s", store_comes_back),
-    ("The store is away for 10 s, with `keep`", || store_is_away("keep")),
-    ("The store is away for 10 s, with `vrrp`", || store_is_away("vrrp")),
-    ("The master stops", || by_choice(|cluster| cluster.nodes[0].signal(Signal::SIGTERM))),
-    ("`vrrpd switchover`", || by_choice(|cluster| command(cluster, &["switchover", "web"]))),
-    ("`vrrpd maintenance`", || by_choice(|cluster| command(cluster, &["maintenance", "on", "web"]))),
-    ("A higher-priority node returns, without `nopreempt`", comes_back),
+    ("The store comes back after 10 s", etcd_returns),
+    ("The store is away for 10 s, with `keep`", || etcd_outage("keep")),
+    ("The store is away for 10 s, with `vrrp`", || etcd_outage("vrrp")),
+    ("The master stops", || planned_handover(|cluster| cluster.nodes[0].signal(Signal::SIGTERM))),
+    ("`vrrpd switchover`", || planned_handover(|cluster| command(cluster, &["switchover", "web"]))),
+    ("`vrrpd maintenance`", || planned_handover(|cluster| command(cluster, &["maintenance", "on", "web"]))),
+    ("A higher-priority node returns, without `nopreempt`", preemption),
     ("The master is a virtual machine that stands still for 12 s", a_frozen_machine),
 ];
 
-/// Number of rows that run concurrently. They mostly wait.
-const AT_A_TIME: usize = 4;
+/// Number of failure scenarios that run concurrently. They mostly wait.
+const CONCURRENCY: usize = 4;
 const LIMIT: Duration = Duration::from_secs(30);
 
 #[test]
 fn no_failure_costs_more_than_the_documented_guarantee() {
-    let promises = promises();
+    let documented_limits = documented_limits();
     let all: Vec<&str> = FAULTS.iter().map(|(name, _)| *name).collect();
-    assert_eq!(promises.iter().map(|(name, _)| *name).collect::<Vec<_>>(), all, "the rows of the page");
+    assert_eq!(
+        documented_limits.iter().map(|(name, _)| *name).collect::<Vec<_>>(),
+        all,
+        "the rows of the page"
+    );
     let only = std::env::var("FAULT").unwrap_or_default();
-    let rows = FAULTS.iter().zip(&promises).filter(|((name, _), _)| name.contains(&only));
+    let rows = FAULTS.iter().zip(&documented_limits).filter(|((name, _), _)| name.contains(&only));
     let (waiting, done) = (Mutex::new(rows.enumerate()), Mutex::new(Vec::new()));
     thread::scope(|scope| {
-        for _ in 0..AT_A_TIME {
+        for _ in 0..CONCURRENCY {
             scope.spawn(|| {
                 loop {
                     let next = waiting.lock().unwrap().next();
                     let Some((nth, ((name, fault), (_, promised)))) = next else { break };
-                    let came = catch_unwind(AssertUnwindSafe(fault)).map_err(panic_message);
-                    done.lock().unwrap().push((nth, *name, *promised, came));
+                    let result = catch_unwind(AssertUnwindSafe(fault)).map_err(panic_message);
+                    done.lock().unwrap().push((nth, *name, *promised, result));
                 }
             });
         }
@@ -71,15 +77,16 @@ fn no_failure_costs_more_than_the_documented_guarantee() {
     assert!(!done.is_empty(), "no row has this in its name");
     done.sort_by_key(|(nth, ..)| *nth);
     let (mut table, mut broken) = (format!("\n{:<62}{:>18}{:>18}\n", "s; promised", "on two", "on none"), 0);
-    for (_, name, promised, came) in done {
+    for (_, name, promised, result) in done {
         // A guarantee of no split brain gets no allowance for a busy machine.
         let two = promised.split_brain + if promised.split_brain.is_zero() { Duration::ZERO } else { BUSY };
-        let is_kept =
-            came.as_ref().is_ok_and(|came| came.split_brain <= two && came.outage <= promised.outage + BUSY);
+        let is_kept = result
+            .as_ref()
+            .is_ok_and(|result| result.split_brain <= two && result.outage <= promised.outage + BUSY);
         broken += usize::from(!is_kept);
-        let output = match came {
-            Ok(came) => [(came.split_brain, promised.split_brain), (came.outage, promised.outage)]
-                .map(|(came, most)| format!("{:>10.2}; {:>6}", came.as_secs_f64(), most.as_secs_f64()))
+        let output = match result {
+            Ok(result) => [(result.split_brain, promised.split_brain), (result.outage, promised.outage)]
+                .map(|(result, most)| format!("{:>10.2}; {:>6}", result.as_secs_f64(), most.as_secs_f64()))
                 .concat(),
             Err(words) => format!("  {words}"),
         };
@@ -91,7 +98,7 @@ fn no_failure_costs_more_than_the_documented_guarantee() {
 }
 
 /// Parses the table in docs/takeover.md: each failure with its maximum split brain and outage times.
-fn promises() -> Vec<(&'static str, Disruption)> {
+fn documented_limits() -> Vec<(&'static str, Disruption)> {
     let page = include_str!("../../docs/takeover.md");
     let (_, table) =
         page.split_once("| What happens | On two nodes | On none |").expect("the page has the table");
@@ -106,68 +113,68 @@ fn promises() -> Vec<(&'static str, Disruption)> {
     rows.map(row).collect()
 }
 
-fn power() -> Disruption {
+fn power_failure() -> Disruption {
     let cluster = Cluster::new();
-    let began = Instant::now();
-    cut_the_power(&cluster);
-    cluster.wait_for_holder(1, began)
+    let started_at = Instant::now();
+    power_off(&cluster);
+    cluster.wait_for_holder(1, started_at)
 }
 
 /// Imitates a power failure on node 1: no processes and no addresses.
-fn cut_the_power(cluster: &Cluster) {
+fn power_off(cluster: &Cluster) {
     cluster.nodes[0].kill();
-    cluster.nodes[0].place().ip("address flush dev eth0");
+    cluster.nodes[0].host().ip("address flush dev eth0");
 }
 
-fn cut_off() -> Disruption {
-    let (cluster, began) = without_cable();
-    cluster.prober.since(began)
+fn isolated_master() -> Disruption {
+    let (cluster, started_at) = isolate_master();
+    cluster.prober.since(started_at)
 }
 
 fn cut_off_from_clients() -> Disruption {
-    let (cluster, began) = without_cable();
-    cluster.prober.seen_by(began, |node| node == 1)
+    let (cluster, started_at) = isolate_master();
+    cluster.prober.seen_by(started_at, |node| node == 1)
 }
 
-fn without_cable() -> (Cluster, Instant) {
+fn isolate_master() -> (Cluster, Instant) {
     let cluster = Cluster::new();
-    let began = Instant::now();
+    let started_at = Instant::now();
     cluster.lab.bridge.ip("link set port1 nomaster");
-    cluster.wait_for_holder(1, began);
+    cluster.wait_for_holder(1, started_at);
     cluster.lab.bridge.ip("link set port1 master br0");
     cluster.assert_holder_stays(Duration::from_secs(5), 1);
-    (cluster, began)
+    (cluster, started_at)
 }
 
 /// Kills or stops all processes of the master. The kernel removes the VIP when its lifetime expires.
-fn everything(ends: fn(&Cluster)) -> Disruption {
+fn all_processes_fail(ends: fn(&Cluster)) -> Disruption {
     let cluster = Cluster::new();
-    let began = Instant::now();
+    let started_at = Instant::now();
     ends(&cluster);
-    cluster.wait_for_holder(1, began);
+    cluster.wait_for_holder(1, started_at);
     cluster.signal_all(Signal::SIGCONT);
     cluster.assert_holder_stays(Duration::from_secs(3), 1);
-    cluster.prober.since(began)
+    cluster.prober.since(started_at)
 }
 
 fn worker() -> Disruption {
     let cluster = Cluster::new();
-    let (began, worker) = (Instant::now(), cluster.nodes[0].worker().unwrap());
+    let (started_at, worker) = (Instant::now(), cluster.nodes[0].worker().unwrap());
     kill(worker, Signal::SIGKILL).unwrap();
     let another = || cluster.nodes[0].worker().is_some_and(|now| now != worker);
     cluster.lab.wait(LIMIT, "another worker runs", another);
     cluster.assert_holder_stays(Duration::from_secs(8), 0);
-    cluster.prober.since(began)
+    cluster.prober.since(started_at)
 }
 
 fn drop_adverts(nodes: &[usize]) -> Disruption {
     let cluster = Cluster::new();
-    let began = Instant::now();
+    let started_at = Instant::now();
     for node in nodes {
-        let place = cluster.nodes[*node].place();
-        place.output("nft add table ip deaf");
-        place.output("nft add chain ip deaf input { type filter hook input priority 0 ; }");
-        place.output("nft add rule ip deaf input ip protocol 112 drop");
+        let host = cluster.nodes[*node].host();
+        host.output("nft add table ip deaf");
+        host.output("nft add chain ip deaf input { type filter hook input priority 0 ; }");
+        host.output("nft add rule ip deaf input ip protocol 112 drop");
     }
     let reported =
         || cluster.nodes[1].count_log("10.0.0.1 has the lease, and its adverts are not heard here") > 0;
@@ -175,70 +182,70 @@ fn drop_adverts(nodes: &[usize]) -> Disruption {
     let output = run_command(&cluster.nodes[1], &["why", "web"]).1;
     assert!(output.contains("waits for its lease") && output.contains("10.0.0.1 has it"), "{output}");
     cluster.assert_holder_stays(Duration::from_secs(8), 0);
-    cluster.prober.since(began)
+    cluster.prober.since(started_at)
 }
 
-fn member(leads: bool) -> Disruption {
+fn etcd_member_fails(leads: bool) -> Disruption {
     let cluster = Cluster::new();
-    let leader = cluster.store.leader(&cluster.lab);
-    let began = Instant::now();
-    cluster.store.signal([if leads { leader } else { (leader + 1) % 3 }], Signal::SIGKILL);
+    let leader = cluster.etcd.leader(&cluster.lab);
+    let started_at = Instant::now();
+    cluster.etcd.signal([if leads { leader } else { (leader + 1) % 3 }], Signal::SIGKILL);
     cluster.assert_holder_stays(Duration::from_secs(10), 0);
-    cluster.prober.since(began)
+    cluster.prober.since(started_at)
 }
 
 /// A new etcd leader resets every lease to its full TTL.
 fn power_and_leader() -> Disruption {
     let cluster = Cluster::new();
-    let leader = cluster.store.leader(&cluster.lab);
-    let began = Instant::now();
-    cluster.store.signal([leader], Signal::SIGKILL);
-    cut_the_power(&cluster);
-    cluster.wait_for_holder(1, began)
+    let leader = cluster.etcd.leader(&cluster.lab);
+    let started_at = Instant::now();
+    cluster.etcd.signal([leader], Signal::SIGKILL);
+    power_off(&cluster);
+    cluster.wait_for_holder(1, started_at)
 }
 
-fn store_comes_back() -> Disruption {
+fn etcd_returns() -> Disruption {
     let cluster = Cluster::new();
-    let began = Instant::now();
-    cluster.store.signal(0..3, Signal::SIGSTOP);
+    let started_at = Instant::now();
+    cluster.etcd.signal(0..3, Signal::SIGSTOP);
     let gone = cluster.lab.wait(LIMIT, "no node is active", || cluster.vip_holders() == [false; 2]);
     assert!(gone < Duration::from_millis(4_500), "{gone:?}");
     cluster.lab.assert_holds(Duration::from_secs(10) - gone, "no node is active", || {
         cluster.vip_holders() == [false; 2]
     });
     let back = Instant::now();
-    cluster.store.signal(0..3, Signal::SIGCONT);
+    cluster.etcd.signal(0..3, Signal::SIGCONT);
     cluster.lab.wait(LIMIT, "one node is active", || cluster.vip_holders() != [false; 2]);
     cluster
         .lab
         .assert_holds(Duration::from_secs(3), "one node is active", || cluster.vip_holders() != [false; 2]);
-    Disruption { split_brain: cluster.prober.since(began).split_brain, ..cluster.prober.since(back) }
+    Disruption { split_brain: cluster.prober.since(started_at).split_brain, ..cluster.prober.since(back) }
 }
 
-fn store_is_away(on_loss: &str) -> Disruption {
+fn etcd_outage(on_loss: &str) -> Disruption {
     let cluster = Cluster::with(on_loss);
-    let began = Instant::now();
-    cluster.store.signal(0..3, Signal::SIGSTOP);
+    let started_at = Instant::now();
+    cluster.etcd.signal(0..3, Signal::SIGSTOP);
     cluster.assert_holder_stays(Duration::from_secs(10), 0);
-    cluster.store.signal(0..3, Signal::SIGCONT);
+    cluster.etcd.signal(0..3, Signal::SIGCONT);
     cluster.assert_holder_stays(Duration::from_secs(8), 0);
-    cluster.prober.since(began)
+    cluster.prober.since(started_at)
 }
 
-fn by_choice(leaves: fn(&Cluster)) -> Disruption {
+fn planned_handover(leaves: fn(&Cluster)) -> Disruption {
     let cluster = Cluster::new();
-    let began = Instant::now();
+    let started_at = Instant::now();
     leaves(&cluster);
-    cluster.wait_for_holder(1, began)
+    cluster.wait_for_holder(1, started_at)
 }
 
-fn comes_back() -> Disruption {
+fn preemption() -> Disruption {
     let cluster = Cluster::of(|_, priority| configuration(priority, "release").replace(" nopreempt\n", ""));
     cluster.nodes[0].signal(Signal::SIGTERM);
     cluster.wait_for_holder(1, Instant::now());
-    let began = Instant::now();
+    let started_at = Instant::now();
     cluster.nodes[0].restart();
-    cluster.wait_for_holder(0, began)
+    cluster.wait_for_holder(0, started_at)
 }
 
 fn command(cluster: &Cluster, words: &[&str]) {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Host, Program};
 use crate::pair::wait_for_vip;
@@ -23,12 +23,12 @@ const INSTANCES: usize = 60;
 
 /// Creates the links and returns a configuration in which instance N owns 10.9.2.N, sends from 10.9.0.N and
 /// contains `line`.
-fn many(place: &Host, line: &str) -> String {
+fn many_instances(host: &Host, line: &str) -> String {
     let mut text = String::from("global_defs {\n    script_user root\n}\n");
     for number in 1..=INSTANCES {
-        place.ip(&format!("link add link eth0 name own{number} type macvlan mode bridge"));
-        place.ip(&format!("address add 10.9.0.{number}/32 dev own{number}"));
-        place.ip(&format!("link set own{number} up"));
+        host.ip(&format!("link add link eth0 name own{number} type macvlan mode bridge"));
+        host.ip(&format!("address add 10.9.0.{number}/32 dev own{number}"));
+        host.ip(&format!("link set own{number} up"));
         text += &format!(
             "vrrp_instance i{number} {{\n interface own{number}\n virtual_router_id {number}\n priority 255\n \
              unicast_src_ip 10.9.0.{number}\n unicast_peer {{\n 10.9.1.{number}\n }}\n virtual_ipaddress {{\n \
@@ -47,13 +47,13 @@ fn more_sockets_than_the_soft_limit_of_open_files_are_no_matter_and_scripts_keep
     let huge = "$(grep THP_enabled /proc/self/status)";
     let text = format!("#!/bin/sh\necho $(ulimit -Sn) $(ulimit -Hn) {huge} >> {}\n", received.display());
     write_executable(&script, &text);
-    let text = many(&lab.place(1), &format!("notify_master {}", script.display()));
-    let node = lab.place(1).start_wrapped(&["prlimit", "--nofile=48:4096"], Program::Subject, &text);
-    let served = || {
-        let addresses = node.place().namespace().addresses();
+    let text = many_instances(&lab.host(1), &format!("notify_master {}", script.display()));
+    let node = lab.host(1).start_wrapped(&["prlimit", "--nofile=48:4096"], Program::Subject, &text);
+    let holds_all_vips = || {
+        let addresses = node.host().namespace().addresses();
         (1..=INSTANCES).all(|number| addresses.contains(&format!("10.9.2.{number}/32")))
     };
-    lab.wait(LIMIT, "all instances are MASTER", served);
+    lab.wait(LIMIT, "all instances are MASTER", holds_all_vips);
     let received = || fs::read_to_string(&received).unwrap_or_default();
     lab.wait(LIMIT, "all notify scripts have run", || received().lines().count() == INSTANCES);
     let own = fs::read_to_string("/proc/self/status").unwrap();
@@ -64,10 +64,10 @@ fn more_sockets_than_the_soft_limit_of_open_files_are_no_matter_and_scripts_keep
 
 #[test]
 fn beyond_the_hard_limit_of_open_files_the_log_names_it() {
-    differs("beyond_the_hard_limit_of_open_files_the_log_names_it", || {
+    fails_in_keepalived("beyond_the_hard_limit_of_open_files_the_log_names_it", || {
         let lab = Lab::new(1);
-        let text = many(&lab.place(1), "");
-        let node = lab.place(1).start_wrapped(&["prlimit", "--nofile=48:48"], Program::Subject, &text);
+        let text = many_instances(&lab.host(1), "");
+        let node = lab.host(1).start_wrapped(&["prlimit", "--nofile=48:48"], Program::Subject, &text);
         lab.wait(LIMIT, "the cause is logged", || node.count_log("LimitNOFILE=") > 0);
         lab.wait(LIMIT, "the other instances are MASTER", || node.has_address("10.9.2.1/32"));
     });
@@ -75,11 +75,11 @@ fn beyond_the_hard_limit_of_open_files_the_log_names_it() {
 
 #[test]
 fn a_kernel_without_the_newer_ipv6_socket_options_is_supported() {
-    differs("a_kernel_without_the_newer_ipv6_socket_options_is_supported", || {
+    fails_in_keepalived("a_kernel_without_the_newer_ipv6_socket_options_is_supported", || {
         let lab = Lab::new(1);
         for lines in [&[][..], &["use_vmac"]] {
             let text = Protocol::V3Ipv6.configuration(1, HIGH, lines);
-            let node = lab.place(1).start_wrapped(&lacking(OLD_IPV6), Program::Subject, &text);
+            let node = lab.host(1).start_wrapped(&lacking(OLD_IPV6), Program::Subject, &text);
             wait_for_vip(&lab, &node, Protocol::V3Ipv6);
             assert!(node.stop(LIMIT).success());
         }
@@ -89,17 +89,17 @@ fn a_kernel_without_the_newer_ipv6_socket_options_is_supported() {
 #[test]
 fn an_alias_that_is_no_text_hides_neither_the_interface_nor_its_end() {
     let lab = Lab::new(1);
-    let place = lab.place(1);
+    let host = lab.host(1);
     let alias = |alias: &[u8]| {
         let mut command = Command::new("ip");
         command.args(["link", "set", "eth0", "alias"]).arg(OsStr::from_bytes(alias));
-        assert!(place.namespace().inside(move || command.status()).unwrap().success());
+        assert!(host.namespace().inside(move || command.status()).unwrap().success());
     };
     alias(b"B\xfcro");
-    let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
+    let node = host.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
     wait_for_vip(&lab, &node, Protocol::V3);
     alias(b"Stra\xdfe");
-    place.unplug();
+    host.unplug();
     lab.wait(LIMIT, "FAULT", || {
         node.count_log("Entering FAULT STATE") == 1 && !node.has_address("10.0.0.100/24")
     });

@@ -311,7 +311,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
 
 /// Runs `test`. If keepalived is the program under test, asserts instead that `test` fails, as
 /// [`KEEPALIVED_FAILS`] states.
-pub(crate) fn differs(name: &str, test: impl FnOnce()) {
+pub(crate) fn fails_in_keepalived(name: &str, test: impl FnOnce()) {
     let (_, why) = KEEPALIVED_FAILS.iter().find(|(known, _)| *known == name).expect("listed in the table");
     if !Program::is_keepalived_under_test() {
         return test();

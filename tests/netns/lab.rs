@@ -18,26 +18,26 @@ const SETUP_TIMEOUT: Duration = Duration::from_secs(30);
 /// address of its MAC. The bridge is 10.0.0.254 with MAC 02:00:00:00:00:fe. Tests capture and inject packets
 /// there.
 pub(crate) struct Lab {
-    pub(crate) bell: Notifier,
+    pub(crate) notifier: Notifier,
     pub(crate) bridge: Arc<Namespace>,
-    places: Vec<Host>,
+    hosts: Vec<Host>,
 }
 
 impl Lab {
     pub(crate) fn new(nodes: usize) -> Self {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let count = COUNT.fetch_add(1, Ordering::Relaxed);
-        let bell = Notifier::default();
-        let bridge = Arc::new(Namespace::new(&format!("{count}-br"), &bell));
+        let notifier = Notifier::default();
+        let bridge = Arc::new(Namespace::new(&format!("{count}-br"), &notifier));
         bridge.ip("link add br0 type bridge forward_delay 0 stp_state 0 mcast_snooping 0");
         bridge.ip("link set br0 address 02:00:00:00:00:fe");
         bridge.ip("address add 10.0.0.254/24 dev br0");
         bridge.ip("link set br0 up");
-        let mut lab = Self { bell, bridge, places: Vec::new() };
+        let mut lab = Self { notifier, bridge, hosts: Vec::new() };
         for number in 1..=nodes {
-            let namespace = Arc::new(Namespace::new(&format!("{count}-{number}"), &lab.bell));
+            let namespace = Arc::new(Namespace::new(&format!("{count}-{number}"), &lab.notifier));
             lab.connect(number, &namespace);
-            lab.places.push(Host::new(number, namespace, Arc::clone(&lab.bridge), lab.bell.clone()));
+            lab.hosts.push(Host::new(number, namespace, Arc::clone(&lab.bridge), lab.notifier.clone()));
         }
         lab.wait_until_connected("br0", "eth0");
         lab
@@ -45,21 +45,21 @@ impl Lab {
 
     /// Recreates the deleted `eth0` of node `number` with the same addresses.
     pub(crate) fn reconnect(&self, number: usize) {
-        self.connect(number, self.places[number - 1].namespace());
+        self.connect(number, self.hosts[number - 1].namespace());
     }
 
     /// Adds a second bridge `br1`. Node N is connected to its port `backN` through `eth1` with 10.1.0.N/24.
     pub(crate) fn with_second_link(self) -> Self {
         self.bridge.ip("link add br1 type bridge forward_delay 0 stp_state 0 mcast_snooping 0");
         self.bridge.ip("link set br1 up");
-        for (number, place) in (1..).zip(&self.places) {
-            let name = place.namespace_name();
+        for (number, host) in (1..).zip(&self.hosts) {
+            let name = host.namespace_name();
             let mac = format!("02:00:00:00:01:{number:02x}");
             self.bridge
                 .ip(&format!("link add back{number} type veth peer name eth1 address {mac} netns {name}"));
             self.bridge.ip(&format!("link set back{number} master br1 up"));
-            place.ip(&format!("address add 10.1.0.{number}/24 dev eth1"));
-            place.ip("link set eth1 up");
+            host.ip(&format!("address add 10.1.0.{number}/24 dev eth1"));
+            host.ip("link set eth1 up");
         }
         self.wait_until_connected("br1", "eth1");
         self
@@ -75,9 +75,9 @@ impl Lab {
             ports.lines().all(|port| port.contains("state forwarding"))
                 && self.bridge.ip_output(&format!("-o link show {bridge}")).contains("state UP")
         });
-        for place in &self.places {
+        for host in &self.hosts {
             self.wait(SETUP_TIMEOUT, "the node has its link-local address", || {
-                !place
+                !host
                     .ip_output(&format!("-o -6 address show dev {interface} scope link -tentative"))
                     .is_empty()
             });
@@ -112,26 +112,26 @@ impl Lab {
             if entry.contains("FAILED") {
                 return None;
             }
-            let _pause = self.bell.wait(Duration::from_millis(100), || false);
+            let _pause = self.notifier.wait(Duration::from_millis(100), || false);
         }
         panic!("the kernel does not know whether {address} is there");
     }
 
     /// Returns the host of node `number`, counted from 1.
-    pub(crate) fn place(&self, number: usize) -> Host {
-        self.places[number - 1].clone()
+    pub(crate) fn host(&self, number: usize) -> Host {
+        self.hosts[number - 1].clone()
     }
 
     /// Waits until `condition` is true and returns the time that took. Panics with `what` after `limit`.
     pub(crate) fn wait(&self, limit: Duration, what: &str, condition: impl FnMut() -> bool) -> Duration {
-        self.bell.wait(limit, condition).unwrap_or_else(|| panic!("not within {limit:?}: {what}"))
+        self.notifier.wait(limit, condition).unwrap_or_else(|| panic!("not within {limit:?}: {what}"))
     }
 
     /// Polls `condition` for `span`, and panics with `what` as soon as it is false.
     pub(crate) fn assert_holds(&self, span: Duration, what: &str, mut condition: impl FnMut() -> bool) {
-        let began = Instant::now();
-        if self.bell.wait(span, || !condition()).is_some() {
-            panic!("no longer true after {:?}: {what}", began.elapsed());
+        let started_at = Instant::now();
+        if self.notifier.wait(span, || !condition()).is_some() {
+            panic!("no longer true after {:?}: {what}", started_at.elapsed());
         }
     }
 }

@@ -20,12 +20,12 @@ fn a_returning_higher_priority_node_regains_the_vip() {
     let [first, second] = &cluster.nodes;
     first.signal(Signal::SIGTERM);
     cluster.wait_for_holder(1, Instant::now());
-    let began = Instant::now();
+    let started_at = Instant::now();
     first.restart();
-    let none = cluster.wait_for_holder(0, began).outage;
+    let none = cluster.wait_for_holder(0, started_at).outage;
     assert!(none < Duration::from_secs(1), "{none:?}");
-    let asks = "10.0.0.1 asks for the lease with the higher priority 150: leaving in order";
-    second.assert_logged(asks, 1);
+    let request = "10.0.0.1 asks for the lease with the higher priority 150: leaving in order";
+    second.assert_logged(request, 1);
     // Node 2 does not yield twice within a minute, and `why` on node 1 names the node that it waits for.
     first.signal(Signal::SIGTERM);
     cluster.wait_for_holder(1, Instant::now());
@@ -48,9 +48,11 @@ fn a_returning_higher_priority_node_regains_the_vip() {
 fn services_stop_before_they_start_on_the_preempting_node() {
     let (agents, directory) = (Agents::new(), TempDir::with_prefix("vrrpd-hook-").unwrap());
     let received = directory.path().join("tokens");
-    let hook = executable(directory.path(), "hook", &format!("echo $VRRPD_TOKEN >> {}", received.display()));
+    let notify =
+        executable(directory.path(), "hook", &format!("echo $VRRPD_TOKEN >> {}", received.display()));
     let cluster = Cluster::of(|number, priority| {
-        let text = agents.configuration(number, priority, &format!("notify_master {} root", hook.display()));
+        let text =
+            agents.configuration(number, priority, &format!("notify_master {} root", notify.display()));
         text.replace(" fail_limit", &(lease("release") + " fail_limit"))
     });
     let [first, second] = &cluster.nodes;
@@ -75,13 +77,13 @@ fn services_stop_before_they_start_on_the_preempting_node() {
         fs::read_to_string(&received).is_ok_and(|text| text.contains(&format!("{}\n", tokens[1])))
     });
     agents.calls(2);
-    let began = Instant::now();
+    let started_at = Instant::now();
     first.restart();
     wait("node 1 serves again", &|| agents.is_active(first, 1));
     assert_eq!(agents.calls(2), "stop app with, stop fs without");
     assert!(agents.calls(1).ends_with(TAKEN));
     tokens.push(token(1));
     assert!(tokens.is_sorted_by(|earlier, later| earlier < later), "{tokens:?}");
-    let none = cluster.wait_for_holder(0, began).outage;
+    let none = cluster.wait_for_holder(0, started_at).outage;
     assert!(none < Duration::from_secs(2), "{none:?}");
 }

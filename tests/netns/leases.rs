@@ -21,24 +21,24 @@ fn a_hung_etcd_client_is_replaced_before_the_vip_expires() {
         let (_, pid) = log.rsplit_once("Starting store child process, pid=").unwrap();
         Pid::from_raw(pid.lines().next().unwrap().trim().parse().unwrap())
     };
-    let (began, hanging) = (Instant::now(), client());
+    let (started_at, hanging) = (Instant::now(), client());
     kill(hanging, Signal::SIGSTOP).unwrap();
     cluster.assert_holder_stays(Duration::from_secs(8), 0);
     assert_ne!(client(), hanging);
-    let times = cluster.prober.since(began);
+    let times = cluster.prober.since(started_at);
     assert!(times.is_unnoticeable(), "{times:?}");
 }
 
 #[test]
 fn a_switchover_succeeds_while_the_first_etcd_endpoint_is_down() {
     let cluster = Cluster::new();
-    cluster.lab.place(ETCD_NODES[0]).unplug();
+    cluster.lab.host(ETCD_NODES[0]).unplug();
     // Allow time for the master to switch endpoints and for the remaining members to elect a leader.
     cluster.assert_holder_stays(Duration::from_secs(4), 0);
-    let began = Instant::now();
+    let started_at = Instant::now();
     let (status, output) = crate::cli::run_command(&cluster.nodes[0], &["switchover", "web"]);
     assert_eq!(status, Some(0), "{output}");
-    let times = cluster.wait_for_holder(1, began);
+    let times = cluster.wait_for_holder(1, started_at);
     assert!(times.split_brain.is_zero() && times.outage < Duration::from_millis(1_500), "{times:?}");
 }
 
@@ -52,9 +52,9 @@ fn a_backup_with_wrong_etcd_endpoints_reports_it_before_a_failover() {
     let node = &cluster.nodes[1];
     let reported = || node.count_log("this node could not get its lease");
     cluster.lab.wait(LIMIT, "the problem is logged", || reported() > 0);
-    let ask = |text: &[&str]| crate::cli::run_command(node, text);
-    assert!(ask(&["why", "web"]).1.contains("It could not get its lease: since "));
-    let (status, output) = ask(&["status", "--check"]);
+    let command = |text: &[&str]| crate::cli::run_command(node, text);
+    assert!(command(&["why", "web"]).1.contains("It could not get its lease: since "));
+    let (status, output) = command(&["status", "--check"]);
     assert!(
         status == Some(1) && output.contains("the store of its lease does not answer: 10.0.0."),
         "{output}"
@@ -62,7 +62,7 @@ fn a_backup_with_wrong_etcd_endpoints_reports_it_before_a_failover() {
     node.write_configuration(&right);
     node.signal(Signal::SIGHUP);
     cluster.lab.wait(LIMIT, "etcd answers", || node.count_log("the store answers again") > 0);
-    cluster.lab.wait(LIMIT, "all is well", || ask(&["status", "--check"]).0 == Some(0));
+    cluster.lab.wait(LIMIT, "all is well", || command(&["status", "--check"]).0 == Some(0));
     assert_eq!(reported(), 1);
     cluster.assert_holder_stays(Duration::from_secs(1), 0);
 }
@@ -73,9 +73,9 @@ fn a_backup_takes_over_after_etcd_has_been_rebuilt() {
     let node = &cluster.nodes[1];
     let tried = || node.count_log("Starting store child process") > 0;
     cluster.lab.wait(LIMIT, "node 2 has probed etcd", tried);
-    let processes = || node.place().namespace().processes().len();
+    let processes = || node.host().namespace().processes().len();
     cluster.lab.wait(LIMIT, "the etcd client process has exited", || processes() == 2);
-    cluster.store.rebuild(&cluster.lab);
+    cluster.etcd.rebuild(&cluster.lab);
     cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.vip_holders() == [false, true]);
 }
 
@@ -120,11 +120,11 @@ fn a_service_runs_on_one_node_whichever_cable_is_cut() {
         service + &configuration(priority, "release").replace("vrrp_takeover web {\n", services)
     });
     let runs = || [1, 2].map(|number| shared.path().join(format!("runs/{number}")).exists());
-    let one_serves = || {
+    let has_one_master = || {
         let runs = runs();
         runs[0] != runs[1] && runs == cluster.vip_holders()
     };
-    let began = Instant::now();
+    let started_at = Instant::now();
     for hosts in [&[1][..], &[1, 2], &ETCD_NODES] {
         let cables = |to: &str| {
             hosts.iter().for_each(|host| cluster.lab.bridge.ip(&format!("link set port{host} {to}")))
@@ -133,15 +133,15 @@ fn a_service_runs_on_one_node_whichever_cable_is_cut() {
         // Long enough for lease expiry and an election.
         cluster.lab.assert_holds(Duration::from_secs(12), "no service runs on both", || runs() != [true; 2]);
         cables("master br0");
-        cluster.lab.wait(LIMIT, "one node is active", one_serves);
-        cluster.lab.assert_holds(Duration::from_secs(3), "one node is active", one_serves);
+        cluster.lab.wait(LIMIT, "one node is active", has_one_master);
+        cluster.lab.assert_holds(Duration::from_secs(3), "one node is active", has_one_master);
     }
     assert_eq!(
         std::fs::read_to_string(shared.path().join("twice")).unwrap_or_default(),
         "",
         "the service ran on both nodes"
     );
-    assert!(cluster.prober.since(began).split_brain.is_zero());
+    assert!(cluster.prober.since(started_at).split_brain.is_zero());
 }
 
 /// Tests that run alone, because a real-time process in them occupies a CPU and the RTNL lock.
@@ -153,11 +153,11 @@ mod exclusive {
     #[test]
     fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_keeps_its_lease() {
         let cluster = Cluster::new();
-        let began = Instant::now();
+        let started_at = Instant::now();
         cluster.nodes[0].kill();
         cluster.nodes[0].restart();
         cluster.assert_holder_stays(Duration::from_secs(8), 0);
-        let times = cluster.prober.since(began);
+        let times = cluster.prober.since(started_at);
         assert!(times.is_unnoticeable(), "{times:?}");
     }
 
@@ -173,15 +173,15 @@ mod exclusive {
             add.args(["-f", "10", "ip", "-force", "-batch"]).arg(&orders);
             add.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
         };
-        let mut adder = cluster.nodes[0].place().namespace().inside(start).unwrap();
+        let mut adder = cluster.nodes[0].host().namespace().inside(start).unwrap();
         cluster.assert_holder_stays(Duration::from_millis(100), 0);
-        let began = Instant::now();
+        let started_at = Instant::now();
         cluster.nodes[0].signal(Signal::SIGTERM);
         let reported = || cluster.nodes[0].count_log("an address is still here") > 0;
         cluster.lab.wait(LIMIT, "the event is logged", reported);
         adder.kill().unwrap();
         adder.wait().unwrap();
         cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.vip_holders()[1]);
-        assert!(began.elapsed() > Duration::from_secs(4), "{:?}", began.elapsed());
+        assert!(started_at.elapsed() > Duration::from_secs(4), "{:?}", started_at.elapsed());
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 
 use crate::cli::run_command;
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 
@@ -20,8 +20,8 @@ fn configuration(name: &str, priority: u8) -> String {
     )
 }
 
-fn alone(lab: &Lab) -> Node {
-    let node = lab.place(1).start(Program::Subject, &configuration("web", 200));
+fn start_single_master(lab: &Lab) -> Node {
+    let node = lab.host(1).start(Program::Subject, &configuration("web", 200));
     lab.wait(LIMIT, "node 1 holds the VIP", || node.has_address(VIP));
     node
 }
@@ -34,10 +34,10 @@ fn run_ok(node: &Node, text: &[&str]) -> String {
 
 #[test]
 fn maintenance_survives_crashes_until_it_is_turned_off() {
-    differs("maintenance_survives_crashes_until_it_is_turned_off", || {
+    fails_in_keepalived("maintenance_survives_crashes_until_it_is_turned_off", || {
         let lab = Lab::new(2);
-        let first = alone(&lab);
-        let second = lab.place(2).start(Program::Subject, &configuration("web", 100));
+        let first = start_single_master(&lab);
+        let second = lab.host(2).start(Program::Subject, &configuration("web", 100));
         lab.wait(LIMIT, "node 2 runs", || second.count_log("Startup complete") > 0);
         run_ok(&second, &["wait", "web", "served"]);
         let output = run_ok(&first, &["maintenance", "on", "web", "--reason", "new kernel"]);
@@ -76,9 +76,9 @@ fn maintenance_survives_crashes_until_it_is_turned_off() {
 
 #[test]
 fn maintenance_that_cannot_be_or_cannot_be_written_changes_nothing() {
-    differs("maintenance_that_cannot_be_or_cannot_be_written_changes_nothing", || {
+    fails_in_keepalived("maintenance_that_cannot_be_or_cannot_be_written_changes_nothing", || {
         let lab = Lab::new(1);
-        let node = alone(&lab);
+        let node = start_single_master(&lab);
         let (status, output) = run_command(&node, &["maintenance", "on", "web"]);
         assert_eq!(status, Some(1));
         assert!(output.contains("no node took over") && output.contains("still MASTER"), "{output}");
@@ -99,9 +99,9 @@ fn maintenance_that_cannot_be_or_cannot_be_written_changes_nothing() {
 
 #[test]
 fn a_damaged_maintenance_file_is_ignored() {
-    differs("a_damaged_maintenance_file_is_ignored", || {
+    fails_in_keepalived("a_damaged_maintenance_file_is_ignored", || {
         let lab = Lab::new(1);
-        let node = alone(&lab);
+        let node = start_single_master(&lab);
         run_ok(&node, &["maintenance", "on", "web", "--force"]);
         assert!(!node.has_address(VIP));
         node.kill();

@@ -19,7 +19,7 @@ const FIRST: usize = 50;
 
 /// Returns a configuration with every kind of kernel object: VMAC, firewall rules, addresses, routes and
 /// rules.
-fn full() -> String {
+fn full_configuration() -> String {
     let lines = [
         "use_vmac",
         "no_accept",
@@ -41,34 +41,34 @@ fn reload(lab: &Lab, node: &Node, number: usize) {
 #[test]
 fn a_reload_of_an_unchanged_file_changes_nothing_in_the_kernel() {
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &full());
+    let node = lab.host(1).start(Program::Subject, &full_configuration());
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
-    let rule = || node.place().ip_output("rule").contains("10.9.0.0/16");
+    let rule = || node.host().ip_output("rule").contains("10.9.0.0/16");
     lab.wait(LIMIT, "the rule, which is added last", rule);
     // Let the remaining netlink notifications of the startup arrive.
     lab.assert_holds(Duration::from_millis(500), "the node holds the VIP", || {
         node.has_address("10.0.0.100/24")
     });
-    let (reported, settings) = (node.place().count_events(""), node.place().settings());
+    let (reported, settings) = (node.host().count_events(""), node.host().settings());
     (1..=3).for_each(|number| reload(&lab, &node, number));
     lab.assert_holds(Duration::from_millis(500), "the node holds the VIP", || {
         node.has_address("10.0.0.100/24")
     });
-    assert_eq!(node.place().count_events(""), reported);
-    assert_eq!(node.place().settings(), settings);
+    assert_eq!(node.host().count_events(""), reported);
+    assert_eq!(node.host().settings(), settings);
 }
 
 #[test]
 fn reloads_leave_neither_descriptors_nor_memory_behind() {
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &full());
+    let node = lab.host(1).start(Program::Subject, &full_configuration());
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     let both = [node.supervisor(), node.worker().unwrap()];
     let all = std::env::var("RELOADS").map_or(RELOADS, |text| text.parse().unwrap());
     (1..=FIRST).for_each(|number| reload(&lab, &node, number));
-    let before = both.map(held);
+    let before = both.map(resource_usage);
     (FIRST + 1..=all).for_each(|number| reload(&lab, &node, number));
-    let after = both.map(held);
+    let after = both.map(resource_usage);
     eprintln!("after {FIRST} and {all} reloads, descriptors and KiB of memory: {before:?}, {after:?}");
     for ((descriptors, memory), (descriptors_then, memory_then)) in before.into_iter().zip(after) {
         // A track script or notify script may be running during one of the two measurements.
@@ -78,7 +78,7 @@ fn reloads_leave_neither_descriptors_nor_memory_behind() {
 }
 
 /// Returns the number of open descriptors and the anonymous resident memory in KiB.
-fn held(pid: Pid) -> (usize, u64) {
+fn resource_usage(pid: Pid) -> (usize, u64) {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
     let anonymous = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
     let kilobytes = anonymous.trim().trim_end_matches(" kB").parse().unwrap();
@@ -89,19 +89,19 @@ fn held(pid: Pid) -> (usize, u64) {
 fn a_reload_is_fast_even_with_a_long_advert_interval() {
     let v2 = Protocol::V2.configuration(1, 255, &[]).replace("advert_int 1", "advert_int 100");
     let v3 = Protocol::V3.configuration(1, 255, &["advert_int 40"]);
-    for seldom in [v2, v3] {
+    for protocol in [v2, v3] {
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Program::Subject, &seldom);
+        let node = lab.host(1).start(Program::Subject, &protocol);
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
-        let began = Instant::now();
+        let started_at = Instant::now();
         // The first reload waits briefly, because the file was modified just now.
         reload(&lab, &node, 1);
         for number in 2..=5 {
-            let asked = Instant::now();
+            let requested_at = Instant::now();
             reload(&lab, &node, number);
-            assert!(asked.elapsed() < Duration::from_millis(500), "{:?}", asked.elapsed());
+            assert!(requested_at.elapsed() < Duration::from_millis(500), "{:?}", requested_at.elapsed());
         }
-        assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
+        assert!(started_at.elapsed() < Duration::from_secs(5), "{:?}", started_at.elapsed());
     }
 }
 
@@ -123,22 +123,27 @@ fn a_storm_of_reloads(protocol: Protocol, interval: Duration) {
     let pair = Pair::settled_as(protocol, SubjectIs::Master, [text(1, HIGH, 101), text(2, LOW, 101)]);
     let Pair { master, backup, lab, .. } = &pair;
     let processes = || [master.supervisor(), master.worker().unwrap()];
-    let traces =
-        || (processes(), processes().map(|pid| held(pid).0), master.place().namespace().processes().len());
+    let traces = || {
+        (
+            processes(),
+            processes().map(|pid| resource_usage(pid).0),
+            master.host().namespace().processes().len(),
+        )
+    };
     let before = traces();
-    let began = Instant::now();
+    let started_at = Instant::now();
     let mut sent = 0;
-    let serves_alone =
-        || master.has_address(protocol.vip()) && !backup.logged_since(began, "Entering MASTER");
+    let holds_vip_alone =
+        || master.has_address(protocol.vip()) && !backup.logged_since(started_at, "Entering MASTER");
     lab.assert_holds(Duration::from_secs(5), "node 1 holds the VIP", || {
-        while sent < began.elapsed().as_millis() / 10 {
+        while sent < started_at.elapsed().as_millis() / 10 {
             if sent > 250 {
                 master.write_configuration(&text(1, HIGH, 102 + sent % 50));
             }
             master.signal(Signal::SIGHUP);
             sent += 1;
         }
-        serves_alone()
+        holds_vip_alone()
     });
     assert!(sent >= 400, "{sent}");
     master.write_configuration(&text(1, HIGH, 200));
@@ -146,10 +151,10 @@ fn a_storm_of_reloads(protocol: Protocol, interval: Duration) {
     lab.wait(LIMIT, "the last configuration takes effect", || master.has_address("10.0.0.200/24"));
     let reloads = master.count_log("Reloading");
     lab.assert_holds(Duration::from_secs(2), "the reloads have ended", || {
-        serves_alone() && master.count_log("Reloading") <= reloads + 1
+        holds_vip_alone() && master.count_log("Reloading") <= reloads + 1
     });
     assert_eq!(traces(), before);
-    assert_eq!(master.place().count_removals(protocol.vip()), 0);
+    assert_eq!(master.host().count_removals(protocol.vip()), 0);
     let gap = pair.validated_frames().longest_gap(1);
     eprintln!("{sent} signals, {reloads} reloads, longest silence {gap:?} at {interval:?}");
     assert!(gap < interval * 2, "{gap:?}");
@@ -161,7 +166,7 @@ fn a_storm_of_reloads(protocol: Protocol, interval: Duration) {
 fn a_reload_during_the_start_ends_nothing() {
     let lab = Lab::new(1);
     for _ in 0..5 {
-        let node = lab.place(1).start(Program::Subject, &Protocol::V2.configuration(1, 255, &[]));
+        let node = lab.host(1).start(Program::Subject, &Protocol::V2.configuration(1, 255, &[]));
         // An earlier signal could arrive before the daemon has installed its handlers.
         lab.wait(LIMIT, "the first log line", || node.count_log("Starting") > 0);
         let mut hangups = 0;

@@ -29,7 +29,7 @@ mod exclusive {
         let lab = Lab::new(1);
         let capture = Capture::start(&lab);
         let node = lab
-            .place(1)
+            .host(1)
             .start(Program::Subject, &text.replacen("vrrp_instance", &(checks + "vrrp_instance"), 1));
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         // Long enough for every script to run again.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use tempfile::TempDir;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::namespace::Namespace;
 use crate::node::Program;
@@ -85,8 +85,8 @@ fn result(lab: &Lab, expression: &str) -> Option<String> {
     let mut command = Command::new("promtool");
     command.args(["query", "instant", "http://127.0.0.1:9090", expression]);
     let output = lab.bridge.inside(|| command.output()).unwrap();
-    let said = String::from_utf8(output.stdout).unwrap();
-    (output.status.success() && !said.trim().is_empty()).then_some(said)
+    let text = String::from_utf8(output.stdout).unwrap();
+    (output.status.success() && !text.trim().is_empty()).then_some(text)
 }
 
 /// Returns every PromQL expression of the Grafana dashboard, with its variables set to match all nodes.
@@ -105,10 +105,10 @@ fn expressions() -> Vec<String> {
 
 #[test]
 fn prometheus_reads_two_nodes_and_answers_the_dashboard() {
-    differs("prometheus_reads_two_nodes_and_answers_the_dashboard", || {
+    fails_in_keepalived("prometheus_reads_two_nodes_and_answers_the_dashboard", || {
         let lab = Lab::new(2);
         let nodes = [1, 2]
-            .map(|number: u8| lab.place(number.into()).start(Program::Subject, &configuration(number, "")));
+            .map(|number: u8| lab.host(number.into()).start(Program::Subject, &configuration(number, "")));
         lab.wait(LIMIT, "node 1 holds the VIP", || nodes[0].has_address("10.0.0.100/24"));
         let _prometheus = prometheus(&lab);
         let served =
@@ -134,12 +134,12 @@ fn prometheus_reads_two_nodes_and_answers_the_dashboard() {
 
 #[test]
 fn the_network_may_read_metrics_and_nothing_else() {
-    differs("the_network_may_read_metrics_and_nothing_else", || {
+    fails_in_keepalived("the_network_may_read_metrics_and_nothing_else", || {
         let lab = Lab::new(1);
         let text = configuration(1, "@vrrpd metrics 10.0.0.77:9165 [::1]:9165\n@vrrpd metrics_names vrrpd\n");
-        let node = lab.place(1).start(Program::Subject, &text);
+        let node = lab.host(1).start(Program::Subject, &text);
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
-        let (here, own) = (&*lab.bridge, lab.place(1));
+        let (here, own) = (&*lab.bridge, lab.host(1));
         let (head, body) = get(here, "10.0.0.1:9165", "/metrics");
         assert!(head.starts_with("HTTP/1.1 200 ") && head.contains("text/plain; version=0.0.4"), "{head}");
         assert!(body.contains("vrrpd_address_served{address=\"10.0.0.100\",name=\"web\"} 1\n"), "{body}");
@@ -182,11 +182,11 @@ fn the_network_may_read_metrics_and_nothing_else() {
 
 #[test]
 fn a_browser_takes_no_name_for_markup() {
-    differs("a_browser_takes_no_name_for_markup", || {
+    fails_in_keepalived("a_browser_takes_no_name_for_markup", || {
         let lab = Lab::new(1);
         let text = configuration(1, "router_id <b>node</b>\n");
         let text = text.replace("vrrp_instance web", "vrrp_instance <script>alert(1)</script>");
-        let node = lab.place(1).start(Program::Subject, &text.replace("well", "</ul><img/src=x>"));
+        let node = lab.host(1).start(Program::Subject, &text.replace("well", "</ul><img/src=x>"));
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         let (head, page) = get(&lab.bridge, "10.0.0.1:9165", "/");
         assert!(head.starts_with("HTTP/1.1 200 ") && head.contains("text/html; charset=utf-8"), "{head}");

@@ -11,16 +11,16 @@ use crate::notifier::{Lines, Notifier};
 pub(crate) struct Namespace {
     inner: namespace::Namespace,
     /// The lines that `ip monitor` has printed.
-    pub(crate) address_log: Lines,
+    pub(crate) monitor_output: Lines,
 }
 
 impl Namespace {
-    pub(crate) fn new(suffix: &str, bell: &Notifier) -> Self {
+    pub(crate) fn new(suffix: &str, notifier: &Notifier) -> Self {
         let mut inner = namespace::Namespace::named(suffix);
-        let address_log = Lines::default();
-        address_log.follow(inner.start_monitor(), bell);
+        let monitor_output = Lines::default();
+        monitor_output.follow(inner.start_monitor(), notifier);
         inner.disable_dad();
-        Self { inner, address_log }
+        Self { inner, monitor_output }
     }
 }
 

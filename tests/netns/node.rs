@@ -59,7 +59,7 @@ pub(crate) struct Host {
     number: usize,
     namespace: Arc<Namespace>,
     bridge: Arc<Namespace>,
-    bell: Notifier,
+    notifier: Notifier,
 }
 
 impl Host {
@@ -67,9 +67,9 @@ impl Host {
         number: usize,
         namespace: Arc<Namespace>,
         bridge: Arc<Namespace>,
-        bell: Notifier,
+        notifier: Notifier,
     ) -> Self {
-        Self { number, namespace, bridge, bell }
+        Self { number, namespace, bridge, notifier }
     }
 
     /// Whether an interface of this host has `address`, given as `10.0.0.100/24`.
@@ -108,12 +108,12 @@ impl Host {
 
     /// Polls until `condition` is true and returns the time that took, or `None` after `limit`.
     pub(crate) fn wait(&self, limit: Duration, condition: impl FnMut() -> bool) -> Option<Duration> {
-        self.bell.wait(limit, condition)
+        self.notifier.wait(limit, condition)
     }
 
     /// Returns the number of `ip monitor` lines of this host that contain the given text.
     pub(crate) fn count_events(&self, text: &str) -> usize {
-        self.namespace.address_log.count(|line| line.contains(text))
+        self.namespace.monitor_output.count(|line| line.contains(text))
     }
 
     /// Takes the bridge port down, so that `eth0` loses its carrier.
@@ -154,7 +154,7 @@ impl Host {
     /// Returns how many removals of `address` the kernel has reported.
     pub(crate) fn count_removals(&self, address: &str) -> usize {
         self.namespace
-            .address_log
+            .monitor_output
             .count(|line| line.starts_with("Deleted") && line.contains(&format!(" {address} ")))
     }
 
@@ -221,7 +221,7 @@ impl Host {
         let log = Lines::default();
         let started = Instant::now();
         let (child, _) = self.spawn(from, &log, &mut command);
-        Node { place: self.clone(), directory, child: RefCell::new(child), log, program, started }
+        Node { host: self.clone(), directory, child: RefCell::new(child), log, program, started }
     }
 
     fn spawn(&self, from: &Namespace, log: &Lines, command: &mut Command) -> (Child, JoinHandle<()>) {
@@ -231,7 +231,7 @@ impl Host {
         let program = command.get_program().to_owned();
         let spawned = from.inside(|| command.spawn());
         let mut child = spawned.unwrap_or_else(|error| panic!("cannot start {program:?}: {error}"));
-        let follower = log.follow(child.stderr.take().unwrap(), &self.bell);
+        let follower = log.follow(child.stderr.take().unwrap(), &self.notifier);
         (child, follower)
     }
 
@@ -256,7 +256,7 @@ impl Host {
     }
 
     /// Like [`Self::run`], but leaves the other processes on this host running.
-    pub(crate) fn run_beside(
+    pub(crate) fn run_alongside(
         &self,
         program: Program,
         configuration: &str,
@@ -310,7 +310,7 @@ impl Host {
     fn run_to_exit(&self, command: &mut Command, tidy_up: impl FnOnce()) -> (Option<i32>, String) {
         let log = Lines::default();
         let (mut child, follower) = self.spawn(&self.namespace, &log, command);
-        let ended = self.bell.wait(Duration::from_secs(10), || child.try_wait().unwrap().is_some());
+        let ended = self.notifier.wait(Duration::from_secs(10), || child.try_wait().unwrap().is_some());
         if ended.is_none() {
             self.namespace.kill_all();
             panic!("still running after 10 s: {command:?}:\n{}", log.text());
@@ -344,7 +344,7 @@ fn run_directory(configuration: &str) -> TempDir {
 
 /// A running daemon. On drop all its processes are killed, and its log is printed if the test has failed.
 pub(crate) struct Node {
-    place: Host,
+    host: Host,
     directory: TempDir,
     child: RefCell<Child>,
     log: Lines,
@@ -353,12 +353,12 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    pub(crate) fn place(&self) -> &Host {
-        &self.place
+    pub(crate) fn host(&self) -> &Host {
+        &self.host
     }
 
     pub(crate) fn has_address(&self, address: &str) -> bool {
-        self.place.has_address(address)
+        self.host.has_address(address)
     }
 
     /// Returns the number of log lines so far that contain the given text.
@@ -371,7 +371,7 @@ impl Node {
     /// Waits for missing lines, because a line can arrive later than the effect that it reports.
     #[track_caller]
     pub(crate) fn assert_logged(&self, text: &str, count: usize) {
-        self.place.wait(EVENT_TIMEOUT, || self.count_log(text) >= count);
+        self.host.wait(EVENT_TIMEOUT, || self.count_log(text) >= count);
         assert_eq!(self.count_log(text), count, "log lines with `{text}`");
     }
 
@@ -379,13 +379,13 @@ impl Node {
     #[track_caller]
     pub(crate) fn wait_for_log(&self, text: &str) {
         assert!(
-            self.place.wait(EVENT_TIMEOUT, || self.count_log(text) > 0).is_some(),
+            self.host.wait(EVENT_TIMEOUT, || self.count_log(text) > 0).is_some(),
             "no log line with `{text}`"
         );
     }
 
-    pub(crate) fn logged_since(&self, since: Instant, words: &str) -> bool {
-        self.log.since(since).iter().any(|line| line.contains(words))
+    pub(crate) fn logged_since(&self, since: Instant, text: &str) -> bool {
+        self.log.since(since).iter().any(|line| line.contains(text))
     }
 
     /// Returns the time since just before the daemon was first started.
@@ -424,15 +424,15 @@ impl Node {
 
     /// Kills all processes of the node at once, and waits until they have exited.
     pub(crate) fn kill(&self) {
-        self.place.kill_all();
+        self.host.kill_all();
     }
 
     /// Restarts the daemon with the files and kernel state that the previous one left.
     pub(crate) fn restart(&self) {
         // The previous supervisor locks its pid file until it has exited. It is reaped only after the start.
-        self.place.wait(EVENT_TIMEOUT, || has_exited(self.supervisor()));
-        let mut command = self.place.command(self.program, self.directory.path());
-        let (child, _) = self.place.spawn(&self.place.namespace, &self.log, &mut command);
+        self.host.wait(EVENT_TIMEOUT, || has_exited(self.supervisor()));
+        let mut command = self.host.command(self.program, self.directory.path());
+        let (child, _) = self.host.spawn(&self.host.namespace, &self.log, &mut command);
         let _status = self.child.replace(child).wait();
     }
 
@@ -444,7 +444,7 @@ impl Node {
     /// Sends SIGTERM and returns the exit status. Panics if the daemon still runs after `limit`.
     pub(crate) fn stop(&self, limit: Duration) -> ExitStatus {
         self.signal(Signal::SIGTERM);
-        let ended = self.place.bell.wait(limit, || self.exit_status().is_some());
+        let ended = self.host.notifier.wait(limit, || self.exit_status().is_some());
         assert!(ended.is_some(), "still running {limit:?} after SIGTERM");
         self.exit_status().unwrap()
     }
@@ -475,10 +475,10 @@ impl Drop for Node {
         self.kill();
         let _status = self.child.borrow_mut().wait();
         if std::thread::panicking() {
-            let (number, program) = (self.place.number, self.program);
+            let (number, program) = (self.host.number, self.program);
             eprintln!(
                 "log of node {number}, the {program:?}, with {:?}:\n{}",
-                self.place.namespace.addresses(),
+                self.host.namespace.addresses(),
                 self.log()
             );
         }

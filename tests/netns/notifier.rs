@@ -22,19 +22,19 @@ impl Notifier {
 
     /// Polls until `condition` is true and returns the time that took, or `None` after `limit`.
     pub(crate) fn wait(&self, limit: Duration, mut condition: impl FnMut() -> bool) -> Option<Duration> {
-        let began = Instant::now();
+        let started_at = Instant::now();
         loop {
-            let rings = *self.0.0.lock().unwrap();
+            let count = *self.0.0.lock().unwrap();
             // Read the clock first: a result from before a stall of this thread must not decide the timeout.
-            let is_last_attempt = began.elapsed() > limit;
+            let is_last_attempt = started_at.elapsed() > limit;
             if condition() {
-                return Some(began.elapsed());
+                return Some(started_at.elapsed());
             }
             if is_last_attempt {
                 return None;
             }
             let unchanged = self.0.0.lock().unwrap();
-            drop(self.0.1.wait_timeout_while(unchanged, POLL_INTERVAL, |now| *now == rings).unwrap());
+            drop(self.0.1.wait_timeout_while(unchanged, POLL_INTERVAL, |now| *now == count).unwrap());
         }
     }
 }
@@ -48,14 +48,14 @@ impl Lines {
     pub(crate) fn follow(
         &self,
         source: impl Read + Send + 'static,
-        bell: &Notifier,
+        notifier: &Notifier,
     ) -> thread::JoinHandle<()> {
-        let (lines, bell) = (self.clone(), bell.clone());
+        let (lines, notifier) = (self.clone(), notifier.clone());
         thread::spawn(move || {
             for line in BufReader::new(source).split(b'\n').map_while(Result::ok) {
                 let text = String::from_utf8_lossy(&line).into_owned();
                 lines.0.lock().unwrap().push((Instant::now(), text));
-                bell.notify();
+                notifier.notify();
             }
         })
     }

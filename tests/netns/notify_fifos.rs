@@ -10,7 +10,7 @@ use nix::sys::signal::Signal;
 use tempfile::TempDir;
 
 use crate::frames::losing_advert;
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::protocol::{HIGH, Protocol};
@@ -72,7 +72,7 @@ fn fifos_need_no_reader_and_get_a_line_for_each_change() {
         format!("vrrp_notify_fifo {} daemon", paths[1].display()),
     ];
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
+    let node = lab.host(1).start(Program::Subject, &configuration(&global, &[]));
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     for (path, owner) in paths.iter().zip([0, 1]) {
         let found = fs::metadata(path).unwrap();
@@ -89,7 +89,7 @@ fn fifos_need_no_reader_and_get_a_line_for_each_change() {
     wait(&["BACKUP", "MASTER"]);
     Wire::new(&lab.bridge, "br0").send(&losing_advert(1));
     wait(&["BACKUP", "MASTER", "MASTER_RX_LOWER_PRI"]);
-    node.place().unplug();
+    node.host().unplug();
     wait(&["BACKUP", "MASTER", "MASTER_RX_LOWER_PRI", "FAULT"]);
     node.stop(LIMIT);
     wait(&["BACKUP", "MASTER", "MASTER_RX_LOWER_PRI", "FAULT", "STOP"]);
@@ -104,7 +104,7 @@ fn a_fifo_that_was_there_stays_and_a_file_is_no_fifo() {
     fs::write(&file, "kept").unwrap();
     let global = [format!("notify_fifo {}", fifo.display()), format!("vrrp_notify_fifo {}", file.display())];
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
+    let node = lab.host(1).start(Program::Subject, &configuration(&global, &[]));
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     let mut reader = Reader::open(&fifo);
     lab.wait(LIMIT, "both lines", || reader.lines() == lines(&["BACKUP", "MASTER"]));
@@ -134,7 +134,7 @@ fn reading_node(lab: &Lab, directory: &Path, lines: &[&str]) -> (Node, PathBuf, 
         "fifo_write_vrrp_states_on_reload".to_owned(),
     ];
     let text = configuration(&global, lines);
-    let node = lab.place(1).start(Program::Subject, &text);
+    let node = lab.host(1).start(Program::Subject, &text);
     (node, log, format!("started word {}", fifo.display()))
 }
 
@@ -153,27 +153,27 @@ fn the_script_reads_the_fifo_and_is_started_again_by_a_reload() {
     lab.wait(LIMIT, "the script starts again", || {
         read_lines(&log).iter().filter(|line| **line == started).count() == 2
     });
-    node.place().unplug();
+    node.host().unplug();
     lab.wait(LIMIT, "the second script reads the FIFO", || read_lines(&log).last() == Some(&line("FAULT")));
 }
 
 #[test]
 fn a_reload_writes_the_current_states_if_configured() {
-    differs("a_reload_writes_the_current_states_if_configured", || {
+    fails_in_keepalived("a_reload_writes_the_current_states_if_configured", || {
         let directory = public_directory();
         let lab = Lab::new(1);
         let (node, log, started) = reading_node(&lab, directory.path(), &[]);
         let start = [vec![started.clone()], lines(&["BACKUP", "MASTER"])].concat();
         lab.wait(LIMIT, "the script reads", || read_lines(&log) == start);
         node.signal(Signal::SIGHUP);
-        let master = |log: &Path| read_lines(log).iter().filter(|said| **said == line("MASTER")).count();
+        let master = |log: &Path| read_lines(log).iter().filter(|output| **output == line("MASTER")).count();
         lab.wait(LIMIT, "MASTER again", || master(&log) == 2);
     });
 }
 
 #[test]
 fn the_fifo_script_receives_the_stop() {
-    differs("the_fifo_script_receives_the_stop", || {
+    fails_in_keepalived("the_fifo_script_receives_the_stop", || {
         let directory = public_directory();
         let lab = Lab::new(1);
         let (node, log, _) = reading_node(&lab, directory.path(), &[]);
@@ -198,7 +198,7 @@ fn a_script_that_ends_at_the_stop_is_no_fault() {
         format!("vrrp_notify_fifo {}", fifo.display()),
         format!("vrrp_notify_fifo_script {}", script.display()),
     ];
-    let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
+    let node = lab.host(1).start(Program::Subject, &configuration(&global, &[]));
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     node.stop(LIMIT);
     assert_eq!(node.count_log("ended by itself"), 0, "{}", node.log());
@@ -206,7 +206,7 @@ fn a_script_that_ends_at_the_stop_is_no_fault() {
 
 #[test]
 fn a_worker_that_dies_takes_neither_fifo_nor_script_along() {
-    differs("a_worker_that_dies_takes_neither_fifo_nor_script_along", || {
+    fails_in_keepalived("a_worker_that_dies_takes_neither_fifo_nor_script_along", || {
         let directory = public_directory();
         let lab = Lab::new(1);
         let (node, log, started) = reading_node(&lab, directory.path(), &[]);
@@ -214,7 +214,7 @@ fn a_worker_that_dies_takes_neither_fifo_nor_script_along() {
         let worker = node.worker().unwrap();
         nix::sys::signal::kill(worker, Signal::SIGKILL).unwrap();
         lab.wait(LIMIT, "another worker", || node.worker().is_some_and(|now| now != worker));
-        node.place().unplug();
+        node.host().unplug();
         lab.wait(LIMIT, "the same script reads on", || read_lines(&log).last() == Some(&line("FAULT")));
         assert_eq!(read_lines(&log).iter().filter(|line| **line == started).count(), 1);
         node.stop(LIMIT);
@@ -224,12 +224,12 @@ fn a_worker_that_dies_takes_neither_fifo_nor_script_along() {
 
 #[test]
 fn a_reader_that_stalls_stops_no_advert_and_gets_its_lines_later() {
-    differs("a_reader_that_stalls_stops_no_advert_and_gets_its_lines_later", || {
+    fails_in_keepalived("a_reader_that_stalls_stops_no_advert_and_gets_its_lines_later", || {
         let directory = public_directory();
         let fifo = directory.path().join("fifo");
         let global = [format!("vrrp_notify_fifo {}", fifo.display())];
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
+        let node = lab.host(1).start(Program::Subject, &configuration(&global, &[]));
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         let mut reader = Reader::open(&fifo);
         // Fill the FIFO from a second writer.
@@ -237,9 +237,9 @@ fn a_reader_that_stalls_stops_no_advert_and_gets_its_lines_later() {
         let junk = [&[b'x'; 99][..], b"\n"].concat();
         while filler.write(&junk).is_ok() {}
         while filler.write(b"\n").is_ok() {}
-        node.place().unplug();
+        node.host().unplug();
         lab.wait(LIMIT, "FAULT", || node.count_log("Entering FAULT STATE") == 1);
-        node.place().plug();
+        node.host().plug();
         lab.wait(LIMIT, "the node holds the VIP again", || node.has_address("10.0.0.100/24"));
         let last = |reader: &mut Reader| {
             let lines = reader.lines();
@@ -263,7 +263,7 @@ fn priority_changes_are_written_if_configured() {
         configuration(&global, &["track_script {\n check\n }"])
     );
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &text);
+    let node = lab.host(1).start(Program::Subject, &text);
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     let mut reader = Reader::open(&fifo);
     let raised = |state: &str| format!("INSTANCE \"VI_1\" {state} {}", HIGH + 10);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::Program;
 use crate::protocol::{HIGH, Protocol};
@@ -15,22 +15,22 @@ use crate::script::executable;
 fn notify_scripts_run_in_order_with_the_arguments_of_keepalived() {
     let directory = TempDir::new().unwrap();
     let log = directory.path().join("log");
-    let hook = executable(directory.path(), "hook", &format!("echo \"$@\" >> {}", log.display()));
+    let notify = executable(directory.path(), "hook", &format!("echo \"$@\" >> {}", log.display()));
     let mut lines: Vec<String> = ["master", "backup", "fault", "stop"]
-        .map(|state| format!("notify_{state} \"{} {state} one\"", hook.display()))
+        .map(|state| format!("notify_{state} \"{} {state} one\"", notify.display()))
         .into();
-    lines.push(format!("notify \"{} any\"", hook.display()));
+    lines.push(format!("notify \"{} any\"", notify.display()));
     let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
     let output = || fs::read_to_string(&log).unwrap_or_default();
     let count = |state: &str| output().matches(&format!("any INSTANCE VI_1 {state} ")).count();
 
     let lab = Lab::new(1);
     let limit = Protocol::V3.master_down(HIGH) + Duration::from_secs(3);
-    let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &lines));
+    let node = lab.host(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &lines));
     lab.wait(limit, "the notify script of MASTER ran", || count("MASTER") == 1);
-    node.place().unplug();
+    node.host().unplug();
     lab.wait(limit, "the notify script of FAULT ran", || count("FAULT") == 1);
-    node.place().plug();
+    node.host().plug();
     lab.wait(limit, "the notify script of MASTER ran again", || count("MASTER") == 2);
     node.stop(Duration::from_secs(8));
     lab.wait(limit, "the notify scripts of STOP ran", || count("STOP") == 1 && output().contains("stop one"));
@@ -44,13 +44,13 @@ fn notify_scripts_run_in_order_with_the_arguments_of_keepalived() {
 
 #[test]
 fn a_stop_waits_for_its_notify_script() {
-    differs("a_stop_waits_for_its_notify_script", || {
+    fails_in_keepalived("a_stop_waits_for_its_notify_script", || {
         let directory = TempDir::new().unwrap();
         let done = directory.path().join("done");
-        let hook = executable(directory.path(), "hook", &format!("sleep 2; touch {}", done.display()));
-        let line = format!("notify_stop {}", hook.display());
+        let notify = executable(directory.path(), "hook", &format!("sleep 2; touch {}", done.display()));
+        let line = format!("notify_stop {}", notify.display());
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &[&line]));
+        let node = lab.host(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &[&line]));
         lab.wait(Duration::from_secs(5), "the process runs", || node.count_log("Entering BACKUP STATE") == 1);
         node.stop(Duration::from_secs(8));
         assert!(done.exists(), "the daemon exited before its notify script");

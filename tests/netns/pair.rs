@@ -58,9 +58,9 @@ impl Pair {
         let lab = Lab::new(2);
         let capture = Capture::start(&lab);
         let [one, two] = subject.programs();
-        let master = lab.place(1).start(one, &first);
+        let master = lab.host(1).start(one, &first);
         wait_for_vip(&lab, &master, protocol);
-        let backup = lab.place(2).start(two, &second);
+        let backup = lab.host(2).start(two, &second);
         let received = protocol.interval() * 2;
         lab.wait(Duration::from_secs(5), "node 2 is BACKUP", || {
             backup.count_log("Entering BACKUP STATE") > 0

@@ -34,7 +34,7 @@ fn reload(node: &Node, configuration: &str) {
 #[test]
 fn the_checker_pid_file_exists_from_the_first_virtual_server_block_until_the_stop() {
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &instance(&[]));
+    let node = lab.host(1).start(Program::Subject, &instance(&[]));
     lab.wait(LIMIT, "the VIP", || node.has_address(VIP));
     assert_eq!(node.checker(), None);
     reload(&node, &(instance(&[]) + EMPTY_POOL));
@@ -55,7 +55,7 @@ fn the_checker_pid_file_is_written_at_startup_as_keepalived_writes_it() {
         [("-B", EMPTY_POOL, true), ("--all", "", true), ("-P", EMPTY_POOL, false)]
     {
         let lab = Lab::new(1);
-        let node = lab.place(1).start_with(Program::Subject, &(instance(&[]) + servers), &[option]);
+        let node = lab.host(1).start_with(Program::Subject, &(instance(&[]) + servers), &[option]);
         wait_for_startup(&lab, &node);
         assert_eq!(node.checker().is_some(), expected, "{option}");
     }
@@ -64,38 +64,38 @@ fn the_checker_pid_file_is_written_at_startup_as_keepalived_writes_it() {
 #[test]
 fn a_vrrp_daemon_and_a_checker_daemon_share_a_configuration_and_default_paths() {
     let lab = Lab::new(1);
-    let place = lab.place(1);
+    let host = lab.host(1);
     let text = instance(&["no_accept"]) + EMPTY_POOL;
-    let vrrp = place.start_with(Program::Subject, &text, &["-P"]);
+    let vrrp = host.start_with(Program::Subject, &text, &["-P"]);
     lab.wait(LIMIT, "the VIP", || vrrp.has_address(VIP));
-    let (worker, firewall) = (vrrp.worker(), place.output("nft list tables"));
+    let (worker, firewall) = (vrrp.worker(), host.output("nft list tables"));
     assert!(firewall.contains("keepalived"), "{firewall}");
     let [r, c] = ["vrrp.pid", "checkers.pid"].map(|name| vrrp.directory().join(name).display().to_string());
     let options = ["-C", "-r", &r, "-c", &c];
-    let checker = place.start_with(Program::Subject, &text, &options);
+    let checker = host.start_with(Program::Subject, &text, &options);
     wait_for_startup(&lab, &checker);
     let checker_pid = vrrp.checker();
     assert!(checker_pid.is_some());
     assert!(run_command(&vrrp, &["status"]).1.contains("VI_1"));
     let (status, output) = run_command(&vrrp, &["-C", "status"]);
     assert!(status == Some(0) && !output.contains("VI_1"), "{output}");
-    let (_, log) = place.run_beside(Program::Subject, &text, &["-C", "-c", &c]);
+    let (_, log) = host.run_alongside(Program::Subject, &text, &["-C", "-c", &c]);
     assert!(log.contains("daemon is already running"), "{log}");
 
     assert!(checker.stop(LIMIT).success());
     assert_eq!(run_command(&vrrp, &["-C", "status"]).0, Some(3), "-C does not reach the VRRP daemon");
     assert_eq!(checker.count_log("firewall of a predecessor"), 0);
-    assert_eq!((vrrp.worker(), place.output("nft list tables")), (worker, firewall));
+    assert_eq!((vrrp.worker(), host.output("nft list tables")), (worker, firewall));
     assert!(run_command(&vrrp, &["status"]).1.contains("VI_1"));
     assert!(["vrrp.pid.state", "vrrp.pid.inventory"].iter().all(|name| vrrp.directory().join(name).exists()));
 
-    let checker = place.start_with(Program::Subject, &text, &options);
+    let checker = host.start_with(Program::Subject, &text, &options);
     wait_for_startup(&lab, &checker);
     let checker_pid = vrrp.checker();
     assert!(vrrp.stop(LIMIT).success());
     assert_eq!(run_command(&vrrp, &["status"]).0, Some(0), "the only daemon is found without -C");
     assert_eq!(run_command(&vrrp, &["-P", "status"]).0, Some(3), "-P does not reach the checker daemon");
-    let next = place.start_with(Program::Subject, &text, &["-P", "-r", &r, "-c", &c]);
+    let next = host.start_with(Program::Subject, &text, &["-P", "-r", &r, "-c", &c]);
     lab.wait(LIMIT, "the VIP again", || next.has_address(VIP));
     assert_eq!(vrrp.checker(), checker_pid);
 }
@@ -107,7 +107,7 @@ fn directory_on_disk() -> TempDir {
 
 fn start_in(lab: &Lab, number: usize, directory: &Path) -> Node {
     let pid_file = directory.join("vrrp.pid").display().to_string();
-    let node = lab.place(number).start_with(Program::Subject, &instance(&[]), &["-r", &pid_file]);
+    let node = lab.host(number).start_with(Program::Subject, &instance(&[]), &["-r", &pid_file]);
     wait_for_startup(lab, &node);
     node
 }
@@ -135,7 +135,7 @@ fn files_in_shared_memory_are_removed_once_their_daemon_cannot_be_restarted() {
     fs::remove_dir_all(running.path()).unwrap();
     fs::remove_dir_all(without_directory.path()).unwrap();
 
-    let other = lab.place(4).start(Program::Subject, &instance(&[]));
+    let other = lab.host(4).start(Program::Subject, &instance(&[]));
     wait_for_startup(&lab, &other);
     assert_eq!(all.map(files_in_shared_memory), [before[0].clone(), before[1].clone(), vec![], vec![]]);
 

@@ -75,8 +75,8 @@ fn low_priority_first(protocol: Protocol, subject: SubjectIs, lines: &[&str]) ->
     let lab = Lab::new(2);
     let capture = Capture::start(&lab);
     let [one, two] = subject.programs();
-    let low = lab.place(2).start(two, &protocol.configuration(2, LOW, &[]));
+    let low = lab.host(2).start(two, &protocol.configuration(2, LOW, &[]));
     wait_for_vip(&lab, &low, protocol);
-    let high = lab.place(1).start(one, &protocol.configuration(1, HIGH, lines));
+    let high = lab.host(1).start(one, &protocol.configuration(1, HIGH, lines));
     (lab, low, high, capture)
 }

@@ -1,7 +1,7 @@
 //! A master that enters FAULT sends priority 0 by any remaining path, from the address that its peers know.
 //! The backup then takes over after the skew time. The `failover` module covers orderly stops.
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::namespace::write_sysctl;
 use crate::node::Host;
 use crate::pair::{Pair, SubjectIs, assert_due};
@@ -9,35 +9,35 @@ use crate::protocol::Protocol;
 
 #[test]
 fn an_ipv4_master_that_loses_its_own_address_sends_a_release_from_it() {
-    hands_over(Protocol::V3, &[], lose_the_address);
+    assert_hands_over(Protocol::V3, &[], lose_the_address);
 }
 
 #[test]
 fn a_unicast_master_that_loses_its_source_address_sends_a_release_from_it() {
-    hands_over(Protocol::V3Unicast, &["track_src_ip"], lose_the_address);
+    assert_hands_over(Protocol::V3Unicast, &["track_src_ip"], lose_the_address);
 }
 
 #[test]
 fn an_ipv6_master_that_loses_its_link_local_address_sends_a_release_from_it() {
-    hands_over(Protocol::V3Ipv6, &[], |place| place.ip("address del fe80::ff:fe00:1/64 dev eth0"));
+    assert_hands_over(Protocol::V3Ipv6, &[], |host| host.ip("address del fe80::ff:fe00:1/64 dev eth0"));
 }
 
 #[test]
 fn a_master_whose_vmac_is_set_down_sends_a_release_by_the_link_below() {
-    differs("a_master_whose_vmac_is_set_down_sends_a_release_by_the_link_below", || {
-        hands_over(Protocol::V3, &["use_vmac"], |place| place.ip("link set vrrp.51 down"));
+    fails_in_keepalived("a_master_whose_vmac_is_set_down_sends_a_release_by_the_link_below", || {
+        assert_hands_over(Protocol::V3, &["use_vmac"], |host| host.ip("link set vrrp.51 down"));
     });
 }
 
 /// Removes the node's own address. The VIP is promoted and stays, as it would if it were in another subnet.
-fn lose_the_address(place: &Host) {
-    place.namespace().inside(|| write_sysctl("net/ipv4/conf/all/promote_secondaries", "1"));
-    place.ip("address del 10.0.0.1/24 dev eth0");
+fn lose_the_address(host: &Host) {
+    host.namespace().inside(|| write_sysctl("net/ipv4/conf/all/promote_secondaries", "1"));
+    host.ip("address del 10.0.0.1/24 dev eth0");
 }
 
-fn hands_over(protocol: Protocol, lines: &[&str], fault: impl FnOnce(&Host)) {
+fn assert_hands_over(protocol: Protocol, lines: &[&str], fault: impl FnOnce(&Host)) {
     let pair = Pair::settled_with(protocol, SubjectIs::Master, lines, &[]);
-    fault(pair.master.place());
+    fault(pair.master.host());
     pair.wait_for_takeover();
     let frames = pair.validated_frames();
     let first = frames.of(1).find(|advert| advert.priority == 0);

@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::protocol::Protocol;
@@ -28,7 +28,7 @@ fn proc(pid: Pid, file: &str) -> String {
 }
 
 /// Returns the value after `key` in a file under `/proc/PID`, with single spaces.
-fn of(pid: Pid, file: &str, key: &str) -> String {
+fn proc_field(pid: Pid, file: &str, key: &str) -> String {
     let text = proc(pid, file);
     let line = text.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default();
     line.trim_start_matches(':').split_whitespace().collect::<Vec<_>>().join(" ")
@@ -42,10 +42,10 @@ fn scheduling(pid: Pid) -> [String; 3] {
 fn scheduling_in(text: &str) -> [String; 3] {
     let fields: Vec<&str> = text.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
     // Fields 19, 40 and 41 of proc_pid_stat(5). Index 0 here is field 3 there.
-    [16, 37, 38].map(|place| fields.get(place).copied().unwrap_or_default().to_owned())
+    [16, 37, 38].map(|index| fields.get(index).copied().unwrap_or_default().to_owned())
 }
 
-fn served(lab: &Lab, node: &Node) -> Pid {
+fn wait_for_worker(lab: &Lab, node: &Node) -> Pid {
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     node.worker().unwrap()
 }
@@ -64,8 +64,8 @@ fn scripts_run_with_the_original_priority_of_the_daemon() {
     let script = format!("vrrp_script check {{\n    script {}\n}}\n", check.0.display());
     let text = format!("global_defs {{\n    vrrp_priority -5\n}}\n{script}{instance}");
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &text);
-    assert_eq!(scheduling(served(&lab, &node))[0], "-5");
+    let node = lab.host(1).start(Program::Subject, &text);
+    assert_eq!(scheduling(wait_for_worker(&lab, &node))[0], "-5");
     for (_, output) in [check, hook] {
         lab.wait(LIMIT, "the process runs", || output.exists());
         assert_eq!(scheduling_in(&fs::read_to_string(&output).unwrap())[0], scheduling(node.supervisor())[0]);
@@ -77,15 +77,15 @@ fn the_vrrp_process_applies_its_process_settings() {
     let lab = Lab::new(1);
     let global = "vrrp_rt_priority 20\n    vrrp_rlimit_rttime 2000000\n    vrrp_cpu_affinity 0\n    \
                   process_name parent\n    vrrp_process_name child\n    umask 027";
-    let node = lab.place(1).start(Program::Subject, &configuration("", global));
-    let worker = served(&lab, &node);
+    let node = lab.host(1).start(Program::Subject, &configuration("", global));
+    let worker = wait_for_worker(&lab, &node);
     assert_eq!(scheduling(worker)[1..], ["20", "2"], "SCHED_RR");
-    assert_eq!(of(worker, "limits", "Max realtime timeout"), "1000000 2000000 us");
-    assert_eq!(of(worker, "status", "Cpus_allowed_list"), "0");
-    assert_eq!(of(worker, "status", "Umask"), "0027");
+    assert_eq!(proc_field(worker, "limits", "Max realtime timeout"), "1000000 2000000 us");
+    assert_eq!(proc_field(worker, "status", "Cpus_allowed_list"), "0");
+    assert_eq!(proc_field(worker, "status", "Umask"), "0027");
     assert_eq!(proc(worker, "comm"), "child\n");
     assert_eq!(proc(node.supervisor(), "comm"), "parent\n");
-    assert_eq!(of(node.supervisor(), "status", "Umask"), "0027");
+    assert_eq!(proc_field(node.supervisor(), "status", "Umask"), "0027");
 }
 
 /// The checker process applies its settings even while it waits for IPVS.
@@ -105,15 +105,15 @@ fn the_checker_process_applies_its_process_settings() {
     ];
     for (global, name, class, limit) in cases {
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Program::Subject, &(configuration("", global) + server));
-        let worker = served(&lab, &node);
+        let node = lab.host(1).start(Program::Subject, &(configuration("", global) + server));
+        let worker = wait_for_worker(&lab, &node);
         lab.wait(LIMIT, "the checker process has applied its settings", || {
             node.checker().is_some_and(|it| proc(it, "comm").trim() == name && scheduling(it)[1..] == class)
         });
         let checker = node.checker().unwrap();
-        assert_eq!(of(checker, "limits", "Max realtime timeout"), limit);
+        assert_eq!(proc_field(checker, "limits", "Max realtime timeout"), limit);
         if name == "looks" {
-            assert_eq!(of(checker, "status", "Cpus_allowed_list"), "0");
+            assert_eq!(proc_field(checker, "status", "Cpus_allowed_list"), "0");
         } else {
             assert_eq!(scheduling(checker)[0], "-5");
         }
@@ -125,8 +125,8 @@ fn the_checker_process_applies_its_process_settings() {
 #[test]
 fn both_processes_have_the_command_line_that_was_given() {
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &configuration("", ""));
-    let worker = served(&lab, &node);
+    let node = lab.host(1).start(Program::Subject, &configuration("", ""));
+    let worker = wait_for_worker(&lab, &node);
     let line = proc(node.supervisor(), "cmdline");
     assert!(line.contains("\0-f\0"), "{line:?}");
     assert_eq!(proc(worker, "cmdline"), line);
@@ -135,31 +135,30 @@ fn both_processes_have_the_command_line_that_was_given() {
 
 #[test]
 fn only_a_limit_that_was_asked_for_ends_a_busy_worker() {
-    differs("only_a_limit_that_was_asked_for_ends_a_busy_worker", || {
+    fails_in_keepalived("only_a_limit_that_was_asked_for_ends_a_busy_worker", || {
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Program::Subject, &configuration("", "vrrp_rt_priority 20"));
-        let worker = served(&lab, &node);
-        assert_eq!(of(worker, "limits", "Max realtime timeout"), "unlimited unlimited us");
+        let node = lab.host(1).start(Program::Subject, &configuration("", "vrrp_rt_priority 20"));
+        let worker = wait_for_worker(&lab, &node);
+        assert_eq!(proc_field(worker, "limits", "Max realtime timeout"), "unlimited unlimited us");
     });
 }
 
 #[test]
 fn a_nice_level_applies_without_real_time() {
     let lab = Lab::new(1);
-    let node =
-        lab.place(1).start(Program::Subject, &configuration("", "vrrp_priority -5\n    process_names"));
-    let worker = served(&lab, &node);
+    let node = lab.host(1).start(Program::Subject, &configuration("", "vrrp_priority -5\n    process_names"));
+    let worker = wait_for_worker(&lab, &node);
     assert_eq!(scheduling(worker), ["-5", "0", "0"]);
     assert_eq!(proc(worker, "comm"), "keepalived_vrrp\n");
-    assert_eq!(of(worker, "status", "Umask"), "0177");
+    assert_eq!(proc_field(worker, "status", "Umask"), "0177");
 }
 
 #[test]
 fn a_worker_that_was_late_rises() {
     let lab = Lab::new(1);
     let global = "max_auto_priority 5\n    min_auto_priority_delay 500000";
-    let node = lab.place(1).start(Program::Subject, &configuration("", global));
-    let worker = served(&lab, &node);
+    let node = lab.host(1).start(Program::Subject, &configuration("", global));
+    let worker = wait_for_worker(&lab, &node);
     let stopped = || proc(worker, "stat").contains(") T ");
     let raised = || scheduling(worker)[1..] == ["1", "2"];
     let rises = |_| {
@@ -168,7 +167,7 @@ fn a_worker_that_was_late_rises() {
         // The next advert is due within 1 s, so its timer is at least 700 ms late.
         lab.assert_holds(Duration::from_millis(1_700), "the worker is stopped", stopped);
         kill(worker, Signal::SIGCONT).unwrap();
-        node.place().wait(Duration::from_secs(3), raised).is_some()
+        node.host().wait(Duration::from_secs(3), raised).is_some()
     };
     // keepalived does not raise its priority after every delay.
     let attempts = if Program::is_keepalived_under_test() { 4 } else { 1 };
@@ -178,13 +177,13 @@ fn a_worker_that_was_late_rises() {
 #[test]
 fn the_daemon_enters_the_namespace_that_the_file_names() {
     let lab = Lab::new(1);
-    let place = lab.place(1);
+    let host = lab.host(1);
     // The daemon starts in the bridge's namespace, which has no eth0.
-    let text = configuration(&format!("net_namespace {}", place.namespace_name()), "");
-    let node = place.start_from_bridge(Program::Subject, &text, &[]);
-    let worker = served(&lab, &node);
-    assert_eq!(namespace_of(worker), place.inode());
-    assert_eq!(namespace_of(node.supervisor()), place.inode());
+    let text = configuration(&format!("net_namespace {}", host.namespace_name()), "");
+    let node = host.start_from_bridge(Program::Subject, &text, &[]);
+    let worker = wait_for_worker(&lab, &node);
+    assert_eq!(namespace_of(worker), host.inode());
+    assert_eq!(namespace_of(node.supervisor()), host.inode());
     assert!(node.stop(LIMIT).success());
     assert!(!node.has_address("10.0.0.100/24"));
 }
@@ -192,19 +191,19 @@ fn the_daemon_enters_the_namespace_that_the_file_names() {
 #[test]
 fn the_namespace_option_overrides_the_configuration() {
     let lab = Lab::new(1);
-    let place = lab.place(1);
-    let options = ["-s", place.namespace_name()];
-    let node = place.start_from_bridge(Program::Subject, &configuration("net_namespace none", ""), &options);
-    let worker = served(&lab, &node);
-    assert_eq!(namespace_of(worker), place.inode());
+    let host = lab.host(1);
+    let options = ["-s", host.namespace_name()];
+    let node = host.start_from_bridge(Program::Subject, &configuration("net_namespace none", ""), &options);
+    let worker = wait_for_worker(&lab, &node);
+    assert_eq!(namespace_of(worker), host.inode());
 }
 
 #[test]
 fn a_missing_namespace_ends_the_start_with_a_status() {
-    differs("a_missing_namespace_ends_the_start_with_a_status", || {
+    fails_in_keepalived("a_missing_namespace_ends_the_start_with_a_status", || {
         let lab = Lab::new(1);
         let missing = configuration("net_namespace none-such", "");
-        let (status, output) = lab.place(1).run(Program::Subject, &missing, &[]);
+        let (status, output) = lab.host(1).run(Program::Subject, &missing, &[]);
         assert_eq!(status, Some(1), "{output}");
     });
 }
@@ -212,8 +211,8 @@ fn a_missing_namespace_ends_the_start_with_a_status() {
 #[test]
 fn a_reload_does_not_move_the_daemon() {
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &configuration("instance one", ""));
-    let worker = served(&lab, &node);
+    let node = lab.host(1).start(Program::Subject, &configuration("instance one", ""));
+    let worker = wait_for_worker(&lab, &node);
     node.write_configuration(&configuration("instance two", "vrrp_startup_delay 1"));
     node.signal(Signal::SIGHUP);
     lab.assert_holds(Duration::from_secs(2), "the node holds the VIP", || node.has_address("10.0.0.100/24"));
@@ -256,8 +255,8 @@ fn no_script_inherits_blocked_signals() {
         ],
     );
     let text = format!("global_defs {{\n    {global}\n}}\n{checks}\n{instance}");
-    let node = lab.place(1).start(Program::Subject, &text);
-    served(&lab, &node);
+    let node = lab.host(1).start(Program::Subject, &text);
+    wait_for_worker(&lab, &node);
     let mask =
         |name: &str| fs::read_to_string(directory.path().join(format!("{name}.mask"))).unwrap_or_default();
     lab.wait(LIMIT, "all have run", || names[..6].iter().all(|name| mask(name).ends_with('\n')));
@@ -285,8 +284,8 @@ fn scripts_run_before_everything_and_after_it() {
         script("up", "sleep 0.3"),
         script("down", "")
     );
-    let node = lab.place(1).start(Program::Subject, &configuration("", &global));
-    served(&lab, &node);
+    let node = lab.host(1).start(Program::Subject, &configuration("", &global));
+    wait_for_worker(&lab, &node);
     assert_eq!(fs::read_to_string(&received).unwrap(), "up a b 0\n");
     assert!(node.stop(LIMIT).success());
     assert_eq!(fs::read_to_string(&received).unwrap(), "up a b 0\ndown 0\n");
@@ -300,20 +299,20 @@ fn a_startup_script_that_hangs_is_ended_and_the_daemon_starts() {
     write_executable(&path, "#!/bin/sh\ntrap '' TERM\nwhile :; do sleep 1; done\n");
     let global =
         format!("script_user root\n    startup_script {}\n    startup_script_timeout 1", path.display());
-    let node = lab.place(1).start(Program::Subject, &configuration("", &global));
+    let node = lab.host(1).start(Program::Subject, &configuration("", &global));
     // This takes the 1 s timeout, 2 s between SIGTERM and SIGKILL, and the startup.
-    served(&lab, &node);
+    wait_for_worker(&lab, &node);
 }
 
 #[test]
 fn reports_of_local_groups_are_off_while_the_daemon_runs() {
     const SETTING: &str = "net/ipv4/igmp_link_local_mcast_reports";
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &configuration("", "disable_local_igmp"));
-    served(&lab, &node);
-    assert_eq!(node.place().sysctl(SETTING), "0");
+    let node = lab.host(1).start(Program::Subject, &configuration("", "disable_local_igmp"));
+    wait_for_worker(&lab, &node);
+    assert_eq!(node.host().sysctl(SETTING), "0");
     assert!(node.stop(LIMIT).success());
-    assert_eq!(node.place().sysctl(SETTING), "1");
+    assert_eq!(node.host().sysctl(SETTING), "1");
 }
 
 fn namespace_of(pid: Pid) -> u64 {

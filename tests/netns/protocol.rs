@@ -68,7 +68,7 @@ impl Protocol {
     }
 
     /// Whether tshark can verify the checksum.
-    pub(crate) fn has_a_checksum_for_tshark(self) -> bool {
+    pub(crate) fn is_checksum_verifiable(self) -> bool {
         !self.has_trailer() || self.is_ipv6()
     }
 

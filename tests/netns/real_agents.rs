@@ -40,7 +40,7 @@ fn configuration(priority: u8, services: &str, names: &str) -> String {
 pub(crate) fn start_isolated(lab: &Lab, number: usize, variables: &[&str], configuration: &str) -> Node {
     let script = r#"mount -t tmpfs -o mode=755 run /run && exec env "$@""#;
     let launcher = [&["unshare", "--mount", "sh", "-c", script, "sh"], variables].concat();
-    lab.place(number).start_wrapped(&launcher, Program::Subject, configuration)
+    lab.host(number).start_wrapped(&launcher, Program::Subject, configuration)
 }
 
 #[test]
@@ -109,7 +109,7 @@ esac",
         start_isolated(&lab, number, &[], &configuration(priority, &services, "fs device route"))
     };
     let active = |node: &Node| {
-        [is_mounted(node, &mount_point), node.place().ip_output("route").contains("192.0.2.0/24")]
+        [is_mounted(node, &mount_point), node.host().ip_output("route").contains("192.0.2.0/24")]
     };
 
     let first = start(1, 150);
@@ -118,7 +118,7 @@ esac",
     let second = start(2, 100);
     lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
 
-    first.place().ip("route del 192.0.2.0/24");
+    first.host().ip("route del 192.0.2.0/24");
     lab.wait(LIMIT, "the route is restored", || active(&first) == [true; 2] && first.has_address(VIP));
     assert_eq!(active(&second), [false; 2]);
 
@@ -150,7 +150,7 @@ fn postgresql_runs_as_a_plain_service() {
 
     let node = start_isolated(&lab, 1, &[], &configuration(150, &services, "db"));
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
-    assert_eq!(node.place().output("psql -h 127.0.0.1 -U postgres -Atc select(6*7)"), "42\n");
+    assert_eq!(node.host().output("psql -h 127.0.0.1 -U postgres -Atc select(6*7)"), "42\n");
     assert!(node.stop(LIMIT).success());
     assert!(!data.join("postmaster.pid").exists());
 }
@@ -169,7 +169,7 @@ status) echo >>"$0.checks"; [ -e "$0.running" ] || exit 3 ;;
 esac"#,
     );
     let configuration = configuration(150, &service("app", script.to_str().unwrap(), &[]), "app");
-    let (status, output) = lab.place(1).run(Program::Subject, &configuration, &["-t"]);
+    let (status, output) = lab.host(1).run(Program::Subject, &configuration, &["-t"]);
     assert!(status == Some(0) && output.contains("LSB init script"), "{status:?}: {output}");
 
     let node = start_isolated(&lab, 1, &[], &configuration);

@@ -31,8 +31,8 @@ fn recipe(heading: &str) -> String {
 /// Starts the recipe under `heading` on node 1, and with a lower priority on node 2.
 fn pair(lab: &Lab, heading: &str) -> [Node; 2] {
     let file = recipe(heading);
-    let first = lab.place(1).start(Program::Subject, &file);
-    let second = lab.place(2).start(Program::Subject, &file.replace("priority 150", "priority 100"));
+    let first = lab.host(1).start(Program::Subject, &file);
+    let second = lab.host(2).start(Program::Subject, &file.replace("priority 150", "priority 100"));
     [first, second]
 }
 
@@ -49,7 +49,7 @@ impl Auxiliary {
         let mut child =
             namespace.inside(|| command.spawn()).unwrap_or_else(|error| panic!("{program:?}: {error}"));
         let log = Lines::default();
-        log.follow(child.stderr.take().unwrap(), &lab.bell);
+        log.follow(child.stderr.take().unwrap(), &lab.notifier);
         Self { child, log }
     }
 }
@@ -82,10 +82,10 @@ fn a_node_without_quorum_gives_the_address_up_before_the_other_takes_it() {
         fs::write(&file, text).unwrap();
         // Each Corosync gets a private `/run`, because they would share a pid file otherwise.
         let run = format!("mount -t tmpfs run /run && exec corosync -f -c {}", file.display());
-        let place = lab.place(number);
+        let host = lab.host(number);
         voters.push(Auxiliary::start(
             &lab,
-            place.namespace(),
+            host.namespace(),
             Command::new("unshare").args(["-m", "sh", "-c", &run]),
         ));
     }
@@ -133,13 +133,13 @@ fn a_file_takes_a_node_out_and_brings_it_back() {
     let (lab, directory) = (Lab::new(2), TempDir::with_prefix("vrrpd-standby-").unwrap());
     let standby = directory.path().join("standby");
     let file = recipe("A file takes").replace("/run/standby", &standby.to_string_lossy());
-    let first = lab.place(1).start(Program::Subject, &file);
+    let first = lab.host(1).start(Program::Subject, &file);
     let others = file.replace("priority 150", "priority 100").replace("/standby\n", "/other\n");
-    let second = lab.place(2).start(Program::Subject, &others);
+    let second = lab.host(2).start(Program::Subject, &others);
     lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(ADDRESS));
-    for (number, serves) in [("1\n", [false, true]), ("0\n", [true, false])] {
+    for (number, holds_vip) in [("1\n", [false, true]), ("0\n", [true, false])] {
         fs::write(&standby, number).unwrap();
-        lab.wait(LIMIT, number, || [first.has_address(ADDRESS), second.has_address(ADDRESS)] == serves);
+        lab.wait(LIMIT, number, || [first.has_address(ADDRESS), second.has_address(ADDRESS)] == holds_vip);
     }
 }
 
@@ -162,8 +162,8 @@ fn the_address_follows_the_leader_of_postgresql() {
         first.has_address(ADDRESS) || second.has_address(ADDRESS)
     });
     let (leader, follower) = if first.has_address(ADDRESS) { (0, &second) } else { (1, &first) };
-    let place = follower.place();
-    let streams = || place.output("curl -s http://127.0.0.1:8008/replica").contains("\"running\"");
+    let host = follower.host();
+    let streams = || host.output("curl -s http://127.0.0.1:8008/replica").contains("\"running\"");
     lab.wait(limit, "the replica is streaming", streams);
     let child = &mut leaders[leader].child;
     kill(Pid::from_raw(child.id().cast_signed()), Signal::SIGTERM).unwrap();
@@ -205,5 +205,5 @@ postgresql:
     fs::write(&file, text).unwrap();
     let mut command = Command::new("patroni");
     command.arg(file).uid(user.uid.as_raw()).gid(user.gid.as_raw()).env("HOME", home.to_string());
-    Auxiliary::start(lab, lab.place(number).namespace(), command.current_dir("/"))
+    Auxiliary::start(lab, lab.host(number).namespace(), command.current_dir("/"))
 }

@@ -56,7 +56,7 @@ fn an_upgrade_from_the_released_version_and_a_rollback_preserve_all_state() {
             assert_eq!(site.table(), TABLE, "{step}");
             site.node.has_address(LEASED_VIP) && !site.node.has_address(MAINTENANCE_VIP)
         });
-        assert_eq!(site.node.place().count_removals(LEASED_VIP), 0, "{step}");
+        assert_eq!(site.node.host().count_removals(LEASED_VIP), 0, "{step}");
         assert_eq!(site.router.count_log("Entering Down"), 0, "{step}: the BFD session stays up");
         assert_eq!(site.etcd.lease(), lease, "{step}: the lease is kept, not acquired again");
         assert_eq!(site.notifications(), notifications, "{step}: no notify script runs");
@@ -85,7 +85,7 @@ fn the_released_version_and_this_build_share_a_lease_in_both_roles() {
     let start = |index: usize, priority| {
         let text = cluster::configuration(priority, "release");
         let text = text.replace(" http://10.0.0.4:2379 http://10.0.0.5:2379", "");
-        lab.place(index + 1).start_copy_of(&binaries[index], &text, &[])
+        lab.host(index + 1).start_copy_of(&binaries[index], &text, &[])
     };
     let released = start(0, 150);
     lab.wait(TIMEOUT, "the released version holds the VIP", || released.has_address(ADDRESS));
@@ -94,9 +94,9 @@ fn the_released_version_and_this_build_share_a_lease_in_both_roles() {
     for (master, backup) in [(&released, &current), (&current, &released)] {
         // Without adverts, only the lease keeps the backup from taking the VIP.
         let lease = etcd.lease();
-        backup.place().output("nft add table ip deaf");
-        backup.place().output("nft add chain ip deaf input { type filter hook input priority 0 ; }");
-        backup.place().output("nft add rule ip deaf input ip protocol vrrp drop");
+        backup.host().output("nft add table ip deaf");
+        backup.host().output("nft add chain ip deaf input { type filter hook input priority 0 ; }");
+        backup.host().output("nft add rule ip deaf input ip protocol vrrp drop");
         lab.wait(TIMEOUT, "the backup waits for the lease", || {
             run_command(backup, &["why", "web"]).1.contains("has it")
         });
@@ -104,7 +104,7 @@ fn the_released_version_and_this_build_share_a_lease_in_both_roles() {
             master.has_address(ADDRESS) && !backup.has_address(ADDRESS)
         });
         assert_eq!(etcd.lease(), lease);
-        backup.place().output("nft delete table ip deaf");
+        backup.host().output("nft delete table ip deaf");
         lab.wait(TIMEOUT, "the backup receives adverts", || {
             !run_command(backup, &["why", "web"]).1.contains("has it")
         });
@@ -158,14 +158,14 @@ impl Site {
         let files = TempDir::new_in("/dev/shm").unwrap();
         let etcd = Etcd::start(&lab, &etcd_server::installed(), &[]);
         for port in [81, 82] {
-            let listener = lab.place(2).namespace().inside(|| TcpListener::bind(("10.0.0.2", port)).unwrap());
+            let listener = lab.host(2).namespace().inside(|| TcpListener::bind(("10.0.0.2", port)).unwrap());
             // Health checks would fill the accept queue.
             thread::spawn(move || listener.incoming().for_each(drop));
         }
-        let router = lab.place(2).start(Program::Peer, &bfd_instance("10.0.0.1"));
+        let router = lab.host(2).start(Program::Peer, &bfd_instance("10.0.0.1"));
         let log = files.path().join("notifications");
         let script = executable(files.path(), "notify", &format!("echo \"$@\" >> {}", log.display()));
-        let node = lab.place(1).start_copy_of(binary, &configuration(&script), &[]);
+        let node = lab.host(1).start_copy_of(binary, &configuration(&script), &[]);
         let site = Self { node, router, etcd, files, lab };
 
         site.lab.wait(TIMEOUT, "both instances are MASTER", || {
@@ -209,7 +209,7 @@ impl Site {
     }
 
     fn table(&self) -> Vec<String> {
-        let mut lines: Vec<_> = self.node.place().output("ipvsadm -Sn").lines().map(str::to_owned).collect();
+        let mut lines: Vec<_> = self.node.host().output("ipvsadm -Sn").lines().map(str::to_owned).collect();
         lines.sort();
         lines
     }

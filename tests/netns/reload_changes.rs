@@ -65,7 +65,8 @@ const STEPS: &[Step] = &[
 fn notify_scripts_run_only_for_what_a_reload_changes() {
     let (lab, directory) = (Lab::new(1).with_second_link(), TempDir::with_prefix("vrrpd-lab-").unwrap());
     let received = directory.path().join("heard");
-    let hook = executable(directory.path(), "hook", &format!("echo \"$2 $3 $4\" >> {}", received.display()));
+    let notify =
+        executable(directory.path(), "hook", &format!("echo \"$2 $3 $4\" >> {}", received.display()));
     let configuration = |instances: &[Instance]| {
         let mut text = "global_defs {\n script_user root\n}\n".to_owned();
         for name in ["pass", "fail"] {
@@ -77,7 +78,7 @@ fn notify_scripts_run_only_for_what_a_reload_changes() {
                 text,
                 "vrrp_instance {name} {{\n interface {interface}\n virtual_router_id {vrid}\n priority {priority}\n \
                  notify {}\n {line}\n virtual_ipaddress {{\n{}\n }}\n}}",
-                hook.display(),
+                notify.display(),
                 addresses.join("\n")
             );
         }
@@ -90,7 +91,7 @@ fn notify_scripts_run_only_for_what_a_reload_changes() {
         lines
     };
 
-    let node = lab.place(1).start(Program::Subject, &configuration(&[A]));
+    let node = lab.host(1).start(Program::Subject, &configuration(&[A]));
     lab.wait(LIMIT, "the first instance is MASTER", || take() == ["A MASTER 255"]);
     for (what, instances, held, hears) in STEPS {
         fs::write(&received, "").unwrap();

@@ -9,7 +9,7 @@ use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
 use nix::sys::signal::Signal;
 use tempfile::TempDir;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::protocol::Protocol;
@@ -26,8 +26,8 @@ fn with_another_address(configuration: &str) -> String {
     configuration.replace("10.0.0.100/24", &format!("10.0.0.100/24\n        {ADDED}"))
 }
 
-fn serving(lab: &Lab, configuration: &str) -> Node {
-    let node = lab.place(1).start(Program::Subject, configuration);
+fn start_master(lab: &Lab, configuration: &str) -> Node {
+    let node = lab.host(1).start(Program::Subject, configuration);
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     node
 }
@@ -46,7 +46,7 @@ fn reload_check_config_rejects_any_warning_and_writes_a_report() {
     let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
     let report = directory.path().join("report");
     let good = configuration(&format!("reload_check_config {}", report.display()));
-    let node = serving(&lab, &good);
+    let node = start_master(&lab, &good);
     node.write_configuration(
         &with_another_address(&good).replace("priority 255", "priority 255\n    bogus 1"),
     );
@@ -65,7 +65,7 @@ fn a_reload_comes_at_the_time_that_a_file_names() {
     let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
     let file = directory.path().join("time");
     let good = configuration(&format!("reload_time_file {}", file.display()));
-    let node = serving(&lab, &good);
+    let node = start_master(&lab, &good);
     node.write_configuration(&with_another_address(&good));
     let soon = Local::now() + TimeDelta::seconds(3);
     fs::write(&file, soon.format("%H:%M:%S\n").to_string()).unwrap();
@@ -80,7 +80,7 @@ fn every_configuration_is_saved_in_config_save_dir() {
     let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
     let copies = directory.path().join("copies");
     let text = configuration(&format!("config_save_dir {}", copies.display()));
-    let node = serving(&lab, &text.replace("priority 255", "priority 255 # highest"));
+    let node = start_master(&lab, &text.replace("priority 255", "priority 255 # highest"));
     let kept = |number: u32| format!("keepalived.conf.{}.{number}", node.supervisor());
     let first = fs::read_to_string(copies.join(kept(0))).unwrap();
     let lines: Vec<&str> = first.lines().map(str::trim).collect();
@@ -91,10 +91,10 @@ fn every_configuration_is_saved_in_config_save_dir() {
 
 #[test]
 fn a_file_is_there_while_a_reload_is_under_way() {
-    differs("a_file_is_there_while_a_reload_is_under_way", || {
+    fails_in_keepalived("a_file_is_there_while_a_reload_is_under_way", || {
         let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
         let marker = directory.path().join("reloading");
-        let node = serving(&lab, &configuration(&format!("reload_file {}", marker.display())));
+        let node = start_master(&lab, &configuration(&format!("reload_file {}", marker.display())));
         let watch = Inotify::init(InitFlags::IN_NONBLOCK).unwrap();
         watch.add_watch(directory.path(), AddWatchFlags::IN_CREATE | AddWatchFlags::IN_DELETE).unwrap();
         node.signal(Signal::SIGHUP);

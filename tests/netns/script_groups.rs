@@ -18,15 +18,12 @@ fn groups_of_script(global: &str, account: &str) -> String {
         ["group", "output"].map(|name| directory.path().join(name).display().to_string());
     fs::write(&database, "root:x:0:\ndaemon:x:1:\nsys:x:3:\nextra:x:4712:root,daemon\n").unwrap();
     let script = executable(directory.path(), "hook", &format!("id -G > {output}"));
-    let hook = format!("notify_backup {} {account}", script.display());
-    let text = Protocol::V3.configuration(1, HIGH, &[&hook]) + &format!("global_defs {{\n{global}\n}}\n");
+    let notify = format!("notify_backup {} {account}", script.display());
+    let text = Protocol::V3.configuration(1, HIGH, &[&notify]) + &format!("global_defs {{\n{global}\n}}\n");
     let mount = format!("mount --bind {database} /etc/group && exec setpriv --clear-groups \"$@\"");
     let lab = Lab::new(1);
-    let _node = lab.place(1).start_wrapped(
-        &["unshare", "--mount", "sh", "-c", &mount, "sh"],
-        Program::Subject,
-        &text,
-    );
+    let _node =
+        lab.host(1).start_wrapped(&["unshare", "--mount", "sh", "-c", &mount, "sh"], Program::Subject, &text);
     let read = || fs::read_to_string(&output).unwrap_or_default();
     lab.wait(Duration::from_secs(20), "the script's output", || read().ends_with('\n'));
     read().trim().to_owned()

@@ -49,7 +49,7 @@ impl Site {
             service("fs"),
             service("app"),
         );
-        let node = lab.place(1).start_copy(&configuration, &[]);
+        let node = lab.host(1).start_copy(&configuration, &[]);
         let site = Self { node, files, lab };
         site.wait_until_running();
         site
@@ -131,13 +131,13 @@ fn an_unmanaged_service_stays_so_across_a_reload_an_upgrade_and_crashes() {
     let site = Site::start();
     site.command("service app unmanage --for 1h", 0);
     assert!(site.command("status --check", 1).contains("service app is unmanaged since"));
-    let standing = site.service("app")["unmanaged"].clone();
-    assert!(standing["by"] == "root" && standing["until"].is_string(), "{standing}");
+    let unmanaged = site.service("app")["unmanaged"].clone();
+    assert!(unmanaged["by"] == "root" && unmanaged["until"].is_string(), "{unmanaged}");
     fs::remove_file(site.files.path().join("app.runs")).unwrap();
     site.calls();
 
     let is_unchanged = |event: &str| {
-        site.lab.wait(TIMEOUT, event, || site.service("app")["unmanaged"] == standing);
+        site.lab.wait(TIMEOUT, event, || site.service("app")["unmanaged"] == unmanaged);
         site.lab.assert_holds(OBSERVATION, event, || !site.runs("app"));
         assert_eq!(site.service("app")["failure_count"], 0, "{event}");
     };

@@ -93,7 +93,7 @@ impl Agents {
 
     fn pair(&self, lab: &Lab, lines: &str) -> [Node; 2] {
         let start = |number, priority| {
-            lab.place(number).start(Program::Subject, &self.configuration(number, priority, lines))
+            lab.host(number).start(Program::Subject, &self.configuration(number, priority, lines))
         };
         let first = start(1, 150);
         lab.wait(LIMIT, "node 1 holds the VIP", || self.is_active(&first, 1));
@@ -134,7 +134,7 @@ fn a_removed_vip_is_restored_while_the_services_keep_running() {
     let (lab, agents) = (Lab::new(2), Agents::new());
     let [first, second] = agents.pair(&lab, "nopreempt");
     agents.calls(1);
-    first.place().ip(&format!("address del {ADDRESS} dev eth0"));
+    first.host().ip(&format!("address del {ADDRESS} dev eth0"));
     lab.wait(LIMIT, "the VIP is back", || {
         first.count_log("removed by another program") == 1 && first.has_address(ADDRESS)
     });
@@ -184,7 +184,7 @@ fn a_service_that_fails_too_often_goes_to_another_node() {
 #[test]
 fn a_killed_worker_takes_no_service_with_it_and_leaves_no_agent() {
     let (lab, agents) = (Lab::new(1), Agents::new());
-    let node = lab.place(1).start(Program::Subject, &agents.configuration(1, 150, ""));
+    let node = lab.host(1).start(Program::Subject, &agents.configuration(1, 150, ""));
     lab.wait(LIMIT, "the node holds the VIP", || node.count_log("service app runs") == 1);
     agents.calls(1);
     let killed = || {
@@ -194,7 +194,7 @@ fn a_killed_worker_takes_no_service_with_it_and_leaves_no_agent() {
     };
     killed();
     lab.assert_holds(Duration::from_secs(2), "everything is as it was", || agents.is_active(&node, 1));
-    assert_eq!((agents.calls(1).as_str(), node.place().count_removals(ADDRESS)), ("", 0));
+    assert_eq!((agents.calls(1).as_str(), node.host().count_removals(ADDRESS)), ("", 0));
 
     agents.set_flag(1, "app.hang-start");
     agents.remove_file(1, "app.runs");
@@ -210,7 +210,7 @@ fn a_killed_worker_takes_no_service_with_it_and_leaves_no_agent() {
 fn an_invalid_reload_or_a_new_timeout_restarts_no_service() {
     let (lab, agents) = (Lab::new(1), Agents::new());
     let good = agents.configuration(1, 150, "");
-    let node = lab.place(1).start(Program::Subject, &good);
+    let node = lab.host(1).start(Program::Subject, &good);
     lab.wait(LIMIT, "the node holds the VIP", || agents.is_active(&node, 1));
     agents.calls(1);
     let reload = |text: &str| {
@@ -252,12 +252,12 @@ fn pacemaker_agents_run_or_get_a_warning() {
         ("mysql", "datadir /srv/db\n  trace_ra 1\n  OCF_CHECK_LEVEL 10", true, ""),
         ("ethmonitor", "interface eth0", true, "which fails without Pacemaker"),
     ] {
-        let (status, output) = lab.place(1).run(Program::Subject, &file(agent, params), &["-t"]);
-        let says_it = output.contains(text) && output.is_empty() == text.is_empty();
-        assert!(says_it && (status == Some(0)) == is_right, "{agent}: {status:?} {output}");
+        let (status, output) = lab.host(1).run(Program::Subject, &file(agent, params), &["-t"]);
+        let matches = output.contains(text) && output.is_empty() == text.is_empty();
+        assert!(matches && (status == Some(0)) == is_right, "{agent}: {status:?} {output}");
     }
     let state = directory.path().join("runs");
-    let node = lab.place(1).start(Program::Subject, &file("Dummy", &format!("state {}", state.display())));
+    let node = lab.host(1).start(Program::Subject, &file("Dummy", &format!("state {}", state.display())));
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(ADDRESS));
     fs::remove_file(&state).expect("the service ran before the address came");
     lab.wait(LIMIT, "the service is started again", || state.exists() && node.has_address(ADDRESS));

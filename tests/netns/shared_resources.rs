@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Host, Node, Program};
 
@@ -45,27 +45,27 @@ fn pair(text: [&str; 3]) -> String {
 
 fn lab() -> (Lab, Host) {
     let lab = Lab::new(1).with_second_link();
-    let place = lab.place(1);
-    place.ip("link add eth2 type veth peer name far2");
-    place.ip("link set far2 up");
-    place.ip("link set eth2 up");
-    (lab, place)
+    let host = lab.host(1);
+    host.ip("link add eth2 type veth peer name far2");
+    host.ip("link set far2 up");
+    host.ip("link set eth2 up");
+    (lab, host)
 }
 
 fn has_vip(node: &Node, number: u8) -> bool {
     node.has_address(&format!("10.0.0.{number}/24"))
 }
 
-fn all_exist(place: &Host) -> bool {
-    place.ip_output("route").contains(ROUTE)
-        && place.ip_output("rule").contains(RULE)
-        && place.has_address(ADDRESS)
+fn all_exist(host: &Host) -> bool {
+    host.ip_output("route").contains(ROUTE)
+        && host.ip_output("rule").contains(RULE)
+        && host.has_address(ADDRESS)
 }
 
-fn started(lab: &Lab, place: &Host, configuration: &str, numbers: &[u8]) -> Node {
-    let node = place.start(Program::Subject, configuration);
+fn started(lab: &Lab, host: &Host, configuration: &str, numbers: &[u8]) -> Node {
+    let node = host.start(Program::Subject, configuration);
     lab.wait(LIMIT, "all instances are MASTER", || {
-        numbers.iter().all(|number| has_vip(&node, *number)) && all_exist(place)
+        numbers.iter().all(|number| has_vip(&node, *number)) && all_exist(host)
     });
     node
 }
@@ -78,25 +78,25 @@ fn reload(lab: &Lab, node: &Node, configuration: &str) {
 }
 
 /// Asserts that the shared route, rule and address exist and were never removed.
-fn assert_never_removed(place: &Host) {
-    assert!(all_exist(place), "{}{}", place.ip_output("route"), place.ip_output("rule"));
+fn assert_never_removed(host: &Host) {
+    assert!(all_exist(host), "{}{}", host.ip_output("route"), host.ip_output("rule"));
     for gone in ["Deleted default", "Deleted 1000:"] {
-        assert_eq!(place.count_events(gone), 0, "{gone}");
+        assert_eq!(host.count_events(gone), 0, "{gone}");
     }
-    assert_eq!(place.count_removals(ADDRESS), 0, "{ADDRESS} was away");
+    assert_eq!(host.count_removals(ADDRESS), 0, "{ADDRESS} was away");
 }
 
 #[test]
 fn what_two_instances_bring_goes_with_the_last_of_them() {
-    differs("what_two_instances_bring_goes_with_the_last_of_them", || {
+    fails_in_keepalived("what_two_instances_bring_goes_with_the_last_of_them", || {
         for text in [SHARED, SHARED_EQUIVALENT] {
-            let (lab, place) = lab();
-            let node = started(&lab, &place, &pair(text), &[101, 102]);
-            place.ip("link set eth2 down");
+            let (lab, host) = lab();
+            let node = started(&lab, &host, &pair(text), &[101, 102]);
+            host.ip("link set eth2 down");
             lab.wait(LIMIT, "the second is in FAULT", || !has_vip(&node, 102));
             // The VIP is removed last, so the instance has released everything else by now.
-            assert_never_removed(&place);
-            place.ip("link set eth2 up");
+            assert_never_removed(&host);
+            host.ip("link set eth2 up");
             lab.wait(LIMIT, "the node holds the VIP again", || has_vip(&node, 102));
             // Now a reload removes the first instance.
             reload(
@@ -108,40 +108,40 @@ fn what_two_instances_bring_goes_with_the_last_of_them() {
                     .unwrap(),
             );
             lab.wait(LIMIT, "the first is gone", || !has_vip(&node, 101));
-            assert_never_removed(&place);
+            assert_never_removed(&host);
             node.stop(LIMIT);
-            assert!(!place.ip_output("route").contains(ROUTE) && !place.ip_output("rule").contains(RULE));
-            assert!(!place.has_address(ADDRESS));
+            assert!(!host.ip_output("route").contains(ROUTE) && !host.ip_output("rule").contains(RULE));
+            assert!(!host.has_address(ADDRESS));
         }
     });
 }
 
 #[test]
 fn an_instance_added_by_a_reload_removes_nothing_from_a_master() {
-    differs("an_instance_added_by_a_reload_removes_nothing_from_a_master", || {
-        let (lab, place) = lab();
-        let node = started(&lab, &place, &instance(101, &SHARED), &[101]);
+    fails_in_keepalived("an_instance_added_by_a_reload_removes_nothing_from_a_master", || {
+        let (lab, host) = lab();
+        let node = started(&lab, &host, &instance(101, &SHARED), &[101]);
         reload(&lab, &node, &pair(SHARED));
         lab.wait(LIMIT, "both instances are MASTER", || has_vip(&node, 102));
-        assert_never_removed(&place);
+        assert_never_removed(&host);
     });
 }
 
 #[test]
 fn static_entries_stay_when_an_instance_with_the_same_ones_gives_up() {
-    differs("static_entries_stay_when_an_instance_with_the_same_ones_gives_up", || {
-        let (lab, place) = lab();
+    fails_in_keepalived("static_entries_stay_when_an_instance_with_the_same_ones_gives_up", || {
+        let (lab, host) = lab();
         let statics = "static_ipaddress {\n 10.1.0.50/24 dev eth1\n}\nstatic_routes {\n default via 10.1.0.9\n}\n\
                        static_rules {\n from 10.9.0.0/16 table 77 priority 1000\n}\n";
         let second = instance(102, &[SHARED.as_slice(), &["track_interface {\n eth2\n }"]].concat());
-        let node = started(&lab, &place, &format!("{statics}{second}"), &[102]);
-        place.ip("link set eth2 down");
+        let node = started(&lab, &host, &format!("{statics}{second}"), &[102]);
+        host.ip("link set eth2 down");
         lab.wait(LIMIT, "the node is in FAULT", || !has_vip(&node, 102));
-        assert_never_removed(&place);
-        place.ip("link set eth2 up");
+        assert_never_removed(&host);
+        host.ip("link set eth2 up");
         lab.wait(LIMIT, "the node holds the VIP again", || has_vip(&node, 102));
         // The reload removes the static blocks, but the instance still uses the entries.
         reload(&lab, &node, &second);
-        assert_never_removed(&place);
+        assert_never_removed(&host);
     });
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Host, Node, Program};
 use crate::pair::wait_for_vip;
@@ -14,17 +14,17 @@ use crate::protocol::{HIGH, Protocol};
 const PROTOCOL: Protocol = Protocol::V3;
 const LIMIT: Duration = Duration::from_secs(5);
 
-fn serving(lab: &Lab, configuration: &str) -> Node {
-    let node = lab.place(1).start(Program::Subject, configuration);
+fn start_master(lab: &Lab, configuration: &str) -> Node {
+    let node = lab.host(1).start(Program::Subject, configuration);
     wait_for_vip(lab, &node, PROTOCOL);
     lab.wait(LIMIT, "the event is logged", || node.count_log("Entering MASTER STATE") == 1);
     node
 }
 
-fn has_route(place: &Host, route: &str) -> bool {
+fn has_route(host: &Host, route: &str) -> bool {
     ["-4 route show proto 18", "-6 route show proto 18"]
         .iter()
-        .any(|show| place.ip_output(show).contains(route))
+        .any(|show| host.ip_output(show).contains(route))
 }
 
 /// A reload replaces the only address of an interface, which a route needs for its gateway or as its source.
@@ -36,24 +36,24 @@ fn a_reload_that_exchanges_an_address_costs_no_route_and_no_mastership() {
         ("2001:db8:7::/48 src 2001:db8:5::N dev eth0", "src 2001:db8:5::11"),
     ] {
         let lab = Lab::new(1).with_second_link();
-        let place = lab.place(1);
-        place.ip("address flush dev eth1 scope global");
+        let host = lab.host(1);
+        host.ip("address flush dev eth1 scope global");
         let text = |last: &str| {
             let addresses = format!("192.0.2.{last}/24 dev eth1\n2001:db8:5::{last}/64 dev eth1");
             let route = route.replace('N', last);
             let lines = ["virtual_ipaddress_excluded {", &addresses, "}", "virtual_routes {", &route, "}"];
             PROTOCOL.configuration(1, HIGH, &lines)
         };
-        let node = serving(&lab, &text("10"));
+        let node = start_master(&lab, &text("10"));
         let before = shown.replace("11", "10");
-        lab.wait(LIMIT, &before, || has_route(&place, &before));
+        lab.wait(LIMIT, &before, || has_route(&host, &before));
         node.write_configuration(&text("11"));
         node.signal(Signal::SIGHUP);
         lab.wait(LIMIT, "the new address", || {
             node.has_address("192.0.2.11/24") && !node.has_address("192.0.2.10/24")
         });
-        lab.wait(LIMIT, shown, || has_route(&place, shown));
-        lab.assert_holds(Duration::from_millis(300), "the route stays", || has_route(&place, shown));
+        lab.wait(LIMIT, shown, || has_route(&host, shown));
+        lab.assert_holds(Duration::from_millis(300), "the route stays", || has_route(&host, shown));
         assert_eq!(
             (node.count_log("Entering BACKUP STATE"), node.count_log("Entering MASTER STATE")),
             (1, 1),
@@ -65,27 +65,27 @@ fn a_reload_that_exchanges_an_address_costs_no_route_and_no_mastership() {
 /// Imitates a DHCP client that replaces the address, in both orders of removal and addition.
 #[test]
 fn routes_come_back_when_the_host_exchanges_the_address_of_a_link() {
-    differs("routes_come_back_when_the_host_exchanges_the_address_of_a_link", || {
+    fails_in_keepalived("routes_come_back_when_the_host_exchanges_the_address_of_a_link", || {
         let lab = Lab::new(1).with_second_link();
-        let place = lab.place(1);
+        let host = lab.host(1);
         let statics = "static_routes {\n 10.7.0.0/16 via 10.1.0.9\n 10.8.0.0/16 dev eth1 no_track\n}\n";
         let lines = ["virtual_routes {", "10.9.0.0/16 via 10.1.0.9", "}"];
-        let node = serving(&lab, &(statics.to_owned() + &PROTOCOL.configuration(1, HIGH, &lines)));
+        let node = start_master(&lab, &(statics.to_owned() + &PROTOCOL.configuration(1, HIGH, &lines)));
         let all = ["10.7.0.0/16 via", "10.8.0.0/16 dev", "10.9.0.0/16 via"];
-        let stand = || all.iter().all(|route| has_route(&place, route));
-        lab.wait(LIMIT, "all routes", stand);
+        let all_exist = || all.iter().all(|route| has_route(&host, route));
+        lab.wait(LIMIT, "all routes", all_exist);
         // The kernel drops the routes with the last address and sends no notification.
-        place.ip("address del 10.1.0.1/24 dev eth1");
-        assert!(!has_route(&place, "10.9.0.0/16 via"));
-        place.ip("address add 10.1.0.2/24 dev eth1");
-        lab.wait(Duration::from_millis(500), "the routes are restored immediately", stand);
+        host.ip("address del 10.1.0.1/24 dev eth1");
+        assert!(!has_route(&host, "10.9.0.0/16 via"));
+        host.ip("address add 10.1.0.2/24 dev eth1");
+        lab.wait(Duration::from_millis(500), "the routes are restored immediately", all_exist);
         for arguments in ["address add 10.1.0.3/24 dev eth1", "address del 10.1.0.2/24 dev eth1"] {
-            place.ip(arguments);
+            host.ip(arguments);
         }
-        if !place.has_address("10.1.0.3/24") {
-            place.ip("address add 10.1.0.3/24 dev eth1");
+        if !host.has_address("10.1.0.3/24") {
+            host.ip("address add 10.1.0.3/24 dev eth1");
         }
-        lab.wait(Duration::from_millis(500), "the routes are restored again", stand);
+        lab.wait(Duration::from_millis(500), "the routes are restored again", all_exist);
         assert_eq!(
             (node.count_log("Entering BACKUP STATE"), node.count_log("Entering MASTER STATE")),
             (1, 1)
@@ -97,19 +97,23 @@ fn routes_come_back_when_the_host_exchanges_the_address_of_a_link() {
 /// The kernel removes the secondary addresses of a subnet along with its primary address.
 #[test]
 fn a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a_failover() {
-    differs("a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a_failover", || {
-        let lab = Lab::new(1).with_second_link();
-        let place = lab.place(1);
-        let lines = ["virtual_ipaddress_excluded {", "10.1.0.100/24 dev eth1", "10.1.0.101/24 dev eth1", "}"];
-        let node = serving(&lab, &PROTOCOL.configuration(1, HIGH, &lines));
-        let both = || node.has_address("10.1.0.100/24") && node.has_address("10.1.0.101/24");
-        lab.wait(LIMIT, "both", both);
-        place.ip("address del 10.1.0.1/24 dev eth1");
-        let gone = || place.count_removals("10.1.0.100/24") + place.count_removals("10.1.0.101/24") == 2;
-        lab.wait(LIMIT, "both addresses were removed and restored", || gone() && both());
-        node.assert_logged("went with the first address of its subnet on eth1", 1);
-        node.assert_logged("Entering MASTER STATE", 1);
-    });
+    fails_in_keepalived(
+        "a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a_failover",
+        || {
+            let lab = Lab::new(1).with_second_link();
+            let host = lab.host(1);
+            let lines =
+                ["virtual_ipaddress_excluded {", "10.1.0.100/24 dev eth1", "10.1.0.101/24 dev eth1", "}"];
+            let node = start_master(&lab, &PROTOCOL.configuration(1, HIGH, &lines));
+            let both = || node.has_address("10.1.0.100/24") && node.has_address("10.1.0.101/24");
+            lab.wait(LIMIT, "both", both);
+            host.ip("address del 10.1.0.1/24 dev eth1");
+            let gone = || host.count_removals("10.1.0.100/24") + host.count_removals("10.1.0.101/24") == 2;
+            lab.wait(LIMIT, "both addresses were removed and restored", || gone() && both());
+            node.assert_logged("went with the first address of its subnet on eth1", 1);
+            node.assert_logged("Entering MASTER STATE", 1);
+        },
+    );
 }
 
 /// In many containers `/proc/sys` is read-only, so `promote_secondaries` cannot be enabled.
@@ -117,31 +121,34 @@ fn a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a
 fn where_proc_sys_is_read_only_an_address_goes_without_the_others_of_its_subnet() {
     const READ_ONLY: &str =
         "mount --bind /proc/sys /proc/sys && mount -o remount,bind,ro /proc/sys && exec \"$0\" \"$@\"";
-    differs("where_proc_sys_is_read_only_an_address_goes_without_the_others_of_its_subnet", || {
-        let lab = Lab::new(1).with_second_link();
-        let place = lab.place(1);
-        place.ip("address flush dev eth1 scope global");
-        let text = |first: &str| {
-            let lines = ["virtual_ipaddress_excluded {", first, "10.9.0.2/24 dev eth1", "}"];
-            PROTOCOL.configuration(1, HIGH, &lines)
-        };
-        let by = ["unshare", "--mount", "sh", "-c", READ_ONLY];
-        let node = place.start_wrapped(&by, Program::Subject, &text("10.9.0.1/24 dev eth1"));
-        wait_for_vip(&lab, &node, PROTOCOL);
-        lab.wait(LIMIT, "both", || node.has_address("10.9.0.1/24") && node.has_address("10.9.0.2/24"));
-        // An address and a route that the daemon does not manage.
-        place.ip("address add 10.9.0.3/24 dev eth1");
-        place.ip("route add 10.77.0.0/16 via 10.9.0.9 src 10.9.0.3");
-        node.write_configuration(&text(""));
-        node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the first is gone", || !node.has_address("10.9.0.1/24"));
-        lab.assert_holds(Duration::from_millis(300), "the others stay", || {
-            node.has_address("10.9.0.2/24")
-                && node.has_address("10.9.0.3/24")
-                && place.ip_output("route").contains("10.77.0.0/16 via")
-        });
-        node.assert_logged("Entering MASTER STATE", 1);
-        node.stop(LIMIT);
-        assert!(node.has_address("10.9.0.3/24") && !node.has_address("10.9.0.2/24"));
-    });
+    fails_in_keepalived(
+        "where_proc_sys_is_read_only_an_address_goes_without_the_others_of_its_subnet",
+        || {
+            let lab = Lab::new(1).with_second_link();
+            let host = lab.host(1);
+            host.ip("address flush dev eth1 scope global");
+            let text = |first: &str| {
+                let lines = ["virtual_ipaddress_excluded {", first, "10.9.0.2/24 dev eth1", "}"];
+                PROTOCOL.configuration(1, HIGH, &lines)
+            };
+            let by = ["unshare", "--mount", "sh", "-c", READ_ONLY];
+            let node = host.start_wrapped(&by, Program::Subject, &text("10.9.0.1/24 dev eth1"));
+            wait_for_vip(&lab, &node, PROTOCOL);
+            lab.wait(LIMIT, "both", || node.has_address("10.9.0.1/24") && node.has_address("10.9.0.2/24"));
+            // An address and a route that the daemon does not manage.
+            host.ip("address add 10.9.0.3/24 dev eth1");
+            host.ip("route add 10.77.0.0/16 via 10.9.0.9 src 10.9.0.3");
+            node.write_configuration(&text(""));
+            node.signal(Signal::SIGHUP);
+            lab.wait(LIMIT, "the first is gone", || !node.has_address("10.9.0.1/24"));
+            lab.assert_holds(Duration::from_millis(300), "the others stay", || {
+                node.has_address("10.9.0.2/24")
+                    && node.has_address("10.9.0.3/24")
+                    && host.ip_output("route").contains("10.77.0.0/16 via")
+            });
+            node.assert_logged("Entering MASTER STATE", 1);
+            node.stop(LIMIT);
+            assert!(node.has_address("10.9.0.3/24") && !node.has_address("10.9.0.2/24"));
+        },
+    );
 }

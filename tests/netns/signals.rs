@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::protocol::Protocol;
@@ -24,44 +24,44 @@ const HARMLESS: [Signal; 3] = [Signal::SIGHUP, Signal::SIGUSR1, Signal::SIGUSR2]
 /// by `killall`.
 fn leader(lab: &Lab) -> Node {
     let node =
-        lab.place(1).start_wrapped(&["setsid"], Program::Subject, &Protocol::V2.configuration(1, 255, &[]));
+        lab.host(1).start_wrapped(&["setsid"], Program::Subject, &Protocol::V2.configuration(1, 255, &[]));
     wait_for_first_instructions(&node);
     node
 }
 
 /// Waits until the supervisor blocks or catches SIGHUP. No program can survive the signal before that.
 fn wait_for_first_instructions(node: &Node) {
-    let began = Instant::now();
-    let is_deaf = || {
+    let started_at = Instant::now();
+    let ignores_sigterm = || {
         let status = fs::read_to_string(format!("/proc/{}/status", node.supervisor())).unwrap();
         let masks =
             status.lines().filter_map(|line| line.strip_prefix("SigBlk:").or(line.strip_prefix("SigCgt:")));
         masks.map(|mask| u64::from_str_radix(mask.trim(), 16).unwrap()).all(|mask| mask & 1 == 0)
     };
-    while is_deaf() {
-        assert!(began.elapsed() < LIMIT, "the supervisor never blocks SIGHUP");
+    while ignores_sigterm() {
+        assert!(started_at.elapsed() < LIMIT, "the supervisor never blocks SIGHUP");
     }
 }
 
 #[test]
 fn a_stop_at_any_moment_of_a_start_is_an_orderly_one() {
-    differs("a_stop_at_any_moment_of_a_start_is_an_orderly_one", || {
+    fails_in_keepalived("a_stop_at_any_moment_of_a_start_is_an_orderly_one", || {
         let lab = Lab::new(1);
         for step in 0..40 {
             let node = leader(&lab);
-            let moment = Duration::from_micros(step * step * 50);
-            thread::sleep(moment);
-            assert!(node.stop(LIMIT).success(), "{moment:?}: {:?}", node.exit_status());
-            assert!(!node.has_address(VIP), "{moment:?}");
+            let delay = Duration::from_micros(step * step * 50);
+            thread::sleep(delay);
+            assert!(node.stop(LIMIT).success(), "{delay:?}: {:?}", node.exit_status());
+            assert!(!node.has_address(VIP), "{delay:?}");
             let left = fs::read_dir(node.directory()).unwrap().map(|entry| entry.unwrap().file_name());
-            assert_eq!(left.collect::<Vec<_>>(), ["daemon.conf"], "{moment:?}");
+            assert_eq!(left.collect::<Vec<_>>(), ["daemon.conf"], "{delay:?}");
         }
     });
 }
 
 #[test]
 fn a_stop_during_the_startup_script_ends_that_and_leaves_nothing() {
-    differs("a_stop_during_the_startup_script_ends_that_and_leaves_nothing", || {
+    fails_in_keepalived("a_stop_during_the_startup_script_ends_that_and_leaves_nothing", || {
         let lab = Lab::new(1);
         let directory = TempDir::with_prefix("vrrpd-lab-").unwrap();
         let script = executable(
@@ -72,13 +72,13 @@ fn a_stop_during_the_startup_script_ends_that_and_leaves_nothing() {
         let global =
             format!("global_defs {{\n    script_user root\n    startup_script {}\n}}\n", script.display());
         let node = lab
-            .place(1)
+            .host(1)
             .start(Program::Subject, &format!("{global}{}", Protocol::V2.configuration(1, 255, &[])));
         lab.wait(LIMIT, "the script runs", || directory.path().join("begun").exists());
         node.signal(Signal::SIGHUP);
         assert!(node.stop(LIMIT).success(), "{:?}", node.exit_status());
         // The daemon signals the script's `sleep` but cannot wait for it.
-        lab.wait(LIMIT, "no process is left", || node.place().namespace().processes().is_empty());
+        lab.wait(LIMIT, "no process is left", || node.host().namespace().processes().is_empty());
         assert!(!node.has_address(VIP));
         let left = fs::read_dir(node.directory()).unwrap().map(|entry| entry.unwrap().file_name());
         assert_eq!(left.collect::<Vec<_>>(), ["daemon.conf"]);
@@ -87,22 +87,22 @@ fn a_stop_during_the_startup_script_ends_that_and_leaves_nothing() {
 
 #[test]
 fn terminating_the_foreground_process_aborts_the_start() {
-    differs("terminating_the_foreground_process_aborts_the_start", || {
+    fails_in_keepalived("terminating_the_foreground_process_aborts_the_start", || {
         let lab = Lab::new(1);
         let mut ended = 0;
-        let usual = Protocol::V2.configuration(1, 255, &[]);
+        let default = Protocol::V2.configuration(1, 255, &[]);
         // On a busy machine the startup may finish before every signal. A long configuration file prevents
         // that.
-        let slow = "# nothing\n".repeat(200_000) + &usual;
+        let slow = "# nothing\n".repeat(200_000) + &default;
         for (tried, step) in (0..20).chain(std::iter::repeat_n(0, 20)).enumerate() {
             if tried >= 20 && ended > 0 {
                 break;
             }
-            let configuration = if tried < 20 { &usual } else { &slow };
-            let node = lab.place(1).start_forking(Program::Subject, configuration);
+            let configuration = if tried < 20 { &default } else { &slow };
+            let node = lab.host(1).start_forking(Program::Subject, configuration);
             wait_for_first_instructions(&node);
-            let moment = Duration::from_micros(step * step * 50);
-            thread::sleep(moment);
+            let delay = Duration::from_micros(step * step * 50);
+            thread::sleep(delay);
             // SIGINT cannot be used: a shell's background jobs, which may include these tests, ignore it.
             node.signal(Signal::SIGTERM);
             lab.wait(LIMIT, "the foreground process exits", || node.exit_status().is_some());
@@ -110,11 +110,11 @@ fn terminating_the_foreground_process_aborts_the_start() {
                 lab.wait(LIMIT, "the startup had finished, so the daemon runs", || node.has_address(VIP));
                 // The next daemon may be stopped before it removes a stale VIP.
                 node.kill();
-                node.place().ip(&format!("address del {VIP} dev eth0"));
+                node.host().ip(&format!("address del {VIP} dev eth0"));
                 continue;
             }
-            lab.wait(LIMIT, "no process is left", || node.place().namespace().processes().is_empty());
-            assert!(!node.has_address(VIP), "{moment:?}");
+            lab.wait(LIMIT, "no process is left", || node.host().namespace().processes().is_empty());
+            assert!(!node.has_address(VIP), "{delay:?}");
             ended += 1;
         }
         assert!(ended > 0, "every signal came too late");
@@ -141,7 +141,7 @@ fn signals_during_a_stop_change_nothing_of_it() {
     assert!(node.exit_status().unwrap().success(), "{:?}", node.exit_status());
     assert!(!node.has_address(VIP));
     assert_eq!(node.count_log("ended unexpectedly"), 0);
-    assert_eq!(node.place().namespace().processes(), Vec::<Pid>::new());
+    assert_eq!(node.host().namespace().processes(), Vec::<Pid>::new());
 }
 
 /// Starts a daemon whose reloads are slow, because its FIFO script ignores SIGTERM.
@@ -157,7 +157,7 @@ fn reloading(lab: &Lab, directory: &TempDir) -> Node {
         reader.display()
     );
     let text = format!("{global}{}", Protocol::V2.configuration(1, 255, &[]));
-    let node = lab.place(1).start(Program::Subject, &text);
+    let node = lab.host(1).start(Program::Subject, &text);
     lab.wait(LIMIT, "the node holds the VIP", || {
         node.has_address(VIP) && directory.path().join("reads_begun").exists()
     });
@@ -166,7 +166,7 @@ fn reloading(lab: &Lab, directory: &TempDir) -> Node {
 
 #[test]
 fn a_worker_that_dies_while_a_reload_waits_is_replaced_at_once() {
-    differs("a_worker_that_dies_while_a_reload_waits_is_replaced_at_once", || {
+    fails_in_keepalived("a_worker_that_dies_while_a_reload_waits_is_replaced_at_once", || {
         let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
         let node = reloading(&lab, &directory);
         // An old modification time makes the reload start without waiting for the file to settle.
@@ -186,10 +186,10 @@ fn a_worker_that_dies_while_a_reload_waits_is_replaced_at_once() {
 
 #[test]
 fn a_stop_does_not_wait_for_a_file_that_is_being_written() {
-    differs("a_stop_does_not_wait_for_a_file_that_is_being_written", || {
+    fails_in_keepalived("a_stop_does_not_wait_for_a_file_that_is_being_written", || {
         let lab = Lab::new(1);
         let text = Protocol::V2.configuration(1, 255, &[]);
-        let node = lab.place(1).start(Program::Subject, &text);
+        let node = lab.host(1).start(Program::Subject, &text);
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
         node.write_configuration(&text);
         let file = fs::File::options().write(true).open(node.directory().join("daemon.conf")).unwrap();
@@ -215,7 +215,7 @@ mod exclusive {
 
     #[test]
     fn signals_to_all_processes_end_none_however_young() {
-        differs("signals_to_all_processes_end_none_however_young", || {
+        fails_in_keepalived("signals_to_all_processes_end_none_however_young", || {
             let lab = Lab::new(1);
             let node = leader(&lab);
             let group = node.supervisor();

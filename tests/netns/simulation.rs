@@ -53,10 +53,10 @@ fn a_failover_happens_as_it_was_simulated() {
         let texts = [(1, HIGH), (2, LOW)].map(|(node, priority)| protocol.configuration(node, priority, &[]));
         let ([first_states, second_states], waited) = simulated(&texts);
         let lab = Lab::new(2);
-        let first = lab.place(1).start(Program::Subject, &texts[0]);
+        let first = lab.host(1).start(Program::Subject, &texts[0]);
         // The timer of node 1 must run first: the skew times differ by only 117 ms.
         first.wait_for_log("Entering BACKUP STATE");
-        let second = lab.place(2).start(Program::Subject, &texts[1]);
+        let second = lab.host(2).start(Program::Subject, &texts[1]);
         wait_for_vip(&lab, &first, protocol);
         let capture = Capture::start(&lab);
         lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
@@ -88,7 +88,7 @@ type StateSequences = BTreeMap<(usize, String), Vec<String>>;
 
 /// The simulation's prediction for a failover.
 struct Prediction {
-    /// The states up to the crash of node 1.
+    /// The VRRP states that each instance enters before node 1 crashes.
     before: StateSequences,
     whole: StateSequences,
     /// By VRID, how long each virtual router that node 1 held has no master.
@@ -98,39 +98,39 @@ struct Prediction {
 /// This test and the following tests run the two-node configurations in `examples/`.
 #[test]
 fn the_pair_with_a_password_fails_over_as_simulated() {
-    as_simulated(["master-backup-1.conf", "master-backup-2.conf"], &[]);
+    assert_fails_over_as_simulated(["master-backup-1.conf", "master-backup-2.conf"], &[]);
 }
 
 #[test]
 fn the_pair_without_multicast_fails_over_as_simulated() {
-    as_simulated(["unicast-cloud.conf"; 2], &[]);
+    assert_fails_over_as_simulated(["unicast-cloud.conf"; 2], &[]);
 }
 
 #[test]
 fn the_crossing_instances_fail_over_as_simulated() {
-    as_simulated(["two-instances-crossing.conf"; 2], &[]);
+    assert_fails_over_as_simulated(["two-instances-crossing.conf"; 2], &[]);
 }
 
 #[test]
 fn the_ipv6_pair_fails_over_as_simulated() {
-    as_simulated(["ipv6.conf"; 2], &[]);
+    assert_fails_over_as_simulated(["ipv6.conf"; 2], &[]);
 }
 
 #[test]
 fn the_pair_with_scripts_fails_over_as_simulated() {
-    as_simulated(["notify-scripts.conf"; 2], &[]);
+    assert_fails_over_as_simulated(["notify-scripts.conf"; 2], &[]);
 }
 
 #[test]
 fn the_directors_fail_over_as_simulated() {
     // The VIPs behave the same whether or not this kernel has IPVS.
-    as_simulated(["directors-nat.conf"; 2], &["--vrrp"]);
-    as_simulated(["directors-dr.conf"; 2], &["--vrrp"]);
+    assert_fails_over_as_simulated(["directors-nat.conf"; 2], &["--vrrp"]);
+    assert_fails_over_as_simulated(["directors-dr.conf"; 2], &["--vrrp"]);
 }
 
 /// Starts node 1, then node 2, and kills node 1 once node 2 is BACKUP. Compares the outcome with the
 /// simulation.
-fn as_simulated(names: [&str; 2], options: &[&str]) {
+fn assert_fails_over_as_simulated(names: [&str; 2], options: &[&str]) {
     let directory = TempDir::new().unwrap();
     // The result must not depend on whether nginx runs on this machine.
     let texts = names.map(|name| {
@@ -142,20 +142,20 @@ fn as_simulated(names: [&str; 2], options: &[&str]) {
         let start = |node: usize| {
             let id = format!("node{node}");
             let options: Vec<&str> = ["-i", &id].into_iter().chain(options.iter().copied()).collect();
-            lab.place(node).start_with(Program::Subject, &texts[node - 1], &options)
+            lab.host(node).start_with(Program::Subject, &texts[node - 1], &options)
         };
-        let is_at = |node: &Node, number: usize, course: &StateSequences| {
+        let is_at = |node: &Node, number: usize, sequences: &StateSequences| {
             let seen = state_sequences(node);
-            let mut foretold = course.iter().filter(|((of, _), _)| *of == number);
-            foretold.all(|((_, name), states)| seen.get(name).is_some_and(|seen| seen.len() >= states.len()))
+            let mut predicted = sequences.iter().filter(|((of, _), _)| *of == number);
+            predicted.all(|((_, name), states)| seen.get(name).is_some_and(|seen| seen.len() >= states.len()))
         };
         let first = start(1);
-        let serves = || {
+        let holds_vip = || {
             let seen = state_sequences(&first);
             let mut names = before.keys().filter(|(of, _)| *of == 1).map(|(_, name)| name);
             names.all(|name| seen.get(name).is_some_and(|states| states.len() > 1))
         };
-        lab.wait(LIMIT, "node 1 holds the VIP", serves);
+        lab.wait(LIMIT, "node 1 holds the VIP", holds_vip);
         let capture = Capture::start(&lab);
         let second = start(2);
         let settled = || is_at(&first, 1, &before) && is_at(&second, 2, &before);
@@ -167,9 +167,9 @@ fn as_simulated(names: [&str; 2], options: &[&str]) {
         lab.wait(LIMIT, "node 2 holds the VIP", || is_at(&second, 2, &whole));
         let frames = capture.frames();
         for (number, node) in [(1, &first), (2, &second)] {
-            let foretold = whole.iter().filter(|((of, _), _)| *of == number);
-            let foretold = foretold.map(|((_, name), states)| (name.clone(), states.clone())).collect();
-            assert_eq!(state_sequences(node), foretold, "node {number} of {names:?}");
+            let predicted = whole.iter().filter(|((of, _), _)| *of == number);
+            let predicted = predicted.map(|((_, name), states)| (name.clone(), states.clone())).collect();
+            assert_eq!(state_sequences(node), predicted, "node {number} of {names:?}");
         }
         // The directors' second link is not captured, so its VRID has no adverts here.
         let takeovers = waits.iter().filter_map(|(vrid, wait)| {
@@ -237,14 +237,14 @@ fn predict(texts: &[String; 2], directory: &Path) -> Prediction {
 
 /// Returns the sequence of states of each instance, from the node's log.
 fn state_sequences(node: &Node) -> BTreeMap<String, Vec<String>> {
-    let mut course: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    let mut sequences: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for line in node.log().lines() {
         let Some((before, after)) = line.split_once(") Entering ") else { continue };
         let (Some((_, name)), Some((state, _))) = (before.rsplit_once('('), after.split_once(" STATE"))
         else {
             continue;
         };
-        course.entry(name.to_owned()).or_default().push(state.to_owned());
+        sequences.entry(name.to_owned()).or_default().push(state.to_owned());
     }
-    course
+    sequences
 }

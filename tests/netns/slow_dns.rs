@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use tempfile::TempDir;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::protocol::Protocol;
@@ -18,12 +18,12 @@ const LIMIT: Duration = Duration::from_secs(8);
 const AT_ONCE: Duration = Duration::from_secs(2);
 
 /// A name server that receives queries and never replies.
-struct Silent {
+struct SilentNameServer {
     socket: UdpSocket,
     directory: TempDir,
 }
 
-impl Silent {
+impl SilentNameServer {
     fn start(lab: &Lab) -> Self {
         let socket = lab.bridge.inside(|| UdpSocket::bind("10.0.0.254:53")).unwrap();
         socket.set_read_timeout(Some(LIMIT)).unwrap();
@@ -37,7 +37,7 @@ impl Silent {
         let file = self.directory.path().join("resolv.conf");
         let mount = format!("mount --bind {} /etc/resolv.conf && exec \"$@\"", file.display());
         let by = ["unshare", "--mount", "sh", "-c", &mount, "sh"];
-        lab.place(1).start_wrapped(&by, Program::Subject, text)
+        lab.host(1).start_wrapped(&by, Program::Subject, text)
     }
 
     fn wait_for_query(&self) {
@@ -53,9 +53,9 @@ fn configuration(relay: bool) -> String {
 
 #[test]
 fn a_start_that_waits_for_dns_can_be_stopped() {
-    differs("a_start_that_waits_for_dns_can_be_stopped", || {
+    fails_in_keepalived("a_start_that_waits_for_dns_can_be_stopped", || {
         let lab = Lab::new(1);
-        let silent = Silent::start(&lab);
+        let silent = SilentNameServer::start(&lab);
         let node = silent.start_daemon(&lab, &configuration(true));
         silent.wait_for_query();
         let reported = Instant::now();
@@ -66,9 +66,9 @@ fn a_start_that_waits_for_dns_can_be_stopped() {
 
 #[test]
 fn a_reload_that_waits_for_dns_blocks_nothing() {
-    differs("a_reload_that_waits_for_dns_blocks_nothing", || {
+    fails_in_keepalived("a_reload_that_waits_for_dns_blocks_nothing", || {
         let lab = Lab::new(1);
-        let silent = Silent::start(&lab);
+        let silent = SilentNameServer::start(&lab);
         let node = silent.start_daemon(&lab, &configuration(false));
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
         node.write_configuration(&configuration(true));

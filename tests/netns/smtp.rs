@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::capture::Capture;
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::protocol::{HIGH, Protocol};
@@ -30,20 +30,20 @@ enum Behavior {
 struct Relay(Arc<Mutex<Vec<String>>>);
 
 impl Relay {
-    fn start(lab: &Lab, manner: Behavior) -> Self {
+    fn start(lab: &Lab, behavior: Behavior) -> Self {
         let relay = Self::default();
         let listener = lab.bridge.inside(|| TcpListener::bind(("10.0.0.254", PORT)).unwrap());
         let received = relay.clone();
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let received = received.clone();
-                thread::spawn(move || received.serve(stream, manner));
+                thread::spawn(move || received.serve(stream, behavior));
             }
         });
         relay
     }
 
-    fn serve(&self, stream: TcpStream, manner: Behavior) {
+    fn serve(&self, stream: TcpStream, behavior: Behavior) {
         let number = {
             let mut texts = self.0.lock().unwrap();
             texts.push(String::new());
@@ -51,7 +51,7 @@ impl Relay {
         };
         let mut lines = BufReader::new(stream.try_clone().unwrap());
         let reply = |text: &str| drop((&stream).write_all(text.as_bytes()));
-        if manner != Behavior::Stalls {
+        if behavior != Behavior::Stalls {
             reply("220 relay\r\n");
         }
         let mut in_text = false;
@@ -66,7 +66,7 @@ impl Relay {
                 _ if in_text => continue,
                 "DATA" => "354 go\r\n",
                 "QUIT" => "221 bye\r\n",
-                "RCPT TO:<second@example.org>" if manner == Behavior::RefusesSecond => "550 who\r\n",
+                "RCPT TO:<second@example.org>" if behavior == Behavior::RefusesSecond => "550 who\r\n",
                 _ => "250 ok\r\n",
             };
             in_text = answer.starts_with("354");
@@ -99,7 +99,7 @@ impl Relay {
 }
 
 fn start(lab: &Lab, global: &str, lines: &[&str]) -> Node {
-    lab.place(1).start(Program::Subject, &configuration(global, lines))
+    lab.host(1).start(Program::Subject, &configuration(global, lines))
 }
 
 fn configuration(global: &str, lines: &[&str]) -> String {
@@ -130,9 +130,9 @@ fn state_change_mails_match_keepalived_byte_for_byte() {
     let relay = Relay::start(&lab, Behavior::Usual);
     let node = start(&lab, "smtp_alert", &["track_interface {\n lo\n }"]);
     lab.wait(LIMIT, "MASTER is reported", || relay.mails().len() == 2);
-    node.place().ip("link set lo down");
+    node.host().ip("link set lo down");
     lab.wait(LIMIT, "FAULT is reported", || relay.mails().len() == 3);
-    node.place().ip("link set lo up");
+    node.host().ip("link set lo up");
     let without = |body| format!("VRRP Instance is {body} owning VRRP VIPs");
     let expected = [
         dialogue("Entering BACKUP state", &without("no longer")),
@@ -161,9 +161,9 @@ fn the_most_specific_smtp_alert_setting_wins() {
         let lines = [lines, &["track_interface {\n lo\n }"]].concat();
         let node = start(&lab, global, &lines);
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
-        node.place().ip("link set lo down");
+        node.host().ip("link set lo down");
         lab.wait(LIMIT, "FAULT", || node.count_log("Entering FAULT STATE") == 1);
-        node.place().ip("link set lo up");
+        node.host().ip("link set lo up");
         lab.wait(LIMIT, "the node holds the VIP again", || node.count_log("Entering MASTER STATE") == 2);
         let expected = states.iter().map(|state| format!("[R1] VRRP Instance VI_1 - Entering {state} state"));
         let expected: Vec<String> = expected.collect();
@@ -173,7 +173,7 @@ fn the_most_specific_smtp_alert_setting_wins() {
 
 #[test]
 fn the_mail_of_the_stop_arrives() {
-    differs("the_mail_of_the_stop_arrives", || {
+    fails_in_keepalived("the_mail_of_the_stop_arrives", || {
         let lab = Lab::new(1);
         let relay = Relay::start(&lab, Behavior::Usual);
         let node = start(&lab, "smtp_alert", &[]);
@@ -202,7 +202,7 @@ fn a_relay_that_stalls_stops_no_advert_and_no_stop() {
 
 #[test]
 fn a_mail_that_cannot_leave_now_leaves_later() {
-    differs("a_mail_that_cannot_leave_now_leaves_later", || {
+    fails_in_keepalived("a_mail_that_cannot_leave_now_leaves_later", || {
         let lab = Lab::new(1);
         let node = start(&lab, "smtp_alert", &[]);
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
@@ -218,7 +218,7 @@ fn a_mail_that_cannot_leave_now_leaves_later() {
 
 #[test]
 fn one_bad_recipient_does_not_take_the_mail_from_the_others() {
-    differs("one_bad_recipient_does_not_take_the_mail_from_the_others", || {
+    fails_in_keepalived("one_bad_recipient_does_not_take_the_mail_from_the_others", || {
         let lab = Lab::new(1);
         let relay = Relay::start(&lab, Behavior::RefusesSecond);
         let node = start(&lab, "smtp_alert", &[]);

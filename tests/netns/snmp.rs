@@ -9,7 +9,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 
 use crate::forged::Forged;
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Host, Program};
 use crate::protocol::Protocol;
@@ -22,16 +22,16 @@ const NETWORK_SOCKETS: &str = "tcp:127.0.0.1:705,tcp6:[::1]:1705,udp:127.0.0.1:2
 
 /// net-snmp's master agent and trap receiver on one host. Both are killed on drop.
 struct NetSnmp<'l> {
-    place: &'l Host,
+    host: &'l Host,
     directory: tempfile::TempDir,
     agent: Option<Child>,
     traps: Option<Child>,
 }
 
 impl<'l> NetSnmp<'l> {
-    fn new(place: &'l Host) -> Self {
+    fn new(host: &'l Host) -> Self {
         Self {
-            place,
+            host,
             directory: tempfile::TempDir::with_prefix("vrrpd-lab-").unwrap(),
             agent: None,
             traps: None,
@@ -39,8 +39,8 @@ impl<'l> NetSnmp<'l> {
     }
 
     /// Starts the master agent and the trap receiver, and waits until both listen.
-    fn listening(lab: &Lab, place: &'l Host) -> Self {
-        let mut managed = Self::new(place);
+    fn listening(lab: &Lab, host: &'l Host) -> Self {
+        let mut managed = Self::new(host);
         managed.start_agent();
         managed.listen_for_traps();
         lab.wait(LIMIT, "the agent and the trap receiver listen", || {
@@ -71,7 +71,7 @@ impl<'l> NetSnmp<'l> {
         let arguments = format!("-C -c {} -f {arguments}", self.path(file).display());
         let mut command = self.command(program, &arguments);
         command.stdout(Stdio::null()).stderr(Stdio::null());
-        let child = self.place.namespace().inside(|| command.spawn());
+        let child = self.host.namespace().inside(|| command.spawn());
         child.unwrap_or_else(|error| panic!("{program} is not installed: {error}"))
     }
 
@@ -101,7 +101,7 @@ impl<'l> NetSnmp<'l> {
     fn query(&self, program: &str, arguments: &str) -> String {
         let arguments = format!("-v2c -c public -On -r0 -t3 127.0.0.1:1161 {arguments}");
         let mut command = self.command(program, &arguments);
-        let output = self.place.namespace().inside(|| command.output()).unwrap();
+        let output = self.host.namespace().inside(|| command.output()).unwrap();
         String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
     }
 
@@ -133,11 +133,11 @@ const STATE: &str = ".1.3.6.1.4.1.9586.100.5.2.3.1.4.1";
 
 #[test]
 fn a_manager_finds_the_state_however_late_or_often_the_agent_starts() {
-    differs("a_manager_finds_the_state_however_late_or_often_the_agent_starts", || {
+    fails_in_keepalived("a_manager_finds_the_state_however_late_or_often_the_agent_starts", || {
         let lab = Lab::new(1);
-        let place = lab.place(1);
-        let mut managed = NetSnmp::new(&place);
-        let node = place.start(Program::Subject, &one_instance(&managed.socket()));
+        let host = lab.host(1);
+        let mut managed = NetSnmp::new(&host);
+        let node = host.start(Program::Subject, &one_instance(&managed.socket()));
         lab.wait(LIMIT, "the node holds the VIP without an agent", || node.has_address("10.0.0.100/24"));
         let master = format!("{STATE} = INTEGER: 2");
         for times in 1..=2 {
@@ -152,7 +152,7 @@ fn a_manager_finds_the_state_however_late_or_often_the_agent_starts() {
         });
         let refused = managed.query("snmpset", &format!("{KEEPALIVED}.2.3.1.7.1 i 5"));
         assert!(refused.contains("notWritable"), "{refused}");
-        place.unplug();
+        host.unplug();
         lab.wait(LIMIT, "a fault is seen", || managed.query("snmpget", STATE).contains("INTEGER: 3"));
     });
 }
@@ -160,9 +160,9 @@ fn a_manager_finds_the_state_however_late_or_often_the_agent_starts() {
 #[test]
 fn state_changes_send_the_traps_of_keepalived() {
     let lab = Lab::new(1);
-    let place = lab.place(1);
-    let managed = NetSnmp::listening(&lab, &place);
-    let node = place.start(Program::Subject, &one_instance(&managed.socket()));
+    let host = lab.host(1);
+    let managed = NetSnmp::listening(&lab, &host);
+    let node = host.start(Program::Subject, &one_instance(&managed.socket()));
     let instance = |state| {
         format!(
             "{KEEPALIVED}.2.10.0.2\t{KEEPALIVED}.2.3.1.2 = STRING: \"web\"\t{KEEPALIVED}.2.3.1.4 = INTEGER: {state}\t\
@@ -175,18 +175,18 @@ fn state_changes_send_the_traps_of_keepalived() {
              {KEEPALIVED}.1.2.0 = STRING: \"node1\""
         )
     };
-    let is_told = |state| {
+    let has_trap = |state| {
         let reported = managed.traps();
         [instance(state), group(state)].iter().all(|trap| reported.matches(trap.as_str()).count() == 1)
     };
-    lab.wait(LIMIT, "BACKUP and MASTER are reported", || is_told(1) && is_told(2));
-    place.unplug();
-    lab.wait(LIMIT, "FAULT is reported", || is_told(3));
+    lab.wait(LIMIT, "BACKUP and MASTER are reported", || has_trap(1) && has_trap(2));
+    host.unplug();
+    lab.wait(LIMIT, "FAULT is reported", || has_trap(3));
     node.signal(Signal::SIGTERM);
 }
 
 /// Returns a configuration with at least one row in every table.
-fn everything(socket: &str) -> String {
+fn full_configuration(socket: &str) -> String {
     format!(
         "global_defs {{\nrouter_id node1\nscript_user root\nenable_snmp_vrrp\nenable_snmp_rfcv2\nenable_snmp_rfcv3\n\
          snmp_socket {socket}\n}}\n\
@@ -218,11 +218,11 @@ const KNOWN_DIFFERENCES: &[(&str, &str)] = &[
 fn managers_find_what_keepalived_shows() {
     let labs = [Lab::new(1), Lab::new(1)];
     let found = labs.iter().zip([Program::Subject, Program::Peer]).map(|(lab, program)| {
-        let place = lab.place(1);
-        let mut managed = NetSnmp::new(&place);
+        let host = lab.host(1);
+        let mut managed = NetSnmp::new(&host);
         managed.start_agent();
         lab.wait(LIMIT, "the agent listens", || managed.path("agentx").exists());
-        let node = place.start(program, &everything(&managed.socket()));
+        let node = host.start(program, &full_configuration(&managed.socket()));
         lab.wait(LIMIT, "the node holds the VIP", || {
             ["100/24", "110/32", "120/32"].iter().all(|host| node.has_address(&format!("10.0.0.{host}")))
         });
@@ -232,9 +232,10 @@ fn managers_find_what_keepalived_shows() {
         managed.walk(KEEPALIVED)
     });
     let [ours, theirs] = &found.collect::<Vec<_>>()[..] else { panic!("there are two") };
-    let is_otherwise = |name: &str| KNOWN_DIFFERENCES.iter().any(|(known, _)| name.starts_with(known));
+    let is_known_difference = |name: &str| KNOWN_DIFFERENCES.iter().any(|(known, _)| name.starts_with(known));
     let lines = |one: &BTreeMap<String, String>, other: &BTreeMap<String, String>| {
-        let own = one.iter().filter(|(name, value)| !is_otherwise(name) && other.get(*name) != Some(value));
+        let own =
+            one.iter().filter(|(name, value)| !is_known_difference(name) && other.get(*name) != Some(value));
         own.map(|(name, value)| format!("{name} = {value}")).collect::<Vec<_>>()
     };
     assert!(ours.len() > 150, "{ours:?}");
@@ -243,20 +244,20 @@ fn managers_find_what_keepalived_shows() {
 
 /// Returns one advert for each kind of protocol or authentication error.
 fn invalid_adverts() -> Vec<Forged> {
-    let made = |protocol, vrid, change: fn(&mut Forged)| {
+    let forge = |protocol, vrid, change: fn(&mut Forged)| {
         let mut packet = Forged::new(protocol, [10, 0, 0, 9].into(), 100);
         packet.vrid = vrid;
         change(&mut packet);
         packet
     };
     vec![
-        made(Protocol::V2, 51, |packet| packet.auth_type = 1),
-        made(Protocol::V2, 51, |_| {}),
-        made(Protocol::V2, 51, |packet| packet.auth_type = 9),
-        made(Protocol::V2, 51, |packet| packet.ttl = 9),
-        made(Protocol::V3, 52, |packet| packet.ttl = 9),
-        made(Protocol::V3, 52, |packet| packet.checksum_error = 5),
-        made(Protocol::V2, 52, |_| {}),
+        forge(Protocol::V2, 51, |packet| packet.auth_type = 1),
+        forge(Protocol::V2, 51, |_| {}),
+        forge(Protocol::V2, 51, |packet| packet.auth_type = 9),
+        forge(Protocol::V2, 51, |packet| packet.ttl = 9),
+        forge(Protocol::V3, 52, |packet| packet.ttl = 9),
+        forge(Protocol::V3, 52, |packet| packet.checksum_error = 5),
+        forge(Protocol::V2, 52, |_| {}),
     ]
 }
 
@@ -278,8 +279,8 @@ const EXPECTED_TRAPS: [&str; 10] = [
 #[test]
 fn invalid_packets_send_the_traps_of_keepalived() {
     let lab = Lab::new(1);
-    let place = lab.place(1);
-    let managed = NetSnmp::listening(&lab, &place);
+    let host = lab.host(1);
+    let managed = NetSnmp::listening(&lab, &host);
     let instance = |name: &str, vrid: u8, more: &str| {
         format!(
             "vrrp_instance {name} {{\ninterface eth0\nvirtual_router_id {vrid}\npriority 150\n{more}\n\
@@ -292,21 +293,21 @@ fn invalid_packets_send_the_traps_of_keepalived() {
         instance("two", 51, "authentication {\nauth_type PASS\nauth_pass right\n}"),
         instance("three", 52, "version 3"),
     );
-    let _node = place.start(Program::Subject, &configuration);
+    let _node = host.start(Program::Subject, &configuration);
     // The VRRPv3 MIB sends one trap for each new master.
     let masters = || managed.traps().matches(".1.3.6.1.2.1.207.0.1").count();
     lab.wait(LIMIT, "managers know the masters", || masters() == 2);
     let wire = Wire::new(&lab.bridge, "br0");
     invalid_adverts().iter().for_each(|packet| wire.send(&packet.frame()));
-    let link = place.ip_output("-o link show eth0");
+    let link = host.ip_output("-o link show eth0");
     let link = link.split(':').next().unwrap();
     let reported = || -> Vec<String> {
-        let is_told = |word: &&str| {
+        let has_trap = |word: &&str| {
             let objects = [".1.3.6.1.2.1.68.1.5.", ".1.3.6.1.2.1.68.1.6.", ".1.3.6.1.2.1.207.1.2.5.1.6."];
             objects.iter().any(|object| word.starts_with(object))
         };
         let traps = managed.traps();
-        let text = traps.split('\t').filter(is_told);
+        let text = traps.split('\t').filter(has_trap);
         text.map(|word| word.lines().next().unwrap_or_default().trim().to_owned()).collect()
     };
     lab.wait(LIMIT, "all traps arrive", || reported().len() >= EXPECTED_TRAPS.len());
@@ -318,9 +319,9 @@ fn the_master_agent_is_reached_by_every_transport() {
     // `127.1` is not a literal for Rust, so it goes through the resolver.
     for address in ["localhost", "TCP:127.1", "tcp6:[::1%lo]:1705", "udp:127.0.0.1:2705"] {
         let lab = Lab::new(1);
-        let place = lab.place(1);
-        let managed = NetSnmp::listening(&lab, &place);
-        let _node = place.start_with(Program::Subject, &one_instance("/nonexistent"), &["-A", address]);
+        let host = lab.host(1);
+        let managed = NetSnmp::listening(&lab, &host);
+        let _node = host.start_with(Program::Subject, &one_instance("/nonexistent"), &["-A", address]);
         // A trap, because snmpd 5.9 does not forward requests over UDP.
         lab.wait(LIMIT, address, || managed.traps().contains("\"web\""));
     }
@@ -329,8 +330,8 @@ fn the_master_agent_is_reached_by_every_transport() {
 #[test]
 fn rfc_rows_show_the_configured_priority_under_their_ifindex_after_a_reload() {
     let lab = Lab::new(1);
-    let place = lab.place(1);
-    let managed = NetSnmp::listening(&lab, &place);
+    let host = lab.host(1);
+    let managed = NetSnmp::listening(&lab, &host);
     let configuration = |priority: u8| {
         format!(
             "global_defs {{\nenable_snmp_vrrp\nenable_snmp_rfcv2\nenable_snmp_rfcv3\nsnmp_socket {}\n}}\n\
@@ -339,7 +340,7 @@ fn rfc_rows_show_the_configured_priority_under_their_ifindex_after_a_reload() {
             managed.socket()
         )
     };
-    let link = place.ip_output("-o link show eth0");
+    let link = host.ip_output("-o link show eth0");
     let ifindex = link.split(':').next().unwrap();
     let assert_rows = |priority: u8| {
         let effective = format!("INTEGER: {}", priority + 7);
@@ -351,7 +352,7 @@ fn rfc_rows_show_the_configured_priority_under_their_ifindex_after_a_reload() {
         let v3 = BTreeMap::from([(format!(".{ifindex}.51.1"), format!("Gauge32: {priority}"))]);
         assert_eq!(managed.walk(".1.3.6.1.2.1.207.1.1.1.1.7"), v3);
     };
-    let node = place.start(Program::Subject, &configuration(100));
+    let node = host.start(Program::Subject, &configuration(100));
     assert_rows(100);
     node.write_configuration(&configuration(120));
     node.signal(Signal::SIGHUP);
@@ -373,8 +374,8 @@ fn state_traps(managed: &NetSnmp<'_>) -> Vec<String> {
 #[test]
 fn reloads_and_shutdown_send_the_traps_of_keepalived() {
     let lab = Lab::new(1);
-    let place = lab.place(1);
-    let managed = NetSnmp::listening(&lab, &place);
+    let host = lab.host(1);
+    let managed = NetSnmp::listening(&lab, &host);
     let configuration = |instances: &[(&str, u8, &str)]| {
         let blocks = instances.iter().map(|(name, vrid, more)| {
             format!(
@@ -392,7 +393,7 @@ fn reloads_and_shutdown_send_the_traps_of_keepalived() {
     let faulty = "track_interface {\nlo weight 0 reverse\n}";
     let (x, y) = (("x", 61, ""), ("y", 62, ""));
     let before = [("a", 51, ""), ("b", 52, faulty), ("c", 53, ""), ("d", 54, "notify_deleted"), x, y];
-    let node = place.start(Program::Subject, &configuration(&before));
+    let node = host.start(Program::Subject, &configuration(&before));
     lab.wait(LIMIT, "all have settled", || {
         let traps = state_traps(&managed);
         let last = ["instance a 2", "instance b 3", "instance c 2", "instance d 2", "group pair 2"];

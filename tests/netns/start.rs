@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::Program::Subject;
 use crate::protocol::{HIGH, Protocol};
@@ -11,7 +11,7 @@ use crate::protocol::{HIGH, Protocol};
 fn a_missing_interface_exits_with_status_2() {
     let lab = Lab::new(1);
     let configuration = Protocol::V2.configuration(1, HIGH, &[]).replace("eth0", "eth7");
-    let (status, log) = lab.place(1).run(Subject, &configuration, &[]);
+    let (status, log) = lab.host(1).run(Subject, &configuration, &[]);
     assert_eq!(status, Some(2), "{log}");
     assert!(log.contains("eth7"), "the log names the interface: {log}");
 }
@@ -19,14 +19,14 @@ fn a_missing_interface_exits_with_status_2() {
 #[test]
 fn a_missing_configuration_exits_with_status_6() {
     let lab = Lab::new(1);
-    let (status, log) = lab.place(1).run(Subject, "", &["-f", "/nonexistent/daemon.conf"]);
+    let (status, log) = lab.host(1).run(Subject, "", &["-f", "/nonexistent/daemon.conf"]);
     assert_eq!(status, Some(6), "{log}");
 }
 
 #[test]
 fn an_unknown_option_exits_with_status_1() {
     let lab = Lab::new(1);
-    let (status, log) = lab.place(1).run(Subject, "", &["--no-such-option"]);
+    let (status, log) = lab.host(1).run(Subject, "", &["--no-such-option"]);
     assert_eq!(status, Some(1), "{log}");
 }
 
@@ -44,46 +44,49 @@ fn a_test_of_the_configuration_answers_with_the_status_of_keepalived() {
     ];
     let lab = Lab::new(1);
     for (what, configuration, expected) in cases {
-        let (status, log) = lab.place(1).run(Subject, &configuration, &["-t"]);
+        let (status, log) = lab.host(1).run(Subject, &configuration, &["-t"]);
         assert_eq!(status, Some(expected), "{what}:\n{log}");
     }
 }
 
 #[test]
 fn a_test_of_a_file_that_is_missing_answers_4() {
-    differs("a_test_of_a_file_that_is_missing_answers_4", || {
+    fails_in_keepalived("a_test_of_a_file_that_is_missing_answers_4", || {
         let lab = Lab::new(1);
-        let (status, log) = lab.place(1).run(Subject, "", &["-t", "-f", "/nonexistent/daemon.conf"]);
+        let (status, log) = lab.host(1).run(Subject, "", &["-t", "-f", "/nonexistent/daemon.conf"]);
         assert_eq!(status, Some(4), "{log}");
     });
 }
 
 #[test]
 fn the_caller_of_a_daemon_that_goes_to_the_background_sees_why_it_cannot_start() {
-    differs("the_caller_of_a_daemon_that_goes_to_the_background_sees_why_it_cannot_start", || {
-        let lab = Lab::new(1);
-        let configuration = Protocol::V2.configuration(1, HIGH, &[]).replace("virtual_router_id 51", "");
-        let (status, log) = lab.place(1).run_as_daemon(Subject, &configuration);
-        assert_eq!(status, Some(2), "{log}");
-        assert!(log.contains("vrrpd: ") && log.contains("virtual_router_id"), "{log}");
-    });
+    fails_in_keepalived(
+        "the_caller_of_a_daemon_that_goes_to_the_background_sees_why_it_cannot_start",
+        || {
+            let lab = Lab::new(1);
+            let configuration = Protocol::V2.configuration(1, HIGH, &[]).replace("virtual_router_id 51", "");
+            let (status, log) = lab.host(1).run_as_daemon(Subject, &configuration);
+            assert_eq!(status, Some(2), "{log}");
+            assert!(log.contains("vrrpd: ") && log.contains("virtual_router_id"), "{log}");
+        },
+    );
 }
 
 #[test]
 fn a_test_with_a_named_facility_passes() {
-    differs("a_test_with_a_named_facility_passes", || {
+    fails_in_keepalived("a_test_with_a_named_facility_passes", || {
         let lab = Lab::new(1);
         let configuration = Protocol::V2.configuration(1, HIGH, &[]);
-        let (status, log) = lab.place(1).run(Subject, &configuration, &["-S", "local3", "-t"]);
+        let (status, log) = lab.host(1).run(Subject, &configuration, &["-S", "local3", "-t"]);
         assert_eq!(status, Some(0), "{log}");
     });
 }
 
 #[test]
 fn a_daemon_without_hooks_stops_within_half_a_second() {
-    differs("a_daemon_without_hooks_stops_within_half_a_second", || {
+    fails_in_keepalived("a_daemon_without_hooks_stops_within_half_a_second", || {
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Subject, &Protocol::V3.configuration(1, HIGH, &[]));
+        let node = lab.host(1).start(Subject, &Protocol::V3.configuration(1, HIGH, &[]));
         lab.wait(Duration::from_secs(5), "the process runs", || node.count_log("Entering BACKUP STATE") == 1);
         let reported = Instant::now();
         node.stop(Duration::from_secs(8));

@@ -6,7 +6,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::cli::run_command;
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 
@@ -22,11 +22,11 @@ fn configuration(priority: u8) -> String {
 
 #[test]
 fn status_and_why_report_the_master_and_the_reason() {
-    differs("status_and_why_report_the_master_and_the_reason", || {
+    fails_in_keepalived("status_and_why_report_the_master_and_the_reason", || {
         let lab = Lab::new(2);
-        let first = lab.place(1).start(Program::Subject, &configuration(150));
+        let first = lab.host(1).start(Program::Subject, &configuration(150));
         lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address("10.0.0.100/24"));
-        let second = lab.place(2).start(Program::Subject, &configuration(100));
+        let second = lab.host(2).start(Program::Subject, &configuration(100));
         lab.wait(LIMIT, "node 2 runs", || second.count_log("Startup complete") > 0);
         assert_eq!(run_command(&second, &["wait", "web", "served"]).0, Some(0));
         let (status, output) = run_command(&second, &["status"]);
@@ -54,9 +54,9 @@ fn control_processes(node: &Node) -> (usize, Option<Pid>) {
 
 #[test]
 fn the_control_process_runs_on_demand_and_knows_the_history() {
-    differs("the_control_process_runs_on_demand_and_knows_the_history", || {
+    fails_in_keepalived("the_control_process_runs_on_demand_and_knows_the_history", || {
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Program::Subject, &configuration(100));
+        let node = lab.host(1).start(Program::Subject, &configuration(100));
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         node.write_configuration("vrrp_instance web {");
         node.signal(Signal::SIGHUP);
@@ -80,9 +80,9 @@ fn the_control_process_runs_on_demand_and_knows_the_history() {
 
 #[test]
 fn a_dead_control_process_costs_nothing_and_has_a_successor() {
-    differs("a_dead_control_process_costs_nothing_and_has_a_successor", || {
+    fails_in_keepalived("a_dead_control_process_costs_nothing_and_has_a_successor", || {
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Program::Subject, &configuration(100));
+        let node = lab.host(1).start(Program::Subject, &configuration(100));
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         // Seven crashes are more than the supervisor restarts without a backoff.
         for deaths in 1..=7 {
@@ -99,10 +99,10 @@ fn a_dead_control_process_costs_nothing_and_has_a_successor() {
 
 #[test]
 fn with_dbus_the_control_process_always_runs() {
-    differs("with_dbus_the_control_process_always_runs", || {
+    fails_in_keepalived("with_dbus_the_control_process_always_runs", || {
         let lab = Lab::new(1);
         let reported = configuration(100).replace("vrrp_version 3", "vrrp_version 3\nenable_dbus");
-        let node = lab.place(1).start(Program::Subject, &reported);
+        let node = lab.host(1).start(Program::Subject, &reported);
         for deaths in 1..=7 {
             lab.wait(LIMIT, "a control process runs", || control_processes(&node).0 == deaths);
             kill(control_processes(&node).1.unwrap(), Signal::SIGKILL).unwrap();
@@ -122,10 +122,10 @@ fn with_dbus_the_control_process_always_runs() {
 
 #[test]
 fn a_disabled_or_impossible_control_socket_does_not_affect_vrrp() {
-    differs("a_disabled_or_impossible_control_socket_does_not_affect_vrrp", || {
+    fails_in_keepalived("a_disabled_or_impossible_control_socket_does_not_affect_vrrp", || {
         let lab = Lab::new(1);
         let off = configuration(100).replace("vrrp_version 3", "vrrp_version 3\n@vrrpd control off");
-        let node = lab.place(1).start(Program::Subject, &off);
+        let node = lab.host(1).start(Program::Subject, &off);
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         assert!(!node.directory().join("vrrp.pid.d").exists());
         assert_eq!(run_command(&node, &["status"]).0, Some(3));
@@ -139,7 +139,7 @@ fn a_disabled_or_impossible_control_socket_does_not_affect_vrrp() {
         drop(node);
         // A regular file occupies the path of the socket directory.
         let by = ["sh", "-c", "touch $TMPDIR/vrrp.pid.d; exec \"$@\"", "sh"];
-        let node = lab.place(1).start_wrapped(&by, Program::Subject, &configuration(100));
+        let node = lab.host(1).start_wrapped(&by, Program::Subject, &configuration(100));
         lab.wait(LIMIT, "the node still holds the VIP", || node.has_address("10.0.0.100/24"));
         node.signal(Signal::SIGHUP);
         lab.wait(LIMIT, "the reload completes", || node.count_log("Reload complete") == 1);

@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::cli::run_command;
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::pair::{Pair, SubjectIs};
 use crate::protocol::{HIGH, Protocol};
@@ -17,7 +17,7 @@ use crate::protocol::{HIGH, Protocol};
 const LIMIT: Duration = Duration::from_secs(10);
 
 /// Pings the VIP every millisecond while `work` runs, and returns the number of lost pings.
-fn unanswered(lab: &Lab, protocol: Protocol, work: impl FnOnce()) -> u32 {
+fn count_lost_pings(lab: &Lab, protocol: Protocol, work: impl FnOnce()) -> u32 {
     lab.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
     // Resolve the address first, or the first pings would wait for that.
     assert!(lab.resolve_mac(protocol.bare_vip()).is_some());
@@ -42,7 +42,7 @@ fn pair(protocol: Protocol, lines: &[&str]) -> Pair {
 
 fn there_and_back(protocol: Protocol) {
     let (pair, vip) = (pair(protocol, &[]), protocol.vip());
-    let lost = unanswered(&pair.lab, protocol, || {
+    let lost = count_lost_pings(&pair.lab, protocol, || {
         let (status, output) = run_command(&pair.master, &["switchover", "VI_1"]);
         assert_eq!(status, Some(0), "{output}");
         assert!(output.contains("the address was served throughout"), "{output}");
@@ -69,25 +69,31 @@ fn there_and_back(protocol: Protocol) {
 
 #[test]
 fn an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv2() {
-    differs("an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv2", || {
-        there_and_back(Protocol::V2);
-    });
+    fails_in_keepalived(
+        "an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv2",
+        || {
+            there_and_back(Protocol::V2);
+        },
+    );
 }
 
 #[test]
 fn an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv3() {
-    differs("an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv3", || {
-        there_and_back(Protocol::V3);
-        there_and_back(Protocol::V3Ipv6);
-    });
+    fails_in_keepalived(
+        "an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv3",
+        || {
+            there_and_back(Protocol::V3);
+            there_and_back(Protocol::V3Ipv6);
+        },
+    );
 }
 
 #[test]
 fn peers_that_never_preempt_get_a_release_and_take_over_within_an_interval() {
-    differs("peers_that_never_preempt_get_a_release_and_take_over_within_an_interval", || {
+    fails_in_keepalived("peers_that_never_preempt_get_a_release_and_take_over_within_an_interval", || {
         let protocol = Protocol::V2;
         let (pair, vip) = (pair(protocol, &["state BACKUP", "nopreempt"]), protocol.vip());
-        let lost = unanswered(&pair.lab, protocol, || {
+        let lost = count_lost_pings(&pair.lab, protocol, || {
             let (status, output) = run_command(&pair.master, &["switchover", "VI_1"]);
             assert_eq!(status, Some(0), "{output}");
             assert!(output.contains("nobody did for 0."), "{output}");

@@ -54,9 +54,9 @@ impl Groups {
     fn settled(subject: SubjectIs, blocks: &str, of_group: &str) -> Self {
         let lab = Lab::new(2).with_second_link();
         let [one, two] = subject.programs();
-        let master = lab.place(1).start(one, &configuration(HIGH, blocks, of_group));
+        let master = lab.host(1).start(one, &configuration(HIGH, blocks, of_group));
         lab.wait(LIMIT, "node 1 is MASTER on both links", || has_both(&master));
-        let backup = lab.place(2).start(two, &configuration(LOW, "", ""));
+        let backup = lab.host(2).start(two, &configuration(LOW, "", ""));
         let entered = || backup.count_log("Entering BACKUP STATE") == 2;
         lab.wait(LIMIT, "both members of node 2 are BACKUP", entered);
         Self { master, backup, lab }
@@ -100,10 +100,10 @@ fn has_none(node: &Node) -> bool {
 fn lose_one_link(subject: SubjectIs) {
     let groups = Groups::settled(subject, "", "");
     let faults = groups.master.count_log("Entering FAULT STATE");
-    groups.master.place().unplug_second();
+    groups.master.host().unplug_second();
     groups.moved(Protocol::V3.master_down(LOW) + SLACK);
     groups.master.assert_logged("Entering FAULT STATE", faults + 2);
-    groups.master.place().plug_second();
+    groups.master.host().plug_second();
     groups.back();
 }
 
@@ -131,16 +131,16 @@ fn fail_a_check(subject: SubjectIs) {
 fn the_notify_scripts_of_a_group_run_for_each_state() {
     let directory = TempDir::new().unwrap();
     let log = directory.path().join("log");
-    let hook = executable(directory.path(), "hook", &format!("echo \"$@\" >> {}", log.display()));
-    let lines = format!("notify \"{0} any\"\n notify_master \"{0} master\"", hook.display());
+    let notify = executable(directory.path(), "hook", &format!("echo \"$@\" >> {}", log.display()));
+    let lines = format!("notify \"{0} any\"\n notify_master \"{0} master\"", notify.display());
     let groups = Groups::settled(SubjectIs::Master, "", &lines);
     let count = |text: &str| read_lines(&log).iter().filter(|line| *line == text).count();
     groups.lab.wait(LIMIT, "the notify scripts of MASTER ran", || {
         count("any GROUP G MASTER 0") == 1 && count("master") == 1
     });
-    groups.master.place().unplug_second();
+    groups.master.host().unplug_second();
     groups.lab.wait(LIMIT, "the notify script of FAULT ran", || count("any GROUP G FAULT 0") == 1);
-    groups.master.place().plug_second();
+    groups.master.host().plug_second();
     groups.lab.wait(LIMIT, "the notify scripts of MASTER ran again", || count("any GROUP G MASTER 0") == 2);
     groups.master.stop(Duration::from_secs(8));
     groups.lab.wait(LIMIT, "the notify script of STOP ran", || count("any GROUP G STOP 0") == 1);

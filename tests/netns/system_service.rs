@@ -10,7 +10,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::Program;
 use crate::protocol::Protocol;
@@ -31,15 +31,15 @@ fn status(pid: Pid, key: &str) -> String {
 
 #[test]
 fn systemd_is_notified_of_every_step_and_gets_watchdog_pings() {
-    differs("systemd_is_notified_of_every_step_and_gets_watchdog_pings", || {
+    fails_in_keepalived("systemd_is_notified_of_every_step_and_gets_watchdog_pings", || {
         let lab = Lab::new(1);
         let directory = TempDir::new().unwrap();
         let path = directory.path().join("notify");
         let socket = UnixDatagram::bind(&path).unwrap();
         socket.set_read_timeout(Some(LIMIT)).unwrap();
         let next = |wanted: &str| {
-            let began = Instant::now();
-            while began.elapsed() < LIMIT {
+            let started_at = Instant::now();
+            while started_at.elapsed() < LIMIT {
                 let mut buffer = [0; 512];
                 let len = socket.recv(&mut buffer).unwrap_or_else(|error| panic!("no {wanted}: {error}"));
                 let text = String::from_utf8_lossy(&buffer[..len]).into_owned();
@@ -49,9 +49,9 @@ fn systemd_is_notified_of_every_step_and_gets_watchdog_pings() {
             }
             panic!("no {wanted}");
         };
-        let socket_word = format!("NOTIFY_SOCKET={}", path.display());
-        let node = lab.place(1).start_wrapped(
-            &["env", &socket_word, "WATCHDOG_USEC=1000000"],
+        let variable = format!("NOTIFY_SOCKET={}", path.display());
+        let node = lab.host(1).start_wrapped(
+            &["env", &variable, "WATCHDOG_USEC=1000000"],
             Program::Subject,
             &owner(&[]),
         );
@@ -81,16 +81,16 @@ fn the_first_process_of_a_container_leaves_no_zombies() {
     let hook = executable(directory.path(), "hook", &format!("(sleep 0.2; touch {}) &", done.display()));
     let line = format!("notify_master {}", hook.display());
     let container = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"];
-    let node = lab.place(1).start_wrapped(&container, Program::Subject, &owner(&[&line]));
+    let node = lab.host(1).start_wrapped(&container, Program::Subject, &owner(&[&line]));
     lab.wait(LIMIT, "the notify script has run", || node.has_address(VIP) && done.exists());
     let zombies = || {
-        let inside = lab.place(1).namespace().processes();
+        let inside = lab.host(1).namespace().processes();
         inside.iter().filter(|pid| status(**pid, "State").starts_with('Z')).count()
     };
     lab.wait(LIMIT, "no zombie is left", || zombies() == 0);
 
     // `docker stop` signals PID 1.
-    let all = lab.place(1).namespace().processes();
+    let all = lab.host(1).namespace().processes();
     let is_first = |pid: &&Pid| status(**pid, "NSpid").split_whitespace().last() == Some("1");
     kill(*all.iter().find(is_first).unwrap(), Signal::SIGTERM).unwrap();
     lab.wait(LIMIT, "the container ends", || node.exit_status().is_some());
@@ -100,11 +100,11 @@ fn the_first_process_of_a_container_leaves_no_zombies() {
 
 #[test]
 fn the_worker_keeps_the_privileges_that_its_configuration_needs() {
-    differs("the_worker_keeps_the_privileges_that_its_configuration_needs", || {
+    fails_in_keepalived("the_worker_keeps_the_privileges_that_its_configuration_needs", || {
         const NET_ADMIN_AND_RAW: &str = "0000000000003000";
         const AND_KILL: &str = "0000000000003020";
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Program::Subject, &owner(&["notify_master /bin/true"]));
+        let node = lab.host(1).start(Program::Subject, &owner(&["notify_master /bin/true"]));
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
         let first = node.worker().unwrap();
         assert_eq!(status(first, "CapEff"), NET_ADMIN_AND_RAW);
@@ -120,7 +120,7 @@ fn the_worker_keeps_the_privileges_that_its_configuration_needs() {
         let can = || node.worker().is_some_and(|worker| status(worker, "CapEff") == AND_KILL);
         lab.wait(LIMIT, "the worker can kill processes of others", can);
         lab.assert_holds(Duration::from_secs(1), "the node holds the VIP", || node.has_address(VIP));
-        assert_eq!(node.place().count_removals(VIP), 0);
+        assert_eq!(node.host().count_removals(VIP), 0);
     });
 }
 
@@ -139,7 +139,7 @@ fn two_capabilities_are_enough_without_root() {
         caps,
     ];
     let text = owner(&[]).replace("script_user root", "script_user nobody nogroup");
-    let node = lab.place(1).start_wrapped(&by, Program::Subject, &text);
+    let node = lab.host(1).start_wrapped(&by, Program::Subject, &text);
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     assert_eq!(status(node.worker().unwrap(), "Uid").split_whitespace().next(), Some("65534"));
     assert!(node.stop(LIMIT).success());
@@ -150,7 +150,7 @@ fn two_capabilities_are_enough_without_root() {
 fn an_idle_daemon_wakes_up_twice_a_second_at_most() {
     const SPAN: Duration = Duration::from_secs(10);
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &owner(&[]));
+    let node = lab.host(1).start(Program::Subject, &owner(&[]));
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     // Let the startup and the delayed announcements pass.
     lab.assert_holds(Duration::from_secs(7), "the node holds the VIP", || node.has_address(VIP));
@@ -175,13 +175,13 @@ fn switches(pid: Pid) -> u64 {
 #[test]
 fn a_second_daemon_with_the_same_pid_file_changes_nothing() {
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &owner(&[]));
+    let node = lab.host(1).start(Program::Subject, &owner(&[]));
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     let pid = |file: &str| node.directory().join(file).display().to_string();
     let (parent, vrrp) = (pid("parent.pid"), pid("vrrp.pid"));
     let before = fs::read_to_string(&vrrp).unwrap();
     let (ended, output) =
-        lab.place(1).run_beside(Program::Subject, &owner(&[]), &["-p", &parent, "-r", &vrrp]);
+        lab.host(1).run_alongside(Program::Subject, &owner(&[]), &["-p", &parent, "-r", &vrrp]);
     assert_eq!(ended, Some(0), "{output}");
     assert!(output.contains("daemon is already running"), "{output}");
     assert_eq!(fs::read_to_string(&vrrp).unwrap(), before);
@@ -191,7 +191,7 @@ fn a_second_daemon_with_the_same_pid_file_changes_nothing() {
 /// Older keepalived versions, which most hosts still run, do not lock their pid files.
 #[test]
 fn a_keepalived_that_holds_no_lock_is_left_alone() {
-    differs("a_keepalived_that_holds_no_lock_is_left_alone", || {
+    fails_in_keepalived("a_keepalived_that_holds_no_lock_is_left_alone", || {
         let lab = Lab::new(1);
         let directory = TempDir::new().unwrap();
         let program = directory.path().join("keepalived");
@@ -201,27 +201,27 @@ fn a_keepalived_that_holds_no_lock_is_left_alone() {
         let text = format!("{}\n", other.id());
         fs::write(&files[0], &text).unwrap();
         let options = ["-p", &files[0], "-r", &files[1]];
-        let (ended, output) = lab.place(1).run_beside(Program::Subject, &owner(&[]), &options);
-        let untouched = fs::read_to_string(&files[0]).unwrap() == text && !lab.place(1).has_address(VIP);
+        let (ended, output) = lab.host(1).run_alongside(Program::Subject, &owner(&[]), &options);
+        let untouched = fs::read_to_string(&files[0]).unwrap() == text && !lab.host(1).has_address(VIP);
         other.kill().unwrap();
         other.wait().unwrap();
         assert_eq!(ended, Some(0), "{output}");
         assert!(output.contains("daemon is already running") && untouched, "{output}");
         // The stale pid file of a killed keepalived does not prevent a start.
-        let node = lab.place(1).start_with(Program::Subject, &owner(&[]), &options);
+        let node = lab.host(1).start_with(Program::Subject, &owner(&[]), &options);
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     });
 }
 
 #[test]
 fn a_pid_file_that_cannot_be_written_ends_the_start_and_is_named() {
-    differs("a_pid_file_that_cannot_be_written_ends_the_start_and_is_named", || {
+    fails_in_keepalived("a_pid_file_that_cannot_be_written_ends_the_start_and_is_named", || {
         let lab = Lab::new(1);
         let (ended, output) =
-            lab.place(1).run(Program::Subject, &owner(&[]), &["-p", "/proc/none/parent.pid"]);
+            lab.host(1).run(Program::Subject, &owner(&[]), &["-p", "/proc/none/parent.pid"]);
         assert_eq!(ended, Some(1), "{output}");
         assert!(output.contains("/proc/none/parent.pid"), "{output}");
-        assert!(!lab.place(1).has_address(VIP));
+        assert!(!lab.host(1).has_address(VIP));
     });
 }
 
@@ -231,10 +231,10 @@ fn a_forking_daemon_runs_when_its_foreground_process_exits() {
     let directory = TempDir::new().unwrap();
     let pid = directory.path().join("parent.pid");
     let path = pid.display().to_string();
-    let (reported, output) = lab.place(1).start_daemon(Program::Subject, &owner(&[]), &["-p", &path]);
+    let (reported, output) = lab.host(1).start_daemon(Program::Subject, &owner(&[]), &["-p", &path]);
     assert_eq!(reported, Some(0), "{output}");
     let daemon: i32 = fs::read_to_string(&pid).unwrap().trim().parse().unwrap();
-    lab.wait(LIMIT, "the node holds the VIP", || lab.place(1).has_address(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || lab.host(1).has_address(VIP));
     kill(Pid::from_raw(daemon), Signal::SIGTERM).unwrap();
-    lab.wait(LIMIT, "the daemon exits", || !pid.exists() && !lab.place(1).has_address(VIP));
+    lab.wait(LIMIT, "the daemon exits", || !pid.exists() && !lab.host(1).has_address(VIP));
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 
 use crate::bfd::restart_killed_peer;
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::protocol::{HIGH, LOW, Protocol};
@@ -21,21 +21,21 @@ fn session(name: &str, other: u8) -> String {
     format!("bfd_instance {name} {{\nneighbor_ip 10.0.0.{other}\nmin_rx 200\nmin_tx 200\nmultiplier 5\n}}\n")
 }
 
-struct Watching {
+struct BfdSetup {
     ours: Node,
     other: Node,
     router: Node,
     lab: Lab,
 }
 
-impl Watching {
+impl BfdSetup {
     /// Starts the BFD neighbor, node 1 with the configuration `ours` as MASTER, and node 2 as its backup.
     fn settled(ours: &str) -> Self {
         let lab = Lab::new(3);
-        let router = lab.place(3).start(Program::Peer, &session("to1", 1));
-        let ours = lab.place(1).start(Program::Subject, &format!("{}{ours}", session("up", 3)));
+        let router = lab.host(3).start(Program::Peer, &session("to1", 1));
+        let ours = lab.host(1).start(Program::Subject, &format!("{}{ours}", session("up", 3)));
         lab.wait(LIMIT, "node 1 holds the VIP", || ours.has_address(VIP));
-        let other = lab.place(2).start(Program::Peer, &Protocol::V3.configuration(2, LOW, &[]));
+        let other = lab.host(2).start(Program::Peer, &Protocol::V3.configuration(2, LOW, &[]));
         lab.wait(LIMIT, "node 2 is there", || other.count_log("Entering BACKUP STATE") > 0);
         Self { ours, other, router, lab }
     }
@@ -57,7 +57,7 @@ impl Watching {
 #[test]
 fn a_session_that_is_lost_is_a_fault_and_the_address_moves_at_once() {
     let tracks = Protocol::V3.configuration(1, HIGH, &["track_bfd {", "up", "}"]);
-    let watching = Watching::settled(&tracks);
+    let watching = BfdSetup::settled(&tracks);
     let faults = watching.ours.count_log("(VI_1) Entering FAULT STATE");
     watching.follows_the_router();
     watching.ours.assert_logged("(VI_1) Entering FAULT STATE", faults + 1);
@@ -66,7 +66,7 @@ fn a_session_that_is_lost_is_a_fault_and_the_address_moves_at_once() {
 #[test]
 fn a_session_with_a_weight_lowers_the_priority_below_that_of_the_other_node() {
     let tracks = Protocol::V3.configuration(1, HIGH, &["track_bfd {", "up weight -150", "}"]);
-    let watching = Watching::settled(&tracks);
+    let watching = BfdSetup::settled(&tracks);
     watching.follows_the_router();
     assert_eq!(watching.ours.count_log("(VI_1) Entering FAULT STATE"), 0);
     watching.ours.wait_for_log("(VI_1) Changing effective priority from 200 to 50");
@@ -81,7 +81,7 @@ fn a_session_of_a_sync_group_takes_all_members_along() {
         .replace("virtual_router_id 51", "virtual_router_id 52")
         .replace("10.0.0.100", "10.0.0.101");
     let group = "vrrp_sync_group G {\ngroup {\nVI_1\nVI_2\n}\ntrack_bfd {\nup\n}\n}";
-    let watching = Watching::settled(&format!("{one}vrrp_instance{another}{group}\n"));
+    let watching = BfdSetup::settled(&format!("{one}vrrp_instance{another}{group}\n"));
     watching.follows_the_router();
     let fault = "VRRP_Group(G) Syncing instances to FAULT state";
     watching.ours.assert_logged(fault, 1);
@@ -91,13 +91,13 @@ fn a_session_of_a_sync_group_takes_all_members_along() {
 
 #[test]
 fn no_address_moves_because_a_process_that_knows_of_sessions_is_replaced() {
-    differs("no_address_moves_because_a_process_that_knows_of_sessions_is_replaced", || {
+    fails_in_keepalived("no_address_moves_because_a_process_that_knows_of_sessions_is_replaced", || {
         let lines = ["track_bfd {", "up", "}"];
         let (fault, weight) =
             (Protocol::V3.configuration(1, HIGH, &lines), ["track_bfd {", "up weight 150", "}"]);
         for tracks in [fault, Protocol::V3.configuration(1, 50, &weight)] {
-            let watching = Watching::settled(&tracks);
-            let Watching { ours, other, lab, .. } = &watching;
+            let watching = BfdSetup::settled(&tracks);
+            let BfdSetup { ours, other, lab, .. } = &watching;
             let reported = || {
                 (
                     ours.count_log("is DOWN"),

@@ -15,23 +15,23 @@ const LIMIT: Duration = Duration::from_secs(8);
 
 #[test]
 fn a_failing_check_of_weight_0_is_a_fault_until_it_succeeds_again() {
-    a_fault(SubjectIs::Master);
+    assert_fault_and_recovery(SubjectIs::Master);
 }
 
 #[test]
 fn a_check_that_fails_on_the_other_node_brings_the_address_here() {
-    a_fault(SubjectIs::Backup);
+    assert_fault_and_recovery(SubjectIs::Backup);
 }
 
-fn a_fault(subject: SubjectIs) {
+fn assert_fault_and_recovery(subject: SubjectIs) {
     let directory = TempDir::new().unwrap();
     let pair = pair_with_check(subject, directory.path(), 0);
-    break_it(directory.path());
+    fail_check(directory.path());
     pair.lab.wait(LIMIT, "node 2 holds the VIP", || pair.backup.has_address("10.0.0.100/24"));
     pair.lab.wait(LIMIT, "node 1 gave up", || !pair.master.has_address("10.0.0.100/24"));
     pair.master.assert_logged("Entering FAULT STATE", 1);
 
-    repair_it(directory.path());
+    repair_check(directory.path());
     let back = || pair.master.has_address("10.0.0.100/24") && !pair.backup.has_address("10.0.0.100/24");
     pair.lab.wait(LIMIT, "node 1 alone holds the VIP again", back);
     pair.master.assert_logged("now returning 1", 1);
@@ -42,23 +42,23 @@ fn a_fault(subject: SubjectIs) {
 
 #[test]
 fn a_failing_check_with_a_weight_lowers_the_priority_and_loses_the_election() {
-    a_weight(SubjectIs::Master);
+    assert_weight_decides(SubjectIs::Master);
 }
 
 #[test]
 fn a_peer_whose_weighted_check_fails_is_preempted() {
-    a_weight(SubjectIs::Backup);
+    assert_weight_decides(SubjectIs::Backup);
 }
 
-fn a_weight(subject: SubjectIs) {
+fn assert_weight_decides(subject: SubjectIs) {
     let directory = TempDir::new().unwrap();
     let pair = pair_with_check(subject, directory.path(), -150);
-    break_it(directory.path());
+    fail_check(directory.path());
     pair.lab.wait(LIMIT, "node 2 holds the VIP", || pair.backup.has_address("10.0.0.100/24"));
     pair.lab.wait(LIMIT, "node 1 gave way", || !pair.master.has_address("10.0.0.100/24"));
     assert_eq!(pair.master.count_log("Entering FAULT STATE"), 0);
 
-    repair_it(directory.path());
+    repair_check(directory.path());
     let back = || pair.master.has_address("10.0.0.100/24") && !pair.backup.has_address("10.0.0.100/24");
     pair.lab.wait(LIMIT, "node 1 alone holds the VIP again", back);
     let frames = pair.validated_frames();
@@ -83,10 +83,10 @@ fn pair_with_check(subject: SubjectIs, directory: &Path, weight: i32) -> Pair {
     )
 }
 
-fn break_it(directory: &Path) {
+fn fail_check(directory: &Path) {
     fs::write(directory.join("broken"), "").unwrap();
 }
 
-fn repair_it(directory: &Path) {
+fn repair_check(directory: &Path) {
     fs::remove_file(directory.join("broken")).unwrap();
 }

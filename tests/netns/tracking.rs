@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::pair::{Pair, SLACK, SubjectIs};
 use crate::protocol::{HIGH, LOW, Protocol};
 
@@ -22,12 +22,12 @@ fn pair(subject: SubjectIs, blocks: &str, lines: &[&str]) -> Pair {
     Pair::settled_as(Protocol::V3, subject, [first, Protocol::V3.configuration(2, LOW, &[])])
 }
 
-fn moves(pair: &Pair, limit: Duration) {
+fn wait_for_failover(pair: &Pair, limit: Duration) {
     pair.lab.wait(limit, "node 2 holds the VIP", || pair.backup.has_address(VIP));
     pair.lab.wait(limit, "node 1 gave way", || !pair.master.has_address(VIP));
 }
 
-fn comes_back(pair: &Pair) {
+fn wait_for_failback(pair: &Pair) {
     let back = || pair.master.has_address(VIP) && !pair.backup.has_address(VIP);
     pair.lab.wait(LIMIT, "node 1 alone holds the VIP again", back);
 }
@@ -43,13 +43,13 @@ fn a_number_in_a_file_lowers_a_priority_however_it_is_written() {
     let block = file_block(&path, "weight -1");
     let pair = pair(SubjectIs::Master, &block, &["track_file {", "number", "}"]);
     fs::write(&path, "150\n").unwrap();
-    moves(&pair, LIMIT);
+    wait_for_failover(&pair, LIMIT);
     fs::remove_file(&path).unwrap();
-    comes_back(&pair);
+    wait_for_failback(&pair);
     let new = directory.path().join("new");
     fs::write(&new, "0x96").unwrap();
     fs::rename(&new, &path).unwrap();
-    moves(&pair, LIMIT);
+    wait_for_failover(&pair, LIMIT);
     let frames = pair.validated_frames();
     let priorities: Vec<u8> = frames.of(1).map(|advert| advert.priority).collect();
     assert!(priorities.contains(&(HIGH - 150)) && !priorities.contains(&0), "{priorities:?}");
@@ -64,16 +64,16 @@ fn a_number_beyond_reason_is_a_fault_and_one_of_weight_0_too() {
         let pair = pair(SubjectIs::Master, &block, &["track_file {", "number", "}"]);
         assert_eq!(fs::read_to_string(&path).unwrap(), "0\n", "written at the start");
         fs::write(&path, number).unwrap();
-        moves(&pair, LIMIT);
+        wait_for_failover(&pair, LIMIT);
         pair.master.wait_for_log("Entering FAULT STATE");
         fs::write(&path, "0").unwrap();
-        comes_back(&pair);
+        wait_for_failback(&pair);
     }
 }
 
 #[test]
 fn a_process_that_ends_moves_the_address_in_a_namespace_too() {
-    differs("a_process_that_ends_moves_the_address_in_a_namespace_too", || {
+    fails_in_keepalived("a_process_that_ends_moves_the_address_in_a_namespace_too", || {
         let directory = TempDir::new().unwrap();
         let name = format!("tracked{}", std::process::id());
         let program = directory.path().join(&name);
@@ -87,9 +87,9 @@ fn a_process_that_ends_moves_the_address_in_a_namespace_too() {
         let block = format!("vrrp_track_process tracked {{\n process {name}\n weight 0\n}}");
         let pair = pair(SubjectIs::Master, &block, &["track_process {", "tracked", "}"]);
         end(child);
-        moves(&pair, LIMIT);
+        wait_for_failover(&pair, LIMIT);
         let child = begin();
-        comes_back(&pair);
+        wait_for_failback(&pair);
         end(child);
     });
 }
@@ -100,11 +100,11 @@ fn a_link_that_is_down_for_less_than_its_delay_is_not_down() {
     let block = "interface_up_down_delays {\n eth0 0.5\n}";
     let pair = pair(SubjectIs::Master, block, &[]);
     let faults = pair.master.count_log("Entering FAULT STATE");
-    pair.master.place().unplug();
-    pair.master.place().plug();
+    pair.master.host().unplug();
+    pair.master.host().plug();
     let steady = || pair.master.has_address(VIP) && pair.master.count_log("Entering FAULT STATE") == faults;
     pair.lab.assert_holds(Protocol::V3.interval() * 2, "node 1 does not notice", steady);
-    pair.master.place().unplug();
+    pair.master.host().unplug();
     pair.lab.wait(Duration::from_millis(500) + SLACK, "node 1 is in FAULT", || {
         pair.master.count_log("Entering FAULT STATE") > faults
     });
@@ -114,9 +114,9 @@ fn a_link_that_is_down_for_less_than_its_delay_is_not_down() {
 fn a_link_that_is_polled_is_down_within_a_second_or_two() {
     let block = "linkbeat_interfaces {\n eth0 ETHTOOL\n}";
     let pair = pair(SubjectIs::Master, block, &[]);
-    pair.master.place().unplug();
+    pair.master.host().unplug();
     pair.lab.wait(LIMIT, "node 1 is in FAULT", || !pair.master.has_address(VIP));
-    pair.master.place().plug();
+    pair.master.host().plug();
     pair.lab.wait(LIMIT, "node 1 alone holds the VIP again", || {
         pair.master.has_address(VIP) && !pair.backup.has_address(VIP)
     });

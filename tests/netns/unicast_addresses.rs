@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 
@@ -20,31 +20,34 @@ fn configuration(priority: u8, peer: &str, vip: &str, lines: &str) -> String {
 }
 
 fn pair(lab: &Lab, [one, two]: [&str; 2], vip: &str, lines: &str) -> [Node; 2] {
-    let first = lab.place(1).start(Program::Subject, &configuration(200, two, vip, lines));
+    let first = lab.host(1).start(Program::Subject, &configuration(200, two, vip, lines));
     lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(vip));
-    let second = lab.place(2).start(Program::Subject, &configuration(100, one, vip, lines));
+    let second = lab.host(2).start(Program::Subject, &configuration(100, one, vip, lines));
     lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
     [first, second]
 }
 
 #[test]
 fn ipv4_peers_that_are_named_by_another_address_than_the_first_have_one_master() {
-    differs("ipv4_peers_that_are_named_by_another_address_than_the_first_have_one_master", || {
-        let lab = Lab::new(2);
-        (1..=2).for_each(|node| lab.place(node).ip(&format!("address add 10.0.0.1{node}/24 dev eth0")));
-        let vip = "10.0.0.100/24";
-        let [first, second] = pair(&lab, ["10.0.0.11", "10.0.0.12"], vip, "");
-        lab.assert_holds(LONG, "node 1 alone holds the VIP", || {
-            first.has_address(vip) && !second.has_address(vip)
-        });
-        first.kill();
-        lab.wait(LIMIT, "node 2 holds the VIP", || second.has_address(vip));
-    });
+    fails_in_keepalived(
+        "ipv4_peers_that_are_named_by_another_address_than_the_first_have_one_master",
+        || {
+            let lab = Lab::new(2);
+            (1..=2).for_each(|node| lab.host(node).ip(&format!("address add 10.0.0.1{node}/24 dev eth0")));
+            let vip = "10.0.0.100/24";
+            let [first, second] = pair(&lab, ["10.0.0.11", "10.0.0.12"], vip, "");
+            lab.assert_holds(LONG, "node 1 alone holds the VIP", || {
+                first.has_address(vip) && !second.has_address(vip)
+            });
+            first.kill();
+            lab.wait(LIMIT, "node 2 holds the VIP", || second.has_address(vip));
+        },
+    );
 }
 
 #[test]
 fn ipv6_peers_that_are_named_by_their_global_addresses_have_one_master() {
-    differs("ipv6_peers_that_are_named_by_their_global_addresses_have_one_master", || {
+    fails_in_keepalived("ipv6_peers_that_are_named_by_their_global_addresses_have_one_master", || {
         let lab = Lab::new(2);
         let vip = "2001:db8::100/64";
         let [first, second] = pair(&lab, ["2001:db8::1", "2001:db8::2"], vip, "");
@@ -56,12 +59,12 @@ fn ipv6_peers_that_are_named_by_their_global_addresses_have_one_master() {
 
 #[test]
 fn adverts_to_another_local_address_are_logged_with_the_remedy() {
-    differs("adverts_to_another_local_address_are_logged_with_the_remedy", || {
+    fails_in_keepalived("adverts_to_another_local_address_are_logged_with_the_remedy", || {
         let lab = Lab::new(2);
-        (1..=2).for_each(|node| lab.place(node).ip(&format!("address add 10.0.0.1{node}/24 dev eth0")));
+        (1..=2).for_each(|node| lab.host(node).ip(&format!("address add 10.0.0.1{node}/24 dev eth0")));
         let [_first, second] = pair(&lab, ["10.0.0.11", "10.0.0.12"], "10.0.0.100/24", "check_unicast_src");
-        let words = "its adverts go to 10.0.0.12, ours leave from 10.0.0.2; `unicast_src_ip`";
-        lab.wait(LIMIT, "node 2 logs the cause", || second.count_log(words) > 0);
-        lab.assert_holds(LONG, "the cause is logged once", || second.count_log(words) == 1);
+        let text = "its adverts go to 10.0.0.12, ours leave from 10.0.0.2; `unicast_src_ip`";
+        lab.wait(LIMIT, "node 2 logs the cause", || second.count_log(text) > 0);
+        lab.assert_holds(LONG, "the cause is logged once", || second.count_log(text) == 1);
     });
 }

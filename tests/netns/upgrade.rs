@@ -37,9 +37,9 @@ fn another_version_takes_over_and_the_peer_notices_nothing() {
     let protocol = Protocol::V2;
     let lab = Lab::new(2);
     let capture = Capture::start(&lab);
-    let master = lab.place(1).start_copy(&protocol.configuration(1, HIGH, &[]), &[]);
+    let master = lab.host(1).start_copy(&protocol.configuration(1, HIGH, &[]), &[]);
     wait_for_vip(&lab, &master, protocol);
-    let backup = lab.place(2).start(Program::Peer, &protocol.configuration(2, LOW, &[]));
+    let backup = lab.host(2).start(Program::Peer, &protocol.configuration(2, LOW, &[]));
     lab.wait(LIMIT, "node 2 is BACKUP", || backup.count_log("Entering BACKUP STATE") > 0);
     let (supervisor, worker) = (master.supervisor(), master.worker());
     install_next(&master);
@@ -50,9 +50,9 @@ fn another_version_takes_over_and_the_peer_notices_nothing() {
         std::fs::read_to_string(master.directory().join("parent.pid")).unwrap(),
         format!("{supervisor}\n")
     );
-    let serves = || master.has_address("10.0.0.100/24") && backup.count_log("Entering MASTER STATE") == 0;
-    lab.assert_holds(protocol.master_down(LOW), "node 1 holds the VIP, node 2 is BACKUP", serves);
-    assert_eq!(master.place().count_removals("10.0.0.100/24"), 0, "the address was never away");
+    let holds_vip = || master.has_address("10.0.0.100/24") && backup.count_log("Entering MASTER STATE") == 0;
+    lab.assert_holds(protocol.master_down(LOW), "node 1 holds the VIP, node 2 is BACKUP", holds_vip);
+    assert_eq!(master.host().count_removals("10.0.0.100/24"), 0, "the address was never away");
     let frames = capture.frames();
     frames.assert_valid(protocol);
     assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
@@ -81,7 +81,7 @@ const UNUSABLE: [(&str, &str); 5] = [
 fn a_program_that_cannot_take_over_changes_nothing() {
     let lab = Lab::new(1);
     let configuration = Protocol::V3.configuration(1, HIGH, &[]);
-    let node = lab.place(1).start_copy(&configuration, &[]);
+    let node = lab.host(1).start_copy(&configuration, &[]);
     wait_for_vip(&lab, &node, Protocol::V3);
     let worker = node.worker();
     let keeps = |what: &str, why: &str| {
@@ -108,7 +108,7 @@ fn a_program_that_cannot_take_over_changes_nothing() {
     }
     node.write_configuration(&configuration);
     assert_eq!(run_command(&node, &["upgrade"]).0, Some(0));
-    assert_eq!(node.place().count_removals("10.0.0.100/24"), 0, "the address was never away");
+    assert_eq!(node.host().count_removals("10.0.0.100/24"), 0, "the address was never away");
 }
 
 /// Shell fragments for a fake binary that passes the preflight check but fails to replace the daemon. In each
@@ -141,16 +141,16 @@ fn rollback_process(node: &Node) -> Option<Pid> {
     std::fs::read_dir("/proc").ok()?.flatten().find_map(|entry| {
         let program = std::fs::read_link(entry.path().join("exe")).ok()?;
         let output = std::fs::read_link(entry.path().join("fd/1")).ok()?;
-        let is_it =
+        let is_match =
             program.starts_with(node.directory()) && output.to_string_lossy().contains("vrrpd upgrade");
-        entry.file_name().to_str()?.parse().ok().filter(|_| is_it).map(Pid::from_raw)
+        entry.file_name().to_str()?.parse().ok().filter(|_| is_match).map(Pid::from_raw)
     })
 }
 
 #[test]
 fn a_supervisor_crash_as_the_upgrade_completes_leaves_no_vip_without_a_daemon() {
     let lab = Lab::new(1);
-    let node = lab.place(1).start_copy(&Protocol::V3.configuration(1, HIGH, &[]), &[]);
+    let node = lab.host(1).start_copy(&Protocol::V3.configuration(1, HIGH, &[]), &[]);
     wait_for_vip(&lab, &node, Protocol::V3);
     node.save_binary();
     let directory = node.directory().display();
@@ -200,7 +200,7 @@ fn notifications_maintenance_and_kernel_state_survive_an_upgrade() {
     );
     let both = instance("one", 101, "") + &instance("two", 102, "use_vmac");
     let text = |file| std::fs::read_to_string(file).unwrap_or_default();
-    let node = lab.place(1).start_copy(&format!("{head}{both}{}", instance("three", 103, "")), &[]);
+    let node = lab.host(1).start_copy(&format!("{head}{both}{}", instance("three", 103, "")), &[]);
     lab.wait(LIMIT, "all instances are MASTER", || {
         ["101", "102", "103"].iter().all(|end| node.has_address(&format!("10.0.0.{end}/24")))
     });
@@ -212,14 +212,13 @@ fn notifications_maintenance_and_kernel_state_survive_an_upgrade() {
     lab.wait(LIMIT, "the notify scripts of the group have run", || {
         ["one MASTER", "two MASTER"].iter().all(|line| text(&hooked).contains(line))
     });
-    let (routes, reported) =
-        (node.place().ip_output("route show table all"), node.place().count_events("10."));
+    let (routes, reported) = (node.host().ip_output("route show table all"), node.host().count_events("10."));
     let before = [text(&hooked), text(&read)];
 
     install_next(&node);
     assert_eq!(run_command(&node, &["upgrade"]).0, Some(0));
-    assert_eq!(node.place().ip_output("route show table all"), routes);
-    assert_eq!(node.place().count_events("10."), reported, "no address has moved");
+    assert_eq!(node.host().ip_output("route show table all"), routes);
+    assert_eq!(node.host().count_events("10."), reported, "no address has moved");
     let (_, output) = run_command(&node, &["status"]);
     assert!(output.contains("in maintenance since"), "{output}");
     let (_, output) = run_command(&node, &["why", "one"]);
@@ -240,21 +239,21 @@ fn notifications_maintenance_and_kernel_state_survive_an_upgrade() {
 #[test]
 fn a_stop_in_the_middle_of_an_upgrade_is_a_stop() {
     let lab = Lab::new(1);
-    for moment in ["upgrade asked for", "takes over", "Resuming MASTER STATE"] {
-        let node = lab.place(1).start_copy(&Protocol::V3.configuration(1, HIGH, &[]), &[]);
+    for log_line in ["upgrade asked for", "takes over", "Resuming MASTER STATE"] {
+        let node = lab.host(1).start_copy(&Protocol::V3.configuration(1, HIGH, &[]), &[]);
         wait_for_vip(&lab, &node, Protocol::V3);
-        let mut asking = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
-        asking.arg("-r").arg(node.directory().join("vrrp.pid")).arg("upgrade");
-        let mut asking = asking.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        lab.wait(LIMIT, moment, || node.count_log(moment) > 0);
-        assert!(node.stop(LIMIT).success(), "{moment}");
-        let status = asking.wait().unwrap().code();
-        assert!(matches!(status, Some(0 | 1 | 3)), "{moment}: {status:?}");
-        assert!(!node.has_address("10.0.0.100/24"), "{moment}");
+        let mut command = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
+        command.arg("-r").arg(node.directory().join("vrrp.pid")).arg("upgrade");
+        let mut command = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+        lab.wait(LIMIT, log_line, || node.count_log(log_line) > 0);
+        assert!(node.stop(LIMIT).success(), "{log_line}");
+        let status = command.wait().unwrap().code();
+        assert!(matches!(status, Some(0 | 1 | 3)), "{log_line}: {status:?}");
+        assert!(!node.has_address("10.0.0.100/24"), "{log_line}");
         assert_eq!(
             std::fs::read_dir(node.directory()).unwrap().count(),
             2,
-            "{moment}: the program and its file"
+            "{log_line}: the program and its file"
         );
     }
 }
@@ -267,7 +266,7 @@ mod exclusive {
     #[test]
     fn a_program_that_fails_after_it_has_taken_over_gives_the_place_back() {
         let lab = Lab::new(1);
-        let node = lab.place(1).start_copy(&Protocol::V2.configuration(1, HIGH, &[]), &[]);
+        let node = lab.host(1).start_copy(&Protocol::V2.configuration(1, HIGH, &[]), &[]);
         wait_for_vip(&lab, &node, Protocol::V2);
         for (trial, then) in FAILING {
             node.save_binary();
@@ -284,7 +283,7 @@ mod exclusive {
             node.restore_binary();
         }
         assert!(node.has_address("10.0.0.100/24"));
-        assert_eq!(node.place().count_removals("10.0.0.100/24"), 0, "the address was never away");
+        assert_eq!(node.host().count_removals("10.0.0.100/24"), 0, "the address was never away");
         assert_eq!(run_command(&node, &["upgrade"]).0, Some(0));
         assert!(node.stop(LIMIT).success());
     }
@@ -293,9 +292,9 @@ mod exclusive {
     fn a_program_that_dies_after_it_has_taken_over_is_followed_by_the_one_before() {
         let lab = Lab::new(1);
         for (dies, how) in DYING {
-            let node = lab.place(1).start_copy(&Protocol::V2.configuration(1, HIGH, &[]), &[]);
+            let node = lab.host(1).start_copy(&Protocol::V2.configuration(1, HIGH, &[]), &[]);
             wait_for_vip(&lab, &node, Protocol::V2);
-            let removed = node.place().count_removals("10.0.0.100/24");
+            let removed = node.host().count_removals("10.0.0.100/24");
             node.save_binary();
             let directory = node.directory().display();
             let script = format!(
@@ -316,7 +315,7 @@ mod exclusive {
             // A further upgrade takes place in the process that the rollback left running.
             assert_eq!(run_command(&node, &["upgrade"]).0, Some(0), "{how}");
             assert_eq!(
-                node.place().count_removals("10.0.0.100/24"),
+                node.host().count_removals("10.0.0.100/24"),
                 removed,
                 "{how}: the address was never away"
             );

@@ -22,7 +22,7 @@ fn instance(name: &str, vrid: u8, address: &str) -> String {
 fn without_ipvs_only_the_balanced_instance_is_in_fault() {
     let lab = Lab::new(1);
     let text = instance("BALANCES", 51, "10.0.0.100/24") + &instance("OTHER", 52, "10.0.0.101/24") + BALANCED;
-    let node = lab.place(1).start(Program::Subject, &text);
+    let node = lab.host(1).start(Program::Subject, &text);
     // If this kernel does have IPVS, the virtual server works. The guest tests cover that case.
     let balances = || std::path::Path::new("/proc/net/ip_vs").exists();
     lab.wait(LIMIT, "the missing IPVS is logged", || {
@@ -46,7 +46,7 @@ fn without_ipvs_only_the_balanced_instance_is_in_fault() {
 #[test]
 fn an_instance_waits_for_its_ipvs_table_and_logs_why() {
     let lab = Lab::new(1);
-    let node = lab.place(1).start(Program::Subject, &(instance("OTHER", 52, "10.0.0.101/24") + BALANCED));
+    let node = lab.host(1).start(Program::Subject, &(instance("OTHER", 52, "10.0.0.101/24") + BALANCED));
     lab.wait(LIMIT, "the process runs", || {
         node.count_log("Startup complete") == 1 && node.checker().is_some()
     });

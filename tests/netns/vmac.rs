@@ -7,7 +7,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 
 use crate::capture::Frames;
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::namespace::write_sysctl;
 use crate::node::{Host, Program};
@@ -51,14 +51,14 @@ fn xmit_base_keeps_adverts_on_the_parent_and_announces_from_the_vmac() {
 
 #[test]
 fn a_stop_removes_the_vmac_and_puts_every_setting_back() {
-    differs("a_stop_removes_the_vmac_and_puts_every_setting_back", || {
+    fails_in_keepalived("a_stop_removes_the_vmac_and_puts_every_setting_back", || {
         let lab = Lab::new(1);
-        let place = lab.place(1);
-        place.namespace().inside(|| write_sysctl("net/ipv4/conf/all/rp_filter", "2"));
-        let (settings, links) = (place.settings(), links(&place));
-        let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
+        let host = lab.host(1);
+        host.namespace().inside(|| write_sysctl("net/ipv4/conf/all/rp_filter", "2"));
+        let (settings, links) = (host.settings(), links(&host));
+        let node = host.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
         wait_for_vip(&lab, &node, Protocol::V3);
-        let now = place.settings();
+        let now = host.settings();
         for set in [
             "net/ipv4/conf/eth0/arp_ignore = 1",
             "net/ipv4/conf/eth0/arp_filter = 1",
@@ -74,116 +74,112 @@ fn a_stop_removes_the_vmac_and_puts_every_setting_back() {
             assert!(now.contains(set), "{set} is missing: {:#?}", now.difference(&settings));
         }
         assert!(node.stop(LIMIT).success());
-        assert_eq!(self::links(&place), links);
-        assert_eq!(place.settings(), settings);
+        assert_eq!(self::links(&host), links);
+        assert_eq!(host.settings(), settings);
     });
 }
 
 #[test]
 fn changed_vmac_sysctls_are_restored_and_logged_once() {
-    differs("changed_vmac_sysctls_are_restored_and_logged_once", || {
+    fails_in_keepalived("changed_vmac_sysctls_are_restored_and_logged_once", || {
         let lab = Lab::new(1);
-        let place = lab.place(1);
-        place.ip("link add eth7 type veth peer name eth8");
-        let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
+        let host = lab.host(1);
+        host.ip("link add eth7 type veth peer name eth8");
+        let node = host.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
         wait_for_vip(&lab, &node, Protocol::V3);
-        let set = |name: &str, value: &str| place.namespace().inside(|| write_sysctl(name, value));
+        let set = |name: &str, value: &str| host.namespace().inside(|| write_sysctl(name, value));
         // udev does this for a new interface, and `sysctl --system` for all interfaces.
         set("net/ipv4/conf/vrrp.51/rp_filter", "1");
         set("net/ipv4/conf/all/rp_filter", "2");
         set("net/ipv4/conf/eth0/arp_ignore", "0");
         let kept = [("vrrp.51/rp_filter", "0"), ("all/rp_filter", "0"), ("eth0/arp_ignore", "1")];
-        let is = |name: &str, value: &str| place.sysctl(&format!("net/ipv4/conf/{name}")) == value;
+        let is = |name: &str, value: &str| host.sysctl(&format!("net/ipv4/conf/{name}")) == value;
         lab.wait(LIMIT, "the settings are restored", || kept.iter().all(|(name, value)| is(name, value)));
         lab.wait(LIMIT, "eth7 is as strict as all was to be", || is("eth7/rp_filter", "2"));
         assert!(lab.resolve_mac("10.0.0.100").is_some());
         node.assert_logged("another process set", 1);
         assert!(node.stop(LIMIT).success());
-        assert_eq!(
-            place.sysctl("net/ipv4/conf/all/rp_filter"),
-            "2",
-            "the value that was last set externally"
-        );
+        assert_eq!(host.sysctl("net/ipv4/conf/all/rp_filter"), "2", "the value that was last set externally");
     });
 }
 
 #[test]
 fn the_reverse_path_filter_of_a_third_interface_stays_as_strict_as_all_was() {
-    differs("the_reverse_path_filter_of_a_third_interface_stays_as_strict_as_all_was", || {
+    fails_in_keepalived("the_reverse_path_filter_of_a_third_interface_stays_as_strict_as_all_was", || {
         let lab = Lab::new(1);
-        let place = lab.place(1);
-        place.ip("link add eth7 type veth peer name eth8");
-        place.ip("address add 10.7.0.1/24 dev eth7");
-        place.ip("link set eth8 up");
-        place.ip("link set eth7 up");
-        place.namespace().inside(|| write_sysctl("net/ipv4/conf/all/rp_filter", "1"));
-        let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
+        let host = lab.host(1);
+        host.ip("link add eth7 type veth peer name eth8");
+        host.ip("address add 10.7.0.1/24 dev eth7");
+        host.ip("link set eth8 up");
+        host.ip("link set eth7 up");
+        host.namespace().inside(|| write_sysctl("net/ipv4/conf/all/rp_filter", "1"));
+        let node = host.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
         wait_for_vip(&lab, &node, Protocol::V3);
-        assert!(place.settings().contains("net/ipv4/conf/eth7/rp_filter = 1"));
+        assert!(host.settings().contains("net/ipv4/conf/eth7/rp_filter = 1"));
     });
 }
 
 #[test]
 fn a_killed_worker_s_successor_takes_the_vmac_over_and_puts_the_settings_back() {
-    differs("a_killed_worker_s_successor_takes_the_vmac_over_and_puts_the_settings_back", || {
+    fails_in_keepalived("a_killed_worker_s_successor_takes_the_vmac_over_and_puts_the_settings_back", || {
         let pair = Pair::settled_with(Protocol::V3, SubjectIs::Master, &["use_vmac"], &["use_vmac"]);
-        let place = pair.master.place();
-        let before = place.output("ip -o link show vrrp.51");
+        let host = pair.master.host();
+        let before = host.output("ip -o link show vrrp.51");
         let worker = pair.master.worker().expect("the vrrp pid file names a process");
         kill(worker, Signal::SIGKILL).unwrap();
         let replaced = || pair.master.worker().is_some_and(|now| now != worker);
         pair.lab.wait(LIMIT, "another worker runs", replaced);
-        let serves = || {
+        let holds_vip = || {
             pair.master.has_address("10.0.0.100/24") && pair.backup.count_log("Entering MASTER STATE") == 0
         };
-        pair.lab.assert_holds(pair.master_down() * 2, "node 1 has the address, node 2 is BACKUP", serves);
-        assert_eq!(place.output("ip -o link show vrrp.51"), before, "the VMAC is not recreated");
+        pair.lab.assert_holds(pair.master_down() * 2, "node 1 has the address, node 2 is BACKUP", holds_vip);
+        assert_eq!(host.output("ip -o link show vrrp.51"), before, "the VMAC is not recreated");
         assert!(pair.master.stop(LIMIT).success());
-        assert!(!links(place).contains("vrrp.51"));
-        assert!(place.settings().contains("net/ipv4/conf/eth0/arp_ignore = 0"));
-        assert!(place.settings().contains("net/ipv4/conf/eth0/arp_filter = 0"));
+        assert!(!links(host).contains("vrrp.51"));
+        assert!(host.settings().contains("net/ipv4/conf/eth0/arp_ignore = 0"));
+        assert!(host.settings().contains("net/ipv4/conf/eth0/arp_filter = 0"));
     });
 }
 
 #[test]
 fn a_vmac_that_a_crashed_daemon_left_is_taken_over_up_or_down() {
-    differs("a_vmac_that_a_crashed_daemon_left_is_taken_over_up_or_down", || {
+    fails_in_keepalived("a_vmac_that_a_crashed_daemon_left_is_taken_over_up_or_down", || {
         let lab = Lab::new(1);
-        let place = lab.place(1);
-        place.ip("link add link eth0 name left address 00:00:5e:00:01:33 type macvlan mode private");
-        let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
+        let host = lab.host(1);
+        host.ip("link add link eth0 name left address 00:00:5e:00:01:33 type macvlan mode private");
+        let node = host.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
         wait_for_vip(&lab, &node, Protocol::V3);
-        assert_eq!(links(&place), BTreeSet::from(["eth0", "left", "lo"].map(str::to_owned)));
+        assert_eq!(links(&host), BTreeSet::from(["eth0", "left", "lo"].map(str::to_owned)));
         assert!(node.stop(LIMIT).success());
-        assert!(!links(&place).contains("left"));
+        assert!(!links(&host).contains("left"));
     });
 }
 
 #[test]
 fn a_name_that_another_interface_has_is_left_to_it() {
     let lab = Lab::new(1);
-    let place = lab.place(1);
-    place.ip("link add vrrp.51 type veth peer name other");
-    let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
+    let host = lab.host(1);
+    host.ip("link add vrrp.51 type veth peer name other");
+    let node = host.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
     wait_for_vip(&lab, &node, Protocol::V3);
-    assert!(address_is_on(&place, "vrrp1.51"));
+    assert!(address_is_on(&host, "vrrp1.51"));
     assert!(node.stop(LIMIT).success());
-    assert_eq!(links(&place), BTreeSet::from(["eth0", "lo", "other", "vrrp.51"].map(str::to_owned)));
+    assert_eq!(links(&host), BTreeSet::from(["eth0", "lo", "other", "vrrp.51"].map(str::to_owned)));
 }
 
 #[test]
 fn a_reload_brings_a_vmac_and_takes_it_away() {
     let lab = Lab::new(1);
-    let place = lab.place(1);
+    let host = lab.host(1);
     let configuration = |lines: &[&str]| Protocol::V3.configuration(1, HIGH, lines);
-    let node = place.start(Program::Subject, &configuration(&[]));
+    let node = host.start(Program::Subject, &configuration(&[]));
     wait_for_vip(&lab, &node, Protocol::V3);
-    assert!(address_is_on(&place, "eth0"));
+    assert!(address_is_on(&host, "eth0"));
     for (lines, device) in [(&["use_vmac"][..], "vrrp.51"), (&[], "eth0"), (&["use_vmac lan"], "lan")] {
         node.write_configuration(&configuration(lines));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the address moves", || address_is_on(&place, device));
-        let vmacs = links(&place).into_iter().filter(|name| !["eth0", "lo"].contains(&name.as_str()));
+        lab.wait(LIMIT, "the address moves", || address_is_on(&host, device));
+        let vmacs = links(&host).into_iter().filter(|name| !["eth0", "lo"].contains(&name.as_str()));
         let wanted: Vec<&str> = (device != "eth0").then_some(device).into_iter().collect();
         assert_eq!(vmacs.collect::<Vec<_>>(), wanted);
     }
@@ -193,39 +189,39 @@ fn a_reload_brings_a_vmac_and_takes_it_away() {
 #[test]
 fn a_vmac_follows_a_parent_that_is_recreated() {
     let lab = Lab::new(1);
-    let place = lab.place(1);
-    let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
+    let host = lab.host(1);
+    let node = host.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
     wait_for_vip(&lab, &node, Protocol::V3);
-    place.ip("link del eth0");
+    host.ip("link del eth0");
     lab.wait(LIMIT, "FAULT", || {
-        node.count_log("Entering FAULT STATE") == 1 && !links(&place).contains("vrrp.51")
+        node.count_log("Entering FAULT STATE") == 1 && !links(&host).contains("vrrp.51")
     });
     lab.reconnect(1);
-    lab.wait(LIMIT, "the node is MASTER on a new VMAC", || address_is_on(&place, "vrrp.51"));
-    assert!(place.settings().contains("net/ipv4/conf/eth0/arp_ignore = 1"));
+    lab.wait(LIMIT, "the node is MASTER on a new VMAC", || address_is_on(&host, "vrrp.51"));
+    assert!(host.settings().contains("net/ipv4/conf/eth0/arp_ignore = 1"));
 }
 
 #[test]
 fn a_deleted_vmac_is_recreated() {
     let lab = Lab::new(1);
-    let place = lab.place(1);
-    let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
+    let host = lab.host(1);
+    let node = host.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
     wait_for_vip(&lab, &node, Protocol::V3);
-    place.ip("link del vrrp.51");
+    host.ip("link del vrrp.51");
     lab.wait(LIMIT, "FAULT", || node.count_log("Entering FAULT STATE") == 1);
-    lab.wait(LIMIT, "the node holds the VIP again", || address_is_on(&place, "vrrp.51"));
-    assert!(place.settings().contains("net/ipv4/conf/vrrp.51/rp_filter = 0"));
+    lab.wait(LIMIT, "the node holds the VIP again", || address_is_on(&host, "vrrp.51"));
+    assert!(host.settings().contains("net/ipv4/conf/vrrp.51/rp_filter = 0"));
 }
 
 #[test]
 fn a_renamed_vmac_gets_its_name_and_its_vip_back() {
-    differs("a_renamed_vmac_gets_its_name_and_its_vip_back", || {
+    fails_in_keepalived("a_renamed_vmac_gets_its_name_and_its_vip_back", || {
         let lab = Lab::new(1);
-        let place = lab.place(1);
-        let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
+        let host = lab.host(1);
+        let node = host.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
         wait_for_vip(&lab, &node, Protocol::V3);
-        place.ip("link set vrrp.51 name other");
-        let back = || address_is_on(&place, "vrrp.51") && !links(&place).contains("other");
+        host.ip("link set vrrp.51 name other");
+        let back = || address_is_on(&host, "vrrp.51") && !links(&host).contains("other");
         lab.wait(LIMIT, "the node holds the VIP again", back);
     });
 }
@@ -233,26 +229,26 @@ fn a_renamed_vmac_gets_its_name_and_its_vip_back() {
 #[test]
 fn a_vmac_that_is_set_down_holds_its_instance_in_fault_until_it_is_up() {
     let lab = Lab::new(1);
-    let place = lab.place(1);
-    let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
+    let host = lab.host(1);
+    let node = host.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
     wait_for_vip(&lab, &node, Protocol::V3);
-    place.ip("link set vrrp.51 down");
+    host.ip("link set vrrp.51 down");
     lab.wait(LIMIT, "FAULT", || {
         node.count_log("Entering FAULT STATE") == 1 && !node.has_address("10.0.0.100/24")
     });
     lab.assert_holds(LIMIT / 2, "the node stays in FAULT", || node.count_log("Entering BACKUP STATE") == 1);
-    place.ip("link set vrrp.51 up");
-    lab.wait(LIMIT, "the node holds the VIP again", || address_is_on(&place, "vrrp.51"));
+    host.ip("link set vrrp.51 up");
+    lab.wait(LIMIT, "the node holds the VIP again", || address_is_on(&host, "vrrp.51"));
 }
 
 #[test]
 fn garp_extra_if_announces_on_the_vmacs_that_no_advert_leaves_by() {
-    differs("garp_extra_if_announces_on_the_vmacs_that_no_advert_leaves_by", || {
+    fails_in_keepalived("garp_extra_if_announces_on_the_vmacs_that_no_advert_leaves_by", || {
         let lines = ["use_vmac", "vmac_xmit_base", "garp_extra_if 1", "garp_master_delay 1"];
         let pair =
             Pair::settled_with(Protocol::V3, SubjectIs::Master, &lines, &["use_vmac", "vmac_xmit_base"]);
-        let serves = || pair.master.has_address("10.0.0.100/24");
-        pair.lab.assert_holds(Duration::from_secs(4), "node 1 holds the VIP", serves);
+        let holds_vip = || pair.master.has_address("10.0.0.100/24");
+        pair.lab.assert_holds(Duration::from_secs(4), "node 1 holds the VIP", holds_vip);
         let frames = pair.validated_frames();
         let sent: Vec<_> = frames.announcements.iter().filter(|sent| sent.address == "10.0.0.100").collect();
         let alone = sent.windows(2).filter(|two| two[1].at - two[0].at > Duration::from_millis(800)).count();
@@ -305,12 +301,12 @@ fn port_of(pair: &Pair, mac: &str) -> Option<String> {
 }
 
 /// Returns the names of all interfaces of a host.
-fn links(place: &Host) -> BTreeSet<String> {
-    let lines = place.output("ip -o link");
+fn links(host: &Host) -> BTreeSet<String> {
+    let lines = host.output("ip -o link");
     let name = |line: &str| line.split(": ").nth(1)?.split('@').next().map(str::to_owned);
     lines.lines().filter_map(name).collect()
 }
 
-fn address_is_on(place: &Host, device: &str) -> bool {
-    place.output(&format!("ip -o address show dev {device}")).contains("10.0.0.100/24")
+fn address_is_on(host: &Host, device: &str) -> bool {
+    host.output(&format!("ip -o address show dev {device}")).contains("10.0.0.100/24")
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::namespace::write_sysctl;
 use crate::node::Program;
@@ -62,7 +62,7 @@ fn mld_reports_of_a_vmac_leave_by_its_parent() {
 fn a_vmac_does_not_answer_for_the_address_of_its_parent() {
     let lab = Lab::new(1);
     let tap = Tap::new(&lab);
-    let node = lab.place(1).start(Program::Subject, &Protocol::V3Ipv6.configuration(1, HIGH, &["use_vmac"]));
+    let node = lab.host(1).start(Program::Subject, &Protocol::V3Ipv6.configuration(1, HIGH, &["use_vmac"]));
     wait_for_vip(&lab, &node, Protocol::V3Ipv6);
     lab.bridge.output("ping -c 1 -W 1 fe80::ff:fe00:1%br0");
     let answer = "neighbour advertisement of the parent";
@@ -74,23 +74,23 @@ fn a_vmac_does_not_answer_for_the_address_of_its_parent() {
 /// address with the virtual MAC address, which moves in a failover.
 #[test]
 fn a_vmac_sends_no_solicitation_from_the_address_of_its_parent() {
-    differs("a_vmac_sends_no_solicitation_from_the_address_of_its_parent", || {
+    fails_in_keepalived("a_vmac_sends_no_solicitation_from_the_address_of_its_parent", || {
         let lab = Lab::new(1);
         let tap = Tap::new(&lab);
-        let place = lab.place(1);
-        let node = place.start(Program::Subject, &Protocol::V3Ipv6.configuration(1, HIGH, &["use_vmac"]));
+        let host = lab.host(1);
+        let node = host.start(Program::Subject, &Protocol::V3Ipv6.configuration(1, HIGH, &["use_vmac"]));
         wait_for_vip(&lab, &node, Protocol::V3Ipv6);
-        place.namespace().inside(|| write_sysctl("net/ipv6/neigh/vrrp.51/delay_first_probe_time", "1"));
+        host.namespace().inside(|| write_sysctl("net/ipv6/neigh/vrrp.51/delay_first_probe_time", "1"));
         lab.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
         // The reply leaves through the VMAC once the parent has no route to the sender.
-        place.ip("address del 2001:db8::1/64 dev eth0");
-        let neighbour = || place.ip_output("-6 neighbour show dev vrrp.51");
+        host.ip("address del 2001:db8::1/64 dev eth0");
+        let neighbour = || host.ip_output("-6 neighbour show dev vrrp.51");
         lab.bridge.output("ping -c 1 -W 1 2001:db8::100");
         assert!(neighbour().contains("2001:db8::fe"), "{}", neighbour());
-        let is_judged = || !["DELAY", "PROBE"].iter().any(|state| neighbour().contains(state));
-        lab.wait(LIMIT, "the neighbour probe has finished", is_judged);
-        let question = "neighbour solicitation of the parent";
-        assert!(!kernel_packets_from(&tap, VIRTUAL).contains(&question));
+        let is_resolved = || !["DELAY", "PROBE"].iter().any(|state| neighbour().contains(state));
+        lab.wait(LIMIT, "the neighbour probe has finished", is_resolved);
+        let solicitation = "neighbour solicitation of the parent";
+        assert!(!kernel_packets_from(&tap, VIRTUAL).contains(&solicitation));
     });
 }
 
@@ -98,7 +98,7 @@ fn reports_leave_by_the_parent(protocol: Protocol, report: &str) {
     let lab = Lab::new(1);
     let tap = Tap::new(&lab);
     let before = kernel_packets_from(&tap, PARENT).len();
-    let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &["use_vmac"]));
+    let node = lab.host(1).start(Program::Subject, &protocol.configuration(1, HIGH, &["use_vmac"]));
     wait_for_vip(&lab, &node, protocol);
     lab.wait(LIMIT, "the parent reports", || kernel_packets_from(&tap, PARENT)[before..].contains(&report));
     // The firewall rules must survive a worker crash. keepalived is skipped, because it may ignore SIGTERM
@@ -109,16 +109,16 @@ fn reports_leave_by_the_parent(protocol: Protocol, report: &str) {
         lab.wait(LIMIT, "another worker runs", || node.worker().is_some_and(|now| now != worker));
     }
     assert!(node.stop(LIMIT).success());
-    let said = kernel_packets_from(&tap, VIRTUAL);
-    assert!(!said.contains(&report) && !said.contains(&"router solicitation"), "{said:?}");
-    assert_eq!(lab.place(1).output("nft list ruleset"), "");
+    let output = kernel_packets_from(&tap, VIRTUAL);
+    assert!(!output.contains(&report) && !output.contains(&"router solicitation"), "{output:?}");
+    assert_eq!(lab.host(1).output("nft list ruleset"), "");
 }
 
 #[test]
 fn missing_nftables_is_logged_once_and_the_vmac_works() {
     let lab = Lab::new(1);
     let text = Protocol::V2.configuration(1, 255, &["use_vmac"]);
-    let node = lab.place(1).start_wrapped(&lacking(NO_NFTABLES), Program::Subject, &text);
+    let node = lab.host(1).start_wrapped(&lacking(NO_NFTABLES), Program::Subject, &text);
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     assert!(node.stop(LIMIT).success());
     let reported =

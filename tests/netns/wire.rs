@@ -30,6 +30,7 @@ impl Wire {
 
 pub(crate) fn link_address(interface: &str) -> LinkAddr {
     let all = getifaddrs().unwrap();
-    let mut of_it = all.filter(|found| found.interface_name == interface).filter_map(|found| found.address);
-    *of_it.find_map(|address| address.as_link_addr().copied()).as_ref().expect("the interface exists")
+    let mut matching =
+        all.filter(|found| found.interface_name == interface).filter_map(|found| found.address);
+    *matching.find_map(|address| address.as_link_addr().copied()).as_ref().expect("the interface exists")
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use tempfile::TempDir;
 
-use crate::known_differences::differs;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::Program;
 use crate::pair::{Pair, SubjectIs};
@@ -16,20 +16,20 @@ use crate::script::executable;
 
 #[test]
 fn a_killed_worker_is_replaced_before_the_peer_misses_it() {
-    differs("a_killed_worker_is_replaced_before_the_peer_misses_it", || {
+    fails_in_keepalived("a_killed_worker_is_replaced_before_the_peer_misses_it", || {
         let pair = Pair::settled(Protocol::V2, SubjectIs::Master);
         let worker = pair.master.worker().expect("the vrrp pid file names a process");
         kill(worker, Signal::SIGKILL).unwrap();
         let killed = Instant::now();
         let replaced = || pair.master.worker().is_some_and(|now| now != worker);
         pair.lab.wait(Duration::from_secs(2), "another worker runs", replaced);
-        let serves = || {
+        let holds_vip = || {
             pair.master.has_address("10.0.0.100/24") && pair.backup.count_log("Entering MASTER STATE") == 0
         };
         let twice_its_down_time = pair.master_down() * 2;
-        pair.lab.assert_holds(twice_its_down_time, "node 1 has the address, node 2 is BACKUP", serves);
+        pair.lab.assert_holds(twice_its_down_time, "node 1 has the address, node 2 is BACKUP", holds_vip);
 
-        assert_eq!(pair.master.place().count_removals("10.0.0.100/24"), 0, "the address was never away");
+        assert_eq!(pair.master.host().count_removals("10.0.0.100/24"), 0, "the address was never away");
         let frames = pair.validated_frames();
         assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
         assert!(frames.longest_gap(1) < Duration::from_secs(3), "{:?}: {frames:#?}", killed.elapsed());
@@ -84,25 +84,25 @@ fn signals_that_ask_for_nothing_end_nothing() {
         pair.master.signal(signal);
         kill(worker, signal).unwrap();
     }
-    let serves = || pair.master.has_address("10.0.0.100/24") && pair.master.worker() == Some(worker);
-    pair.lab.assert_holds(pair.master_down(), "the same worker holds the VIP", serves);
+    let holds_vip = || pair.master.has_address("10.0.0.100/24") && pair.master.worker() == Some(worker);
+    pair.lab.assert_holds(pair.master_down(), "the same worker holds the VIP", holds_vip);
     assert_eq!(pair.backup.count_log("Entering MASTER STATE"), 0);
 }
 
 #[test]
 fn a_notify_script_that_was_queued_when_the_worker_died_runs_once() {
-    differs("a_notify_script_that_was_queued_when_the_worker_died_runs_once", || {
+    fails_in_keepalived("a_notify_script_that_was_queued_when_the_worker_died_runs_once", || {
         let directory = TempDir::new().unwrap();
         let log = directory.path().join("log");
         let body = format!("echo $1 >> {}; [ $1 = master ] || sleep 30", log.display());
-        let hook = executable(directory.path(), "hook", &body);
+        let notify = executable(directory.path(), "hook", &body);
         let lines =
-            ["backup", "master"].map(|state| format!("notify_{state} \"{} {state}\"", hook.display()));
+            ["backup", "master"].map(|state| format!("notify_{state} \"{} {state}\"", notify.display()));
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
         let output = || fs::read_to_string(&log).unwrap_or_default();
 
         let lab = Lab::new(1);
-        let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &lines));
+        let node = lab.host(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &lines));
         lab.wait(Duration::from_secs(5), "the node holds the VIP", || {
             node.count_log("Entering MASTER STATE") == 1
         });

@@ -9,14 +9,14 @@ mod daemon;
 #[path = "../balance/edits.rs"]
 mod edits;
 #[allow(dead_code, reason = "shared with tests/balance")]
+#[path = "../balance/harness.rs"]
+mod harness;
+#[allow(dead_code, reason = "shared with tests/balance")]
 #[path = "../balance/kernel.rs"]
 mod kernel;
 #[allow(dead_code, reason = "shared with tests/balance")]
 #[path = "../balance/outcome.rs"]
 mod outcome;
-#[allow(dead_code, reason = "shared with tests/balance")]
-#[path = "../balance/stage.rs"]
-mod stage;
 
 use std::env;
 use std::net::TcpListener;

@@ -16,13 +16,13 @@ use crate::harness::models::{address, instance, model};
 /// Measures the total outage and split brain time of the VIP, and checks that no instance in maintenance is
 /// MASTER.
 #[derive(Default)]
-struct Referee {
+struct Invariants {
     last: Option<(Instant, usize)>,
     outage: Duration,
     split_brain: Duration,
 }
 
-impl Observer for Referee {
+impl Observer for Invariants {
     fn observe(&mut self, step: &Step<'_>) {
         if matches!(step.cause, lan::Cause::Setup) {
             return;
@@ -53,7 +53,7 @@ fn command(number: u32, names: &[&str], task: OperatorAction) -> OperatorCommand
 }
 
 struct Lan {
-    sim: lan::Lan<Referee>,
+    sim: lan::Lan<Invariants>,
     commands: u32,
 }
 
@@ -61,7 +61,7 @@ impl Lan {
     /// Starts all nodes and waits until node 0 is the stable master.
     fn settled(seed: u64, texts: &[String]) -> Self {
         let machines = wire(texts.iter().map(|text| model(text))).unwrap();
-        let mut sim = lan::Lan::new(machines, seed, Referee::default()).unwrap();
+        let mut sim = lan::Lan::new(machines, seed, Invariants::default()).unwrap();
         (0..texts.len()).for_each(|host| sim.start(host).unwrap());
         sim.settle(secs(3_600)).unwrap();
         let mut lan = Self { sim, commands: 0 };
@@ -72,7 +72,7 @@ impl Lan {
 
     fn reset_times(&mut self) {
         let last = Some((self.sim.now(), self.owners().len()));
-        self.sim.observer = Referee { last, ..Referee::default() };
+        self.sim.observer = Invariants { last, ..Invariants::default() };
     }
 
     fn owners(&self) -> Vec<usize> {
@@ -95,8 +95,8 @@ impl Lan {
     fn command(&mut self, host: usize, task: OperatorAction) -> (TargetOutcome, Duration) {
         let began = self.sim.now();
         self.commands += 1;
-        let order = command(self.commands, &["VI"], task);
-        self.sim.send_command(host, order).unwrap();
+        let request = command(self.commands, &["VI"], task);
+        self.sim.send_command(host, request).unwrap();
         for _ in 0..100_000 {
             if let Some((number, steered)) = self.sim.answers(host).pop() {
                 assert_eq!(number, self.commands);
@@ -295,11 +295,11 @@ fn a_command_with_a_duration_expires() {
 #[test]
 fn a_command_is_rejected_while_another_is_in_progress() {
     let mut lan = Lan::settled(5, &pair(""));
-    let order = |number, task| command(number, &["VI"], task);
-    lan.sim.send_command(0, order(1, SWITCH)).unwrap();
+    let request = |number, task| command(number, &["VI"], task);
+    lan.sim.send_command(0, request(1, SWITCH)).unwrap();
     lan.run_for(secs(1));
     for task in [SWITCH, LEAVE, OperatorAction::Return, OperatorAction::LeaveMaintenance] {
-        lan.sim.send_command(0, order(2, task)).unwrap();
+        lan.sim.send_command(0, request(2, task)).unwrap();
         assert_eq!(lan.sim.answers(0), [(2, OperatorReply::Busy("VI".into()))]);
     }
     lan.run_for(secs(10));
@@ -315,7 +315,7 @@ fn under_random_faults_every_command_ends_and_one_node_recovers() {
         let mut texts = pair(more).to_vec();
         texts.push(instance("VI", 51, "eth0", 150, more));
         let machines = wire(texts.iter().map(|text| model(text))).unwrap();
-        let mut sim = lan::Lan::new(machines, seed, Referee::default()).unwrap();
+        let mut sim = lan::Lan::new(machines, seed, Invariants::default()).unwrap();
         sim.lateness = ms(3);
         (0..3).for_each(|host| sim.start(host).unwrap());
         let (mut given, mut answered, mut lost) = (0, 0, 0);

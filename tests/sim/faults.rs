@@ -222,7 +222,7 @@ fn a_reload_adds_and_takes_addresses_without_a_change_of_state() {
     lan.run_for(secs(10));
     let before = lan.now();
     for count in [3, 1, 5, 2] {
-        // The referee checks that the addresses held match the configuration.
+        // The invariant checks verify that the addresses held match the configuration.
         lan.reload(0, prio(200).addresses(count));
         lan.reload(1, prio(150).addresses(count));
         lan.run_for(secs(5));

@@ -18,14 +18,14 @@ use crate::harness::seeds::seeds;
 
 /// Checks after every event that no service runs on two nodes, including suspended nodes.
 #[derive(Default)]
-struct Referee {
+struct Invariants {
     seed: u64,
     /// Allows a service to run on two nodes, in tests where fencing is expected to be ineffective.
     allows_overlap: bool,
     last: Vec<String>,
 }
 
-impl Observer for Referee {
+impl Observer for Invariants {
     fn observe(&mut self, step: &Step<'_>) {
         if !matches!(step.cause, Cause::Setup) && std::env::var("SHOW").is_ok() {
             self.last.push(format!("{} host {} {:?} {:?}", step.at, step.host, step.cause, step.actions));
@@ -45,13 +45,13 @@ impl Observer for Referee {
     }
 }
 
-fn nodes(seed: u64) -> Lan<Referee> {
+fn nodes(seed: u64) -> Lan<Invariants> {
     nodes_of(seed, &fenced)
 }
 
-fn nodes_of(seed: u64, model: &dyn Fn(usize, u8) -> Model) -> Lan<Referee> {
+fn nodes_of(seed: u64, model: &dyn Fn(usize, u8) -> Model) -> Lan<Invariants> {
     let machines = wire([(0, 200), (1, 150), (2, 100)].map(|(own, priority)| model(own, priority))).unwrap();
-    let mut lan = Lan::new(machines, seed, Referee { seed, ..Referee::default() }).unwrap();
+    let mut lan = Lan::new(machines, seed, Invariants { seed, ..Invariants::default() }).unwrap();
     (0..3).for_each(|host| lan.start(host).unwrap());
     lan.run_for(secs(15));
     assert_eq!(active_node(&lan), Some(0));
@@ -59,19 +59,19 @@ fn nodes_of(seed: u64, model: &dyn Fn(usize, u8) -> Model) -> Lan<Referee> {
 }
 
 /// Returns the only node that holds the VIP, if it also runs both services.
-fn active_node(lan: &Lan<Referee>) -> Option<usize> {
+fn active_node(lan: &Lan<Invariants>) -> Option<usize> {
     let [holder] = lan.holders(address(51))[..] else { return None };
     lan.hosts()[holder.host].services().eq(["app", "fs"]).then_some(holder.host)
 }
 
 /// Whether `host` is waiting for another node to be fenced.
-fn is_waiting_for_fence(lan: &Lan<Referee>, host: usize) -> bool {
+fn is_waiting_for_fence(lan: &Lan<Invariants>, host: usize) -> bool {
     let engine = lan.hosts()[host].engine();
     engine.is_some_and(|engine| engine.statuses(0, 1)[0].1.waits_for_fence.is_some())
 }
 
 /// Runs until a node other than `before` is active. Returns that node and the time it took.
-fn await_next_active(lan: &mut Lan<Referee>, before: Option<usize>, limit: Duration) -> (usize, Duration) {
+fn await_next_active(lan: &mut Lan<Invariants>, before: Option<usize>, limit: Duration) -> (usize, Duration) {
     let began = lan.now();
     loop {
         lan.run_for(ms(10));
@@ -108,7 +108,7 @@ fn two_takeovers_fence_a_dead_node_once() {
         let second = VrrpTakeover { name, members, above: Vec::new(), below: Vec::new(), ..first.clone() };
         Model { takeovers: vec![first, second], ..model(&text) }
     };
-    let mut lan = Lan::new(wire([(0, 200), (1, 150)].map(with)).unwrap(), 1, Referee::default()).unwrap();
+    let mut lan = Lan::new(wire([(0, 200), (1, 150)].map(with)).unwrap(), 1, Invariants::default()).unwrap();
     (0..2).for_each(|host| lan.start(host).unwrap());
     lan.run_for(secs(15));
     assert_eq!((active_node(&lan), lan.holders(address(52))[0].host), (Some(0), 0));
@@ -135,10 +135,10 @@ fn an_orderly_handover_causes_no_fencing() {
 
 #[test]
 fn preemption_moves_the_services_without_fencing() {
-    for habit in [AgentBehavior::Works, AgentBehavior::Sluggish] {
+    for behavior in [AgentBehavior::Works, AgentBehavior::Sluggish] {
         let mut lan = nodes_of(1, &|own, priority| preempting(fenced(own, priority)));
         for (host, service) in (0..3).flat_map(|host| [(host, "fs"), (host, "app")]) {
-            lan.set_agent(host, service, takeover::Task::Stop, habit).unwrap();
+            lan.set_agent(host, service, takeover::Task::Stop, behavior).unwrap();
         }
         lan.stop(0).unwrap();
         await_next_active(&mut lan, Some(0), secs(12));
@@ -210,7 +210,8 @@ fn a_yielding_master_resumes_if_the_challenger_cannot_take_over() {
             Arc::make_mut(takeover.lease.as_mut().unwrap()).on_loss = StoreLoss::Keep;
             model
         };
-        let mut lan = Lan::new(wire([(0, 200), (1, 100)].map(slow)).unwrap(), 1, Referee::default()).unwrap();
+        let mut lan =
+            Lan::new(wire([(0, 200), (1, 100)].map(slow)).unwrap(), 1, Invariants::default()).unwrap();
         lan.start(1).unwrap();
         lan.run_for(secs(15));
         for service in ["disk", "fs", "app"] {
@@ -352,9 +353,9 @@ fn removing_the_lease_keeps_the_fencing_record_of_running_services() {
 
 #[test]
 fn failed_fencing_blocks_the_takeover_until_an_operator_confirms_it() {
-    for habit in [AgentBehavior::Fails, AgentBehavior::Hangs] {
+    for behavior in [AgentBehavior::Fails, AgentBehavior::Hangs] {
         let mut lan = nodes(1);
-        lan.fence_agents = habit;
+        lan.fence_agents = behavior;
         lan.crash(0).unwrap();
         let mut tried = [false; 3];
         for _ in 0..1_000 {
@@ -362,7 +363,7 @@ fn failed_fencing_blocks_the_takeover_until_an_operator_confirms_it() {
             assert_eq!(active_node(&lan), None);
             (0..3).for_each(|host| tried[host] |= is_waiting_for_fence(&lan, host));
         }
-        assert_eq!(tried, [false, true, true], "{habit:?}: each lets the other one try");
+        assert_eq!(tried, [false, true, true], "{behavior:?}: each lets the other one try");
         // The confirmation may go to any node, whether or not it holds the lease at that moment.
         let (task, names) = (OperatorAction::ConfirmFenced, vec!["node0".to_owned()]);
         lan.send_command(
@@ -421,7 +422,7 @@ fn with_keep_services_stay_on_the_master_while_etcd_is_down() {
         model
     };
     let machines = wire([(0, 200), (1, 150), (2, 100)].map(|(own, priority)| keeps(own, priority))).unwrap();
-    let mut lan = Lan::new(machines, 1, Referee::default()).unwrap();
+    let mut lan = Lan::new(machines, 1, Invariants::default()).unwrap();
     (0..3).for_each(|host| lan.start(host).unwrap());
     lan.run_for(secs(15));
     lan.store.is_down = true;
@@ -492,7 +493,7 @@ fn removing_the_fence_answers_a_pending_confirmation() {
 
 #[test]
 fn under_random_faults_no_service_runs_twice_and_one_node_recovers() {
-    let mut shots = 0;
+    let mut fencings = 0;
     for seed in seeds(200) {
         let preempts = |own, priority| preempting(fenced(own, priority));
         let model: &dyn Fn(usize, u8) -> Model = if seed % 2 == 0 { &fenced } else { &preempts };
@@ -507,13 +508,13 @@ fn under_random_faults_no_service_runs_twice_and_one_node_recovers() {
                 }
                 1 => {
                     let task = [takeover::Task::Start, takeover::Task::Stop][random.below(2)];
-                    let habit = [
+                    let behavior = [
                         AgentBehavior::Works,
                         AgentBehavior::Works,
                         AgentBehavior::Fails,
                         AgentBehavior::Hangs,
                     ][random.below(4)];
-                    lan.set_agent(random.below(3), ["fs", "app"][random.below(2)], task, habit).unwrap();
+                    lan.set_agent(random.below(3), ["fs", "app"][random.below(2)], task, behavior).unwrap();
                 }
                 _ => inject_fault(&mut lan, &mut random, model),
             }
@@ -532,7 +533,7 @@ fn under_random_faults_no_service_runs_twice_and_one_node_recovers() {
         await_next_active(&mut lan, None, secs(60));
         lan.run_for(secs(60));
         assert!(active_node(&lan).is_some(), "seed {seed}");
-        shots += lan.fence_count;
+        fencings += lan.fence_count;
     }
-    assert!(shots > 0, "no node was ever fenced");
+    assert!(fencings > 0, "no node was ever fenced");
 }

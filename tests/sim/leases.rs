@@ -21,7 +21,7 @@ pub(crate) const RECOVERY_LIMIT: Duration = secs(13);
 /// Checks after every event that at most one node holds each VIP. Suspended nodes do not count, because they
 /// do not respond.
 #[derive(Default)]
-pub(crate) struct Referee {
+pub(crate) struct Invariants {
     pub(crate) seed: u64,
     /// The VRIDs whose VIPs are checked for split brain in addition to that of VRID 51.
     pub(crate) others: Vec<u8>,
@@ -35,15 +35,15 @@ pub(crate) struct Referee {
     last: Vec<String>,
 }
 
-impl Referee {
+impl Invariants {
     pub(crate) fn new(seed: u64) -> Self {
         Self { seed, ..Self::default() }
     }
 }
 
-impl Observer for Referee {
+impl Observer for Invariants {
     fn observe(&mut self, step: &Step<'_>) {
-        let answers = |life| !matches!(life, HostState::Off | HostState::Suspended);
+        let answers = |state| !matches!(state, HostState::Off | HostState::Suspended);
         let who_has = |vrid: &u8| -> Vec<usize> {
             let has = |one: &vrrpd_simulate::lan::Host| {
                 answers(one.state()) && one.holds_since(address(*vrid)).is_some()
@@ -81,29 +81,29 @@ impl Observer for Referee {
     }
 }
 
-fn nodes(seed: u64) -> Lan<Referee> {
+fn nodes(seed: u64) -> Lan<Invariants> {
     nodes_with(StoreLoss::Release, seed)
 }
 
-pub(crate) fn nodes_with(on_loss: StoreLoss, seed: u64) -> Lan<Referee> {
+pub(crate) fn nodes_with(on_loss: StoreLoss, seed: u64) -> Lan<Invariants> {
     nodes_of(seed, &|_, priority| leased_with(on_loss, priority, ""))
 }
 
-pub(crate) fn nodes_of(seed: u64, model: &dyn Fn(usize, u8) -> Model) -> Lan<Referee> {
+pub(crate) fn nodes_of(seed: u64, model: &dyn Fn(usize, u8) -> Model) -> Lan<Invariants> {
     let machines = wire([200, 150, 100].map(|priority| model(0, priority))).unwrap();
-    let mut lan = Lan::new(machines, seed, Referee::new(seed)).unwrap();
+    let mut lan = Lan::new(machines, seed, Invariants::new(seed)).unwrap();
     (0..3).for_each(|host| lan.start(host).unwrap());
     lan.run_for(secs(10));
     assert_eq!(holders(&lan), [0]);
     lan
 }
 
-pub(crate) fn holders(lan: &Lan<Referee>) -> Vec<usize> {
+pub(crate) fn holders(lan: &Lan<Invariants>) -> Vec<usize> {
     lan.holders(address(51)).into_iter().map(|holder| holder.host).collect()
 }
 
 /// Runs until exactly one node holds the VIP. Returns that node and the time it took.
-pub(crate) fn await_one_holder(lan: &mut Lan<Referee>) -> (usize, Duration) {
+pub(crate) fn await_one_holder(lan: &mut Lan<Invariants>) -> (usize, Duration) {
     let began = lan.now();
     while lan.now().since(began) < secs(60) {
         lan.run_for(ms(10));
@@ -168,11 +168,12 @@ fn a_master_that_is_cut_off_from_peers_and_store_gives_the_address_up() {
 fn a_conflict_expires_while_a_node_waits_for_the_lease() {
     let versions = [(200, " version 3"), (100, " version 2")];
     let machines = wire(versions.map(|(priority, version)| leased(priority, version))).unwrap();
-    let mut lan = Lan::new(machines, 1, Referee::default()).unwrap();
+    let mut lan = Lan::new(machines, 1, Invariants::default()).unwrap();
     (0..2).for_each(|host| lan.start(host).unwrap());
     lan.run_for(secs(20));
-    let conflicts =
-        |lan: &Lan<Referee>| lan.hosts()[1].engine().unwrap().instances().next().unwrap().conflicts().count();
+    let conflicts = |lan: &Lan<Invariants>| {
+        lan.hosts()[1].engine().unwrap().instances().next().unwrap().conflicts().count()
+    };
     assert_eq!((holders(&lan), conflicts(&lan)), (vec![0], 1));
     lan.network.partition(0, &[&[0], &[1]]);
     lan.run_for(secs(60));
@@ -232,7 +233,7 @@ fn the_death_of_a_worker_costs_nothing_and_that_of_all_processes_a_lease() {
 }
 
 /// Starts two nodes with one service that starts before the VIP and one that starts after it.
-fn with_services() -> Lan<Referee> {
+fn with_services() -> Lan<Invariants> {
     let with = |priority| {
         let mut model = leased(priority, "");
         let text = instance("VI", 51, "eth0", priority, "") + SERVICES;
@@ -241,7 +242,7 @@ fn with_services() -> Lan<Referee> {
         model.takeovers[0].below = takeover.below;
         model
     };
-    let mut lan = Lan::new(wire([200, 100].map(with)).unwrap(), 1, Referee::default()).unwrap();
+    let mut lan = Lan::new(wire([200, 100].map(with)).unwrap(), 1, Invariants::default()).unwrap();
     (0..2).for_each(|host| lan.start(host).unwrap());
     lan.run_for(secs(10));
     assert_eq!(holders(&lan), [0]);
@@ -276,10 +277,10 @@ fn a_node_keeps_its_lease_until_its_services_have_stopped() {
 
 #[test]
 fn a_sync_group_has_one_lease_for_all_its_addresses() {
-    let referee = Referee { others: vec![52], ..Referee::default() };
-    let mut lan = Lan::new(wire([200, 100].map(grouped)).unwrap(), 1, referee).unwrap();
+    let invariants = Invariants { others: vec![52], ..Invariants::default() };
+    let mut lan = Lan::new(wire([200, 100].map(grouped)).unwrap(), 1, invariants).unwrap();
     (0..2).for_each(|host| lan.start(host).unwrap());
-    let both = |lan: &Lan<Referee>| {
+    let both = |lan: &Lan<Invariants>| {
         [51, 52].map(|vrid| lan.holders(address(vrid)).iter().map(|one| one.host).collect::<Vec<_>>())
     };
     lan.run_for(secs(15));
@@ -325,12 +326,13 @@ fn an_instance_that_joins_a_lease_brings_the_addresses_that_it_has() {
         takeover.members.extend(is_leased.then(|| "VJ".to_owned()));
         Model { takeovers: vec![takeover], ..model(&text) }
     };
-    let of =
-        |lan: &Lan<Referee>, vrid| lan.holders(address(vrid)).iter().map(|one| one.host).collect::<Vec<_>>();
+    let of = |lan: &Lan<Invariants>, vrid| {
+        lan.holders(address(vrid)).iter().map(|one| one.host).collect::<Vec<_>>()
+    };
     for seed in 0..40 {
-        let referee = Referee { seed, others: vec![52], ..Referee::default() };
+        let invariants = Invariants { seed, others: vec![52], ..Invariants::default() };
         let machines = wire([200, 100].map(|priority| with(priority, false))).unwrap();
-        let mut lan = Lan::new(machines, seed, referee).unwrap();
+        let mut lan = Lan::new(machines, seed, invariants).unwrap();
         (0..2).for_each(|host| lan.start(host).unwrap());
         lan.run_for(secs(10) + ms(seed * 25));
         assert_eq!([of(&lan, 51), of(&lan, 52)], [[0], [0]]);
@@ -355,11 +357,12 @@ fn an_instance_that_waits_for_its_lease_claims_when_it_comes_under_one_that_is_h
         let both = VrrpTakeover { members: vec!["VI".to_owned(), "VJ".to_owned()], ..first.clone() };
         Model { takeovers: if together { vec![both] } else { vec![first, second] }, ..model(&text) }
     };
-    let of =
-        |lan: &Lan<Referee>, vrid| lan.holders(address(vrid)).iter().map(|one| one.host).collect::<Vec<_>>();
-    let referee = Referee { others: vec![52], ..Referee::default() };
+    let of = |lan: &Lan<Invariants>, vrid| {
+        lan.holders(address(vrid)).iter().map(|one| one.host).collect::<Vec<_>>()
+    };
+    let invariants = Invariants { others: vec![52], ..Invariants::default() };
     let machines = wire([200, 100].map(|priority| with(priority, false))).unwrap();
-    let mut lan = Lan::new(machines, 1, referee).unwrap();
+    let mut lan = Lan::new(machines, 1, invariants).unwrap();
     (0..2).for_each(|host| lan.start(host).unwrap());
     lan.run_for(secs(15));
     assert_eq!([of(&lan, 51), of(&lan, 52)], [[0], [1]]);
@@ -403,8 +406,8 @@ fn a_thawed_machine_does_not_take_the_lease_back() {
 #[test]
 fn a_higher_priority_master_without_a_lease_wins_eventually() {
     let plain = Model { takeovers: Vec::new(), ..leased(200, "") };
-    let referee = Referee { excused: Some(1), ..Referee::default() };
-    let mut lan = Lan::new(wire([leased(100, ""), plain]).unwrap(), 1, referee).unwrap();
+    let invariants = Invariants { excused: Some(1), ..Invariants::default() };
+    let mut lan = Lan::new(wire([leased(100, ""), plain]).unwrap(), 1, invariants).unwrap();
     lan.start(0).unwrap();
     lan.run_for(secs(10));
     lan.network.partition(0, &[&[0], &[1]]);

@@ -13,17 +13,17 @@ use crate::harness::conf::{ms, secs};
 use crate::harness::faults::{inject_fault, repair_all};
 use crate::harness::models::{address, grouped, instance, leased, leased_with, model, preempting};
 use crate::harness::seeds::{seeds, single_seed};
-use crate::leases::{RECOVERY_LIMIT, Referee, await_one_holder, holders};
+use crate::leases::{Invariants, RECOVERY_LIMIT, await_one_holder, holders};
 
 /// Maximum outage in a handover: the new master's skew time and two etcd round trips.
 const MAX_HANDOVER_GAP: Duration = ms(450);
 
-fn nodes_of(models: Vec<Model>, seed: u64) -> Lan<Referee> {
-    Lan::new(wire(models).unwrap(), seed, Referee::new(seed)).unwrap()
+fn nodes_of(models: Vec<Model>, seed: u64) -> Lan<Invariants> {
+    Lan::new(wire(models).unwrap(), seed, Invariants::new(seed)).unwrap()
 }
 
 /// Creates two nodes and starts only the lower-priority one, which becomes MASTER.
-fn low_priority_master(seed: u64) -> Lan<Referee> {
+fn low_priority_master(seed: u64) -> Lan<Invariants> {
     let mut lan = nodes_of([200, 100].map(|priority| preempting(leased(priority, ""))).into(), seed);
     lan.start(1).unwrap();
     lan.run_for(secs(10) + ms(seed * 37));
@@ -32,16 +32,16 @@ fn low_priority_master(seed: u64) -> Lan<Referee> {
 }
 
 /// Runs for `time`. Returns the longest outage and how often the VIP moved.
-fn watch(lan: &mut Lan<Referee>, time: Duration) -> (Duration, u32) {
+fn watch(lan: &mut Lan<Invariants>, time: Duration) -> (Duration, u32) {
     watch_with(lan, time, Duration::MAX, |_| {})
 }
 
 /// Like [`watch`], but also calls `happen` when the time `after` has elapsed.
 fn watch_with(
-    lan: &mut Lan<Referee>,
+    lan: &mut Lan<Invariants>,
     time: Duration,
     after: Duration,
-    happen: impl Fn(&mut Lan<Referee>),
+    happen: impl Fn(&mut Lan<Invariants>),
 ) -> (Duration, u32) {
     let (mut none, mut longest, mut moves) = (Duration::ZERO, Duration::ZERO, 0);
     let mut last = holders(lan);
@@ -103,7 +103,7 @@ fn a_challenger_respects_preempt_delay() {
 /// process replaced.
 #[test]
 fn a_failing_challenger_causes_no_longer_outage_than_a_failing_master() {
-    let mut in_vain = 0;
+    let mut failed_attempts = 0;
     for seed in 0..80 {
         let mut lan = low_priority_master(seed);
         lan.start(0).unwrap();
@@ -123,10 +123,10 @@ fn a_failing_challenger_causes_no_longer_outage_than_a_failing_master() {
         assert!(moved <= 1 && holders(&lan).len() == 1, "seed {seed}: {moved}");
         if moved == 0 && !none.is_zero() {
             assert!(none < ms(4_700), "seed {seed}: {none:?}");
-            in_vain += 1;
+            failed_attempts += 1;
         }
     }
-    assert!(in_vain > 2, "{in_vain}");
+    assert!(failed_attempts > 2, "{failed_attempts}");
 }
 
 #[test]
@@ -234,7 +234,7 @@ fn a_sync_group_preempts_although_a_member_receives_no_adverts() {
     assert_eq!((holders(&lan), moves), (vec![0], 1), "{none:?}");
 }
 
-fn command(lan: &mut Lan<Referee>, host: usize, task: OperatorAction) {
+fn command(lan: &mut Lan<Invariants>, host: usize, task: OperatorAction) {
     let names = vec!["VI".to_owned()];
     lan.send_command(host, OperatorCommand { number: 1, names, task, remark: Arc::<CommandInfo>::default() })
         .unwrap();
@@ -323,7 +323,7 @@ fn a_handover_goes_to_the_challenger_and_not_to_a_third_node() {
 }
 
 /// Whether exactly one node holds the VIP, and no eligible node has a higher priority.
-fn is_settled(lan: &Lan<Referee>) -> bool {
+fn is_settled(lan: &Lan<Invariants>) -> bool {
     let priority = |host: usize| {
         let engine = lan.hosts()[host].engine().unwrap();
         let is_held = engine.statuses(0, 1)[0].1.ordered.is_some();

@@ -18,7 +18,7 @@ fn unix(lan: &Lan) -> Duration {
 }
 
 /// Returns a valid packet with priority 254 for node `to`, which tests then corrupt.
-fn good(lan: &Lan, to: usize) -> Packet {
+fn valid_packet(lan: &Lan, to: usize) -> Packet {
     let conf = &lan.nodes[to].conf;
     let source = own_address(conf.family, 9);
     let destination = if conf.unicast {
@@ -49,10 +49,10 @@ fn packet(
     destination: IpAddr,
 ) -> Packet {
     let advert = advert(conf, interval, vrid);
-    made(advert, &authentic(conf, interval, unix), [source, destination], unix)
+    encode(advert, &authentic(conf, interval, unix), [source, destination], unix)
 }
 
-fn made(advert: Advert, authentication: &Authentication, way: [IpAddr; 2], unix: Duration) -> Packet {
+fn encode(advert: Advert, authentication: &Authentication, way: [IpAddr; 2], unix: Duration) -> Packet {
     let now = Instant::ZERO + unix;
     Packet::new(advert, authentication, ChecksumForm::PseudoHeader, way, Some(255), now)
 }
@@ -79,37 +79,37 @@ fn signed(unix: Duration, id: u8) -> Authentication {
 /// Returns one packet for each defect that applies to the node's configuration.
 fn invalid_packets(lan: &Lan, to: usize) -> Vec<(&'static str, Packet)> {
     let conf = &lan.nodes[to].conf;
-    let good = good(lan, to);
-    let spoilt = |spoil: &dyn Fn(&mut Packet)| {
-        let mut packet = good.clone();
-        spoil(&mut packet);
+    let valid_packet = valid_packet(lan, to);
+    let corrupted = |corrupt: &dyn Fn(&mut Packet)| {
+        let mut packet = valid_packet.clone();
+        corrupt(&mut packet);
         packet
     };
     let mut all = vec![
-        ("checksum", spoilt(&|packet| packet.payload[7] ^= 1)),
-        ("type", spoilt(&|packet| packet.payload[0] ^= 3)),
-        ("cut short", spoilt(&|packet| packet.payload.truncate(9))),
-        ("no header", spoilt(&|packet| packet.payload.truncate(3))),
-        ("nothing", spoilt(&|packet| packet.payload.clear())),
-        ("too long", spoilt(&|packet| packet.payload.extend([0; 12]))),
-        ("count", spoilt(&|packet| packet.payload[3] += 1)),
-        ("version 4", spoilt(&|packet| packet.payload[0] = 0x41)),
-        ("virtual router 0", spoilt(&|packet| packet.payload[1] = 0)),
+        ("checksum", corrupted(&|packet| packet.payload[7] ^= 1)),
+        ("type", corrupted(&|packet| packet.payload[0] ^= 3)),
+        ("cut short", corrupted(&|packet| packet.payload.truncate(9))),
+        ("no header", corrupted(&|packet| packet.payload.truncate(3))),
+        ("nothing", corrupted(&|packet| packet.payload.clear())),
+        ("too long", corrupted(&|packet| packet.payload.extend([0; 12]))),
+        ("count", corrupted(&|packet| packet.payload[3] += 1)),
+        ("version 4", corrupted(&|packet| packet.payload[0] = 0x41)),
+        ("virtual router 0", corrupted(&|packet| packet.payload[1] = 0)),
         (
             "another virtual router",
-            packet((conf, unix(lan)), conf.interval, 52, good.source, good.destination),
+            packet((conf, unix(lan)), conf.interval, 52, valid_packet.source, valid_packet.destination),
         ),
     ];
     if !conf.unicast {
-        all.push(("TTL 254", spoilt(&|packet| packet.hop_limit = Some(254))));
+        all.push(("TTL 254", corrupted(&|packet| packet.hop_limit = Some(254))));
         let to_us = own_address(conf.family, to);
         all.push((
             "unicast to a multicast instance",
-            packet((conf, unix(lan)), conf.interval, 51, good.source, to_us),
+            packet((conf, unix(lan)), conf.interval, 51, valid_packet.source, to_us),
         ));
     }
     if conf.check_source {
-        all.push(("an unknown sender", good.clone()));
+        all.push(("an unknown sender", valid_packet.clone()));
     }
     let other_version = match conf.interval {
         AdvertInterval::V2(_) => AdvertInterval::V3(Centiseconds::new(100).unwrap()),
@@ -117,30 +117,40 @@ fn invalid_packets(lan: &Lan, to: usize) -> Vec<(&'static str, Packet)> {
     };
     all.push((
         "the other version",
-        packet((conf, unix(lan)), other_version, 51, good.source, good.destination),
+        packet((conf, unix(lan)), other_version, 51, valid_packet.source, valid_packet.destination),
     ));
     if let AdvertInterval::V2(_) = conf.interval {
         let longer = AdvertInterval::V2(Seconds::new(3).unwrap());
-        all.push(("interval", packet((conf, unix(lan)), longer, 51, good.source, good.destination)));
-        all.push(("authentication type", spoilt(&|packet| packet.payload[4] ^= 2)));
+        all.push((
+            "interval",
+            packet((conf, unix(lan)), longer, 51, valid_packet.source, valid_packet.destination),
+        ));
+        all.push(("authentication type", corrupted(&|packet| packet.payload[4] ^= 2)));
     } else {
-        all.push(("interval 0", spoilt(&|packet| packet.payload[4..6].fill(0))));
+        all.push(("interval 0", corrupted(&|packet| packet.payload[4..6].fill(0))));
     }
     if conf.authentication != model::Authentication::None {
-        all.push(("last byte", spoilt(&|packet| *packet.payload.last_mut().unwrap() ^= 1)));
+        all.push(("last byte", corrupted(&|packet| *packet.payload.last_mut().unwrap() ^= 1)));
         let open = Conf { authentication: model::Authentication::None, ..conf.clone() };
-        all.push(("no proof", packet((&open, unix(lan)), conf.interval, 51, good.source, good.destination)));
+        all.push((
+            "no proof",
+            packet((&open, unix(lan)), conf.interval, 51, valid_packet.source, valid_packet.destination),
+        ));
     }
-    all.extend(authenticated_otherwise(conf, &good, unix(lan)));
+    all.extend(authenticated_otherwise(conf, &valid_packet, unix(lan)));
     all
 }
 
 /// Returns variants of the valid packet with invalid authentication.
-fn authenticated_otherwise(conf: &Conf, good: &Packet, unix: Duration) -> Vec<(&'static str, Packet)> {
+fn authenticated_otherwise(
+    conf: &Conf,
+    valid_packet: &Packet,
+    unix: Duration,
+) -> Vec<(&'static str, Packet)> {
     let with = |authentication: &Authentication| {
         let bare = Conf { authentication: model::Authentication::None, ..conf.clone() };
         let advert = advert(&bare, conf.interval, 51);
-        made(advert, authentication, [good.source, good.destination], unix)
+        encode(advert, authentication, [valid_packet.source, valid_packet.destination], unix)
     };
     match &conf.authentication {
         model::Authentication::None | model::Authentication::Pass(_) => Vec::new(),
@@ -196,16 +206,16 @@ fn the_uncorrupted_packet_is_accepted() {
     for conf in confs() {
         let mut lan = Lan::new(1, [conf.clone(), conf.priority(100)]);
         lan.run_for(secs(10));
-        let mut packet = good(&lan, 0);
+        let mut packet = valid_packet(&lan, 0);
         packet.source = own_address(lan.nodes[0].conf.family, 1);
-        packet = packet_again(&lan, packet);
+        packet = reencode(&lan, packet);
         lan.inject(0, packet);
         assert_eq!(lan.state(0), Some(State::Backup));
     }
 }
 
 /// Encodes the packet again, so that its checksum matches its changed source.
-fn packet_again(lan: &Lan, changed: Packet) -> Packet {
+fn reencode(lan: &Lan, changed: Packet) -> Packet {
     let conf = &lan.nodes[0].conf;
     packet((conf, unix(lan)), conf.interval, 51, changed.source, changed.destination)
 }
@@ -247,7 +257,7 @@ fn a_flood_does_not_delay_a_takeover() {
             lan.run_for(ms(8));
         }
         let [claim] = lan.claims_since(died)[..] else { panic!("one claim") };
-        // The referee checks the exact time of the takeover.
+        // The invariant checks verify the exact time of the takeover.
         assert_eq!(claim.node, 1);
     }
 }
@@ -258,7 +268,7 @@ fn a_router_in_fault_ignores_adverts() {
         let mut lan = Lan::new(1, [conf.clone(), conf.priority(100)]);
         lan.run_for(secs(10));
         lan.set_link(0, false);
-        let packet = packet_again(&lan, good(&lan, 0));
+        let packet = reencode(&lan, valid_packet(&lan, 0));
         lan.inject_invalid(0, packet);
         assert_eq!(lan.state(0), Some(State::Fault));
     }

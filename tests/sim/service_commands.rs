@@ -91,8 +91,8 @@ impl Cluster {
         self.outcome(host)
     }
 
-    fn set_agent(&mut self, service: &str, task: takeover::Task, habit: AgentBehavior) {
-        self.lan.set_agent(0, service, task, habit).unwrap();
+    fn set_agent(&mut self, service: &str, task: takeover::Task, behavior: AgentBehavior) {
+        self.lan.set_agent(0, service, task, behavior).unwrap();
     }
 }
 
@@ -123,12 +123,12 @@ fn a_restart_is_answered_when_the_dependents_run_again_and_counts_no_failure() {
 fn a_restart_reports_the_agent_call_that_failed() {
     for service in ["fs", "app"] {
         for task in [takeover::Task::Stop, takeover::Task::Start] {
-            for habit in [AgentBehavior::Fails, AgentBehavior::Hangs] {
+            for behavior in [AgentBehavior::Fails, AgentBehavior::Hangs] {
                 let mut cluster = Cluster::new(2);
-                cluster.set_agent(service, task, habit);
+                cluster.set_agent(service, task, behavior);
                 let outcome = cluster.command(0, "fs", Restart);
                 let ServiceOutcome::Failed(name, failure) = outcome else { panic!("{outcome:?}") };
-                assert_eq!((name.as_str(), failure.task), (service, task), "{habit:?}");
+                assert_eq!((name.as_str(), failure.task), (service, task), "{behavior:?}");
             }
         }
     }

@@ -17,7 +17,7 @@ const HOUR: Duration = secs(3_600);
 /// Checks after every event that no service runs on two nodes, and that no node holds the VIP without running
 /// the service `fs`.
 #[derive(Default)]
-struct Referee {
+struct Invariants {
     /// Allows services to overlap, because a node lost the VIP before it could stop them.
     is_forced: bool,
     /// Allows a node to hold the VIP without running the service `fs`, in tests where a service or an agent
@@ -25,7 +25,7 @@ struct Referee {
     is_unsure: bool,
 }
 
-impl Observer for Referee {
+impl Observer for Invariants {
     fn observe(&mut self, step: &Step<'_>) {
         if matches!(step.cause, Cause::Setup) {
             return;
@@ -45,10 +45,10 @@ impl Observer for Referee {
     }
 }
 
-fn pair(more: &str) -> Lan<Referee> {
+fn pair(more: &str) -> Lan<Invariants> {
     let text = |priority| instance("VI", 51, "eth0", priority, more) + SERVICES;
     let machines = wire([200, 100].map(|priority| model(&text(priority)))).unwrap();
-    let mut lan = Lan::new(machines, 7, Referee::default()).unwrap();
+    let mut lan = Lan::new(machines, 7, Invariants::default()).unwrap();
     lan.start(0).unwrap();
     lan.settle(HOUR).unwrap();
     lan.start(1).unwrap();
@@ -58,7 +58,7 @@ fn pair(more: &str) -> Lan<Referee> {
 }
 
 /// Returns the nodes that hold the VIP. Asserts that exactly those nodes run the services.
-fn holders(lan: &Lan<Referee>) -> Vec<usize> {
+fn holders(lan: &Lan<Invariants>) -> Vec<usize> {
     let holders: Vec<usize> = lan.holders(address(51)).into_iter().map(|holder| holder.host).collect();
     for (number, host) in lan.hosts().iter().enumerate() {
         let services: Vec<&str> = host.services().collect();
@@ -68,7 +68,7 @@ fn holders(lan: &Lan<Referee>) -> Vec<usize> {
     holders
 }
 
-fn command(lan: &mut Lan<Referee>, host: usize, task: OperatorAction) {
+fn command(lan: &mut Lan<Invariants>, host: usize, task: OperatorAction) {
     lan.send_command(
         host,
         OperatorCommand { number: 1, names: Vec::new(), task, remark: Arc::<CommandInfo>::default() },
@@ -94,13 +94,13 @@ fn services_go_before_the_address_does_and_run_before_it_comes() {
 
 #[test]
 fn a_node_whose_services_do_not_start_leaves_the_address_to_another() {
-    for habit in [AgentBehavior::Fails, AgentBehavior::Hangs] {
+    for behavior in [AgentBehavior::Fails, AgentBehavior::Hangs] {
         let mut lan = pair(" nopreempt\n state BACKUP\n");
-        lan.set_agent(0, "fs", takeover::Task::Start, habit).unwrap();
+        lan.set_agent(0, "fs", takeover::Task::Start, behavior).unwrap();
         lan.end_service(0, "fs").unwrap();
         lan.observer.is_unsure = true;
         lan.settle(HOUR).unwrap();
-        assert_eq!(holders(&lan), [1], "{habit:?}");
+        assert_eq!(holders(&lan), [1], "{behavior:?}");
     }
 }
 
@@ -217,7 +217,7 @@ fn a_hung_stop_blocks_neither_the_shutdown_nor_the_peer() {
 const NOPREEMPT: &str = " nopreempt\n state BACKUP\n";
 
 /// A sync group of two instances, of which the second tracks a file.
-fn tracking_pair() -> Lan<Referee> {
+fn tracking_pair() -> Lan<Invariants> {
     let text = |priority| {
         let tracks = format!("{NOPREEMPT} track_file {{\n  standby\n }}\n");
         "track_file standby {\n file /run/standby\n weight 0\n}\nvrrp_sync_group G {\n group {\n  VI\n  inner\n }\n}\n"
@@ -227,7 +227,7 @@ fn tracking_pair() -> Lan<Referee> {
             + &SERVICES.replace("vrrp_takeover VI", "vrrp_takeover G")
     };
     let machines = wire([200, 100].map(|priority| model(&text(priority)))).unwrap();
-    let mut lan = Lan::new(machines, 7, Referee::default()).unwrap();
+    let mut lan = Lan::new(machines, 7, Invariants::default()).unwrap();
     for host in 0..2 {
         lan.start(host).unwrap();
         lan.settle(HOUR).unwrap();

@@ -164,7 +164,7 @@ fn under_random_faults_a_split_brain_needs_an_etcd_outage_and_one_node_recovers(
     let mut had_two = [false; 2];
     for (nth, on_loss) in BOTH.into_iter().enumerate() {
         // `vrrp` waits for the lease of a possibly dead master to expire.
-        let mending = if on_loss == StoreLoss::Keep { secs(10) } else { secs(16) };
+        let recovery = if on_loss == StoreLoss::Keep { secs(10) } else { secs(16) };
         for seed in seeds.clone() {
             // Every second seed enables preemption.
             let model = |_: usize, priority| match leased_with(on_loss, priority, "") {
@@ -177,13 +177,13 @@ fn under_random_faults_a_split_brain_needs_an_etcd_outage_and_one_node_recovers(
             let (mut was_of_use, mut went_away) = (true, None);
             for _ in 0..40 {
                 inject_fault(&mut lan, &mut random, &model);
-                let is_of_use = lan.store.is_healthy(lan.now());
-                if !is_of_use {
+                let is_usable = lan.store.is_healthy(lan.now());
+                if !is_usable {
                     lan.observer.split_brain_until = Some(lan.now() + NEVER_ENDS);
                 } else if !was_of_use {
-                    lan.observer.split_brain_until = Some(lan.now() + mending);
+                    lan.observer.split_brain_until = Some(lan.now() + recovery);
                 }
-                was_of_use = is_of_use;
+                was_of_use = is_usable;
                 went_away = if lan.store.is_down { went_away.or(Some(lan.now())) } else { None };
                 // A lease that was granted just before the outage may still take effect.
                 let since = went_away.map(|since: Instant| since + secs(2));
@@ -202,7 +202,7 @@ fn under_random_faults_a_split_brain_needs_an_etcd_outage_and_one_node_recovers(
                 assert!(lan.hosts().iter().all(|host| host.state() == HostState::Running));
             }
             repair_all(&mut lan);
-            lan.observer.split_brain_until = Some(lan.now() + mending);
+            lan.observer.split_brain_until = Some(lan.now() + recovery);
             let (_, took) = await_one_holder(&mut lan);
             assert!(took <= RECOVERY_LIMIT, "{on_loss:?} seed {seed}: {took:?}");
             lan.run_for(secs(60));

@@ -234,11 +234,11 @@ fn preempt_delay_restarts_after_a_higher_priority_master() {
 fn a_higher_packet_once_costs_one_master_down_interval() {
     for (conf, after) in [(prio(150).v2(1), 3_414_062_500), (prio(150), 3_414_062_500)] {
         let (mut lan, _) = settled([conf]);
-        let heard = lan.now();
+        let received_at = lan.now();
         lan.inject(0, packet_from(&lan, 1, 200, 0));
         assert_eq!(lan.states(), [Some(State::Backup)]);
         lan.run_for(secs(10));
-        assert_eq!(lan.claims, [Claim { at: heard + ns(after), node: 0 }]);
+        assert_eq!(lan.claims, [Claim { at: received_at + ns(after), node: 0 }]);
         assert!(lan.sent.iter().all(|sent| sent.priority != 0), "a preempted master sends no priority 0");
     }
 }
@@ -250,10 +250,14 @@ fn a_master_responds_to_lower_priority_and_priority_0_and_restarts_its_timer() {
         let mut lan = Lan::off(1, [prio(1), prio(150), prio(1)]);
         lan.start(1);
         lan.run_for(secs(20));
-        let heard = lan.now();
+        let received_at = lan.now();
         lan.inject(1, packet_from(&lan, from, priority, 1));
         lan.run_for(secs(2));
-        assert_eq!(lan.sent_since(1, heard), [(secs(0), 150), (secs(1), 150), (secs(2), 150)], "{priority}");
+        assert_eq!(
+            lan.sent_since(1, received_at),
+            [(secs(0), 150), (secs(1), 150), (secs(2), 150)],
+            "{priority}"
+        );
         assert_eq!(lan.claims.len(), 1);
     }
 }

@@ -37,7 +37,7 @@ fn a_prompt_successor_causes_no_failover() {
         let mut lan = Lan::new(4, [conf.clone(), conf.clone().priority(100)]);
         lan.run_for(secs(60));
         lan.expect(lan.masters() == [0], "node 0 is the master");
-        let told = lan.nodes[0].record.notified;
+        let notified = lan.nodes[0].record.notified;
         lan.claims.clear();
         lan.kill_worker(0);
         lan.run_for(ms(500));
@@ -46,7 +46,7 @@ fn a_prompt_successor_causes_no_failover() {
         assert_eq!(lan.sent_since(0, back).len(), 1, "{what}");
         lan.run_for(secs(60));
         assert_eq!(lan.claims, [], "{what}");
-        assert_eq!((lan.masters(), lan.nodes[0].record.notified), (vec![0], told), "{what}");
+        assert_eq!((lan.masters(), lan.nodes[0].record.notified), (vec![0], notified), "{what}");
     }
 }
 

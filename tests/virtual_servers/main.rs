@@ -129,7 +129,7 @@ fn differences(case: &Case, step: &Step, nodes: &mut [Node; 2]) -> Vec<String> {
                 let mut only = Vec::new();
                 for line in one {
                     match left.iter().position(|known| known == line) {
-                        Some(place) => drop(left.remove(place)),
+                        Some(index) => drop(left.remove(index)),
                         None => only.push(format!("  after `{}` only {daemon} has  {line}", step.name)),
                     }
                 }

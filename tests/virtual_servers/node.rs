@@ -121,7 +121,7 @@ impl Node {
             write_sysctl("net/ipv6/ip_nonlocal_bind", "1");
             Ipvs::open().unwrap()
         });
-        let (teller, notes) = mpsc::channel();
+        let (sender, notes) = mpsc::channel();
         let own = directory.to_str().unwrap();
         let files = case.files.each_ref().map(|text| {
             let text =
@@ -137,7 +137,7 @@ impl Node {
             servers: HashMap::new(),
             daemon: None,
             notes,
-            sender: teller,
+            sender,
             reports: Vec::new(),
             log: Vec::new(),
             directory,
@@ -149,8 +149,8 @@ impl Node {
             node.listen(kind, OpenOptions::new().read(true).write(true).open(path).unwrap());
         }
         if case.files[0].contains(MAILS) {
-            let teller = node.sender.clone();
-            node.network.inside(|| mails::receive(teller));
+            let mail_sender = node.sender.clone();
+            node.network.inside(|| mails::receive(mail_sender));
         }
         for text in &case.files {
             let words = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
@@ -165,10 +165,10 @@ impl Node {
 
     /// Records every line from `from`, prefixed with `kind`.
     fn listen(&self, kind: &'static str, from: impl std::io::Read + Send + 'static) {
-        let teller = self.sender.clone();
+        let sender = self.sender.clone();
         thread::spawn(move || {
             for line in BufReader::new(from).lines().map_while(Result::ok) {
-                if teller.send(format!("{kind}: {line}")).is_err() {
+                if sender.send(format!("{kind}: {line}")).is_err() {
                     return;
                 }
             }
@@ -252,12 +252,12 @@ impl Node {
         loop {
             let is = table::lines(&self.ipvs.table().unwrap());
             // A text that is listed twice must be reported twice.
-            let is_missing = |place: &usize| {
-                let part = until[*place];
-                let wanted = until[..=*place].iter().filter(|other| **other == part).count();
+            let is_missing = |index: &usize| {
+                let part = until[*index];
+                let wanted = until[..=*index].iter().filter(|other| **other == part).count();
                 self.reports.iter().filter(|line| line.contains(part)).count() < wanted
             };
-            let missing = (0..until.len()).find(is_missing).map(|place| &until[place]);
+            let missing = (0..until.len()).find(is_missing).map(|index| &until[index]);
             if is == table && missing.is_none() {
                 return Ok(());
             }

@@ -9,7 +9,7 @@ pub(super) struct Instance {
     pub(super) address: Ipv4Addr,
     version: u8,
     pub(super) interval: Duration,
-    /// The priority on each host.
+    /// The VRRP priority of this instance on each of the two hosts.
     priorities: [u8; 2],
 }
 
@@ -18,7 +18,8 @@ const fn instance(last: u8, version: u8, milliseconds: u64, priorities: [u8; 2])
     Instance { address: Ipv4Addr::new(10, 0, 0, last), version, interval, priorities }
 }
 
-/// Covers both VRRP versions, two advert intervals, and an instance for which the node under test is BACKUP.
+/// The instances under test. They cover both VRRP versions, two advert intervals, and an instance for which the
+/// node under test is BACKUP.
 pub(super) const INSTANCES: [Instance; 3] = [
     instance(101, 2, 1000, [150, 100]),
     instance(102, 3, 1000, [100, 150]),

@@ -33,7 +33,7 @@ const MAX_FAULT_DURATION: Duration = Duration::from_millis(7_500);
 /// Timeout for the VIPs to return to their preferred hosts after a fault: startup, master-down interval and
 /// slack.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
-/// Longer than every advert interval, so that the effects of a fault have ended.
+/// How long no VIP may move for the cluster to count as recovered. Longer than every advert interval.
 const STABLE_TIME: Duration = Duration::from_millis(1_250);
 /// Allowance for the descriptors of a health check that is running.
 const SPARE_DESCRIPTORS: usize = 4;

@@ -80,14 +80,14 @@ pub(crate) fn run(all: bool) -> io::Result<()> {
 
 /// Prints whether the targets were reached and how the cost grows with the number of instances.
 fn summary(share: (f64, f64), ours: &[(u32, Cost)]) {
-    let verdict = |good: bool| if good { "reached" } else { "MISSED" };
+    let label = |good: bool| if good { "reached" } else { "MISSED" };
     let (cpu, memory) = TARGET_RATIOS;
     println!(
         "at most {cpu} of keepalived's CPU time at {COMPARED}: {:.3}, {}",
         share.0,
-        verdict(share.0 <= cpu)
+        label(share.0 <= cpu)
     );
-    println!("at most {memory} of its memory at {COMPARED}: {:.2}, {}", share.1, verdict(share.1 <= memory));
+    println!("at most {memory} of its memory at {COMPARED}: {:.2}, {}", share.1, label(share.1 <= memory));
     let [.., (few, small), (many, large)] = ours else { return };
     let (few, many) = (f64::from(*few), f64::from(*many));
     // Subtract the fixed cost, approximated by the smallest file.

@@ -14,10 +14,10 @@ use vrrpd_test_support::lan::observer::Observer;
 use crate::contestant::{Contestant, contestants, median};
 
 const SIZES: [u32; 3] = [1, 255, 1_000];
-/// An interface has at most 255 VRIDs per address family.
+/// Number of instances per interface, which has at most 255 VRIDs per address family.
 const VRIDS_PER_LINK: u32 = 255;
 const STARTS: usize = 20;
-/// Long enough for startup and both bursts of gratuitous ARP.
+/// Delay before memory is measured, long enough for startup and both bursts of gratuitous ARP.
 const SETTLE_TIME: Duration = Duration::from_secs(7);
 const TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -33,7 +33,7 @@ struct Takeover {
 
 type Column = fn(&Takeover) -> f64;
 
-/// Heading and value of each column.
+/// A column of the result table: its heading, and a function that returns its value.
 const COLUMNS: [(&str, Column); 3] = [
     ("first advert", |takeover| takeover.advert),
     ("first ARP", |takeover| takeover.announcement),

@@ -17,7 +17,7 @@ const SESSIONS: u8 = 100;
 const LOOPS: usize = 4;
 /// Timeout for all sessions to come up.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// Long enough for every session to switch to its configured interval.
+/// Delay before a measurement, long enough for every BFD session to switch to its configured interval.
 const SETTLE_TIME: Duration = Duration::from_secs(3);
 
 /// The results for one daemon.

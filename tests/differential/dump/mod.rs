@@ -26,7 +26,7 @@ use crate::lab::{DIRECTORY, ID, Lab, enter_network};
 const DAEMONS: usize = 12;
 /// The corpus directories whose configurations are run to compare dumps. The remaining directories need IPVS
 /// or change how the daemon itself runs.
-const THEMES: &[&str] = &[
+const DIRECTORIES: &[&str] = &[
     "plain",
     "unicast",
     "ipv6",
@@ -42,7 +42,7 @@ const THEMES: &[&str] = &[
     "vmac",
 ];
 /// Individual configurations from the remaining corpus directories whose dumps are compared too.
-const ALSO: &[&str] = &[
+const EXTRA_FILES: &[&str] = &[
     "global/below",
     "global/booleans",
     "global/mail",
@@ -82,7 +82,9 @@ const DIFFERENCES: &[(&str, &str, &str)] = &[
 
 /// Selects the files whose dumps are compared.
 pub(crate) fn files(all: Vec<File>) -> Vec<File> {
-    let theme = |file: &File| THEMES.contains(&file.directory.as_str()) || ALSO.contains(&file.id.as_str());
+    let theme = |file: &File| {
+        DIRECTORIES.contains(&file.directory.as_str()) || EXTRA_FILES.contains(&file.id.as_str())
+    };
     let chosen = |file: &File| theme(file) && LEFT_OUT.iter().all(|(id, _)| *id != file.id);
     all.into_iter().filter(chosen).collect()
 }

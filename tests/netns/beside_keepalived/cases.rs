@@ -8,7 +8,7 @@ pub(super) enum Then {
     Nothing,
     /// An advert with this priority arrives from 10.0.0.2.
     Advert(u8),
-    /// `ip` runs with these arguments.
+    /// The test runs the `ip` command with these arguments.
     Ip(&'static str),
     Reload(String),
 }
@@ -175,11 +175,11 @@ pub(super) fn all() -> Vec<Case> {
 
 fn instance(lines: &str) -> String {
     let mut lines = lines.replace("@V6", V6).replace("@PEERS", PEERS);
-    for (keyword, usual) in
+    for (keyword, default) in
         [("priority ", "priority 255"), ("virtual_ipaddress {", "virtual_ipaddress {\n10.0.0.100/24\n}")]
     {
         if !lines.lines().any(|line| line.starts_with(keyword)) {
-            lines = format!("{lines}\n{usual}");
+            lines = format!("{lines}\n{default}");
         }
     }
     format!("vrrp_instance V {{\ninterface eth0\nvirtual_router_id 51\n{lines}\n}}\n")

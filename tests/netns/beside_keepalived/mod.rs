@@ -38,8 +38,8 @@ const LIMIT: Duration = Duration::from_secs(10);
 /// Substrings of output lines that may differ between vrrpd and keepalived, with the reason. Most are
 /// described in docs/differences.md.
 const KNOWN: &[(&str, &str)] = &[
-    ("/arp_announce", "keepalived lets the parent of a VMAC speak in the name of the virtual address"),
-    ("left: net/ipv4/conf/eth0/arp_", "keepalived does not put the settings of a parent back"),
+    ("/arp_announce", "keepalived lets the parent of a VMAC send ARP requests from the VIP"),
+    ("left: net/ipv4/conf/eth0/arp_", "keepalived does not restore the settings of a parent"),
     ("left: net/ipv4/conf/eth1/arp_", "the same for the second link"),
     ("left: eth0 inet 10.0.0.105 peer", "keepalived leaves an address with a peer behind"),
     ("left: 10.0.0.200 dev eth0", "the route to that peer"),
@@ -115,18 +115,18 @@ fn differences(case: &Case) -> Vec<String> {
 /// comparable lines.
 fn observe(program: Program, case: &Case) -> BTreeSet<String> {
     let lab = Lab::new(1).with_second_link();
-    let place = lab.place(1);
-    place.ip("link set eth0 group 5");
+    let host = lab.host(1);
+    host.ip("link set eth0 group 5");
     let tap = Tap::new(&lab);
-    let node = place.start(program, &case.configuration);
-    let _silent = lab.bell.wait(LIMIT, || traffic::adverts(&tap) >= 2);
+    let node = host.start(program, &case.configuration);
+    let _silent = lab.notifier.wait(LIMIT, || traffic::adverts(&tap) >= 2);
     match case.then {
         Then::Nothing => {}
         Then::Advert(priority) => {
             let other = Forged::new(Protocol::V2, "10.0.0.2".parse().unwrap(), priority);
             Wire::new(&lab.bridge, "br0").send(&other.frame());
         }
-        Then::Ip(arguments) => place.ip(arguments),
+        Then::Ip(arguments) => host.ip(arguments),
         Then::Reload(ref configuration) => {
             node.write_configuration(configuration);
             node.signal(Signal::SIGHUP);
@@ -135,26 +135,26 @@ fn observe(program: Program, case: &Case) -> BTreeSet<String> {
     let end = traffic::first_advert(&tap).unwrap_or_else(unix_time) + OBSERVATION;
     thread::sleep(end.saturating_sub(unix_time()));
     let mut seen = BTreeSet::new();
-    seen.extend(state(&place).into_iter().map(|line| format!("now: {line}")));
-    for instance in dumped(&node) {
-        let facts = instance["data"].as_object().unwrap().iter();
-        let facts = facts.filter(|(key, _)| *key != "last_transition");
-        seen.extend(facts.map(|(key, value)| format!("dump: {} {key} {value}", instance["data"]["iname"])));
+    seen.extend(state(&host).into_iter().map(|line| format!("now: {line}")));
+    for instance in json_dump(&node) {
+        let fields = instance["data"].as_object().unwrap().iter();
+        let fields = fields.filter(|(key, _)| *key != "last_transition");
+        seen.extend(fields.map(|(key, value)| format!("dump: {} {key} {value}", instance["data"]["iname"])));
     }
     node.stop(LIMIT);
-    seen.extend(state(&place).into_iter().map(|line| format!("left: {line}")));
+    seen.extend(state(&host).into_iter().map(|line| format!("left: {line}")));
     seen.extend(traffic::lines(&tap, end));
     seen
 }
 
-fn dumped(node: &Node) -> Vec<Value> {
+fn json_dump(node: &Node) -> Vec<Value> {
     serde_json::from_str(&node.dumps(JSON, "keepalived.json")).unwrap()
 }
 
 /// Returns the links, addresses, routes, rules and sysctl settings, without values that change from run to
 /// run.
-fn state(place: &Host) -> BTreeSet<String> {
-    let mut all = place.settings();
+fn state(host: &Host) -> BTreeSet<String> {
+    let mut all = host.settings();
     for command in [
         "ip -o -d link",
         "ip -o address",
@@ -163,16 +163,16 @@ fn state(place: &Host) -> BTreeSet<String> {
         "ip rule",
         "ip -6 rule",
     ] {
-        all.extend(place.output(command).lines().map(plain));
+        all.extend(host.output(command).lines().map(normalize));
     }
     all
 }
 
-fn plain(line: &str) -> String {
+fn normalize(line: &str) -> String {
     let mut text: Vec<&str> = line.split_whitespace().collect();
     // The name of the bridge's namespace is unique to each lab.
-    if let Some(place) = text.iter().position(|word| *word == "link-netns") {
-        text.truncate(place);
+    if let Some(index) = text.iter().position(|word| *word == "link-netns") {
+        text.truncate(index);
     }
     // An interface index depends on the order of creation.
     text.retain(|word| word.strip_suffix(':').is_none_or(|number| number.parse::<u32>().is_err()));

@@ -25,7 +25,7 @@ pub(super) fn first_advert(tap: &Tap) -> Option<Duration> {
 /// their number depends on when the daemon was stopped.
 pub(super) fn lines(tap: &Tap, end: Duration) -> Vec<String> {
     let adverts = tap.filter(is_advert);
-    let began = adverts.first().map_or(Duration::ZERO, |advert| advert.at);
+    let started_at = adverts.first().map_or(Duration::ZERO, |advert| advert.at);
     let mut lines: Vec<String> =
         adverts.iter().map(|advert| format!("advert: {}", hex(&without_counters(&advert.bytes)))).collect();
     lines.extend(pace(&adverts));
@@ -39,7 +39,7 @@ pub(super) fn lines(tap: &Tap, end: Duration) -> Vec<String> {
             continue;
         }
         if bursts.last().is_none_or(|burst| at - burst.last > BURST) {
-            let after = (at.saturating_sub(began).as_secs_f64() * 2.0).round() / 2.0;
+            let after = (at.saturating_sub(started_at).as_secs_f64() * 2.0).round() / 2.0;
             bursts.push(Burst { after, last: at, frames: Vec::new() });
         }
         bursts.last_mut().unwrap().add(at, hex(&bytes));
@@ -60,7 +60,7 @@ fn pace(adverts: &[Frame]) -> Option<String> {
 }
 
 struct Burst {
-    /// Seconds since the first advert, rounded to a half.
+    /// Start of the burst in seconds since the first advert, rounded to half a second.
     after: f64,
     last: Duration,
     /// Each distinct frame with its count, in order of first appearance, because the frames of

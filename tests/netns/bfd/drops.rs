@@ -29,9 +29,9 @@ fn problems(node: &Node, name: &str) -> Vec<Value> {
 #[test]
 fn a_low_ttl_is_explained_until_the_suggested_max_hops_is_configured() {
     let lab = Lab::new(2);
-    let ours = lab.place(1).start(Program::Subject, &configuration(""));
+    let ours = lab.host(1).start(Program::Subject, &configuration(""));
     let neighbor = "bfd_instance uplink {\nneighbor_ip 10.0.0.1\nmin_rx 300\nmin_tx 300\nttl 64\n}\n";
-    let theirs = lab.place(2).start(Program::Peer, neighbor);
+    let theirs = lab.host(2).start(Program::Peer, neighbor);
     lab.wait(UP_TIMEOUT, "why shows the problem", || !problems(&ours, "web").is_empty());
     let problem = &problems(&ours, "web")[0];
     assert_eq!((&problem["session"], &problem["reason"]), (&"uplink".into(), &"ttl".into()));
@@ -54,7 +54,7 @@ fn a_low_ttl_is_explained_until_the_suggested_max_hops_is_configured() {
 #[test]
 fn a_padded_packet_with_an_unassigned_diagnostic_brings_a_session_up() {
     let lab = Lab::new(2);
-    let ours = lab.place(1).start(Program::Subject, &configuration(""));
+    let ours = lab.host(1).start(Program::Subject, &configuration(""));
     lab.wait(UP_TIMEOUT, "the daemon starts", || ours.count_log("Startup complete") == 1);
     ours.signal(Signal::SIGUSR1);
     let mut discriminator = None;

@@ -22,7 +22,7 @@ fn session(name: &str, neighbor: &str, lines: &str) -> String {
 }
 
 fn start(lab: &Lab, node: usize, sessions: &[String]) -> Node {
-    await_startup(lab, lab.place(node).start(Program::Subject, &sessions.concat()))
+    await_startup(lab, lab.host(node).start(Program::Subject, &sessions.concat()))
 }
 
 fn await_startup(lab: &Lab, node: Node) -> Node {
@@ -34,7 +34,7 @@ fn await_startup(lab: &Lab, node: Node) -> Node {
 
 fn add_address(lab: &Lab, node: usize, address: &str, interface: &str) {
     let options = if address.contains(':') { "nodad" } else { "" };
-    lab.place(node).ip(&format!("address add {address} dev {interface} {options}"));
+    lab.host(node).ip(&format!("address add {address} dev {interface} {options}"));
 }
 
 /// Creates a test network of two nodes with two links. Node 2 is `fe80::2` on both.
@@ -64,7 +64,7 @@ fn the_same_link_local_neighbor_is_watched_on_each_named_interface() {
         start(&lab, 2, &[session("a", "fe80::10%eth0", passive), session("b", "fe80::11%eth1", passive)]);
     wait_until_up(&lab, &[&ours, &theirs], &["a", "b"]);
 
-    lab.place(2).unplug_second();
+    lab.host(2).unplug_second();
     lab.wait(UP_TIMEOUT, "the session on eth1 goes down", || !is_up(&ours, "b"));
     assert_eq!(ours.count_log("(a) Entering Down"), 0);
 }
@@ -91,7 +91,7 @@ fn an_ambiguous_link_local_session_is_logged_and_uses_the_interface_that_its_nei
 #[test]
 fn a_session_waits_for_its_interface_and_follows_it_when_it_is_recreated() {
     let lab = Lab::new(2);
-    lab.place(1).ip("link delete eth0");
+    lab.host(1).ip("link delete eth0");
     let ours = start(&lab, 1, &[session("a", "10.0.0.2%eth0", "")]);
     let theirs = start(&lab, 2, &[session("a", "10.0.0.1", "")]);
     lab.wait(UP_TIMEOUT, "the missing interface is logged", || {
@@ -100,7 +100,7 @@ fn a_session_waits_for_its_interface_and_follows_it_when_it_is_recreated() {
     lab.reconnect(1);
     wait_until_up(&lab, &[&ours, &theirs], &["a"]);
 
-    lab.place(1).ip("link delete eth0");
+    lab.host(1).ip("link delete eth0");
     lab.wait(UP_TIMEOUT, "the session goes down", || !is_up(&ours, "a"));
     lab.reconnect(1);
     wait_until_up(&lab, &[&ours, &theirs], &["a"]);
@@ -122,8 +122,8 @@ fn with_vrf_support(name: &str, test: fn()) {
 /// default VRF.
 fn vrf_lab() -> Lab {
     let lab = Lab::new(2).with_second_link();
-    lab.place(1).ip("link add blue up type vrf table 10");
-    lab.place(1).ip("link set eth1 master blue");
+    lab.host(1).ip("link add blue up type vrf table 10");
+    lab.host(1).ip("link set eth1 master blue");
     lab
 }
 
@@ -184,15 +184,15 @@ fn sessions_in_a_vrf_run_beside_others_and_survive_a_crash_and_a_reload() {
 fn overlapping_addresses_mean_the_default_vrf_or_need_the_name_of_a_vrf() {
     with_vrf_support("overlapping_addresses_mean_the_default_vrf_or_need_the_name_of_a_vrf", || {
         let lab = vrf_lab();
-        let place = lab.place(1);
+        let host = lab.host(1);
         // 10.0.0.2 fits both VRFs, by a subnet in each. So does 10.2.0.2, by a host route in the default VRF.
         add_address(&lab, 1, "10.0.0.11/24", "eth1");
         add_address(&lab, 1, "10.2.0.1/24", "eth1");
-        place.ip("route add 10.2.0.2/32 dev eth0");
+        host.ip("route add 10.2.0.2/32 dev eth0");
         add_address(&lab, 2, "10.2.0.2/32", "eth0");
         // 10.1.0.2 fits blue and red.
-        place.ip("link add red up type vrf table 20");
-        place.ip("link add dummy0 up master red type dummy");
+        host.ip("link add red up type vrf table 20");
+        host.ip("link add dummy0 up master red type dummy");
         add_address(&lab, 1, "10.1.0.1/24", "dummy0");
         let ours = start(
             &lab,
@@ -224,7 +224,7 @@ fn ip_vrf_exec_selects_the_vrf() {
     with_vrf_support("ip_vrf_exec_selects_the_vrf", || {
         let lab = vrf_lab();
         // Without `ip vrf exec`, 10.0.0.2 would be the neighbor on eth0, and fe80::2 would be ambiguous.
-        lab.place(2).ip("address delete 10.0.0.2/24 dev eth0");
+        lab.host(2).ip("address delete 10.0.0.2/24 dev eth0");
         add_address(&lab, 1, "10.0.0.11/24", "eth1");
         add_address(&lab, 2, "10.0.0.2/24", "eth1");
         add_address(&lab, 2, "fe80::2/64", "eth1");
@@ -234,7 +234,7 @@ fn ip_vrf_exec_selects_the_vrf() {
             session("local", "fe80::2", ""),
         ];
         let ours =
-            lab.place(1).start_wrapped(&["ip", "vrf", "exec", "blue"], Program::Subject, &sessions.concat());
+            lab.host(1).start_wrapped(&["ip", "vrf", "exec", "blue"], Program::Subject, &sessions.concat());
         let ours = await_startup(&lab, ours);
         let theirs = start(
             &lab,

@@ -24,7 +24,7 @@ use crate::stall::{StallProbe, report_discarded, unix_time};
 type Test = fn(Protocol);
 
 /// Number, title and function of each test. The function panics if the router violates the rule.
-const TITLES: &[(&str, &str, Test)] = &[
+const TESTS: &[(&str, &str, Test)] = &[
     ("1.1", "basic interoperation", operation::two_routers),
     ("1.2", "with three routers", operation::three_routers),
     ("2.1", "Initialize", operation::initialize),
@@ -71,7 +71,7 @@ const SHARED_VIOLATIONS: &[Violation] = &[Violation {
     number: "2.2",
     protocols: ALL,
     fails_with: operation::FORWARDS,
-    why: "the VMAC of a backup is up, since it hears adverts there, and the kernel forwards what comes in",
+    why: "the VMAC of a backup is up, because it receives adverts there, and the kernel forwards what comes in",
 }];
 
 /// Conformance rules that only keepalived 2.4.3 violates.
@@ -80,7 +80,7 @@ const KEEPALIVED_VIOLATIONS: &[Violation] = &[
         number: "2.5",
         protocols: &[Protocol::V2, Protocol::V3],
         fails_with: operation::PUBLISHES_PARENT_MAC,
-        why: "the parent asks for others in the name of the virtual address, with its own MAC address",
+        why: "the parent sends ARP requests from the VIP, with its own MAC address",
     },
     Violation {
         number: "4.7",
@@ -91,18 +91,18 @@ const KEEPALIVED_VIOLATIONS: &[Violation] = &[
 ];
 
 /// Number of concurrent tests. They mostly wait, so this exceeds the number of CPUs.
-const AT_A_TIME: usize = 20;
+const CONCURRENCY: usize = 20;
 
 /// Shortest stall of the machine that can make a conformance test fail. The tightest tolerance is 175 ms, and
 /// several stalls can add up.
 const HARMFUL_STALL: Duration = Duration::from_millis(80);
 
 /// The result of one conformance test for one protocol variant, with the panic message on failure.
-type Verdict = Result<(), String>;
+type TestResult = Result<(), String>;
 
 #[test]
 fn the_published_list_is_kept() {
-    let cells = TITLES.iter().flat_map(|title| COLUMNS.iter().map(move |column| (title, column.1)));
+    let cells = TESTS.iter().flat_map(|title| COLUMNS.iter().map(move |column| (title, column.1)));
     let is_applicable = |number, protocol| !NOT_APPLICABLE.contains(&(number, protocol));
     // `TITLE=2.7` runs one row.
     let only = std::env::var("TITLE").ok();
@@ -111,58 +111,60 @@ fn the_published_list_is_kept() {
         cells.filter(|((number, ..), protocol)| is_applicable(*number, *protocol) && is_wanted(*number));
     let waiting = Mutex::new(waiting);
     let probe = StallProbe::start(HARMFUL_STALL);
-    let verdicts = Mutex::new(BTreeMap::new());
+    let results = Mutex::new(BTreeMap::new());
     let disturbed = Mutex::new(Vec::new());
     thread::scope(|scope| {
-        for _ in 0..AT_A_TIME {
+        for _ in 0..CONCURRENCY {
             scope.spawn(|| {
                 loop {
                     let next = waiting.lock().unwrap().next();
                     let Some(((number, _, test), protocol)) = next else { break };
                     let (started, column) = (unix_time(), column_of(protocol));
-                    let verdict = run_test(*test, protocol);
-                    if let Some(failure) = unexpected_result(number, column, &verdict)
+                    let result = run_test(*test, protocol);
+                    if let Some(failure) = unexpected_result(number, column, &result)
                         && let Some(stall) = probe.longest(started..unix_time())
                     {
                         report_discarded(stall, &failure);
                         disturbed.lock().unwrap().push((*number, *test, protocol));
                     }
-                    verdicts.lock().unwrap().insert((*number, column), verdict);
+                    results.lock().unwrap().insert((*number, column), result);
                 }
             });
         }
     });
-    let mut verdicts: BTreeMap<_, _> = verdicts.into_inner().unwrap();
-    assert!(!verdicts.is_empty(), "there is no such title");
+    let mut results: BTreeMap<_, _> = results.into_inner().unwrap();
+    assert!(!results.is_empty(), "there is no such title");
     // Only a test that failed while the machine stalled runs again, alone. Its second result is final.
     for (number, test, protocol) in disturbed.into_inner().unwrap() {
-        verdicts.insert((number, column_of(protocol)), run_test(test, protocol));
+        results.insert((number, column_of(protocol)), run_test(test, protocol));
     }
     // Bypass libtest's output capture, so that the table is also printed on success.
-    std::io::stdout().write_all(table(&verdicts).as_bytes()).unwrap();
-    let complaints =
-        verdicts.iter().filter_map(|((number, column), verdict)| unexpected_result(number, column, verdict));
-    let complaints: Vec<String> = complaints.collect();
-    assert!(complaints.is_empty(), "\n{}", complaints.join("\n"));
+    std::io::stdout().write_all(table(&results).as_bytes()).unwrap();
+    let failures =
+        results.iter().filter_map(|((number, column), result)| unexpected_result(number, column, result));
+    let failures: Vec<String> = failures.collect();
+    assert!(failures.is_empty(), "\n{}", failures.join("\n"));
 }
 
 /// Describes how a result differs from the tables of known violations, or returns `None` if it matches.
-fn unexpected_result(number: &str, column: &str, verdict: &Verdict) -> Option<String> {
-    match (known_violations().find(|miss| miss.is_of(number, column)), verdict) {
+fn unexpected_result(number: &str, column: &str, result: &TestResult) -> Option<String> {
+    match (known_violations().find(|violation| violation.applies_to(number, column)), result) {
         (None, Ok(())) => None,
-        (None, Err(words)) => Some(format!("{number}, {column}: {words}")),
-        (Some(miss), Ok(())) => Some(format!("{number}, {column} is kept now, although {}", miss.why)),
-        (Some(miss), Err(words)) if words.contains(miss.fails_with) => None,
-        (Some(_), Err(words)) => Some(format!("{number}, {column} is missed otherwise: {words}")),
+        (None, Err(message)) => Some(format!("{number}, {column}: {message}")),
+        (Some(violation), Ok(())) => {
+            Some(format!("{number}, {column} passes now, although {}", violation.why))
+        }
+        (Some(violation), Err(message)) if message.contains(violation.fails_with) => None,
+        (Some(_), Err(message)) => Some(format!("{number}, {column} fails differently: {message}")),
     }
 }
 
-fn run_test(test: Test, protocol: Protocol) -> Verdict {
+fn run_test(test: Test, protocol: Protocol) -> TestResult {
     catch_unwind(AssertUnwindSafe(|| test(protocol))).map_err(panic_message)
 }
 
 impl Violation {
-    fn is_of(&self, number: &str, column: &str) -> bool {
+    fn applies_to(&self, number: &str, column: &str) -> bool {
         self.number == number && self.protocols.iter().any(|protocol| column_of(*protocol) == column)
     }
 }
@@ -182,16 +184,16 @@ fn known_violations() -> impl Iterator<Item = &'static Violation> {
     SHARED_VIOLATIONS.iter().chain(keepalived)
 }
 
-fn table(verdicts: &BTreeMap<(&str, &str), Verdict>) -> String {
+fn table(results: &BTreeMap<(&str, &str), TestResult>) -> String {
     let subject = if Program::is_keepalived_under_test() { "keepalived" } else { "vrrpd" };
     let mut text = format!("\n{subject:<30}");
     for (column, _) in COLUMNS {
         let _infallible = write!(text, "{column:>9}");
     }
-    for (number, title, _) in TITLES {
+    for (number, title, _) in TESTS {
         let _infallible = write!(text, "\n{number} {title:<26}");
         for (column, _) in COLUMNS {
-            let word = match verdicts.get(&(*number, *column)) {
+            let word = match results.get(&(*number, *column)) {
                 Some(Ok(())) => "kept",
                 Some(Err(_)) => "MISSED",
                 None => "-",
@@ -200,8 +202,8 @@ fn table(verdicts: &BTreeMap<(&str, &str), Verdict>) -> String {
         }
     }
     text.push('\n');
-    for miss in known_violations() {
-        let _infallible = writeln!(text, "{}: {}", miss.number, miss.why);
+    for violation in known_violations() {
+        let _infallible = writeln!(text, "{}: {}", violation.number, violation.why);
     }
     text
 }

@@ -19,12 +19,12 @@ pub(super) const FORWARDS: &str = "a backup forwards what is sent to the virtual
 pub(super) const PUBLISHES_PARENT_MAC: &str = "the virtual address goes with the virtual MAC address alone";
 
 /// An advert interval that keeps the routers' timers far enough apart for a busy machine.
-const SLOWLY: &[&str] = &["advert_int 1"];
+const LONG_INTERVAL: &[&str] = &["advert_int 1"];
 
 /// Waits until only the node `serving` holds the VIP, and asserts that only one router advertises.
-fn settle(bench: &Bench, serving: &Node, others: &[&Node]) {
+fn settle(bench: &Bench, master: &Node, others: &[&Node]) {
     let vip = bench.protocol.vip();
-    let alone = || serving.has_address(vip) && others.iter().all(|node| !node.has_address(vip));
+    let alone = || master.has_address(vip) && others.iter().all(|node| !node.has_address(vip));
     bench.lab.wait(START, "one router alone holds the VIP", alone);
     let since = bench.adverts().last().expect("the node advertised").at;
     bench.lab.assert_holds(Duration::from_secs(4), "the same router alone holds the VIP", alone);
@@ -36,28 +36,28 @@ fn settle(bench: &Bench, serving: &Node, others: &[&Node]) {
 
 pub(super) fn two_routers(protocol: Protocol) {
     let bench = Bench::new(protocol);
-    let subject = bench.start(LOW, SLOWLY);
+    let subject = bench.start(LOW, LONG_INTERVAL);
     settle(&bench, &subject, &[]);
-    let high = bench.start_at(1, Program::Peer, HIGH, SLOWLY);
+    let high = bench.start_at(1, Program::Peer, HIGH, LONG_INTERVAL);
     settle(&bench, &high, &[&subject]);
     high.kill();
-    high.place().unplug();
+    high.host().unplug();
     settle(&bench, &subject, &[]);
 }
 
 pub(super) fn three_routers(protocol: Protocol) {
     let bench = Bench::with_routers(protocol, 3);
-    let best = bench.start_at(1, Program::Peer, HIGH, SLOWLY);
+    let high_node = bench.start_at(1, Program::Peer, HIGH, LONG_INTERVAL);
     // The timer of node 1 must expire first, so it must also start first.
-    best.wait_for_log("Entering BACKUP STATE");
-    let subject = bench.start(LOW, SLOWLY);
-    let worst = bench.start_at(3, Program::Peer, 1, SLOWLY);
-    settle(&bench, &best, &[&subject, &worst]);
-    best.kill();
-    best.place().unplug();
-    settle(&bench, &subject, &[&worst]);
+    high_node.wait_for_log("Entering BACKUP STATE");
+    let subject = bench.start(LOW, LONG_INTERVAL);
+    let low_node = bench.start_at(3, Program::Peer, 1, LONG_INTERVAL);
+    settle(&bench, &high_node, &[&subject, &low_node]);
+    high_node.kill();
+    high_node.host().unplug();
+    settle(&bench, &subject, &[&low_node]);
     subject.stop(START);
-    settle(&bench, &worst, &[&subject]);
+    settle(&bench, &low_node, &[&subject]);
 }
 
 pub(super) fn initialize(protocol: Protocol) {
@@ -70,22 +70,22 @@ pub(super) fn initialize(protocol: Protocol) {
     assert!(bench.vip_macs_after(Duration::ZERO).iter().all(|mac| *mac == bench.virtual_mac()));
 
     let bench = Bench::new(protocol);
-    let began = unix_time();
+    let started_at = unix_time();
     let _node = bench.start(LOW, &[]);
-    bench.lab.wait(START, "another claims", || !bench.adverts().is_empty());
-    let waited = bench.adverts()[0].at - began;
-    assert!(waited >= protocol.master_down(LOW), "the node claims {waited:?} after its start");
+    bench.lab.wait(START, "a router that is not the owner advertises", || !bench.adverts().is_empty());
+    let waited = bench.adverts()[0].at - started_at;
+    assert!(waited >= protocol.master_down(LOW), "the node advertises {waited:?} after its start");
 }
 
 /// Sets up forwarding between two links on the node under test, and a packet capture on the second link.
 fn between_two_links(protocol: Protocol) -> (Bench, Tap) {
     let mut bench = Bench::new(protocol);
     bench.lab = bench.lab.with_second_link();
-    let place = bench.lab.place(SUBJECT);
-    place.ip("address add 2001:db8:1::2/64 dev eth1 nodad");
+    let host = bench.lab.host(SUBJECT);
+    host.ip("address add 2001:db8:1::2/64 dev eth1 nodad");
     let [_, behind] = bench.other_hosts();
-    place.ip(&format!("neighbour replace {behind} lladdr 02:00:00:00:00:50 dev eth1"));
-    place.namespace().inside(|| {
+    host.ip(&format!("neighbour replace {behind} lladdr 02:00:00:00:00:50 dev eth1"));
+    host.namespace().inside(|| {
         write_sysctl("net/ipv4/ip_forward", "1");
         write_sysctl("net/ipv6/conf/all/forwarding", "1");
     });
@@ -145,12 +145,12 @@ pub(super) fn adverts_in_backup(protocol: Protocol) {
     bench.lab.wait(START, "the node yields", || !node.has_address(protocol.vip()));
     bench.advertise(&bench.advert(LOW), 6);
     let last_respected = bench.last_sent();
-    bench.lab.bell.wait(protocol.interval(), || false);
+    bench.lab.notifier.wait(protocol.interval(), || false);
     bench.send(&bench.advert(LOW - 1));
     bench.assert_advertises(
         last_respected,
         protocol.master_down(LOW),
-        "the first advert beside a worse router",
+        "the first advert despite a lower-priority router",
     );
 }
 

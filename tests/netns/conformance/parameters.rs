@@ -61,12 +61,12 @@ pub(super) fn preempt_mode(protocol: Protocol) {
     let last_respected = bench.last_sent();
     for _ in 0..enough {
         bench.send(&bench.advert(low));
-        bench.lab.bell.wait(protocol.interval(), || !bench.adverts().is_empty());
+        bench.lab.notifier.wait(protocol.interval(), || !bench.adverts().is_empty());
     }
     bench.assert_advertises(
         last_respected,
         protocol.master_down(LOW),
-        "the first advert beside a worse router",
+        "the first advert despite a lower-priority router",
     );
     bench.lab.wait(START, "the node holds the VIP", || node.has_address(protocol.vip()));
 }

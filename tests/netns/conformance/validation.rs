@@ -11,72 +11,75 @@ use crate::protocol::{LOW, Protocol};
 ///
 /// They are sent less than once per interval, because keepalived restarts its advert timer at every packet
 /// and would fall silent. The flood tests cover that.
-fn refused(protocol: Protocol, faults: &[fn(&mut Forged)]) {
+fn assert_discarded(protocol: Protocol, faults: &[fn(&mut Forged)]) {
     let bench = Bench::new(protocol);
     let node = bench.start_backup(LOW, &[]);
     let last_good = bench.last_sent();
     let pace = protocol.interval() * 3 / 2;
-    let mut spoiled = faults.iter().cycle().map(|spoil| {
+    let mut invalid = faults.iter().cycle().map(|corrupt| {
         let mut advert = bench.advert(HIGHEST);
-        spoil(&mut advert);
+        corrupt(&mut advert);
         advert
     });
     let mut send_until = |what: &str, done: &dyn Fn() -> bool| {
-        for advert in spoiled.by_ref().take(12) {
+        for advert in invalid.by_ref().take(12) {
             bench.send(&advert);
-            if bench.lab.bell.wait(pace, done).is_some() {
+            if bench.lab.notifier.wait(pace, done).is_some() {
                 return;
             }
         }
-        panic!("under spoiled adverts: {what}");
+        panic!("during invalid adverts: {what}");
     };
-    send_until("it does not claim", &|| !bench.adverts_after(last_good).is_empty());
-    bench.assert_advertises(last_good, protocol.master_down(LOW), "the first advert beside spoiled ones");
+    send_until("the node does not become MASTER", &|| !bench.adverts_after(last_good).is_empty());
+    bench.assert_advertises(last_good, protocol.master_down(LOW), "the first advert despite invalid adverts");
     let enough = bench.adverts().len() + 2 + faults.len();
-    send_until("it does not go on", &|| bench.adverts().len() >= enough);
+    send_until("the node stops advertising", &|| bench.adverts().len() >= enough);
     node.assert_logged("Entering MASTER STATE", 1);
-    let serves = || node.has_address(protocol.vip());
-    assert!(serves(), "an invalid advert preempted the master");
+    let holds_vip = || node.has_address(protocol.vip());
+    assert!(holds_vip(), "an invalid advert preempted the master");
 
     bench.send(&bench.advert(HIGHEST));
-    bench.lab.wait(START, "a valid advert preempts the master", || !serves());
+    bench.lab.wait(START, "a valid advert preempts the master", || !holds_vip());
 }
 
 pub(super) fn ttl(protocol: Protocol) {
-    refused(protocol, &[|advert| advert.ttl = 254, |advert| advert.ttl = 1]);
+    assert_discarded(protocol, &[|advert| advert.ttl = 254, |advert| advert.ttl = 1]);
 }
 
 pub(super) fn version(protocol: Protocol) {
-    refused(protocol, &[|advert| advert.version ^= 1, |advert| advert.version = 4]);
+    assert_discarded(protocol, &[|advert| advert.version ^= 1, |advert| advert.version = 4]);
 }
 
 pub(super) fn length(protocol: Protocol) {
-    refused(protocol, &[|advert| advert.count = 9, |advert| advert.length = 8, |advert| advert.length = 5]);
+    assert_discarded(
+        protocol,
+        &[|advert| advert.count = 9, |advert| advert.length = 8, |advert| advert.length = 5],
+    );
 }
 
 pub(super) fn checksum(protocol: Protocol) {
-    refused(protocol, &[|advert| advert.checksum_error = 0x55]);
+    assert_discarded(protocol, &[|advert| advert.checksum_error = 0x55]);
 }
 
 pub(super) fn vrid(protocol: Protocol) {
-    refused(protocol, &[|advert| advert.vrid = 52, |advert| advert.vrid = 0]);
+    assert_discarded(protocol, &[|advert| advert.vrid = 52, |advert| advert.vrid = 0]);
 }
 
 pub(super) fn authentication_type(protocol: Protocol) {
-    refused(protocol, &[|advert| advert.auth_type = 1, |advert| advert.auth_type = 9]);
+    assert_discarded(protocol, &[|advert| advert.auth_type = 1, |advert| advert.auth_type = 9]);
 }
 
 pub(super) fn interval(protocol: Protocol) {
     if protocol.version() == 2 {
-        refused(protocol, &[|advert| advert.interval = 2, |advert| advert.interval = 0]);
+        assert_discarded(protocol, &[|advert| advert.interval = 2, |advert| advert.interval = 0]);
     } else {
         // Any other interval is adopted (RFC 9568 §6.4.2), but 0 is invalid (erratum 8301).
-        refused(protocol, &[|advert| advert.interval = 0]);
+        assert_discarded(protocol, &[|advert| advert.interval = 0]);
     }
 }
 
 pub(super) fn unknown_type(protocol: Protocol) {
-    refused(protocol, &[|advert| advert.kind = 2, |advert| advert.kind = 0]);
+    assert_discarded(protocol, &[|advert| advert.kind = 2, |advert| advert.kind = 0]);
 }
 
 /// Checks every byte of an advert that the RFC specifies.

@@ -78,7 +78,7 @@ fn a_floating_ip_stays_during_an_api_outage_and_follows_a_failover() {
     lab.wait(LIMIT, "node 2 tries to assign the floating IP", || cloud.failed_assignments() > failed_before);
     cloud.set_outage(false);
     lab.wait(LIMIT, "the floating IP is assigned to node 2", || cloud.is_assigned_to(2));
-    assert_eq!(second.place().count_removals(VIP), 0);
+    assert_eq!(second.host().count_removals(VIP), 0);
 }
 
 /// Configuration of the upstream BGP router, which installs the routes of both nodes in its kernel.
@@ -103,11 +103,11 @@ fn a_bgp_neighbor_routes_the_vip_to_the_master() {
     const HEADING: &str = "Announcing the VIP";
     let (lab, directory) = (Lab::new(2), TempDir::with_prefix("vrrpd-bird-").unwrap());
     let _birds = [1, 2].map(|node| {
-        start_bird(&lab, lab.place(node).namespace(), directory.path(), &recipe(HEADING, 1, node))
+        start_bird(&lab, lab.host(node).namespace(), directory.path(), &recipe(HEADING, 1, node))
     });
     let _router = start_bird(&lab, &lab.bridge, directory.path(), ROUTER);
     let [first, _second] = start_pair(&lab, "192.0.2.100/32", |node| {
-        lab.place(node).start(Program::Subject, &recipe(HEADING, 0, node))
+        lab.host(node).start(Program::Subject, &recipe(HEADING, 0, node))
     });
     let wait_for_route_to = |node: usize| {
         let route = format!("192.0.2.100 via 10.0.0.{node} ");
@@ -121,26 +121,26 @@ fn a_bgp_neighbor_routes_the_vip_to_the_master() {
     wait_for_route_to(2);
     first.restart();
     wait_for_route_to(1);
-    first.place().unplug();
+    first.host().unplug();
     wait_for_route_to(2);
 }
 
 /// Sets up forwarding, the rules and conntrackd on a firewall, with their files in `directory`.
 fn start_firewall(lab: &Lab, node: usize, directory: &Path) -> Auxiliary {
-    let place = lab.place(node);
-    place.ip(&format!("address add 10.2.0.{node}/24 dev eth2"));
-    place.ip("link set eth2 up");
+    let host = lab.host(node);
+    host.ip(&format!("address add 10.2.0.{node}/24 dev eth2"));
+    host.ip("link set eth2 up");
     fs::create_dir(directory).unwrap();
     let (rules, configuration) = (directory.join("nftables.conf"), directory.join("conntrackd.conf"));
     fs::write(&rules, recipe("A stateful", 2, node)).unwrap();
     let text = recipe("A stateful", 1, node).replace("/run", directory.to_str().unwrap());
     fs::write(&configuration, text).unwrap();
-    place.namespace().inside(|| {
+    host.namespace().inside(|| {
         write_sysctl("net/ipv4/ip_forward", "1");
         assert!(Command::new("nft").arg("-f").arg(&rules).status().unwrap().success());
     });
     let conntrackd =
-        Auxiliary::start(lab, place.namespace(), Command::new("conntrackd").arg("-C").arg(configuration));
+        Auxiliary::start(lab, host.namespace(), Command::new("conntrackd").arg("-C").arg(configuration));
     lab.wait(LIMIT, "conntrackd listens", || directory.join("conntrackd.ctl").exists());
     conntrackd
 }
@@ -157,13 +157,12 @@ fn exchange(mut client: &TcpStream, mut server: &TcpStream) {
 #[test]
 fn a_tcp_connection_survives_the_failover_of_a_strict_firewall() {
     let (lab, directory) = (Lab::new(4).with_second_link(), TempDir::with_prefix("vrrpd-firewall-").unwrap());
-    let (inside, outside) = (lab.place(3), lab.place(4));
+    let (inside, outside) = (lab.host(3), lab.host(4));
     inside.ip("link del eth1");
     inside.ip("route add 10.1.0.0/24 via 10.0.0.100");
     outside.ip("link del eth0");
     outside.ip("route add 10.0.0.0/24 via 10.1.0.100");
-    lab.place(1)
-        .ip(&format!("link add eth2 type veth peer name eth2 netns {}", lab.place(2).namespace_name()));
+    lab.host(1).ip(&format!("link add eth2 type veth peer name eth2 netns {}", lab.host(2).namespace_name()));
     let files = |node: usize| directory.path().join(node.to_string());
     let _conntrackd = [1, 2].map(|node| start_firewall(&lab, node, &files(node)));
     let agent = executable(directory.path(), "agent", include_str!("../../../examples/conntrackd-commit"));
@@ -182,7 +181,7 @@ fn a_tcp_connection_survives_the_failover_of_a_strict_firewall() {
         stream.set_read_timeout(Some(LIMIT)).unwrap();
     }
     exchange(&client, &server);
-    let backup = second.place();
+    let backup = second.host();
     let is_listed = |command: &str| {
         backup.output(command).lines().any(|line| line.contains("ESTABLISHED") && line.contains("dport=443"))
     };
@@ -191,8 +190,8 @@ fn a_tcp_connection_survives_the_failover_of_a_strict_firewall() {
     assert!(!is_listed("conntrack -L"));
 
     first.kill();
-    first.place().unplug();
-    first.place().unplug_second();
+    first.host().unplug();
+    first.host().unplug_second();
     lab.wait(LIMIT, "node 2 holds a VIP", || second.has_address(VIP) || second.has_address("10.1.0.100/24"));
     assert!(is_listed("conntrack -L"), "the connection is committed before the VIPs arrive");
     exchange(&client, &server);

@@ -53,7 +53,7 @@ impl Pair {
                 pair.directory.path().join(node.to_string()).display(),
                 order.join("\n  "),
             );
-            pair.nodes.push(pair.lab.place(node + 1).start(Program::Subject, &configuration));
+            pair.nodes.push(pair.lab.host(node + 1).start(Program::Subject, &configuration));
             pair.lab.wait(TIMEOUT, "node 0 is active", || pair.is_active(0));
         }
         pair.lab.wait(TIMEOUT, "node 1 is BACKUP", || pair.nodes[1].count_log("Entering BACKUP STATE") > 0);

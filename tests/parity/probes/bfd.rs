@@ -1,6 +1,6 @@
 //! Lines for an otherwise valid `bfd_instance`, and whole files with BFD instances.
 
-/// Lines of `bfd_instance`.
+/// Configuration lines to test in `bfd_instance`.
 #[rustfmt::skip]
 pub(crate) const INNER: &[&str] = &[
     "source_ip 192.0.2.1",

@@ -1,6 +1,6 @@
 //! Lines for otherwise valid health checks.
 
-/// Lines of every checker that uses the network.
+/// Configuration lines to test in every checker that uses the network.
 #[rustfmt::skip]
 pub(crate) const NETWORK: &[&str] = &[
     "connect_ip 192.0.2.3",
@@ -71,7 +71,7 @@ pub(crate) const NETWORK: &[&str] = &[
     "connect_ip 192.0.2.3 80",
 ];
 
-/// Lines of `SMTP_CHECK`.
+/// Configuration lines to test in an `SMTP_CHECK` block.
 #[rustfmt::skip]
 pub(crate) const SMTP_CHECK: &[&str] = &[
     "helo_name a",
@@ -89,7 +89,7 @@ pub(crate) const SMTP_CHECK: &[&str] = &[
     "host {\nhost {\n}\n}",
 ];
 
-/// Lines of `DNS_CHECK`.
+/// Configuration lines to test in `DNS_CHECK`.
 #[rustfmt::skip]
 pub(crate) const DNS_CHECK: &[&str] = &[
     "type A",
@@ -130,7 +130,7 @@ pub(crate) const DNS_CHECK: &[&str] = &[
     "name aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
 ];
 
-/// Lines of `UDP_CHECK`.
+/// Configuration lines to test in `UDP_CHECK`.
 #[rustfmt::skip]
 pub(crate) const UDP_CHECK: &[&str] = &[
     "payload 00",
@@ -173,7 +173,7 @@ pub(crate) const UDP_CHECK: &[&str] = &[
     "require_reply xxx",
 ];
 
-/// Lines of `HTTP_GET` and `SSL_GET`; `@U@` stands for a url.
+/// Configuration lines to test in `HTTP_GET` and `SSL_GET`; `@U@` stands for a url.
 #[rustfmt::skip]
 pub(crate) const HTTP_GET: &[&str] = &[
     "url {\n}",
@@ -212,7 +212,7 @@ pub(crate) const HTTP_GET: &[&str] = &[
     "",
 ];
 
-/// Lines of a `url` block, after its `path`.
+/// Configuration lines to test in a `url` block, after its `path`.
 #[rustfmt::skip]
 pub(crate) const URL: &[&str] = &[
     "path /b",
@@ -300,7 +300,7 @@ pub(crate) const URL: &[&str] = &[
     "bogus",
 ];
 
-/// Lines of `MISC_CHECK`.
+/// Configuration lines to test in `MISC_CHECK`.
 #[rustfmt::skip]
 pub(crate) const MISC_CHECK: &[&str] = &[
     "misc_path /nope",
@@ -359,7 +359,7 @@ pub(crate) const MISC_CHECK: &[&str] = &[
     "user nobodyhere",
 ];
 
-/// Lines of `FILE_CHECK`, in a file that defines `track_file f`.
+/// Configuration lines to test in `FILE_CHECK`, in a file that defines `track_file f`.
 #[rustfmt::skip]
 pub(crate) const FILE_CHECK: &[&str] = &[
     "track_file f",
@@ -388,7 +388,7 @@ pub(crate) const FILE_CHECK: &[&str] = &[
     "weight 1\ntrack_file f",
 ];
 
-/// Lines of `BFD_CHECK`, in a file that defines `bfd_instance b`.
+/// Configuration lines to test in `BFD_CHECK`, in a file that defines `bfd_instance b`.
 #[rustfmt::skip]
 pub(crate) const BFD_CHECK: &[&str] = &[
     "name b",

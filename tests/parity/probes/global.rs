@@ -1,6 +1,6 @@
 //! Global settings, placed before a valid instance.
 
-/// Lines of `global_defs`.
+/// Configuration lines to test in `global_defs`.
 #[rustfmt::skip]
 pub(crate) const GLOBAL: &[&str] = &[
     "vrrp_version 3",

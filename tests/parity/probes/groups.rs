@@ -2,7 +2,7 @@
 
 use super::{Probe, file, valid};
 
-/// Lines of a `vrrp_sync_group` with two members.
+/// Configuration lines to test in a `vrrp_sync_group` with two members.
 #[rustfmt::skip]
 const SYNC: &[&str] = &[
     "",

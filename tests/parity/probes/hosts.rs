@@ -3,7 +3,7 @@
 
 use super::{Probe, file, valid};
 
-/// Lines of `global_defs`. `@S@` stands for `enable_script_security` with a `script_user`.
+/// Configuration lines to test in `global_defs`. `@S@` stands for `enable_script_security` with a `script_user`.
 #[rustfmt::skip]
 const GLOBAL: &[&str] = &[
     "smtp_server 192.0.2.1",
@@ -85,7 +85,7 @@ const SCRIPTS: &[&str] = &[
 
 const LVS: &str = "virtual_server 192.0.2.100 80 {\nprotocol TCP\nlb_algo rr\nlb_kind NAT\nreal_server 192.0.2.200 80 {\n}\n}";
 
-/// Lines of `global_defs`, each with the path and content of an iproute2 name table.
+/// Configuration lines to test in `global_defs`, each with the path and content of an iproute2 name table.
 #[rustfmt::skip]
 const LISTS: &[(&str, &str, &str)] = &[
     ("", "e/rt_tables", "77 blue"),
@@ -100,7 +100,7 @@ const LISTS: &[(&str, &str, &str)] = &[
     ("iproute_etc_dir /nowhere\niproute_etc_dir @D@/e", "e/rt_tables", "77 blue"),
 ];
 
-/// Lines of an instance. `mv0` and `mvb0` are macvlans on `eth0`, in private and bridge mode.
+/// Configuration lines to test in an instance. `mv0` and `mvb0` are macvlans on `eth0`, in private and bridge mode.
 #[rustfmt::skip]
 const KINDS: &[&str] = &[
     "use_vmac eth1",

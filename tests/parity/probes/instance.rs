@@ -1,6 +1,6 @@
 //! Lines for an otherwise valid instance, its `virtual_ipaddress` block and its script.
 
-/// Lines of `vrrp_instance`.
+/// Configuration lines to test in `vrrp_instance`.
 #[rustfmt::skip]
 pub(crate) const INNER: &[&str] = &[
     "\tpriority\t100",
@@ -288,7 +288,7 @@ pub(crate) const INNER: &[&str] = &[
     "virtual_ipaddress_excluded {\n192.0.2.11\n192.0.2.11\n}",
 ];
 
-/// Lines of `virtual_ipaddress`.
+/// Configuration lines to test in `virtual_ipaddress`.
 #[rustfmt::skip]
 pub(crate) const ADDRESSES: &[&str] = &[
     "192.0.2.10/24",
@@ -343,7 +343,7 @@ pub(crate) const ADDRESSES: &[&str] = &[
     "192.0.2.10 label",
 ];
 
-/// Lines of a `vrrp_script` that the instance tracks.
+/// Configuration lines to test in a `vrrp_script` that the instance tracks.
 #[rustfmt::skip]
 pub(crate) const CHECKS: &[&str] = &[
     "interval 5s",

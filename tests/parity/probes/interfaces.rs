@@ -2,7 +2,7 @@
 
 use super::{Probe, file, valid};
 
-/// Lines of an instance that create an interface.
+/// Configuration lines to test in an instance that create an interface.
 #[rustfmt::skip]
 const INNER: &[&str] = &[
     "use_vmac",
@@ -101,7 +101,7 @@ const HMAC: &[&str] = &[
     "auth_hmac {\ntime_window\n}",
 ];
 
-/// Lines of `static_ipaddress`.
+/// Configuration lines to test in `static_ipaddress`.
 #[rustfmt::skip]
 const STATIC: &[&str] = &[
     "192.0.2.5",
@@ -124,7 +124,7 @@ const STATIC: &[&str] = &[
     "192.0.2.5 dev lo",
 ];
 
-/// Lines of a `garp_group` with an interval.
+/// Configuration lines to test in a `garp_group` with an interval.
 #[rustfmt::skip]
 const GARP: &[&str] = &[
     "interface eth0",

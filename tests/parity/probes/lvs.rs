@@ -42,7 +42,7 @@ pub(crate) const HEADS: &[&str] = &[
     "fe80::1%eth0 80",
 ];
 
-/// Lines of a `virtual_server_group` that a virtual server uses.
+/// Configuration lines to test in a `virtual_server_group` that a virtual server uses.
 #[rustfmt::skip]
 pub(crate) const GROUP: &[&str] = &[
     "192.0.2.100 80",
@@ -116,7 +116,7 @@ pub(crate) const GROUP: &[&str] = &[
     "192.0.2.1-192.0.2.5-7 80",
 ];
 
-/// Lines of `virtual_server`.
+/// Configuration lines to test in `virtual_server`.
 #[rustfmt::skip]
 pub(crate) const SERVER: &[&str] = &[
     "ip_family inet",
@@ -389,7 +389,7 @@ pub(crate) const SERVER: &[&str] = &[
     "interface eth0",
 ];
 
-/// Lines of `real_server`.
+/// Configuration lines to test in `real_server`.
 #[rustfmt::skip]
 pub(crate) const REAL: &[&str] = &[
     "weight 0",

@@ -2,7 +2,7 @@
 
 use super::{Probe, file, valid};
 
-/// Lines of `virtual_routes`.
+/// Configuration lines to test in `virtual_routes`.
 #[rustfmt::skip]
 const VIRTUAL: &[&str] = &[
     "10.0.0.0/8 via 192.0.2.1",
@@ -373,7 +373,7 @@ const VIRTUAL: &[&str] = &[
     "10.0.0.0/8 via inet6",
 ];
 
-/// Lines of `static_routes`.
+/// Configuration lines to test in `static_routes`.
 #[rustfmt::skip]
 const STATIC: &[&str] = &[
     "default dev eth0",

@@ -2,7 +2,7 @@
 
 use super::{Probe, file, valid};
 
-/// Lines of `virtual_rules`.
+/// Configuration lines to test in `virtual_rules`.
 #[rustfmt::skip]
 const VIRTUAL: &[&str] = &[
     "from 10.0.0.0/8 table 5 preference 5",
@@ -193,7 +193,7 @@ const VIRTUAL: &[&str] = &[
     "from 10.0.0.0/8 table 5 preference 5 track_group tg",
 ];
 
-/// Lines of `static_rules`.
+/// Configuration lines to test in `static_rules`.
 #[rustfmt::skip]
 const STATIC: &[&str] = &[
     "from 10.0.0.0/8 table 5 preference 5",

@@ -43,8 +43,8 @@ pub(crate) fn rows() -> impl Iterator<Item = Row> {
 pub(super) fn probes() -> impl Iterator<Item = Probe> {
     rows().flat_map(|row| {
         let bare = row.bare_is_wrong().then(|| row.keyword.to_owned());
-        let spoilt = (row.kind == "bool").then(|| format!("{} maybe", row.keyword));
-        bare.into_iter().chain(spoilt).filter_map(move |line| {
+        let invalid = (row.kind == "bool").then(|| format!("{} maybe", row.keyword));
+        bare.into_iter().chain(invalid).filter_map(move |line| {
             Some(file(&format!("by the list, {}: {line}", row.block), &inside(row.block, &line)?))
         })
     })

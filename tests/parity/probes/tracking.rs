@@ -2,7 +2,7 @@
 
 use super::{Probe, file, valid};
 
-/// Lines of `track_file`.
+/// Configuration lines to test in `track_file`.
 #[rustfmt::skip]
 const FILE: &[&str] = &[
     "file /tmp/x",
@@ -16,7 +16,7 @@ const FILE: &[&str] = &[
     "file /tmp/x\nfile /tmp/y",
 ];
 
-/// Lines of a `track_file` that already has a `file` line.
+/// Configuration lines to test in a `track_file` that already has a `file` line.
 #[rustfmt::skip]
 const MORE: &[&str] = &[
     "weight 5",
@@ -47,7 +47,7 @@ const MORE: &[&str] = &[
     "bogus",
 ];
 
-/// Lines of `vrrp_track_process`.
+/// Configuration lines to test in `vrrp_track_process`.
 #[rustfmt::skip]
 const PROCESS: &[&str] = &[
     "",

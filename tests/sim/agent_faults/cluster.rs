@@ -12,7 +12,7 @@ use vrrpd_proto::vrrp::AdminState;
 use vrrpd_simulate::lan::{AgentBehavior, HostState, Lan, Random, wire};
 
 use super::events::{Change, Event, Target};
-use super::referee::{Referee, Rule};
+use super::invariants::{Invariants, Rule};
 use crate::harness::conf::{ms, pick, secs};
 use crate::harness::models::{address, fenced, instance, model};
 
@@ -53,7 +53,7 @@ pub(super) struct Layout {
     /// How many services start before the VIP.
     before_vip: usize,
     /// The resource agent actions whose normal behaviour differs from [`AgentBehavior::Works`], by service.
-    habits: Vec<(&'static str, Task, AgentBehavior)>,
+    behaviors: Vec<(&'static str, Task, AgentBehavior)>,
     /// The service with `on_fail retry`.
     retried: Option<&'static str>,
     network_seed: u64,
@@ -62,14 +62,16 @@ pub(super) struct Layout {
 impl Layout {
     pub(super) fn random(random: &mut Random) -> Self {
         let service_count = 1 + random.below(SERVICES.len());
-        let mut habits = Vec::new();
+        let mut behaviors = Vec::new();
         for service in &SERVICES[..service_count] {
             for task in [Task::Start, Task::Stop] {
                 let duration = ms(1) + random.up_to(AGENT_TIMEOUT - secs(2));
                 match random.below(8) {
-                    0 => habits.push((*service, task, AgentBehavior::Slow(duration))),
-                    1 => habits.push((*service, task, AgentBehavior::Delegates(duration))),
-                    2 if task == Task::Stop => habits.push((*service, task, AgentBehavior::FailsIfStopped)),
+                    0 => behaviors.push((*service, task, AgentBehavior::Slow(duration))),
+                    1 => behaviors.push((*service, task, AgentBehavior::Delegates(duration))),
+                    2 if task == Task::Stop => {
+                        behaviors.push((*service, task, AgentBehavior::FailsIfStopped))
+                    }
                     _ => {}
                 }
             }
@@ -85,7 +87,7 @@ impl Layout {
             ),
             service_count,
             before_vip: random.below(service_count + 1),
-            habits,
+            behaviors,
             retried: Some(pick(random, &SERVICES[..service_count])).filter(|_| random.chance(200)),
             network_seed: random.draw(),
         }
@@ -104,7 +106,7 @@ impl Layout {
     }
 
     pub(super) fn has_strict_stop(&self) -> bool {
-        self.habits.iter().any(|(.., habit)| *habit == AgentBehavior::FailsIfStopped)
+        self.behaviors.iter().any(|(.., behavior)| *behavior == AgentBehavior::FailsIfStopped)
     }
 
     pub(super) fn vips(&self) -> Vec<IpAddr> {
@@ -177,7 +179,7 @@ fn revised(mut model: Model, revision: Revision) -> Model {
 pub(super) struct Cluster<'a> {
     layout: &'a Layout,
     models: Vec<Model>,
-    lan: Lan<Referee>,
+    lan: Lan<Invariants>,
     next_store_crash: Instant,
 }
 
@@ -185,8 +187,8 @@ impl<'a> Cluster<'a> {
     /// Starts all nodes at the same time.
     pub(super) fn new(layout: &'a Layout, is_traced: bool) -> Self {
         let models: Vec<Model> = (0..layout.nodes()).map(|node| layout.model(node)).collect();
-        let referee = Referee::new(layout, is_traced);
-        let mut lan = Lan::new(wire(models.clone()).unwrap(), layout.network_seed, referee).unwrap();
+        let invariants = Invariants::new(layout, is_traced);
+        let mut lan = Lan::new(wire(models.clone()).unwrap(), layout.network_seed, invariants).unwrap();
         lan.lateness = ms(1);
         lan.network.jitter = ms(1);
         let mut cluster = Self { layout, models, lan, next_store_crash: Instant::ZERO };
@@ -215,9 +217,9 @@ impl<'a> Cluster<'a> {
         self.lan.observer.record_change(now, node, change);
         let lan = &mut self.lan;
         match change {
-            Change::Agent(service, task, habit) => lan.set_agent(node, service, task, habit).unwrap(),
+            Change::Agent(service, task, behavior) => lan.set_agent(node, service, task, behavior).unwrap(),
             Change::RepairAgents => self.repair_agents(node),
-            Change::FenceAgents(habit) => lan.fence_agents = habit,
+            Change::FenceAgents(behavior) => lan.fence_agents = behavior,
             Change::ServiceExits(service) => lan.end_service(node, service).unwrap(),
             Change::RemoveVip => lan.remove_address(node, address(51)).unwrap(),
             Change::TrackScript { passes } => lan.set_check(node, "check", passes).unwrap(),
@@ -281,8 +283,8 @@ impl<'a> Cluster<'a> {
             .services()
             .iter()
             .flat_map(|name| TASKS.map(|task| (*name, task, AgentBehavior::Works)));
-        for (service, task, habit) in all.chain(self.layout.habits.iter().copied()) {
-            self.lan.set_agent(node, service, task, habit).unwrap();
+        for (service, task, behavior) in all.chain(self.layout.behaviors.iter().copied()) {
+            self.lan.set_agent(node, service, task, behavior).unwrap();
         }
     }
 

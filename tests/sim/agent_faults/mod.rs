@@ -3,12 +3,12 @@
 //! A seed determines the cluster and the events. A violation prints the seed, the fewest events that still
 //! cause it, and a trace of that run. `leases.rs` and `fences.rs` cover network faults.
 //!
-//! `SEED=N` repeats one seed and `SEEDS=N` runs more. The invariants are listed in [`referee::Rule`].
+//! `SEED=N` repeats one seed and `SEEDS=N` runs more. The invariants are listed in [`invariants::Rule`].
 
 mod cluster;
 mod events;
+mod invariants;
 mod log;
-mod referee;
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -19,7 +19,7 @@ use vrrpd_simulate::lan::Random;
 
 use self::cluster::{Cluster, Layout};
 use self::events::Event;
-use self::referee::{Rule, Violation};
+use self::invariants::{Rule, Violation};
 use crate::harness::conf::secs;
 use crate::harness::seeds::seeds;
 

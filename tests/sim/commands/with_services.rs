@@ -163,12 +163,12 @@ fn a_healthy_move_returns_when_the_last_service_has_started_on_the_peer() {
 #[test]
 fn a_failed_stop_keeps_the_node_master_and_restarts_the_other_services() {
     for (case, layout) in LAYOUTS {
-        for (service, habit, cause) in
+        for (service, behavior, cause) in
             [("fs", AgentBehavior::Fails, "exited with status 1"), ("app", AgentBehavior::Hangs, "timed out")]
         {
             for task in UNFORCED {
                 let mut cluster = Cluster::new(2, layout);
-                cluster.lan.set_agent(0, service, Stop, habit).unwrap();
+                cluster.lan.set_agent(0, service, Stop, behavior).unwrap();
                 let reply = cluster.run(0, task);
                 cluster.assert_undone(
                     &reply,
@@ -231,7 +231,7 @@ fn a_master_whose_stop_fails_does_not_give_way_or_try_again() {
 #[test]
 fn the_vip_is_taken_back_when_a_service_fails_to_start_on_the_peer() {
     for (case, layout) in LAYOUTS {
-        for (service, habit) in
+        for (service, behavior) in
             [("fs", AgentBehavior::Fails), ("app", AgentBehavior::Fails), ("app", AgentBehavior::Hangs)]
         {
             for (task, drops_announcements) in
@@ -239,7 +239,7 @@ fn the_vip_is_taken_back_when_a_service_fails_to_start_on_the_peer() {
             {
                 let mut cluster = Cluster::new(2, layout);
                 cluster.lan.network.drops_announcements = drops_announcements;
-                cluster.lan.set_agent(1, service, Start, habit).unwrap();
+                cluster.lan.set_agent(1, service, Start, behavior).unwrap();
                 cluster.lan.set_agent(1, service, Stop, AgentBehavior::Sluggish).unwrap();
                 let reply = cluster.run(0, task);
                 cluster.assert_undone(&reply, "took over, but released the VIP", case);
@@ -360,12 +360,12 @@ fn a_move_waits_for_a_start_that_is_still_running() {
 
 #[test]
 fn switchover_back_succeeds_only_when_the_services_run_here() {
-    for habit in [AgentBehavior::Sluggish, AgentBehavior::Fails] {
+    for behavior in [AgentBehavior::Sluggish, AgentBehavior::Fails] {
         let mut cluster = Cluster::new(2, |node, priority| preempting(with_lease(node, priority)));
         assert!(cluster.run(0, SWITCHOVER).succeeded);
-        cluster.lan.set_agent(0, "app", Start, habit).unwrap();
+        cluster.lan.set_agent(0, "app", Start, behavior).unwrap();
         let reply = cluster.run(0, OperatorAction::Return);
-        if habit == AgentBehavior::Fails {
+        if behavior == AgentBehavior::Fails {
             assert!(!reply.succeeded && reply.text.contains("service app failed to start"), "{reply:?}");
         } else {
             assert!(reply.succeeded, "{reply:?}");

@@ -15,7 +15,7 @@ use crate::harness::conf::Conf;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReceivedAdvert {
     pub(crate) source: IpAddr,
-    /// Priority on the wire.
+    /// The priority field of the advert.
     pub(crate) priority: u8,
     pub(crate) interval: AdvertInterval,
     /// The packet is invalid and must have no effect.

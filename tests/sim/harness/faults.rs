@@ -19,8 +19,8 @@ pub(crate) fn inject_fault<W: Observer>(
 ) {
     let host = random.below(3);
     let other = (host + 1 + random.below(2)) % 3;
-    let life = lan.hosts()[host].state();
-    let runs = life == HostState::Running;
+    let state = lan.hosts()[host].state();
+    let runs = state == HostState::Running;
     let eth0 = IfName::new("eth0").unwrap();
     match random.below(21) {
         0 => lan.network.cut(0, host, other),
@@ -36,12 +36,12 @@ pub(crate) fn inject_fault<W: Observer>(
         7 => lan.elect_leader(ms([300, 1_700, 5_000][random.below(3)])),
         8 => lan.store.loss = [0, 100, 500][random.below(3)],
         9 if runs => lan.kill_worker(host).unwrap(),
-        10 if life == HostState::WorkerDead => lan.respawn_worker(host).unwrap(),
-        11 if matches!(life, HostState::WorkerDead | HostState::Off | HostState::Stopped) => {
+        10 if state == HostState::WorkerDead => lan.respawn_worker(host).unwrap(),
+        11 if matches!(state, HostState::WorkerDead | HostState::Off | HostState::Stopped) => {
             lan.start(host).unwrap()
         }
         12 if runs => lan.pause(host).unwrap(),
-        13 if matches!(life, HostState::Paused | HostState::Suspended) => lan.wake(host).unwrap(),
+        13 if matches!(state, HostState::Paused | HostState::Suspended) => lan.wake(host).unwrap(),
         14 if runs => lan.crash(host).unwrap(),
         15 if runs => lan.stop(host).unwrap(),
         16 if runs => {

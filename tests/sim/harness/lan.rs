@@ -13,7 +13,7 @@ use vrrpd_simulate::lan::{self, Host, HostState, Interface, Machine, Network, Ob
 
 use crate::harness::conf::{Conf, own_address};
 use crate::harness::down_timer::ReceivedAdvert;
-use crate::harness::referee::{Cause, Record, Step};
+use crate::harness::invariants::{Cause, Record, Step};
 use crate::harness::trace::{ActionKind, Trace};
 
 /// Index of the simulated Ethernet segment to which all nodes are connected.
@@ -61,7 +61,7 @@ pub(crate) struct Monitor {
     /// Whether the packet being injected is invalid and must have no effect.
     is_injecting_invalid: bool,
     trace: Trace,
-    did: Vec<ActionKind>,
+    actions: Vec<ActionKind>,
     /// Since when two masters that can reach each other have both stayed MASTER.
     split_brain_since: Cell<Option<Instant>>,
 }
@@ -96,7 +96,7 @@ impl Lan {
         };
         let machines = confs.iter().enumerate().map(machine).collect();
         let node = |conf| Node { conf, record: Record::new(), script_good: true, election_deadline: None };
-        let book = Monitor {
+        let monitor = Monitor {
             nodes: confs.into_iter().map(node).collect(),
             records: true,
             sent: Vec::new(),
@@ -107,10 +107,10 @@ impl Lan {
             lateness: Duration::ZERO,
             is_injecting_invalid: false,
             trace: Trace::default(),
-            did: Vec::new(),
+            actions: Vec::new(),
             split_brain_since: Cell::new(None),
         };
-        Self { sim: lan::Lan::new(machines, seed, book).unwrap() }
+        Self { sim: lan::Lan::new(machines, seed, monitor).unwrap() }
     }
 
     /// Creates a LAN and starts all nodes at once.
@@ -356,14 +356,14 @@ impl Monitor {
 
     fn record(&mut self, seen: &lan::Step<'_>) {
         let (at, node) = (seen.at, seen.host);
-        let priorities = self.did.iter().filter_map(|did| match did {
+        let priorities = self.actions.iter().filter_map(|action| match action {
             ActionKind::Send(priority) => Some(*priority),
             _ => None,
         });
         self.sent.extend(priorities.map(|priority| Sent { at, node, priority }));
         for action in seen.actions {
             if let Action::Vrrp(_, vrrp::Action::Announce { addresses, repeat }) = action {
-                let round = addresses.iter().map(|said| (at, node, said.address));
+                let round = addresses.iter().map(|announced| (at, node, announced.address));
                 let times = usize::try_from(*repeat).unwrap();
                 self.announced.extend(round.cycle().take(addresses.len() * times));
             }
@@ -380,7 +380,7 @@ impl Monitor {
             conf,
             after: state(host),
             priority: priority(host).map_or(0, Priority::get),
-            actions: &self.did,
+            actions: &self.actions,
             host,
             deadline: election_deadline(host),
             lateness: self.lateness,
@@ -395,11 +395,11 @@ impl Monitor {
         let masters = masters(hosts);
         let hear_each_other =
             |a: usize, b: usize| network.reaches(SEGMENT, a, b) && network.reaches(SEGMENT, b, a);
-        let quarrel = masters
+        let has_split_brain = masters
             .iter()
             .enumerate()
-            .any(|(place, &a)| masters[place + 1..].iter().any(|&b| hear_each_other(a, b)));
-        self.split_brain_since.set(quarrel.then(|| self.split_brain_since.get().unwrap_or(now)));
+            .any(|(index, &a)| masters[index + 1..].iter().any(|&b| hear_each_other(a, b)));
+        self.split_brain_since.set(has_split_brain.then(|| self.split_brain_since.get().unwrap_or(now)));
     }
 
     fn check_split_brain(&self, seen: &lan::Step<'_>) {
@@ -458,10 +458,10 @@ impl Observer for Monitor {
         self.events += 1;
         let (node, host) = (seen.host, &seen.hosts[seen.host]);
         let cause = self.cause(seen);
-        self.did.clear();
-        self.did.extend(without_copies(seen.actions).map(ActionKind::from_action));
+        self.actions.clear();
+        self.actions.extend(without_copies(seen.actions).map(ActionKind::from_action));
         let (before, after) = (self.nodes[node].record.state, state(host));
-        self.trace.record_event(seen.at, node, cause, after, &self.did, host.deadline());
+        self.trace.record_event(seen.at, node, cause, after, &self.actions, host.deadline());
         if self.records {
             self.record(seen);
         }
@@ -470,7 +470,7 @@ impl Observer for Monitor {
                 self.abort(seen.at, seen.hosts, "a stopped engine acted");
             }
         } else if !(cause == Cause::Due
-            && self.did.is_empty()
+            && self.actions.is_empty()
             && !seen.actions.is_empty()
             && self.nodes[node].election_deadline.is_none_or(|turn| turn > seen.at))
         {

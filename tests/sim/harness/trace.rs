@@ -8,7 +8,7 @@ use vrrpd_proto::engine::Action;
 use vrrpd_proto::track::ScriptAction;
 use vrrpd_proto::vrrp::{self, NoticeKind, State};
 
-use crate::harness::referee::Cause;
+use crate::harness::invariants::Cause;
 
 /// Number of steps that the trace keeps.
 const MAX_STEPS: usize = 60;
@@ -26,7 +26,7 @@ struct Step {
 
 enum Entry {
     Note(&'static str),
-    Event { cause: Cause, state: Option<State>, did: Vec<ActionKind>, deadline: Option<Instant> },
+    Event { cause: Cause, state: Option<State>, kinds: Vec<ActionKind>, deadline: Option<Instant> },
 }
 
 /// A compact summary of one engine action.
@@ -59,8 +59,8 @@ impl ActionKind {
             Action::Unlisten(_) | Action::RemoveInterface(_) => Self::Unlisten,
             Action::ReceiveBuffer(_, bytes) => Self::SizeBuffer(*bytes),
             Action::ReportRemover(_) => Self::NameRemover,
-            Action::AddStatics(places) => Self::AddRouting(places.routing.len()),
-            Action::RemoveStatics(places) => Self::RemoveRouting(places.routing.len()),
+            Action::AddStatics(statics) => Self::AddRouting(statics.routing.len()),
+            Action::RemoveStatics(statics) => Self::RemoveRouting(statics.routing.len()),
             Action::Script(_, _, ScriptAction::Run { .. }) => Self::Run,
             Action::Script(_, _, ScriptAction::Kill(_)) => Self::Kill,
             Action::AnnounceReady(_) | Action::RefreshClaimFilter => Self::Service,
@@ -99,15 +99,15 @@ impl Trace {
         deadline: Option<Instant>,
     ) {
         // Reuse the vector of the dropped step, so that a long run does not allocate here.
-        let mut did = match (self.steps.len() >= MAX_STEPS).then(|| self.steps.pop_front()).flatten() {
-            Some(Step { what: Entry::Event { mut did, .. }, .. }) => {
-                did.clear();
-                did
+        let mut kinds = match (self.steps.len() >= MAX_STEPS).then(|| self.steps.pop_front()).flatten() {
+            Some(Step { what: Entry::Event { mut kinds, .. }, .. }) => {
+                kinds.clear();
+                kinds
             }
             _ => Vec::new(),
         };
-        did.extend(actions);
-        self.push(Step { at, node, what: Entry::Event { cause, state, did, deadline } });
+        kinds.extend(actions);
+        self.push(Step { at, node, what: Entry::Event { cause, state, kinds, deadline } });
     }
 
     fn push(&mut self, step: Step) {
@@ -124,9 +124,9 @@ impl fmt::Display for Trace {
             write!(f, "{at}  node {node}  ")?;
             match what {
                 Entry::Note(said) => writeln!(f, "--- {said}")?,
-                Entry::Event { cause, state, did, deadline } => {
+                Entry::Event { cause, state, kinds, deadline } => {
                     let state = state.map_or("none".to_owned(), |state| state.to_string());
-                    write!(f, "{state:6} after {cause:?}: {did:?}")?;
+                    write!(f, "{state:6} after {cause:?}: {kinds:?}")?;
                     match deadline {
                         Some(deadline) => writeln!(f, ", next at {deadline}")?,
                         None => writeln!(f, ", nothing next")?,

@@ -17,7 +17,7 @@ use super::load::{
 use crate::contestant::Contestant;
 
 pub(crate) const PRIORITY: u8 = 200;
-/// Covers both bursts of gratuitous ARP and ends between two adverts.
+/// Delay before a measurement. It covers both bursts of gratuitous ARP and ends between two adverts.
 const SETTLE_TIME: Duration = Duration::from_millis(7_450);
 /// Interval at which a condition is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

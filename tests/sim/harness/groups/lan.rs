@@ -11,7 +11,7 @@ use vrrpd_proto::engine::{Action, Engine};
 use vrrpd_proto::vrrp::{self, State};
 use vrrpd_simulate::lan::{self, Host, HostState, Interface, Machine, Observer};
 
-use super::referee::{Cause, Record, Step};
+use super::invariants::{Cause, Record, Step};
 use super::{GROUPS, LINKS, is_on, number_in, own_address};
 use crate::harness::conf::{pick, us};
 
@@ -39,8 +39,8 @@ impl Lan {
         let machines: Vec<Machine> = models.enumerate().map(machine).collect();
         let nodes = machines.len();
         let records = (0..nodes).map(|_| Record::default()).collect();
-        let book = Monitor { events: 0, records, seed, trace: VecDeque::new() };
-        let mut sim = lan::Lan::new(machines, seed, book).unwrap();
+        let monitor = Monitor { events: 0, records, seed, trace: VecDeque::new() };
+        let mut sim = lan::Lan::new(machines, seed, monitor).unwrap();
         sim.lateness = pick(&mut sim.random, &[Duration::ZERO, us(300), us(3_000)]);
         sim.network.jitter = JITTER;
         let mut lan = Self { sim, script_good: vec![[true; GROUPS]; nodes] };
@@ -119,9 +119,9 @@ impl Lan {
     /// Reloads the same configuration, optionally with a new priority for the members of one group.
     pub(super) fn reload(&mut self, node: usize, change: Option<(usize, u8)>) {
         let mut model = self.sim.hosts()[node].model().clone();
-        for (place, instance) in model.instances.iter_mut().enumerate() {
+        for (index, instance) in model.instances.iter_mut().enumerate() {
             if let Some((group, priority)) = change
-                && place / (LINKS / GROUPS) == group
+                && index / (LINKS / GROUPS) == group
                 && !instance.priority.is_owner()
             {
                 Arc::make_mut(instance).priority = Priority::new(priority).unwrap();
@@ -270,7 +270,7 @@ fn priorities(host: &Host) -> [u8; LINKS] {
 
 fn describe(action: &Action, record: &Record) -> String {
     let Action::Vrrp(id, order) = action else { return "-".to_owned() };
-    let who = record.link_of_instance(*id).map_or("G".to_owned(), |place| format!("V{place}"));
+    let who = record.link_of_instance(*id).map_or("G".to_owned(), |index| format!("V{index}"));
     match order {
         vrrp::Action::Send(sent) => format!("{who} sends {}", sent.advert.priority.byte()),
         vrrp::Action::BlockPackets(_) => format!("{who} blocks"),

@@ -1,7 +1,7 @@
 //! Four virtual routers in two sync groups on four links, under random faults.
 
+mod invariants;
 mod lan;
-mod referee;
 
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::corpus::File;
-use crate::lab::{DIRECTORY, Lab, Verdict};
+use crate::lab::{CheckResult, DIRECTORY, Lab};
 use crate::unknown::{self, UnknownKeywords};
 
 /// A configuration to test: a file of the corpus, or a mutation of one.
@@ -19,9 +19,9 @@ pub(crate) struct Case {
 }
 
 /// The results of `vrrpd -t` and `keepalived -t` for one configuration.
-pub(crate) struct Verdicts {
-    pub(crate) theirs: Verdict,
-    pub(crate) ours: Verdict,
+pub(crate) struct Comparison {
+    pub(crate) theirs: CheckResult,
+    pub(crate) ours: CheckResult,
     /// Whether vrrpd reported the keywords that keepalived calls unknown.
     pub(crate) unknown_keywords: UnknownKeywords,
 }
@@ -32,7 +32,7 @@ pub(crate) struct Tally {
     files: usize,
     mutations: usize,
     /// Number of configurations on which keepalived neither crashed nor hung.
-    judged: usize,
+    compared: usize,
     agreed: usize,
     same_status: usize,
     faulty: usize,
@@ -55,7 +55,7 @@ impl Case {
     }
 }
 
-impl Verdicts {
+impl Comparison {
     /// Returns whether vrrpd and keepalived both accept or both reject the file. If keepalived crashed, any
     /// exit status of vrrpd counts as agreement.
     pub(crate) fn agrees(&self) -> bool {
@@ -67,8 +67,9 @@ impl Verdicts {
 
     /// Describes the exit status and output of both programs, for a failure message.
     pub(crate) fn describe(&self, case: &Case) -> String {
-        let status =
-            |answer: &Verdict| answer.status.map_or("no verdict".to_owned(), |status| status.to_string());
+        let status = |result: &CheckResult| {
+            result.status.map_or("crashed or hung".to_owned(), |status| status.to_string())
+        };
         let missed: Vec<&str> =
             self.unknown_keywords.missed.iter().map(|unknown| unknown.word.as_str()).collect();
         format!(
@@ -84,7 +85,7 @@ impl Verdicts {
 }
 
 /// Runs all cases on all CPUs and returns the results in the same order.
-pub(crate) fn all(lab: &Lab, cases: &[Case]) -> Vec<Verdicts> {
+pub(crate) fn all(lab: &Lab, cases: &[Case]) -> Vec<Comparison> {
     let next = AtomicUsize::new(0);
     let done = Mutex::new(Vec::with_capacity(cases.len()));
     let workers = std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
@@ -93,15 +94,15 @@ pub(crate) fn all(lab: &Lab, cases: &[Case]) -> Vec<Verdicts> {
         for _ in 0..workers {
             scope.spawn(|| {
                 while let Some((index, case)) = take(&next, cases) {
-                    let judged = judge(lab, case, index);
-                    done.lock().unwrap().push((index, judged));
+                    let compared = run_case(lab, case, index);
+                    done.lock().unwrap().push((index, compared));
                 }
             });
         }
     });
     let mut done = done.into_inner().unwrap();
     done.sort_by_key(|(index, _)| *index);
-    done.into_iter().map(|(_, judged)| judged).collect()
+    done.into_iter().map(|(_, compared)| compared).collect()
 }
 
 fn take<'a>(next: &AtomicUsize, cases: &'a [Case]) -> Option<(usize, &'a Case)> {
@@ -109,52 +110,52 @@ fn take<'a>(next: &AtomicUsize, cases: &'a [Case]) -> Option<(usize, &'a Case)> 
     cases.get(index).map(|case| (index, case))
 }
 
-fn judge(lab: &Lab, case: &Case, index: usize) -> Verdicts {
+fn run_case(lab: &Lab, case: &Case, index: usize) -> Comparison {
     // Use a name that no corpus file has, in the directory in which the case's includes are resolved.
     let path = format!("{DIRECTORY}/{}/case-{index}.judged", case.directory);
     std::fs::write(&path, &case.text).unwrap();
     let (theirs, ours) = (lab.keepalived(Path::new(&path)), lab.vrrpd(Path::new(&path)));
     std::fs::remove_file(&path).unwrap();
     let named = unknown::compare(&theirs.text, &ours.text, &path, &case.text);
-    Verdicts { theirs, ours, unknown_keywords: named }
+    Comparison { theirs, ours, unknown_keywords: named }
 }
 
 /// Describes the cases in which vrrpd crashed or hung.
-pub(crate) fn without_verdict(cases: &[Case], judged: &[Verdicts]) -> Vec<String> {
-    let pairs = cases.iter().zip(judged);
+pub(crate) fn crashes_and_hangs(cases: &[Case], compared: &[Comparison]) -> Vec<String> {
+    let pairs = cases.iter().zip(compared);
     pairs
-        .filter(|(_, judged)| judged.ours.status.is_none())
-        .map(|(case, judged)| judged.describe(case))
+        .filter(|(_, compared)| compared.ours.status.is_none())
+        .map(|(case, compared)| compared.describe(case))
         .collect()
 }
 
 impl Tally {
-    pub(crate) fn of(cases: &[Case], judged: &[Verdicts]) -> Self {
+    pub(crate) fn of(cases: &[Case], compared: &[Comparison]) -> Self {
         let mut tally = Self::default();
-        for (case, judged) in cases.iter().zip(judged) {
-            tally.count(case, judged);
+        for (case, compared) in cases.iter().zip(compared) {
+            tally.count(case, compared);
         }
         tally
     }
 
-    fn count(&mut self, case: &Case, judged: &Verdicts) {
+    fn count(&mut self, case: &Case, compared: &Comparison) {
         *(if case.mutations.is_empty() { &mut self.files } else { &mut self.mutations }) += 1;
-        if judged.theirs.status.is_none() {
+        if compared.theirs.status.is_none() {
             self.crashed.push(case.id.clone());
             return;
         }
-        self.judged += 1;
-        self.agreed += usize::from(judged.agrees());
-        self.same_status += usize::from(judged.theirs.status == judged.ours.status);
-        self.faulty += usize::from(judged.theirs.status != Some(0));
-        self.named += judged.unknown_keywords.named;
-        self.missed += judged.unknown_keywords.missed.len();
-        self.echoes += judged.unknown_keywords.echoes;
+        self.compared += 1;
+        self.agreed += usize::from(compared.agrees());
+        self.same_status += usize::from(compared.theirs.status == compared.ours.status);
+        self.faulty += usize::from(compared.theirs.status != Some(0));
+        self.named += compared.unknown_keywords.named;
+        self.missed += compared.unknown_keywords.missed.len();
+        self.echoes += compared.unknown_keywords.echoes;
     }
 
     /// Returns the percentage of configurations that vrrpd accepts or rejects as keepalived does.
     pub(crate) fn agreed_percent(&self) -> f64 {
-        percent(self.agreed, self.judged)
+        percent(self.agreed, self.compared)
     }
 
     /// Returns a one-line summary.
@@ -167,9 +168,9 @@ impl Tally {
             self.mutations,
             self.faulty,
             self.agreed,
-            self.judged,
+            self.compared,
             self.agreed_percent(),
-            percent(self.same_status, self.judged),
+            percent(self.same_status, self.compared),
             self.named,
             self.named + self.missed,
             self.echoes,

@@ -75,7 +75,7 @@ struct OpenCommand {
 }
 
 #[derive(Default)]
-pub(super) struct Referee {
+pub(super) struct Invariants {
     services: &'static [&'static str],
     vips: Vec<IpAddr>,
     has_fence: bool,
@@ -94,11 +94,11 @@ pub(super) struct Referee {
     trace: Option<Vec<String>>,
     /// The most recent summary of all hosts' states in the trace, kept to avoid repeating it.
     summary: String,
-    /// The time of the last step, and how many steps there were at that time.
+    /// The time of the last simulation step and the number of steps at that time, to detect a busy loop.
     burst: (Option<Instant>, u32),
 }
 
-impl Referee {
+impl Invariants {
     pub(super) fn new(layout: &Layout, is_traced: bool) -> Self {
         Self {
             services: layout.services(),
@@ -122,7 +122,7 @@ impl Referee {
     pub(super) fn record_change(&mut self, at: Instant, node: usize, change: Change) {
         self.note(at, node, || format!(">>> {change:?}"));
         match change {
-            Change::Agent(service, task, habit) if is_faulty(habit) => {
+            Change::Agent(service, task, behavior) if is_faulty(behavior) => {
                 self.has_service_faults = true;
                 if task == Task::Stop {
                     self.stop_faults.entry((node, service)).or_default();
@@ -304,7 +304,7 @@ impl Referee {
     }
 }
 
-impl Observer for Referee {
+impl Observer for Invariants {
     fn observe(&mut self, step: &Step<'_>) {
         if matches!(step.cause, Cause::Setup) {
             return;
@@ -341,9 +341,9 @@ fn calls<'a>(step: &Step<'a>) -> impl Iterator<Item = (&'a str, Task)> {
     })
 }
 
-fn is_faulty(habit: AgentBehavior) -> bool {
-    matches!(habit, AgentBehavior::Fails | AgentBehavior::Hangs)
-        || matches!(habit, AgentBehavior::Slow(time) if time > AGENT_TIMEOUT)
+fn is_faulty(behavior: AgentBehavior) -> bool {
+    matches!(behavior, AgentBehavior::Fails | AgentBehavior::Hangs)
+        || matches!(behavior, AgentBehavior::Slow(time) if time > AGENT_TIMEOUT)
 }
 
 fn is_active(host: &Host, service: &str) -> bool {

@@ -6,7 +6,7 @@ use vrrpd_simulate::lan::Random;
 
 /// A random set of virtual servers.
 #[derive(Clone, Debug)]
-pub(crate) struct Farm {
+pub(crate) struct RandomConfig {
     pub(crate) servers: Vec<Server>,
     /// Number of virtual servers created so far, which gives each a unique id.
     count: usize,
@@ -46,7 +46,7 @@ pub(crate) enum Kind {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Check {
     pub(crate) kind: Kind,
-    /// The name of the check, in the format of [`crate::stage::label`].
+    /// The name of the check, in the format of [`crate::harness::label`].
     pub(crate) label: String,
 }
 
@@ -54,7 +54,7 @@ fn number(random: &mut Random, from: u32, to: u32) -> u32 {
     from + u32::try_from(random.below((to - from + 1) as usize)).unwrap()
 }
 
-impl Farm {
+impl RandomConfig {
     pub(crate) fn any(random: &mut Random) -> Self {
         let count = 1 + random.below(3);
         Self { servers: (1..=count).map(|id| Server::any(random, id)).collect(), count }
@@ -180,13 +180,13 @@ impl Server {
 
 impl Real {
     fn any(random: &mut Random, server: usize, id: usize) -> Self {
-        let checks = (0..[0, 1, 1, 1, 2, 2][random.below(6)]).map(|place| {
-            let port = 10 * number(random, 1, 2) + place;
+        let checks = (0..[0, 1, 1, 1, 2, 2][random.below(6)]).map(|index| {
+            let port = 10 * number(random, 1, 2) + index;
             let address = format!("10.1.{server}.{id}:{port}");
             match random.below(5) {
                 0 => Check { kind: Kind::Smtp, label: address },
                 1 => Check { kind: Kind::Http, label: format!("{address}/p") },
-                2 => Check { kind: Kind::Misc, label: format!("/bin/true {server} {id} {place}") },
+                2 => Check { kind: Kind::Misc, label: format!("/bin/true {server} {id} {index}") },
                 _ => Check { kind: Kind::Tcp, label: address },
             }
         });

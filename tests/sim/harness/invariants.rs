@@ -43,7 +43,7 @@ impl PartialEq for Cause {
 pub(crate) struct Record {
     /// The node's VRRP state after the last event.
     pub(crate) state: Option<State>,
-    /// The last state that was notified.
+    /// The last VRRP state for which notify scripts were run.
     pub(crate) notified: Option<State>,
     pub(crate) last_sent: Instant,
     /// In MASTER: when the next advert is due.
@@ -157,8 +157,8 @@ impl Record {
     }
 
     fn check_notices(&mut self, step: &Step<'_>) -> CheckResult {
-        for did in step.actions {
-            match *did {
+        for action in step.actions {
+            match *action {
                 ActionKind::Notify(NoticeKind::Entered(state)) => {
                     rule(self.notified != Some(state), "a state was notified twice")?;
                     self.notified = Some(state);
@@ -175,8 +175,9 @@ impl Record {
         let waits_as_owner = step.priority == 255 && step.now <= self.quiet_until;
         match step.after {
             Some(state @ (State::Backup | State::Master | State::Fault)) if !waits_as_owner => {
-                let told = self.notified == Some(state) || (step.priority == 255 && state == State::Backup);
-                rule(told, "the state was not notified")
+                let notified =
+                    self.notified == Some(state) || (step.priority == 255 && state == State::Backup);
+                rule(notified, "the state was not notified")
             }
             _ => Ok(()),
         }
@@ -186,13 +187,13 @@ impl Record {
     /// stall.
     fn check_mastership(&mut self, step: &Step<'_>) -> CheckResult {
         let was_stalled = self.was_stalled(step);
-        let orders = vrrp_actions(step);
+        let actions = vrrp_actions(step);
         match step.cause {
             Cause::Due if was_stalled && self.listening_until.is_some_and(|until| step.now >= until) => {
                 self.listening_until = None;
                 rule(
                     is_like(
-                        &orders,
+                        &actions,
                         &[
                             ActionKind::Send(step.priority),
                             ActionKind::Add(0),
@@ -203,30 +204,30 @@ impl Record {
                     "after listening everything is sent again, nothing else",
                 )
             }
-            Cause::Due if was_stalled => rule(orders.is_empty(), "advertised although it was stalled"),
-            Cause::Due => self.check_pace(step, &orders),
+            Cause::Due if was_stalled => rule(actions.is_empty(), "advertised although it was stalled"),
+            Cause::Due => self.check_pace(step, &actions),
             Cause::Received(received) if was_stalled => {
                 let yields = received.priority > 0
                     && (step.conf.preemption == Preemption::Never || wins(received, step));
                 rule(!yields, "was stalled, received a winning advert, and stayed")?;
-                rule(orders.is_empty(), "advertised although it was stalled")
+                rule(actions.is_empty(), "advertised although it was stalled")
             }
             Cause::Received(received) => {
                 rule(
                     received.priority == 0 || !wins(received, step),
                     "stayed MASTER against a higher priority",
                 )?;
-                self.check_answer(step, received, &orders)
+                self.check_answer(step, received, &actions)
             }
             Cause::Reload if was_stalled => rule(
-                !orders.iter().any(|did| matches!(did, ActionKind::Send(_))),
+                !actions.iter().any(|action| matches!(action, ActionKind::Send(_))),
                 "advertised although it was stalled",
             ),
             Cause::Reload => {
-                let sent = orders.iter().filter(|did| matches!(did, ActionKind::Send(_))).count();
+                let sent = actions.iter().filter(|action| matches!(action, ActionKind::Send(_))).count();
                 // Every reload adds the routes again, in case some are missing.
-                let kept = matches!(orders[..], [] | [ActionKind::AddRouting(_)]) || sent == 1;
-                rule(kept && !orders.contains(&ActionKind::Send(0)), "a changed master advertises once")
+                let kept = matches!(actions[..], [] | [ActionKind::AddRouting(_)]) || sent == 1;
+                rule(kept && !actions.contains(&ActionKind::Send(0)), "a changed master advertises once")
             }
             Cause::Start | Cause::Resume | Cause::Stop => Err("cannot go on as MASTER".to_owned()),
             Cause::LinkUp
@@ -236,7 +237,7 @@ impl Record {
             | Cause::Slept
             | Cause::ScriptPassed
             | Cause::ScriptFailed => {
-                rule(orders.is_empty(), "a fact that does not concern a master made it act")
+                rule(actions.is_empty(), "a fact that does not concern a master made it act")
             }
         }
     }
@@ -247,7 +248,7 @@ impl Record {
         &mut self,
         step: &Step<'_>,
         received: ReceivedAdvert,
-        orders: &[ActionKind],
+        actions: &[ActionKind],
     ) -> CheckResult {
         // After a priority 0 advert, backups take over within the skew time unless they receive a response.
         let gap = match received.priority {
@@ -259,31 +260,31 @@ impl Record {
                 self.answered = self.answered + gap;
                 self.next_advert = self.next_advert.min(self.answered);
             }
-            let silent = orders.is_empty() || is_like(orders, &[ActionKind::Announce(0)]);
+            let silent = actions.is_empty() || is_like(actions, &[ActionKind::Announce(0)]);
             return rule(silent, "responded to every advert of a flood");
         }
-        let insists = step.now < self.answered + ANNOUNCE_BACKOFF;
+        let is_backing_off = step.now < self.answered + ANNOUNCE_BACKOFF;
         self.answered = step.now;
         if received.priority == 0 {
-            return rule(orders == [ActionKind::Send(step.priority)], "a release is answered by one advert");
+            return rule(actions == [ActionKind::Send(step.priority)], "a release is answered by one advert");
         }
         let (advert, notice) =
             (ActionKind::Send(step.priority), ActionKind::Notify(NoticeKind::HeardLowerPriority));
-        let is_answer = is_like(orders, &[advert, ActionKind::Announce(0), notice]);
+        let is_answer = is_like(actions, &[advert, ActionKind::Announce(0), notice]);
         rule(
-            is_answer || (insists && orders == [advert, notice]),
+            is_answer || (is_backing_off && actions == [advert, notice]),
             "a losing advert is answered by advert and announcement",
         )
     }
 
-    fn check_pace(&self, step: &Step<'_>, orders: &[ActionKind]) -> CheckResult {
-        let only_runs = !step.actions.is_empty() && orders.is_empty();
-        rule(only_runs || !orders.is_empty(), "woke for nothing")?;
-        let expected = |did: &ActionKind| {
-            *did == ActionKind::Send(step.priority) || matches!(did, ActionKind::Announce(_))
+    fn check_pace(&self, step: &Step<'_>, actions: &[ActionKind]) -> CheckResult {
+        let only_runs = !step.actions.is_empty() && actions.is_empty();
+        rule(only_runs || !actions.is_empty(), "woke for nothing")?;
+        let expected = |action: &ActionKind| {
+            *action == ActionKind::Send(step.priority) || matches!(action, ActionKind::Announce(_))
         };
-        rule(orders.iter().all(expected), "a timer of a master did something else")?;
-        if orders.contains(&ActionKind::Send(step.priority)) {
+        rule(actions.iter().all(expected), "a timer of a master did something else")?;
+        if actions.contains(&ActionKind::Send(step.priority)) {
             rule(step.now >= self.next_advert, "advertised too early")?;
             rule(step.now <= self.next_advert + step.lateness || self.woke, "advertised too late")?;
         }
@@ -295,7 +296,7 @@ impl Record {
     fn check_release(&mut self, step: &Step<'_>) -> CheckResult {
         let was_stalled = self.was_stalled(step);
         self.listening_until = None;
-        let orders = vrrp_actions(step);
+        let actions = vrrp_actions(step);
         let release = match step.cause {
             Cause::Received(received) => {
                 let any = was_stalled && step.conf.preemption == Preemption::Never;
@@ -325,7 +326,7 @@ impl Record {
             wanted.insert(0, ActionKind::Send(0));
         }
         rule(
-            is_like(&orders, &wanted),
+            is_like(&actions, &wanted),
             "left MASTER otherwise than: release if there is a way, rules and routes, addresses, hooks",
         )
     }
@@ -333,7 +334,7 @@ impl Record {
     /// Checks entering MASTER (RFC 9568 §6.4.2): advert, addresses, announcement and notification, not before
     /// the timer expires.
     fn check_claim(&mut self, step: &Step<'_>) -> CheckResult {
-        let orders = vrrp_actions(step);
+        let actions = vrrp_actions(step);
         let mut wanted = vec![
             ActionKind::Send(step.priority),
             ActionKind::Add(0),
@@ -361,7 +362,7 @@ impl Record {
             _ => return Err("claimed out of turn".to_owned()),
         }
         rule(
-            is_like(&orders, &wanted),
+            is_like(&actions, &wanted),
             "became MASTER otherwise than: advert, addresses, routes and rules, announcement, hooks",
         )
     }
@@ -381,8 +382,8 @@ impl Record {
 
     fn check_silence(&self, step: &Step<'_>) -> CheckResult {
         let back_on_the_link = step.conf.unicast && self.state == Some(State::Fault);
-        for did in step.actions {
-            let allowed = match did {
+        for action in step.actions {
+            let allowed = match action {
                 ActionKind::Send(_)
                 | ActionKind::Block(_)
                 | ActionKind::Add(_)
@@ -413,9 +414,9 @@ impl Record {
     fn was_stalled(&mut self, step: &Step<'_>) -> bool {
         // Other events reveal a stall only if they change something for the instance, which then sets this
         // deadline.
-        let looks = step.deadline == Some(step.now + self.interval);
-        let notices =
-            matches!(step.cause, Cause::Due | Cause::Received(_) | Cause::Reload | Cause::Slept) || looks;
+        let starts_listening = step.deadline == Some(step.now + self.interval);
+        let notices = matches!(step.cause, Cause::Due | Cause::Received(_) | Cause::Reload | Cause::Slept)
+            || starts_listening;
         if notices && self.listening_until.is_none() && step.now.since(self.last_sent) > self.stall_limit {
             self.listening_until = Some(step.now + self.interval);
         }
@@ -431,7 +432,7 @@ impl Record {
             let keeps_pace = step.cause == Cause::Due && before == State::Master && planned > step.now;
             self.next_advert = if keeps_pace { planned } else { step.now + interval };
         }
-        if step.actions.iter().any(|did| matches!(did, ActionKind::Add(_))) {
+        if step.actions.iter().any(|action| matches!(action, ActionKind::Add(_))) {
             // Rate limiting restarts when the node becomes MASTER, or resumes after listening.
             self.answered = Instant::ZERO;
         }
@@ -495,9 +496,9 @@ impl Record {
 
 /// Returns the step's actions without those for sockets and scripts.
 fn vrrp_actions(step: &Step<'_>) -> Vec<ActionKind> {
-    let is_relevant = |did: &&ActionKind| {
+    let is_relevant = |action: &&ActionKind| {
         !matches!(
-            did,
+            action,
             ActionKind::Listen
                 | ActionKind::Unlisten
                 | ActionKind::Run
@@ -510,8 +511,8 @@ fn vrrp_actions(step: &Step<'_>) -> Vec<ActionKind> {
 
 /// Whether two lists of actions match in kind and order, ignoring how many addresses and repetitions they
 /// contain.
-fn is_like(did: &[ActionKind], wanted: &[ActionKind]) -> bool {
-    let bare = |did: &ActionKind| match did {
+fn is_like(action: &[ActionKind], wanted: &[ActionKind]) -> bool {
+    let bare = |action: &ActionKind| match action {
         ActionKind::Add(_) => ActionKind::Add(0),
         ActionKind::Remove(_) => ActionKind::Remove(0),
         ActionKind::AddRouting(_) => ActionKind::AddRouting(0),
@@ -519,7 +520,7 @@ fn is_like(did: &[ActionKind], wanted: &[ActionKind]) -> bool {
         ActionKind::Announce(_) => ActionKind::Announce(0),
         other => *other,
     };
-    did.iter().map(bare).eq(wanted.iter().copied())
+    action.iter().map(bare).eq(wanted.iter().copied())
 }
 
 /// Whether the advert's sender wins the election against this node (RFC 9568 §6.4.3).

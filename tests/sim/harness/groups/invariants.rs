@@ -83,7 +83,7 @@ type CheckResult = Result<(), String>;
 pub(super) struct Record {
     /// The state of each link's instance after the last event. For a new worker, the states it inherits.
     before: [State; LINKS],
-    /// The last states other than INIT, which is never reported to the supervisor.
+    /// Each instance's last VRRP state other than INIT, which is never reported to the supervisor.
     reported: [State; LINKS],
     /// Whether each link is up, as far as the engine has been informed.
     links: [bool; LINKS],
@@ -164,17 +164,17 @@ impl Record {
             self.last_received = [None; LINKS];
         }
         self.members_agree(step)?;
-        self.hooks_follow_states(step)?;
+        self.notifications_follow_states(step)?;
         let gives_up: Vec<bool> = (0..LINKS).map(|link| self.gives_up(step, link, model)).collect();
         for link in 0..LINKS {
             let settings = settings_of(model, link);
-            what_is_held_follows_the_state(step, link, settings)?;
-            let orders = self.actions_of(step, link);
-            self.masters_begin_in_order(step, link, &orders, settings)?;
+            resources_follow_state(step, link, settings)?;
+            let actions = self.actions_of(step, link);
+            self.masters_begin_in_order(step, link, &actions, settings)?;
             let group_gives_up = (link % GROUPS..LINKS).step_by(GROUPS).any(|member| gives_up[member]);
-            self.masters_end_in_order(step, link, &orders, group_gives_up)?;
+            self.masters_end_in_order(step, link, &actions, group_gives_up)?;
             self.nopreempt_does_not_preempt(step, link, settings)?;
-            if orders.iter().any(|order| priority_of(order).is_some()) {
+            if actions.iter().any(|action| priority_of(action).is_some()) {
                 self.last_advertised[link] = Some(step.now);
             }
         }
@@ -199,27 +199,29 @@ impl Record {
 
     /// Checks that each state change is notified exactly once, and that the last notification matches the
     /// current state.
-    fn hooks_follow_states(&mut self, step: &Step<'_>) -> CheckResult {
+    fn notifications_follow_states(&mut self, step: &Step<'_>) -> CheckResult {
         for action in step.actions {
             let Action::Vrrp(_, vrrp::Action::Notify(notice)) = action else { continue };
             let NoticeKind::Entered(state) = notice.kind else { continue };
-            let told = match notice.subject {
+            let notified = match notice.subject {
                 Subject::Instance(_) => &mut self.notified[number_in(&notice.name)],
                 Subject::Group => &mut self.notified_groups[number_in(&notice.name)],
             };
-            rule(told.replace(state) != Some(state), || format!("{} notified {state} twice", notice.name))?;
+            rule(notified.replace(state) != Some(state), || {
+                format!("{} notified {state} twice", notice.name)
+            })?;
         }
         if step.cause == Cause::Stop {
             return Ok(());
         }
         for link in 0..LINKS {
-            let (told, is) = (self.notified[link], step.after[link]);
+            let (notified, is) = (self.notified[link], step.after[link]);
             // An instance stays in INIT, without a notification, until its script has a first result.
-            let right = told == Some(is) || is == State::Init;
-            rule(right, || format!("V{link} is {is}, but its hooks know of {told:?}"))?;
-            let told = self.notified_groups[link % GROUPS];
-            let right = told == Some(is) || is == State::Init;
-            rule(right, || format!("V{link} is {is}, but the hooks of its group know of {told:?}"))?;
+            let right = notified == Some(is) || is == State::Init;
+            rule(right, || format!("V{link} is {is}, but its hooks know of {notified:?}"))?;
+            let notified = self.notified_groups[link % GROUPS];
+            let right = notified == Some(is) || is == State::Init;
+            rule(right, || format!("V{link} is {is}, but the hooks of its group know of {notified:?}"))?;
         }
         Ok(())
     }
@@ -242,10 +244,10 @@ impl Record {
     ) -> CheckResult {
         let never = settings.preemption == Preemption::Never;
         let claims = self.before[link] == State::Backup && step.after[link] == State::Master;
-        let heard = self.last_received[link].map(|at| step.now.since(at));
-        let alive = heard.is_some_and(|ago| ago < Duration::from_secs(3));
+        let elapsed = self.last_received[link].map(|at| step.now.since(at));
+        let alive = elapsed.is_some_and(|ago| ago < Duration::from_secs(3));
         rule(!(never && claims && alive), || {
-            format!("V{link} preempts a master that advertised {heard:?} ago")
+            format!("V{link} preempts a master that advertised {elapsed:?} ago")
         })?;
         if step.after[link] != State::Backup || self.before[link] != State::Backup {
             self.last_received[link] = None;
@@ -271,29 +273,30 @@ impl Record {
         &self,
         step: &Step<'_>,
         link: usize,
-        orders: &[&vrrp::Action],
+        actions: &[&vrrp::Action],
         settings: &VrrpInstance,
     ) -> CheckResult {
         let enters = step.after[link] == State::Master && self.before[link] != State::Master;
         if !enters {
             return Ok(());
         }
-        let place = |what: &str, is: &dyn Fn(&vrrp::Action) -> bool| {
-            let found = orders.iter().position(|order| is(order));
+        let position = |what: &str, is: &dyn Fn(&vrrp::Action) -> bool| {
+            let found = actions.iter().position(|action| is(action));
             found.ok_or_else(|| format!("V{link} entered MASTER without {what}"))
         };
-        let said = place("an advert", &|order| priority_of(order).is_some_and(|priority| priority > 0))?;
-        let added = place("addresses", &|order| matches!(order, vrrp::Action::AddAddresses(_)))?;
+        let advert =
+            position("an advert", &|action| priority_of(action).is_some_and(|priority| priority > 0))?;
+        let added = position("addresses", &|action| matches!(action, vrrp::Action::AddAddresses(_)))?;
         if settings.blocks_packets() {
-            let blocked = place("rules", &|order| matches!(order, vrrp::Action::BlockPackets(_)))?;
+            let blocked = position("rules", &|action| matches!(action, vrrp::Action::BlockPackets(_)))?;
             rule(blocked < added, || format!("V{link} takes addresses that are still open"))?;
         }
-        let announced = place("announcements", &|order| matches!(order, vrrp::Action::Announce { .. }))?;
-        let told = place(
+        let announced = position("announcements", &|action| matches!(action, vrrp::Action::Announce { .. }))?;
+        let notified = position(
             "its hooks",
-            &|order| matches!(order, vrrp::Action::Notify(notice) if notice.kind == NoticeKind::Entered(State::Master)),
+            &|action| matches!(action, vrrp::Action::Notify(notice) if notice.kind == NoticeKind::Entered(State::Master)),
         )?;
-        rule(said < added && added < announced && announced < told, || {
+        rule(advert < added && added < announced && announced < notified, || {
             format!("V{link} entered MASTER out of order")
         })
     }
@@ -304,13 +307,13 @@ impl Record {
         &self,
         step: &Step<'_>,
         link: usize,
-        orders: &[&vrrp::Action],
+        actions: &[&vrrp::Action],
         group_gives_up: bool,
     ) -> CheckResult {
         if group_gives_up && step.cause != Cause::Stop {
             return Ok(());
         }
-        let releases = orders.iter().filter(|order| priority_of(order) == Some(0)).count();
+        let releases = actions.iter().filter(|action| priority_of(action) == Some(0)).count();
         let left = self.before[link] == State::Master && step.after[link] != State::Master;
         let wanted = match (left, step.cause) {
             (false, _) | (true, Cause::Received { .. } | Cause::Due) => 0,
@@ -338,16 +341,16 @@ impl Record {
 }
 
 /// Checks that the VIP, routes, rules and firewall rules of an instance exist exactly while it is MASTER.
-fn what_is_held_follows_the_state(step: &Step<'_>, link: usize, settings: &VrrpInstance) -> CheckResult {
+fn resources_follow_state(step: &Step<'_>, link: usize, settings: &VrrpInstance) -> CheckResult {
     let (address, is) = (virtual_address(link), step.after[link]);
-    let serves = is == State::Master;
+    let is_master = is == State::Master;
     let held = step.host.addresses().any(|held| held == address);
     let routing = step.host.routing().iter().filter(|held| is_on(held, link)).count();
-    rule(held == serves, || format!("V{link} is {is}, but holds its address: {held}"))?;
-    let wanted = if serves { settings.routes.len() + settings.rules.len() } else { 0 };
+    rule(held == is_master, || format!("V{link} is {is}, but holds its address: {held}"))?;
+    let wanted = if is_master { settings.routes.len() + settings.rules.len() } else { 0 };
     rule(routing == wanted, || format!("V{link} is {is}, but holds {routing} routes and rules"))?;
     let blocked = step.host.blocked().contains(&address);
-    rule(blocked == (serves && settings.blocks_packets()), || {
+    rule(blocked == (is_master && settings.blocks_packets()), || {
         format!("V{link} is {is}, but packets to it are dropped: {blocked}")
     })
 }
@@ -356,8 +359,8 @@ fn settings_of(model: &Model, link: usize) -> &VrrpInstance {
     model.instances.iter().find(|one| number_in(&one.name) == link).unwrap()
 }
 
-fn priority_of(order: &vrrp::Action) -> Option<u8> {
-    match order {
+fn priority_of(action: &vrrp::Action) -> Option<u8> {
+    match action {
         vrrp::Action::Send(sent) => Some(sent.advert.priority.byte()),
         _ => None,
     }

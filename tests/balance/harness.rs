@@ -80,14 +80,14 @@ pub(crate) fn label(probe: &Probe) -> String {
 impl Harness {
     /// Simulates a daemon start with an empty IPVS table.
     pub(crate) fn new(text: &str) -> Self {
-        Self::daemon_over(text, &[])
+        Self::daemon_with_table(text, &[])
     }
 
     /// Simulates a daemon start with the existing IPVS entries `table`.
-    pub(crate) fn daemon_over(text: &str, table: &[TableEntry]) -> Self {
-        let mut stage = Self::over(text, table);
-        stage.balancer.mark_daemon_start();
-        stage
+    pub(crate) fn daemon_with_table(text: &str, table: &[TableEntry]) -> Self {
+        let mut harness = Self::over(text, table);
+        harness.balancer.mark_daemon_start();
+        harness
     }
 
     /// Simulates a respawned checker process that finds the IPVS entries `table`. Nothing happens before the
@@ -185,9 +185,9 @@ impl Harness {
 
     /// Performs an action of the load balancer and returns the resulting event, if any.
     fn perform(&mut self, action: Action) -> Option<Event> {
-        let told = match action {
+        let description = match action {
             Action::Change(change) => match self.change(change) {
-                Ok(told) => told,
+                Ok(description) => description,
                 Err(refused) => return Some(*refused),
             },
             Action::Check(id, probe) => {
@@ -222,7 +222,7 @@ impl Harness {
             Action::FifoLine(line) => line.strip_suffix('\n').unwrap().to_owned(),
             Action::Mail { subject, body } => format!("mail {subject} {body}"),
         };
-        self.actions.push(told);
+        self.actions.push(description);
         None
     }
 
@@ -273,9 +273,9 @@ impl Harness {
     }
 
     /// Asserts that the load balancer performed exactly these actions since they were last read.
-    pub(crate) fn expect(&mut self, told: &[&str]) {
+    pub(crate) fn expect(&mut self, description: &[&str]) {
         let is = self.actions();
-        assert_eq!(is, told, "\n{}\n", is.join("\n"));
+        assert_eq!(is, description, "\n{}\n", is.join("\n"));
     }
 
     /// Asserts that exactly these lines were logged since the log was last read.

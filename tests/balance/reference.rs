@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use vrrpd_proto::balancer::Outcome;
 
-use crate::farm::{Check, Farm, Kind, Server};
 use crate::kernel::Kernel;
+use crate::random_config::{Check, Kind, RandomConfig, Server};
 
 /// A reference model that computes the expected state of the load balancer.
 #[derive(Default)]
-pub(crate) struct Referee {
-    farm: Vec<Server>,
+pub(crate) struct ReferenceModel {
+    servers: Vec<Server>,
     /// The state of each health check, by label.
     checks: BTreeMap<String, CheckState>,
     /// For each pair of virtual and real server id: whether the real server is up, and whether a notification
@@ -41,14 +41,8 @@ pub(crate) struct Mismatch {
 }
 
 impl CheckState {
-    fn new(is_up: bool, on_trial: bool) -> Self {
-        Self {
-            is_up,
-            failures: 0,
-            is_first_probe: on_trial,
-            next_success_recovers: true,
-            dynamic_weight: None,
-        }
+    fn new(is_up: bool, is_first_probe: bool) -> Self {
+        Self { is_up, failures: 0, is_first_probe, next_success_recovers: true, dynamic_weight: None }
     }
 
     /// Records the result of a probe and returns whether it was a failure with no retries left.
@@ -74,12 +68,12 @@ impl CheckState {
     }
 }
 
-impl Referee {
-    fn weight(&self, server: &Server, place: usize) -> u64 {
-        let real = &server.reals[place];
+impl ReferenceModel {
+    fn weight(&self, server: &Server, index: usize) -> u64 {
+        let real = &server.reals[index];
         let own = i64::from(real.weight);
-        let says = real.checks.iter().filter_map(|check| self.checks[&check.label].dynamic_weight);
-        let more: i64 = says.map(|weight| i64::from(weight) - own).sum();
+        let weights = real.checks.iter().filter_map(|check| self.checks[&check.label].dynamic_weight);
+        let more: i64 = weights.map(|weight| i64::from(weight) - own).sum();
         u64::try_from(own + more).unwrap_or(0)
     }
 
@@ -89,7 +83,7 @@ impl Referee {
 
     /// Records the result of the probe named `label`.
     pub(crate) fn record_probe(&mut self, label: &str, outcome: &Outcome) {
-        for server in self.farm.clone() {
+        for server in self.servers.clone() {
             for real in &server.reals {
                 let Some(check) = real.checks.iter().find(|check| check.label == label) else { continue };
                 let known = self.checks.get_mut(label).unwrap();
@@ -120,10 +114,10 @@ impl Referee {
     }
 
     fn update_quorum(&mut self, server: &Server) {
-        let weights = (0..server.reals.len()).map(|place| self.weight(server, place));
+        let weights = (0..server.reals.len()).map(|index| self.weight(server, index));
         let weights: Vec<u64> = weights.collect();
-        let alive = |place: &usize| self.alive[&(server.id, server.reals[*place].id)].0;
-        let sum: u64 = (0..weights.len()).filter(alive).map(|place| weights[place]).sum();
+        let alive = |index: &usize| self.alive[&(server.id, server.reals[*index].id)].0;
+        let sum: u64 = (0..weights.len()).filter(alive).map(|index| weights[index]).sum();
         let all: u64 = weights.iter().sum();
         let (quorum, hysteresis) = (server.quorum, server.hysteresis);
         let has = self.quorum.get_mut(&server.id).unwrap();
@@ -136,10 +130,10 @@ impl Referee {
     }
 
     /// Loads a configuration, at startup or on a reload.
-    pub(crate) fn load(&mut self, farm: &Farm, is_start: bool) {
-        let before = std::mem::replace(&mut self.farm, farm.servers.clone());
+    pub(crate) fn load(&mut self, config: &RandomConfig, is_start: bool) {
+        let before = std::mem::replace(&mut self.servers, config.servers.clone());
         let old_checks = std::mem::take(&mut self.checks);
-        for server in &farm.servers {
+        for server in &config.servers {
             let old = before.iter().find(|old| old.id == server.id && old.is_group == server.is_group);
             for real in &server.reals {
                 let old_real = old.and_then(|old| old.reals.iter().find(|old| old.id == real.id));
@@ -173,7 +167,7 @@ impl Referee {
             }
         }
         for old in &before {
-            if !farm.servers.iter().any(|server| server.id == old.id) {
+            if !config.servers.iter().any(|server| server.id == old.id) {
                 old.reals.iter().for_each(|real| self.remove_real_server(old, real.id));
                 if self.quorum.remove(&old.id).unwrap() {
                     self.lines.push(format!("VS {} DOWN", old.name()));
@@ -191,23 +185,24 @@ impl Referee {
     /// Models a respawn of the checker process: a real server that is not in the table must pass a check
     /// again.
     pub(crate) fn respawn(&mut self, kernel: &Kernel) {
-        for server in self.farm.clone() {
+        for server in self.servers.clone() {
             let service = &server.services()[0];
             let weight = |address: &str| kernel.weight(service, &format!("{address}:80"));
             let is_sorry = weight("10.9.9.9").is_some_and(|weight| weight > 0);
             for real in &server.reals {
                 let left = weight(&format!("10.1.{}.{}", server.id, real.id));
                 let left = left.filter(|weight| !is_sorry && (*weight > 0 || !server.inhibit));
-                let mut says = left.filter(|weight| *weight != real.weight);
+                let mut weights = left.filter(|weight| *weight != real.weight);
                 for check in &real.checks {
-                    let says = says.take_if(|_| check.kind == Kind::Misc);
-                    let known = CheckState { dynamic_weight: says, ..CheckState::new(left.is_some(), false) };
+                    let weights = weights.take_if(|_| check.kind == Kind::Misc);
+                    let known =
+                        CheckState { dynamic_weight: weights, ..CheckState::new(left.is_some(), false) };
                     self.checks.insert(check.label.clone(), known);
                 }
                 self.alive.insert((server.id, real.id), (self.passes(&real.checks), true));
             }
-            let alive = (0..server.reals.len()).filter(|place| self.passes(&server.reals[*place].checks));
-            let sum: u64 = alive.map(|place| self.weight(&server, place)).sum();
+            let alive = (0..server.reals.len()).filter(|index| self.passes(&server.reals[*index].checks));
+            let sum: u64 = alive.map(|index| self.weight(&server, index)).sum();
             // Within the hysteresis band, the table does not show whether the quorum was met.
             let (least, most) = (server.quorum - server.hysteresis, server.quorum + server.hysteresis);
             if server.sorry.is_none() && (least.max(1)..most).contains(&sum) {
@@ -243,12 +238,12 @@ impl Referee {
 
     fn table(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        for server in &self.farm {
+        for server in &self.servers {
             let is_sorry = !self.quorum[&server.id] && server.sorry.is_some();
             for service in server.services() {
-                for (place, real) in server.reals.iter().enumerate() {
+                for (index, real) in server.reals.iter().enumerate() {
                     let gets = self.alive[&(server.id, real.id)].0 && !is_sorry;
-                    let weight = if gets { self.weight(server, place) } else { 0 };
+                    let weight = if gets { self.weight(server, index) } else { 0 };
                     if gets || server.inhibit {
                         lines.push(format!("{service} > 10.1.{}.{}:80 {weight}", server.id, real.id));
                     }

@@ -2,13 +2,13 @@
 
 use vrrpd_proto::balancer::{Change, Event};
 
-use crate::stage::Harness;
+use crate::harness::Harness;
 use crate::start::pool;
 
-/// Simulates a respawned checker process that inherits the IPVS table of `stage`.
-fn successor(stage: &Harness, text: &str) -> Harness {
-    let mut next = Harness::over(text, &stage.kernel.entries());
-    next.results.clone_from(&stage.results);
+/// Simulates a respawned checker process that inherits the IPVS table of `harness`.
+fn respawned(harness: &Harness, text: &str) -> Harness {
+    let mut next = Harness::over(text, &harness.kernel.entries());
+    next.results.clone_from(&harness.results);
     next.run(0);
     next
 }
@@ -17,10 +17,10 @@ fn successor(stage: &Harness, text: &str) -> Harness {
 fn a_respawn_changes_nothing_and_a_dead_server_returns_after_a_check() {
     for more in ["", "sorry_server 10.9.0.1 80", "inhibit_on_failure"] {
         let text = pool(&format!("smtp_alert no\n{more}"), "", "");
-        let mut stage = Harness::new(&text);
-        stage.fails("10.1.0.1:80");
-        stage.run(5);
-        let mut next = successor(&stage, &text);
+        let mut harness = Harness::new(&text);
+        harness.fails("10.1.0.1:80");
+        harness.run(5);
+        let mut next = respawned(&harness, &text);
         next.expect(&[]);
         next.passes("10.1.0.1:80");
         next.run(1);
@@ -33,10 +33,10 @@ fn a_respawn_changes_nothing_and_a_dead_server_returns_after_a_check() {
 #[test]
 fn an_adopted_server_has_all_its_retries() {
     let text = pool("smtp_alert no", "", "");
-    let mut stage = Harness::new(&text);
-    stage.run(5);
-    stage.fails("10.1.0.1:80");
-    let mut next = successor(&stage, &text);
+    let mut harness = Harness::new(&text);
+    harness.run(5);
+    harness.fails("10.1.0.1:80");
+    let mut next = respawned(&harness, &text);
     next.run(1);
     next.expect(&[]);
     next.run(1);
@@ -46,11 +46,11 @@ fn an_adopted_server_has_all_its_retries() {
 #[test]
 fn the_sorry_server_stays_until_there_is_a_quorum() {
     let text = pool("quorum 2\nsmtp_alert no\nsorry_server 10.9.0.1 80", "", "");
-    let mut stage = Harness::new(&text);
-    stage.fails("10.1.0.1:80");
-    stage.run(5);
-    assert_eq!(stage.kernel.lines(), ["10.0.0.1:tcp:80 > 10.9.0.1:80 1"]);
-    let mut next = successor(&stage, &text);
+    let mut harness = Harness::new(&text);
+    harness.fails("10.1.0.1:80");
+    harness.run(5);
+    assert_eq!(harness.kernel.lines(), ["10.0.0.1:tcp:80 > 10.9.0.1:80 1"]);
+    let mut next = respawned(&harness, &text);
     next.expect(&[]);
     next.run(5);
     next.expect(&["RS [10.1.0.2]:tcp:80 [10.0.0.1]:tcp:80 UP"]);
@@ -62,13 +62,13 @@ fn the_sorry_server_stays_until_there_is_a_quorum() {
 
 #[test]
 fn the_configuration_overrides_weights_and_members_of_the_table() {
-    let stage = {
-        let mut stage = Harness::new(&pool("", "weight 2", ""));
-        stage.run(5);
-        stage
+    let harness = {
+        let mut harness = Harness::new(&pool("", "weight 2", ""));
+        harness.run(5);
+        harness
     };
     let text = pool("", "weight 7", "").replace("10.1.0.2", "10.1.0.3");
-    let mut next = successor(&stage, &text);
+    let mut next = respawned(&harness, &text);
     next.expect(&["remove 10.0.0.1:tcp:80 > 10.1.0.2:80", "set 10.0.0.1:tcp:80 > 10.1.0.1:80 7"]);
     next.run(1);
     assert_eq!(next.kernel.lines().len(), 2, "the new one has passed its check");
@@ -76,9 +76,9 @@ fn the_configuration_overrides_weights_and_members_of_the_table() {
 
 #[test]
 fn foreign_services_are_left_alone_and_ours_are_added() {
-    let mut stage = Harness::new(&pool("", "", "").replace("10.0.0.1", "10.0.0.99"));
-    stage.run(5);
-    let mut next = successor(&stage, &pool("", "", ""));
+    let mut harness = Harness::new(&pool("", "", "").replace("10.0.0.1", "10.0.0.99"));
+    harness.run(5);
+    let mut next = respawned(&harness, &pool("", "", ""));
     assert_eq!(next.actions().len(), 4, "a service, two servers, a quorum");
     next.handle(Event::Stop);
     assert!(next.kernel.has("10.0.0.99:tcp:80") && !next.kernel.has("10.0.0.1:tcp:80"));
@@ -87,32 +87,32 @@ fn foreign_services_are_left_alone_and_ours_are_added() {
 #[test]
 fn a_stop_before_the_first_event_empties_the_table() {
     let text = pool("", "", "");
-    let mut stage = Harness::new(&text);
-    stage.run(5);
-    let mut next = Harness::over(&text, &stage.kernel.entries());
+    let mut harness = Harness::new(&text);
+    harness.run(5);
+    let mut next = Harness::over(&text, &harness.kernel.entries());
     next.handle(Event::Stop);
     assert!(next.kernel.is_empty());
 }
 
 #[test]
 fn a_rejected_change_is_retried() {
-    let mut stage = Harness::new(&pool("smtp_alert no", "", ""));
-    stage.run(5);
-    stage.actions();
-    let before = stage.kernel.clone();
-    stage.fails("10.1.0.1:80");
-    while stage.kernel == before {
-        stage.run(1);
+    let mut harness = Harness::new(&pool("smtp_alert no", "", ""));
+    harness.run(5);
+    harness.actions();
+    let before = harness.kernel.clone();
+    harness.fails("10.1.0.1:80");
+    while harness.kernel == before {
+        harness.run(1);
     }
     let (service, settings) = (before.entries()[0].id, before.entries()[0].destinations[0]);
     // Restore the destination, as if its removal had failed.
-    stage.kernel = before;
+    harness.kernel = before;
     let refused = Event::Refused(Change::RemoveDestination(service, settings.0), "Busy(16)".to_owned());
-    stage.actions();
-    stage.log();
+    harness.actions();
+    harness.log();
     let mut out = Vec::new();
-    stage.balancer.handle(stage.now, refused, &mut out);
+    harness.balancer.handle(harness.now, refused, &mut out);
     assert!(out.is_empty());
-    stage.run(1);
-    stage.expect(&["remove 10.0.0.1:tcp:80 > 10.1.0.1:80"]);
+    harness.run(1);
+    harness.expect(&["remove 10.0.0.1:tcp:80 > 10.1.0.1:80"]);
 }
