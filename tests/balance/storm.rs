@@ -55,6 +55,7 @@ fn large_config() -> String {
 }
 
 #[test]
+//=> ten_thousand_flapping_servers_cause_bounded_scripts_and_mails
 fn ten_thousand_that_flap_start_few_scripts_at_a_time_and_few_mails() {
     let (mut harness, mut scripts, mut mails) = (Harness::new(&large_config()), Scripts::default(), 0);
     // Skip the comparison of the whole table after each event, which would take too long.

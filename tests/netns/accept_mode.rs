@@ -79,6 +79,7 @@ fn master_and_backup_learn_the_new_mac_of_a_neighbour() {
 }
 
 #[test]
+//=> excluded_addresses_of_both_families_are_blocked_too
 fn an_excluded_address_is_kept_from_packets_too_whatever_its_family() {
     let lab = lab();
     let lines =
@@ -93,6 +94,7 @@ fn an_excluded_address_is_kept_from_packets_too_whatever_its_family() {
 }
 
 #[test]
+//=> no_packet_is_accepted_while_the_vip_is_added_or_removed
 fn no_packet_gets_through_from_the_first_moment_to_the_last() {
     let lab = lab();
     let probe = Probe::start(&lab);
@@ -113,6 +115,7 @@ fn no_packet_gets_through_from_the_first_moment_to_the_last() {
 }
 
 #[test]
+//=> a_reload_changes_the_accept_mode_and_nothing_else
 fn a_reload_changes_whether_packets_are_taken_and_nothing_else() {
     fails_in_keepalived("a_reload_changes_whether_packets_are_taken_and_nothing_else", || {
         let lab = lab();
@@ -129,6 +132,7 @@ fn a_reload_changes_whether_packets_are_taken_and_nothing_else() {
 }
 
 #[test]
+//=> the_table_has_the_configured_name_and_is_removed_at_shutdown
 fn the_table_is_named_as_configured_and_goes_with_the_daemon() {
     let lab = lab();
     let configuration = |globals: &str| {
@@ -150,6 +154,7 @@ fn the_table_is_named_as_configured_and_goes_with_the_daemon() {
 }
 
 #[test]
+//=> a_reload_with_another_table_name_replaces_the_table
 fn another_table_on_reload_takes_the_place_of_the_first() {
     fails_in_keepalived("another_table_on_reload_takes_the_place_of_the_first", || {
         let lab = lab();
@@ -164,6 +169,7 @@ fn another_table_on_reload_takes_the_place_of_the_first() {
 }
 
 #[test]
+//=> a_stale_table_is_removed_even_if_no_address_is_blocked
 fn a_firewall_that_a_dead_daemon_left_goes_although_nothing_is_blocked_any_more() {
     fails_in_keepalived(
         "a_firewall_that_a_dead_daemon_left_goes_although_nothing_is_blocked_any_more",

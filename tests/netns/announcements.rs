@@ -55,6 +55,7 @@ fn times(sent: &[(Duration, String)], address: &str) -> usize {
 }
 
 #[test]
+//=> a_group_without_a_garp_interval_sends_unpaced_bursts
 fn one_group_without_an_interval_for_arp_lets_bursts_go() {
     let group = "garp_group {\n    gna_interval 5\n    interface eth0\n}";
     let global = "vrrp_garp_interval 3\n    vrrp_garp_master_delay 0";
@@ -84,6 +85,7 @@ fn queued_announcements_are_dropped_on_leaving_master() {
 /// If each transition to MASTER started its own refresh timer, four transitions would cause four refreshes
 /// per period.
 #[test]
+//=> repeated_transitions_to_master_start_only_one_refresh_timer
 fn refreshes_do_not_multiply_with_masterships() {
     crate::known_differences::fails_in_keepalived("refreshes_do_not_multiply_with_masterships", || {
         let lab = Lab::new(1);

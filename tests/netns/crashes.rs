@@ -40,6 +40,7 @@ fn releases(pair: &Pair) -> usize {
 }
 
 #[test]
+//=> a_stop_just_after_a_worker_crash_is_orderly
 fn a_stop_just_after_the_worker_died_is_an_orderly_one() {
     fails_in_keepalived("a_stop_just_after_the_worker_died_is_an_orderly_one", || {
         let pair = pair();
@@ -92,6 +93,7 @@ fn a_worker_that_hangs_is_replaced() {
 }
 
 #[test]
+//=> a_pause_of_all_processes_is_not_taken_for_a_hung_worker
 fn a_machine_that_stood_still_has_no_hung_worker() {
     let lab = Lab::new(1);
     let node = owner(&lab, &[]);
@@ -111,6 +113,7 @@ fn a_machine_that_stood_still_has_no_hung_worker() {
 }
 
 #[test]
+//=> a_worker_whose_supervisor_was_killed_shuts_down_cleanly
 fn a_worker_whose_supervisor_was_killed_gives_everything_up_in_order() {
     let pair = pair();
     let worker = worker(&pair.master);
@@ -122,6 +125,7 @@ fn a_worker_whose_supervisor_was_killed_gives_everything_up_in_order() {
 }
 
 #[test]
+//=> all_addresses_are_removed_before_a_restart_backoff
 fn before_a_pause_nothing_is_left() {
     fails_in_keepalived("before_a_pause_nothing_is_left", || {
         let lab = Lab::new(1);
@@ -153,6 +157,7 @@ fn before_a_pause_nothing_is_left() {
 }
 
 #[test]
+//=> without_respawn_a_worker_crash_causes_cleanup_and_an_error_status
 fn a_daemon_that_shall_not_restart_its_worker_ends_with_a_status_and_leaves_nothing() {
     fails_in_keepalived(
         "a_daemon_that_shall_not_restart_its_worker_ends_with_a_status_and_leaves_nothing",
@@ -181,6 +186,7 @@ fn a_daemon_that_was_down_for_too_long_restarts_as_backup() {
 }
 
 #[test]
+//=> entries_deconfigured_while_no_daemon_ran_are_removed
 fn what_left_the_configuration_while_no_daemon_ran_is_removed() {
     fails_in_keepalived("what_left_the_configuration_while_no_daemon_ran_is_removed", || {
         let lab = Lab::new(1);
@@ -204,6 +210,7 @@ fn what_left_the_configuration_while_no_daemon_ran_is_removed() {
 }
 
 #[test]
+//=> truncated_state_files_are_rejected
 fn files_of_a_predecessor_that_are_not_ours_are_refused() {
     fails_in_keepalived("files_of_a_predecessor_that_are_not_ours_are_refused", || {
         let lab = Lab::new(1);
@@ -231,6 +238,7 @@ mod exclusive {
     /// The restart may have only one second to finish, because a master resumes only within two advert
     /// intervals of its last advert.
     #[test]
+    //=> a_killed_daemon_that_restarts_immediately_resumes_as_master
     fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on() {
         fails_in_keepalived("a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on", || {
             let pair = pair();

@@ -146,6 +146,7 @@ fn strings(text: &[&str]) -> Vec<String> {
 }
 
 #[test]
+//=> a_late_or_restarted_bus_shows_instances_as_keepalived_does
 fn a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does() {
     fails_in_keepalived("a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does", || {
         let (lab, mut bus) = (Lab::new(1), Bus::new());

@@ -21,6 +21,7 @@ const SECOND: &str = "10.0.0.101/24";
 const LIMIT: Duration = Duration::from_secs(12);
 
 #[test]
+//=> every_example_passes_the_configuration_test_on_both_nodes
 fn every_example_passes_the_test_of_the_configuration_on_both_nodes() {
     let (lab, directory) = (Lab::new(1).with_second_link(), TempDir::new().unwrap());
     for file in all() {
@@ -36,6 +37,7 @@ fn every_example_passes_the_test_of_the_configuration_on_both_nodes() {
 }
 
 #[test]
+//=> every_example_passes_check_config_unmodified
 fn every_example_passes_check_config_as_it_stands() {
     fails_in_keepalived("every_example_passes_check_config_as_it_stands", || {
         let lab = Lab::new(1);

@@ -104,6 +104,7 @@ fn expressions() -> Vec<String> {
 }
 
 #[test]
+//=> prometheus_scrapes_two_nodes_and_answers_the_dashboard_queries
 fn prometheus_reads_two_nodes_and_answers_the_dashboard() {
     fails_in_keepalived("prometheus_reads_two_nodes_and_answers_the_dashboard", || {
         let lab = Lab::new(2);
@@ -181,6 +182,7 @@ fn the_network_may_read_metrics_and_nothing_else() {
 }
 
 #[test]
+//=> names_are_escaped_on_the_status_page
 fn a_browser_takes_no_name_for_markup() {
     fails_in_keepalived("a_browser_takes_no_name_for_markup", || {
         let lab = Lab::new(1);

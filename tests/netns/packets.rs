@@ -164,6 +164,7 @@ fn a_master_with_other_addresses_is_accepted() {
 }
 
 #[test]
+//=> vrrpv2_over_ipv6_interoperates_with_keepalived
 fn vrrpv2_over_ipv6_goes_together_with_keepalived() {
     let older =
         |text: String| text.replace("version 3", "version 2").replace("advert_int 0.3", "advert_int 1");
@@ -183,6 +184,7 @@ fn vrrpv2_over_ipv6_goes_together_with_keepalived() {
 }
 
 #[test]
+//=> unicast_fault_no_peer_causes_fault_without_peers
 fn an_instance_without_peers_that_must_have_some_is_in_fault() {
     let lab = Lab::new(1);
     let text = Protocol::V2Unicast.configuration(1, HIGH, &["unicast_fault_no_peer"]);
@@ -206,6 +208,7 @@ fn pause_until_takeover(pair: &Pair, node: &Node) {
 }
 
 #[test]
+//=> a_stalled_master_steps_down_silently_with_timer_expired_backup
 fn a_master_that_was_stalled_gives_up_silently_with_timer_expired_backup() {
     let lines = ["nopreempt", "timer_expired_backup 100"];
     let pair = Pair::settled_with(Protocol::V3, SubjectIs::Master, &lines, &[]);

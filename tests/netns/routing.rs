@@ -66,6 +66,7 @@ fn has_routing(host: &Host, beginning: &str) -> bool {
 }
 
 #[test]
+//=> every_route_and_rule_is_installed_as_by_keepalived
 fn every_line_makes_the_route_or_rule_that_keepalived_makes_of_it() {
     let (lab, host) = lab();
     let lines =
@@ -93,6 +94,7 @@ fn every_line_makes_the_route_or_rule_that_keepalived_makes_of_it() {
 }
 
 #[test]
+//=> routes_and_rules_follow_the_vrrp_state
 fn routes_and_rules_go_with_the_state() {
     let (lab, host) = lab();
     // keepalived forgets IPv6 routes without a metric.
@@ -111,6 +113,7 @@ fn routes_and_rules_go_with_the_state() {
 }
 
 #[test]
+//=> all_routes_and_rules_are_removed_at_shutdown
 fn everything_is_removed_in_the_end() {
     fails_in_keepalived("everything_is_removed_in_the_end", || {
         let (lab, host) = lab();
@@ -125,6 +128,7 @@ fn everything_is_removed_in_the_end() {
 }
 
 #[test]
+//=> entries_that_keepalived_fails_to_install_are_installed
 fn what_keepalived_does_not_get_into_the_kernel_is_there() {
     fails_in_keepalived("what_keepalived_does_not_get_into_the_kernel_is_there", || {
         let (lab, host) = lab();
@@ -197,6 +201,7 @@ fn the_interface_of_a_route_or_rule_that_goes_down_is_a_fault_unless_it_is_not_t
 }
 
 #[test]
+//=> a_rejected_route_causes_no_state_change
 fn a_refused_route_leaves_the_master_a_master() {
     let (lab, host) = lab();
     let node = start_master(
@@ -210,6 +215,7 @@ fn a_refused_route_leaves_the_master_a_master() {
 }
 
 #[test]
+//=> a_rejected_route_is_logged_and_added_when_its_gateway_is_reachable
 fn a_refused_route_is_explained_and_comes_when_its_gateway_can_be_reached() {
     fails_in_keepalived("a_refused_route_is_explained_and_comes_when_its_gateway_can_be_reached", || {
         let (lab, host) = lab();
@@ -243,6 +249,7 @@ fn a_reload_touches_only_the_lines_that_changed() {
 }
 
 #[test]
+//=> a_replacement_worker_adopts_routes_and_rules
 fn the_successor_of_a_killed_worker_adopts_routes_and_rules() {
     fails_in_keepalived("the_successor_of_a_killed_worker_adopts_routes_and_rules", || {
         let (lab, host) = lab();
@@ -330,6 +337,7 @@ fn members_of_a_track_group_need_the_interfaces_of_its_static_entries() {
 }
 
 #[test]
+//=> static_routes_and_rules_are_restored_without_a_track_group
 fn static_routes_and_rules_are_put_back_without_a_track_group_too() {
     fails_in_keepalived("static_routes_and_rules_are_put_back_without_a_track_group_too", || {
         let (lab, host) = lab();

@@ -87,6 +87,7 @@ fn assert_never_removed(host: &Host) {
 }
 
 #[test]
+//=> shared_entries_stay_until_the_last_instance_releases_them
 fn what_two_instances_bring_goes_with_the_last_of_them() {
     fails_in_keepalived("what_two_instances_bring_goes_with_the_last_of_them", || {
         for text in [SHARED, SHARED_EQUIVALENT] {
@@ -128,6 +129,7 @@ fn an_instance_added_by_a_reload_removes_nothing_from_a_master() {
 }
 
 #[test]
+//=> static_entries_stay_when_an_instance_that_shares_them_leaves_master
 fn static_entries_stay_when_an_instance_with_the_same_ones_gives_up() {
     fails_in_keepalived("static_entries_stay_when_an_instance_with_the_same_ones_gives_up", || {
         let (lab, host) = lab();

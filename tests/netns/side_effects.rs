@@ -29,6 +29,7 @@ fn has_route(host: &Host, route: &str) -> bool {
 
 /// A reload replaces the only address of an interface, which a route needs for its gateway or as its source.
 #[test]
+//=> a_reload_that_replaces_an_address_keeps_routes_and_the_master_state
 fn a_reload_that_exchanges_an_address_costs_no_route_and_no_mastership() {
     for (route, shown) in [
         ("198.51.100.0/24 via 192.0.2.1 dev eth1", "198.51.100.0/24 via 192.0.2.1"),
@@ -64,6 +65,7 @@ fn a_reload_that_exchanges_an_address_costs_no_route_and_no_mastership() {
 
 /// Imitates a DHCP client that replaces the address, in both orders of removal and addition.
 #[test]
+//=> routes_are_restored_when_the_host_replaces_the_address_of_a_link
 fn routes_come_back_when_the_host_exchanges_the_address_of_a_link() {
     fails_in_keepalived("routes_come_back_when_the_host_exchanges_the_address_of_a_link", || {
         let lab = Lab::new(1).with_second_link();
@@ -96,6 +98,7 @@ fn routes_come_back_when_the_host_exchanges_the_address_of_a_link() {
 
 /// The kernel removes the secondary addresses of a subnet along with its primary address.
 #[test]
+//=> a_vip_removed_with_its_primary_address_is_restored_without_a_failover
 fn a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a_failover() {
     fails_in_keepalived(
         "a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a_failover",
@@ -118,6 +121,7 @@ fn a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a
 
 /// In many containers `/proc/sys` is read-only, so `promote_secondaries` cannot be enabled.
 #[test]
+//=> with_read_only_proc_sys_removing_a_vip_keeps_its_secondaries
 fn where_proc_sys_is_read_only_an_address_goes_without_the_others_of_its_subnet() {
     const READ_ONLY: &str =
         "mount --bind /proc/sys /proc/sys && mount -o remount,bind,ro /proc/sys && exec \"$0\" \"$@\"";

@@ -172,6 +172,7 @@ fn the_most_specific_smtp_alert_setting_wins() {
 }
 
 #[test]
+//=> a_mail_is_sent_at_shutdown
 fn the_mail_of_the_stop_arrives() {
     fails_in_keepalived("the_mail_of_the_stop_arrives", || {
         let lab = Lab::new(1);
@@ -187,6 +188,7 @@ fn the_mail_of_the_stop_arrives() {
 }
 
 #[test]
+//=> a_stalled_relay_blocks_neither_adverts_nor_shutdown
 fn a_relay_that_stalls_stops_no_advert_and_no_stop() {
     let lab = Lab::new(1);
     let relay = Relay::start(&lab, Behavior::Stalls);
@@ -201,6 +203,7 @@ fn a_relay_that_stalls_stops_no_advert_and_no_stop() {
 }
 
 #[test]
+//=> an_undeliverable_mail_is_retried
 fn a_mail_that_cannot_leave_now_leaves_later() {
     fails_in_keepalived("a_mail_that_cannot_leave_now_leaves_later", || {
         let lab = Lab::new(1);
@@ -217,6 +220,7 @@ fn a_mail_that_cannot_leave_now_leaves_later() {
 }
 
 #[test]
+//=> a_rejected_recipient_does_not_affect_the_others
 fn one_bad_recipient_does_not_take_the_mail_from_the_others() {
     fails_in_keepalived("one_bad_recipient_does_not_take_the_mail_from_the_others", || {
         let lab = Lab::new(1);

@@ -79,6 +79,7 @@ fn the_control_process_runs_on_demand_and_knows_the_history() {
 }
 
 #[test]
+//=> a_dead_control_process_is_replaced_without_affecting_vrrp
 fn a_dead_control_process_costs_nothing_and_has_a_successor() {
     fails_in_keepalived("a_dead_control_process_costs_nothing_and_has_a_successor", || {
         let lab = Lab::new(1);

@@ -68,6 +68,7 @@ fn there_and_back(protocol: Protocol) {
 }
 
 #[test]
+//=> a_vrrpv2_switchover_to_keepalived_and_back_keeps_the_vip_reachable
 fn an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv2() {
     fails_in_keepalived(
         "an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv2",
@@ -78,6 +79,7 @@ fn an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv2()
 }
 
 #[test]
+//=> a_vrrpv3_switchover_to_keepalived_and_back_keeps_the_vip_reachable
 fn an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv3() {
     fails_in_keepalived(
         "an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv3",

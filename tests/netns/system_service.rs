@@ -214,6 +214,7 @@ fn a_keepalived_that_holds_no_lock_is_left_alone() {
 }
 
 #[test]
+//=> an_unwritable_pid_file_fails_the_startup_and_is_logged
 fn a_pid_file_that_cannot_be_written_ends_the_start_and_is_named() {
     fails_in_keepalived("a_pid_file_that_cannot_be_written_ends_the_start_and_is_named", || {
         let lab = Lab::new(1);

@@ -50,6 +50,7 @@ fn xmit_base_keeps_adverts_on_the_parent_and_announces_from_the_vmac() {
 }
 
 #[test]
+//=> a_stop_removes_the_vmac_and_restores_every_setting
 fn a_stop_removes_the_vmac_and_puts_every_setting_back() {
     fails_in_keepalived("a_stop_removes_the_vmac_and_puts_every_setting_back", || {
         let lab = Lab::new(1);
@@ -120,6 +121,7 @@ fn the_reverse_path_filter_of_a_third_interface_stays_as_strict_as_all_was() {
 }
 
 #[test]
+//=> a_replacement_worker_adopts_the_vmac_and_restores_the_settings
 fn a_killed_worker_s_successor_takes_the_vmac_over_and_puts_the_settings_back() {
     fails_in_keepalived("a_killed_worker_s_successor_takes_the_vmac_over_and_puts_the_settings_back", || {
         let pair = Pair::settled_with(Protocol::V3, SubjectIs::Master, &["use_vmac"], &["use_vmac"]);
@@ -142,6 +144,7 @@ fn a_killed_worker_s_successor_takes_the_vmac_over_and_puts_the_settings_back() 
 }
 
 #[test]
+//=> a_stale_vmac_is_adopted_whether_up_or_down
 fn a_vmac_that_a_crashed_daemon_left_is_taken_over_up_or_down() {
     fails_in_keepalived("a_vmac_that_a_crashed_daemon_left_is_taken_over_up_or_down", || {
         let lab = Lab::new(1);
@@ -156,6 +159,7 @@ fn a_vmac_that_a_crashed_daemon_left_is_taken_over_up_or_down() {
 }
 
 #[test]
+//=> a_foreign_interface_with_the_vmac_name_is_left_alone
 fn a_name_that_another_interface_has_is_left_to_it() {
     let lab = Lab::new(1);
     let host = lab.host(1);
@@ -168,6 +172,7 @@ fn a_name_that_another_interface_has_is_left_to_it() {
 }
 
 #[test]
+//=> a_reload_adds_and_removes_a_vmac
 fn a_reload_brings_a_vmac_and_takes_it_away() {
     let lab = Lab::new(1);
     let host = lab.host(1);
@@ -242,6 +247,7 @@ fn a_vmac_that_is_set_down_holds_its_instance_in_fault_until_it_is_up() {
 }
 
 #[test]
+//=> garp_extra_if_announces_on_vmacs_that_send_no_adverts
 fn garp_extra_if_announces_on_the_vmacs_that_no_advert_leaves_by() {
     fails_in_keepalived("garp_extra_if_announces_on_the_vmacs_that_no_advert_leaves_by", || {
         let lines = ["use_vmac", "vmac_xmit_base", "garp_extra_if 1", "garp_master_delay 1"];

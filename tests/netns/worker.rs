@@ -38,6 +38,7 @@ fn a_killed_worker_is_replaced_before_the_peer_misses_it() {
 }
 
 #[test]
+//=> the_replacement_of_a_terminated_worker_starts_as_backup
 fn the_successor_of_a_terminated_worker_starts_as_backup() {
     let pair = Pair::settled(Protocol::V2, SubjectIs::Master);
     let worker = pair.master.worker().expect("the vrrp pid file names a process");
@@ -76,6 +77,7 @@ fn a_backup_that_was_stopped_reads_its_queued_adverts_before_its_timers() {
 }
 
 #[test]
+//=> unused_signals_terminate_no_process
 fn signals_that_ask_for_nothing_end_nothing() {
     let pair = Pair::settled(Protocol::V2, SubjectIs::Master);
     let worker = pair.master.worker().expect("the vrrp pid file names a process");

@@ -379,6 +379,7 @@ fn failed_fencing_blocks_the_takeover_until_an_operator_confirms_it() {
 }
 
 #[test]
+//=> a_returning_node_ends_the_wait_for_its_fencing
 fn a_node_that_comes_back_ends_the_wait_itself() {
     let mut lan = nodes(1);
     lan.fence_agents = AgentBehavior::Fails;
@@ -401,6 +402,7 @@ fn a_false_fence_success_lets_a_service_run_twice() {
 }
 
 #[test]
+//=> a_worker_crash_with_fencing_stops_no_service
 fn the_death_of_a_worker_stops_no_service() {
     let mut lan = nodes(1);
     lan.kill_worker(0).unwrap();
@@ -460,6 +462,7 @@ fn a_reload_enables_fencing_on_the_active_node() {
 }
 
 #[test]
+//=> a_reload_that_removes_the_fence_terminates_its_agents
 fn a_reload_that_takes_the_fence_away_ends_its_agents() {
     let mut lan = nodes(1);
     lan.kill_daemon(0).unwrap();

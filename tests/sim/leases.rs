@@ -115,6 +115,7 @@ pub(crate) fn await_one_holder(lan: &mut Lan<Invariants>) -> (usize, Duration) {
 }
 
 #[test]
+//=> a_dead_master_is_replaced_when_its_lease_expires
 fn a_master_that_dies_is_replaced_when_its_lease_is_over() {
     let mut lan = nodes(1);
     lan.crash(0).unwrap();
@@ -154,6 +155,7 @@ fn a_partition_does_not_move_the_vip() {
 }
 
 #[test]
+//=> a_master_cut_off_from_peers_and_etcd_releases_the_vip
 fn a_master_that_is_cut_off_from_peers_and_store_gives_the_address_up() {
     let mut lan = nodes(1);
     lan.network.partition(0, &[&[0], &[1, 2]]);
@@ -194,6 +196,7 @@ fn no_node_holds_the_vip_while_etcd_is_down() {
 }
 
 #[test]
+//=> an_etcd_leader_election_causes_no_outage
 fn the_election_of_a_leader_costs_nothing() {
     let mut lan = nodes(1);
     lan.elect_leader(ms(1_700));
@@ -204,6 +207,7 @@ fn the_election_of_a_leader_costs_nothing() {
 }
 
 #[test]
+//=> a_worker_crash_causes_no_outage_and_a_daemon_crash_one_of_a_ttl
 fn the_death_of_a_worker_costs_nothing_and_that_of_all_processes_a_lease() {
     let mut lan = nodes(1);
     lan.kill_worker(0).unwrap();
@@ -295,6 +299,7 @@ fn a_sync_group_has_one_lease_for_all_its_addresses() {
 }
 
 #[test]
+//=> a_reload_adds_and_removes_the_lease
 fn a_reload_brings_the_lease_and_takes_it_away() {
     let mut lan = nodes(1);
     let plain = |priority| Model { takeovers: Vec::new(), ..leased(priority, "") };
@@ -318,6 +323,7 @@ fn a_reload_brings_the_lease_and_takes_it_away() {
 }
 
 #[test]
+//=> an_instance_that_joins_a_lease_keeps_its_vips
 fn an_instance_that_joins_a_lease_brings_the_addresses_that_it_has() {
     let with = |priority, is_leased: bool| {
         let lines = " state BACKUP\n nopreempt\n";
@@ -347,6 +353,7 @@ fn an_instance_that_joins_a_lease_brings_the_addresses_that_it_has() {
 }
 
 #[test]
+//=> a_waiting_instance_takes_over_when_it_joins_a_lease_that_the_node_holds
 fn an_instance_that_waits_for_its_lease_claims_when_it_comes_under_one_that_is_here() {
     let with = |priority, together: bool| {
         let lines = " state BACKUP\n nopreempt\n";

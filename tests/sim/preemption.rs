@@ -145,6 +145,7 @@ fn a_challenger_that_misses_the_priority_0_advert_still_takes_over() {
 }
 
 #[test]
+//=> a_handover_continues_after_a_worker_crash
 fn a_master_that_gets_another_worker_while_it_leaves_leaves_all_the_same() {
     for seed in 0..40 {
         let mut lan = low_priority_master(seed);
@@ -174,6 +175,7 @@ fn an_unstable_challenger_moves_the_vip_rarely() {
 }
 
 #[test]
+//=> a_master_whose_check_fails_repeatedly_yields_each_time
 fn a_master_whose_check_fails_again_and_again_leaves_each_time() {
     let check = "vrrp_script web {\n script /bin/true\n interval 1\n weight -150\n}\n".to_owned();
     let checked = model(&(check + &instance("VI", 51, "eth0", 200, " track_script {\n web\n }\n")));

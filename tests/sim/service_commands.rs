@@ -251,6 +251,7 @@ fn an_unmanaged_service_is_left_alone_across_reloads_crashes_and_upgrades() {
 }
 
 #[test]
+//=> unmanage_expires_on_time_in_a_replacement_worker
 fn unmanage_expires_on_time_in_a_successor() {
     let mut cluster = Cluster::new(1);
     let until = cluster.lan.now().since(Instant::ZERO).as_secs() + 100;

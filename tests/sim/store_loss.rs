@@ -82,6 +82,7 @@ fn an_isolated_master_causes_a_split_brain_until_it_reconnects() {
 }
 
 #[test]
+//=> the_vips_of_a_hung_daemon_expire_even_without_etcd
 fn the_kernel_takes_the_addresses_from_one_whose_processes_hang_also_without_a_store() {
     for on_loss in BOTH {
         let mut lan = nodes_with(on_loss, 1);
@@ -142,6 +143,7 @@ fn a_handover_is_not_reported_as_done_while_etcd_is_down() {
 }
 
 #[test]
+//=> a_reload_with_a_longer_ttl_does_not_extend_the_current_lease
 fn a_reload_that_asks_for_a_longer_time_leaves_the_end_of_the_lease_that_is_there() {
     for on_loss in BOTH {
         let mut lan = nodes_with(on_loss, 1);
