@@ -119,7 +119,8 @@ const LINES: &[(&str, &str)] = &[
     ("virtual_server/real_server/HTTP_GET/url", "regex_stack x"),
 ];
 
-/// Configuration lines to test in an instance or of a sync group with two members, tested with `enable_script_security`.
+/// Configuration lines to test in an instance or in a sync group with two members, with
+/// `enable_script_security`.
 #[rustfmt::skip]
 const SECURED: &[(&str, &str)] = &[
     ("vrrp_instance", "notify_backup /usr/bin/true"),

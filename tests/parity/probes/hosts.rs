@@ -3,7 +3,8 @@
 
 use super::{Probe, file, valid};
 
-/// Configuration lines to test in `global_defs`. `@S@` stands for `enable_script_security` with a `script_user`.
+/// Configuration lines to test in `global_defs`. `@S@` stands for `enable_script_security` with a
+/// `script_user`.
 #[rustfmt::skip]
 const GLOBAL: &[&str] = &[
     "smtp_server 192.0.2.1",
@@ -100,7 +101,8 @@ const LISTS: &[(&str, &str, &str)] = &[
     ("iproute_etc_dir /nowhere\niproute_etc_dir @D@/e", "e/rt_tables", "77 blue"),
 ];
 
-/// Configuration lines to test in an instance. `mv0` and `mvb0` are macvlans on `eth0`, in private and bridge mode.
+/// Configuration lines to test in an instance. `mv0` and `mvb0` are macvlans on `eth0`, in private and bridge
+/// mode.
 #[rustfmt::skip]
 const KINDS: &[&str] = &[
     "use_vmac eth1",

@@ -2,7 +2,7 @@
 
 use super::{Probe, file, valid};
 
-/// Configuration lines to test in an instance that create an interface.
+/// `vrrp_instance` lines to test that create a VMAC or ipvlan interface.
 #[rustfmt::skip]
 const INNER: &[&str] = &[
     "use_vmac",
