@@ -9,7 +9,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use nix::unistd::geteuid;
-use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader, copy};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader, copy};
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 
@@ -30,14 +30,15 @@ pub(super) const LAST_SETUP_SERIAL: u32 = 2;
 /// The bus is unreachable, or it rejects the connection or the name.
 pub async fn connect(name: &str) -> io::Result<(UnixStream, bool)> {
     let address = std::env::var("DBUS_SYSTEM_BUS_ADDRESS").unwrap_or_else(|_| DEFAULT_ADDRESS.to_owned());
-    let mut failed = io::Error::new(io::ErrorKind::Unsupported, format!("no socket of this host: {address}"));
+    let mut last_error =
+        io::Error::new(io::ErrorKind::Unsupported, format!("no socket of this host: {address}"));
     for path in address.split(';').filter_map(socket_path) {
         match UnixStream::connect(path).await {
             Ok(stream) => return handshake(stream, name).await,
-            Err(error) => failed = error,
+            Err(error) => last_error = error,
         }
     }
-    Err(failed)
+    Err(last_error)
 }
 
 /// Extracts the Unix socket path from a D-Bus address. An abstract socket's path starts with a zero byte.
@@ -53,37 +54,33 @@ fn socket_path(address: &str) -> Option<String> {
 async fn handshake(mut stream: UnixStream, name: &str) -> io::Result<(UnixStream, bool)> {
     let id: String = geteuid().to_string().bytes().map(|byte| format!("{byte:02x}")).collect();
     stream.write_all(format!("\0AUTH EXTERNAL {id}\r\n").as_bytes()).await?;
-    let mut answer = Vec::new();
+    let mut line = Vec::new();
     // The bus sends nothing after this line until it receives BEGIN.
-    while !answer.ends_with(b"\n") {
-        if stream.read_buf(&mut answer).await? == 0 || answer.len() > MAX_DECODED_LEN {
+    while !line.ends_with(b"\n") {
+        if stream.read_buf(&mut line).await? == 0 || line.len() > MAX_DECODED_LEN {
             return Err(io::ErrorKind::ConnectionAborted.into());
         }
     }
-    if !answer.starts_with(b"OK ") {
+    if !line.starts_with(b"OK ") {
         return Err(io::Error::new(io::ErrorKind::PermissionDenied, "the bus rejected the authentication"));
     }
     stream.write_all(b"BEGIN\r\n").await?;
     call_bus(&mut stream, Message { serial: 1, ..Message::to_bus("Hello") }).await?;
     let request = Message::to_bus("RequestName").with_body("su", |body| body.string(name).number(0));
-    let owner =
-        call_bus(&mut stream, Message { serial: LAST_SETUP_SERIAL, ..request }).await?.body_reader().number();
-    Ok((stream, owner != Some(2)))
+    let reply = call_bus(&mut stream, Message { serial: LAST_SETUP_SERIAL, ..request }).await?;
+    // 2 is `DBUS_REQUEST_NAME_REPLY_IN_QUEUE`.
+    Ok((stream, reply.body_reader().number() != Some(2)))
 }
 
 async fn call_bus(stream: &mut UnixStream, call: Message) -> io::Result<Message> {
     stream.write_all(&call.encode()).await?;
     loop {
         // Skip signals such as `NameAcquired` while waiting for the reply.
-        match read_message(stream).await? {
-            Some(answer) if answer.reply_serial != call.serial => {}
-            Some(answer) if answer.kind == Kind::Error => {
-                return Err(io::Error::other(
-                    answer.body_reader().string().unwrap_or(&answer.error).to_owned(),
-                ));
+        if let Some(reply) = read_message(stream).await?.filter(|reply| reply.reply_serial == call.serial) {
+            if reply.kind == Kind::Error {
+                return Err(io::Error::other(reply.body_reader().string().unwrap_or(&reply.error)));
             }
-            Some(answer) => return Ok(answer),
-            None => {}
+            return Ok(reply);
         }
     }
 }
@@ -93,16 +90,13 @@ pub(super) async fn read_message(stream: &mut (impl AsyncRead + Unpin)) -> io::R
     let mut head = [0; HEADER_LEN];
     stream.read_exact(&mut head).await?;
     let length = message::length(&head).ok_or(io::ErrorKind::InvalidData)?;
-    let mut rest = stream.take((length - HEADER_LEN) as u64);
     if length > MAX_DECODED_LEN {
-        copy(&mut rest, &mut tokio::io::sink()).await?;
+        copy(&mut stream.take((length - HEADER_LEN) as u64), &mut tokio::io::sink()).await?;
         return Ok(None);
     }
     let mut bytes = head.to_vec();
-    rest.read_to_end(&mut bytes).await?;
-    if bytes.len() < length {
-        return Err(io::ErrorKind::UnexpectedEof.into());
-    }
+    bytes.resize(length, 0);
+    stream.read_exact(&mut bytes[HEADER_LEN..]).await?;
     Ok(Message::decode(&bytes))
 }
 
@@ -113,9 +107,8 @@ pub async fn relay(mut bus: UnixStream, mut service: UnixStream) {
     let (from_service, mut to_service) = service.split();
     let forward = async {
         let mut from_service = BufReader::new(from_service);
-        while has_more(&mut from_service).await {
-            let Some(outgoing) = read_message(&mut from_service).await? else { continue };
-            if is_allowed(&outgoing) {
+        while let Ok(message) = read_message(&mut from_service).await {
+            if let Some(outgoing) = message.filter(is_allowed) {
                 // Re-encode the message, so that the bus cannot parse it differently than the filter did.
                 to_bus.write_all(&outgoing.encode()).await?;
             }
@@ -131,10 +124,6 @@ pub async fn relay(mut bus: UnixStream, mut service: UnixStream) {
         },
         _ = &mut forward => {}
     }
-}
-
-async fn has_more(from: &mut (impl AsyncBufRead + Unpin)) -> bool {
-    from.fill_buf().await.is_ok_and(|bytes| !bytes.is_empty())
 }
 
 /// Whether the control process may send this message: replies and keepalived's signals, but no method calls.
@@ -153,16 +142,16 @@ mod tests {
     #[test]
     fn a_compromised_control_process_cannot_call_other_services() {
         let ours = Message::signal("/a", DAEMON, "VrrpStarted");
-        let asks = Message::to_bus("GetConnectionUnixUser");
+        let call = Message::to_bus("GetConnectionUnixUser");
         let systemd = "org.freedesktop.systemd1";
         for (message, allowed) in [
             (ours.clone(), true),
-            (asks.clone(), false),
-            (Message::reply(&asks), true),
+            (call.clone(), false),
+            (Message::reply(&call), true),
             (Message::signal("/a", "org.freedesktop.systemd1.Manager", "Reloading"), false),
             (Message { destination: systemd.to_owned(), ..ours }, false),
-            (Message { destination: systemd.to_owned(), ..asks.clone() }, false),
-            (Message { interface: systemd.to_owned(), ..asks }, false),
+            (Message { destination: systemd.to_owned(), ..call.clone() }, false),
+            (Message { interface: systemd.to_owned(), ..call }, false),
             (Message::to_bus("RequestName"), false),
             (Message::to_bus("BecomeMonitor"), false),
         ] {

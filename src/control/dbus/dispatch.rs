@@ -8,7 +8,7 @@ use vrrpd_proto::vrrp::State;
 use super::introspection;
 use super::message::Message;
 use super::objects::{Object, Objects};
-use super::wire::{Reader, Writer};
+use super::wire::Writer;
 
 pub(super) const DAEMON: &str = "org.keepalived.Vrrp1.Vrrp";
 pub(super) const INSTANCE: &str = "org.keepalived.Vrrp1.Instance";
@@ -51,137 +51,83 @@ pub(super) fn state(state: State) -> (u32, &'static str) {
     }
 }
 
-/// A closure that writes the value of a D-Bus property as a variant.
-type Property<'p> = Box<dyn Fn(&mut Writer) -> &mut Writer + 'p>;
-
-/// A method call and the object that it addresses.
-struct ObjectCall<'c> {
-    call: &'c Message,
-    object: &'c Object,
-    state_of: &'c dyn Fn(&str) -> State,
-}
-
 /// Dispatches a method call. `state_of` returns the VRRP state of an instance by name.
-pub(super) fn answer(call: &Message, objects: &Objects, state_of: &dyn Fn(&str) -> State) -> Dispatch {
-    let object = objects.at(&call.path);
-    let reply = match (call.interface.as_str(), call.member.as_str()) {
-        (INTROSPECTABLE, "Introspect") => with_arguments(call, "", |_| {
-            let text = introspection::document(object, &objects.children(&call.path));
-            Some(Ok(Message::reply(call).with_body("s", |body| body.string(&text))))
-        }),
-        (PEER, "Ping") => Message::reply(call),
-        (PEER, "GetMachineId") => machine_id(call),
-        _ => match object {
-            Some(object) => return ObjectCall { call, object, state_of }.answer(),
-            None => unknown(call, &format!("Object does not exist at path “{}”", call.path)),
-        },
+pub(super) fn dispatch(call: &Message, objects: &Objects, state_of: &dyn Fn(&str) -> State) -> Dispatch {
+    let command = |command| match call.signature.as_str() {
+        "" => Dispatch::Command(command),
+        _ => Dispatch::Reply(mismatch(call, "")),
     };
-    Dispatch::Reply(reply)
+    Dispatch::Reply(match (objects.at(&call.path), call.interface.as_str(), call.member.as_str()) {
+        (_, INTROSPECTABLE, "Introspect") if !call.signature.is_empty() => mismatch(call, ""),
+        (object, INTROSPECTABLE, "Introspect") => {
+            let text = introspection::document(object, &objects.children(&call.path));
+            Message::reply(call).with_body("s", |body| body.string(&text))
+        }
+        (_, PEER, "Ping") => Message::reply(call),
+        (_, PEER, "GetMachineId") => machine_id(call),
+        (None, ..) => unknown(call, &format!("Object does not exist at path “{}”", call.path)),
+        (Some(Object::Daemon), DAEMON, "PrintData") => return command(BusCommand::PrintData),
+        (Some(Object::Daemon), DAEMON, "PrintStats") => return command(BusCommand::PrintStats),
+        (Some(Object::Daemon), DAEMON, "PrintStatsClear") => return command(BusCommand::PrintStatsClear),
+        (Some(Object::Daemon), DAEMON, "ReloadConfig") => return command(BusCommand::Reload),
+        (Some(Object::Instance(name)), INSTANCE, "SendGarp") => {
+            return command(BusCommand::Announce(name.clone()));
+        }
+        (Some(object), PROPERTIES, "Get") => properties(call, "ss", object, state_of),
+        (Some(object), PROPERTIES, "GetAll") => properties(call, "s", object, state_of),
+        (Some(object), PROPERTIES, "Set") => properties(call, "ssv", object, state_of),
+        (Some(object), interface, member) => {
+            let text = if [interface_of(object), PROPERTIES, PEER, INTROSPECTABLE].contains(&interface) {
+                format!("No such method “{member}”")
+            } else {
+                format!("No such interface “{interface}” on object at path {}", call.path)
+            };
+            unknown(call, &text)
+        }
+    })
 }
 
-impl ObjectCall<'_> {
-    fn answer(&self) -> Dispatch {
-        let call = self.call;
-        let command = match (self.object, call.interface.as_str(), call.member.as_str()) {
-            (Object::Daemon, DAEMON, "PrintData") => BusCommand::PrintData,
-            (Object::Daemon, DAEMON, "PrintStats") => BusCommand::PrintStats,
-            (Object::Daemon, DAEMON, "PrintStatsClear") => BusCommand::PrintStatsClear,
-            (Object::Daemon, DAEMON, "ReloadConfig") => BusCommand::Reload,
-            (Object::Instance(name), INSTANCE, "SendGarp") => BusCommand::Announce(name.clone()),
-            (_, PROPERTIES, member) => return Dispatch::Reply(self.properties(member)),
-            (_, interface, member) => {
-                let text = if [self.interface(), PEER, INTROSPECTABLE].contains(&interface) {
-                    format!("No such method “{member}”")
-                } else {
-                    format!("No such interface “{interface}” on object at path {}", call.path)
-                };
-                return Dispatch::Reply(unknown(call, &text));
-            }
-        };
-        if call.signature.is_empty() {
-            Dispatch::Command(command)
-        } else {
-            Dispatch::Reply(mismatch(call, ""))
-        }
-    }
-
-    fn interface(&self) -> &'static str {
-        match self.object {
-            Object::Daemon => DAEMON,
-            Object::Instance(_) => INSTANCE,
-        }
-    }
-
-    fn properties(&self, member: &str) -> Message {
-        let call = self.call;
-        match member {
-            "Get" => with_arguments(call, "ss", |values| {
-                let (interface, name) = (values.string()?, values.string()?);
-                Some(self.check_interface(interface).and_then(|()| {
-                    let property = self.property(name);
-                    let property = property.ok_or_else(|| format!("No such property “{name}”"))?;
-                    Ok(Message::reply(call).with_body("v", |body| property(body)))
-                }))
-            }),
-            "GetAll" => with_arguments(call, "s", |values| {
-                let interface = values.string()?;
-                Some(self.check_interface(interface).map(|()| {
-                    Message::reply(call).with_body("a{sv}", |body| {
-                        body.array(|entries| {
-                            for name in ["Name", "State"] {
-                                if let Some(property) = self.property(name) {
-                                    property(entries.align(8).string(name));
-                                }
-                            }
-                        })
-                    })
-                }))
-            }),
-            "Set" => with_arguments(call, "ssv", |values| {
-                let (interface, name) = (values.string()?, values.string()?);
-                Some(self.check_interface(interface).and_then(|()| {
-                    let is_there = self.property(name).is_some();
-                    Err(if is_there {
-                        format!("Property “{name}” is not writable")
-                    } else {
-                        format!("No such property “{name}”")
-                    })
-                }))
-            }),
-            _ => unknown(call, &format!("No such method “{member}”")),
-        }
-    }
-
-    fn check_interface(&self, interface: &str) -> Result<(), String> {
-        let is_known = interface == self.interface();
-        if is_known { Ok(()) } else { Err(format!("No such interface “{interface}”")) }
-    }
-
-    fn property(&self, name: &str) -> Option<Property<'_>> {
-        let Object::Instance(instance) = self.object else { return None };
-        match name {
-            "Name" => Some(Box::new(move |to| to.signature("(s)").align(8).string(instance))),
-            "State" => Some(Box::new(move |to| {
-                let (number, word) = state((self.state_of)(instance));
-                to.signature("(us)").align(8).number(number).string(word)
-            })),
-            _ => None,
-        }
+fn interface_of(object: &Object) -> &'static str {
+    match object {
+        Object::Daemon => DAEMON,
+        Object::Instance(_) => INSTANCE,
     }
 }
 
-/// Runs `answer` on the arguments of a call if they have `signature`. A wrong signature or an `Err` becomes
-/// an `InvalidArgs` reply.
-fn with_arguments(
-    call: &Message,
-    signature: &str,
-    answer: impl FnOnce(&mut Reader<'_>) -> Option<Result<Message, String>>,
-) -> Message {
-    let found = if call.signature == signature { answer(&mut call.body_reader()) } else { None };
-    match found {
-        Some(Ok(reply)) => reply,
-        Some(Err(text)) => Message::error(call, "InvalidArgs", &text),
-        None => mismatch(call, signature),
+/// Replies to the D-Bus property method `Get`, `GetAll` or `Set`, whose arguments must have `signature`.
+fn properties(call: &Message, signature: &str, object: &Object, state_of: &dyn Fn(&str) -> State) -> Message {
+    let mut arguments = call.body_reader();
+    let interface = arguments.string().filter(|_| call.signature == signature);
+    let name = if call.member == "GetAll" { Some("") } else { arguments.string() };
+    let Some((interface, name)) = interface.zip(name) else { return mismatch(call, signature) };
+    let (instance, names) = match object {
+        Object::Daemon => ("", &[][..]),
+        Object::Instance(instance) => (instance.as_str(), &["Name", "State"][..]),
+    };
+    let invalid = |text: String| Message::error(call, "InvalidArgs", &text);
+    match call.member.as_str() {
+        _ if interface != interface_of(object) => invalid(format!("No such interface “{interface}”")),
+        "GetAll" => Message::reply(call).with_body("a{sv}", |body| {
+            body.array(|entries| {
+                for name in names {
+                    property(entries.align(8).string(name), name, instance, state_of(instance));
+                }
+            })
+        }),
+        _ if !names.contains(&name) => invalid(format!("No such property “{name}”")),
+        "Get" => {
+            Message::reply(call).with_body("v", |body| property(body, name, instance, state_of(instance)))
+        }
+        _ => invalid(format!("Property “{name}” is not writable")),
+    }
+}
+
+/// Writes an instance's D-Bus property `Name` or `State` as a variant.
+fn property<'w>(to: &'w mut Writer, name: &str, instance: &str, current: State) -> &'w mut Writer {
+    let (number, text) = state(current);
+    match name {
+        "Name" => to.signature("(s)").align(8).string(instance),
+        _ => to.signature("(us)").align(8).number(number).string(text),
     }
 }
 
@@ -221,11 +167,11 @@ mod tests {
         let plain = VrrpInstance::with_defaults("web", Vrid::new(7).unwrap(), interval);
         model.instances = vec![VrrpInstance { interface: None, ..plain }.into()];
         let description = Description::of(&model, "node");
-        let objects = Objects::new("/org/keepalived/Vrrp1", "none", description.instances.iter());
+        let objects = Objects::new("/org/keepalived/Vrrp1", "none", &description.instances);
         let call = Message::signal(path, interface, member).with_body(&"s".repeat(values.len()), |body| {
             values.iter().fold(body, |body, value| body.string(value))
         });
-        answer(&call, &objects, &|_| State::Master)
+        super::dispatch(&call, &objects, &|_| State::Master)
     }
 
     /// The expected messages were recorded from keepalived 2.4.3.

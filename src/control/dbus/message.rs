@@ -12,21 +12,18 @@ pub(super) const HEADER_LEN: usize = 16;
 /// The `NO_REPLY_EXPECTED` header flag.
 const NO_REPLY: u8 = 1;
 
-/// The D-Bus message type.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The D-Bus message type, with its number on the wire.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Kind {
-    Call,
-    Return,
-    Error,
-    Signal,
-}
-
-impl Kind {
-    const ALL: [Self; 4] = [Self::Call, Self::Return, Self::Error, Self::Signal];
+    #[default]
+    Call = 1,
+    Return = 2,
+    Error = 3,
+    Signal = 4,
 }
 
 /// A D-Bus message. Absent header fields are empty.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Message {
     pub(super) kind: Kind,
     pub(super) wants_reply: bool,
@@ -46,24 +43,6 @@ pub(super) struct Message {
 }
 
 impl Message {
-    fn new(kind: Kind) -> Self {
-        Self {
-            kind,
-            wants_reply: false,
-            serial: 0,
-            path: String::new(),
-            interface: String::new(),
-            member: String::new(),
-            error: String::new(),
-            reply_serial: 0,
-            destination: String::new(),
-            sender: String::new(),
-            signature: String::new(),
-            body: Vec::new(),
-            is_big_endian: false,
-        }
-    }
-
     /// Creates a method call to the bus daemon itself.
     pub(super) fn to_bus(member: &str) -> Self {
         let named = Self::signal("/org/freedesktop/DBus", "org.freedesktop.DBus", member);
@@ -72,32 +51,26 @@ impl Message {
 
     pub(super) fn signal(path: &str, interface: &str, member: &str) -> Self {
         let (path, interface, member) = (path.to_owned(), interface.to_owned(), member.to_owned());
-        Self { path, interface, member, ..Self::new(Kind::Signal) }
+        Self { kind: Kind::Signal, path, interface, member, ..Self::default() }
     }
 
     /// Creates an empty reply to `call`.
     pub(super) fn reply(call: &Self) -> Self {
-        Self { reply_serial: call.serial, destination: call.sender.clone(), ..Self::new(Kind::Return) }
+        let destination = call.sender.clone();
+        Self { kind: Kind::Return, reply_serial: call.serial, destination, ..Self::default() }
     }
 
     /// Creates an error reply to `call`.
     pub(super) fn error(call: &Self, name: &str, text: &str) -> Self {
-        let reply = Self { kind: Kind::Error, ..Self::reply(call) };
-        Self { error: format!("org.freedesktop.DBus.Error.{name}"), ..reply }
-            .with_body("s", |body| body.string(text))
+        let error = format!("org.freedesktop.DBus.Error.{name}");
+        Self { kind: Kind::Error, error, ..Self::reply(call) }.with_body("s", |body| body.string(text))
     }
 
     /// Sets the message body to what `write` produces, which must match `signature`.
-    pub(super) fn with_body(
-        mut self,
-        signature: &str,
-        write: impl FnOnce(&mut Writer) -> &mut Writer,
-    ) -> Self {
+    pub(super) fn with_body(self, signature: &str, write: impl FnOnce(&mut Writer) -> &mut Writer) -> Self {
         let mut body = Writer::default();
         write(&mut body);
-        signature.clone_into(&mut self.signature);
-        self.body = body.finish();
-        self
+        Self { signature: signature.to_owned(), body: body.finish(), ..self }
     }
 
     /// Returns a reader for the message body.
@@ -108,14 +81,8 @@ impl Message {
     /// Encodes the message as little-endian. The body is copied unchanged, so it must be little-endian too.
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut bytes = Writer::default();
-        let kind = match self.kind {
-            Kind::Call => 1,
-            Kind::Return => 2,
-            Kind::Error => 3,
-            Kind::Signal => 4,
-        };
         let flags = if self.wants_reply { 0 } else { NO_REPLY };
-        bytes.byte(b'l').byte(kind).byte(flags).byte(1);
+        bytes.byte(b'l').byte(self.kind as u8).byte(flags).byte(1);
         bytes.number(u32::try_from(self.body.len()).unwrap_or(u32::MAX)).number(self.serial);
         let texts = [
             (1, "o", &self.path),
@@ -144,42 +111,29 @@ impl Message {
         let is_big_endian = bytes.first()? == &b'B';
         let mut reader = Reader::new(bytes, is_big_endian);
         let [_, kind, flags, _] = *reader.take(4)?.first_chunk()?;
-        let mut message = Self::new(*Kind::ALL.get(usize::from(kind).checked_sub(1)?)?);
-        message.wants_reply = message.kind == Kind::Call && flags & NO_REPLY == 0;
-        message.is_big_endian = is_big_endian;
+        let kinds = [Kind::Call, Kind::Return, Kind::Error, Kind::Signal];
+        let kind = kinds.into_iter().find(|candidate| *candidate as u8 == kind)?;
+        let wants_reply = kind == Kind::Call && flags & NO_REPLY == 0;
+        let mut message = Self { kind, wants_reply, is_big_endian, ..Self::default() };
         let length = reader.number()? as usize;
         message.serial = reader.number()?;
         let end = reader.number()? as usize + HEADER_LEN;
         while reader.position() < end {
             reader.align(8)?;
-            let code = reader.byte()?;
-            let field = match (code, reader.signature()?) {
-                (5, "u") => {
-                    message.reply_serial = reader.number()?;
-                    continue;
-                }
-                (8, "g") => {
-                    reader.signature()?.clone_into(&mut message.signature);
-                    continue;
-                }
-                (1, "o") => &mut message.path,
-                (2, "s") => &mut message.interface,
-                (3, "s") => &mut message.member,
-                (4, "s") => &mut message.error,
-                (6, "s") => &mut message.destination,
-                (7, "s") => &mut message.sender,
+            match (reader.byte()?, reader.signature()?) {
+                (1, "o") => message.path = reader.string()?.to_owned(),
+                (2, "s") => message.interface = reader.string()?.to_owned(),
+                (3, "s") => message.member = reader.string()?.to_owned(),
+                (4, "s") => message.error = reader.string()?.to_owned(),
+                (5, "u") => message.reply_serial = reader.number()?,
+                (6, "s") => message.destination = reader.string()?.to_owned(),
+                (7, "s") => message.sender = reader.string()?.to_owned(),
+                (8, "g") => message.signature = reader.signature()?.to_owned(),
                 // Skip the other header fields of the specification, which this service does not need.
-                (_, "u") => {
-                    reader.number()?;
-                    continue;
-                }
-                (_, "s" | "o") => {
-                    reader.string()?;
-                    continue;
-                }
+                (_, "u") => _ = reader.number()?,
+                (_, "s" | "o") => _ = reader.string()?,
                 _ => return None,
-            };
-            reader.string()?.clone_into(field);
+            }
         }
         reader.align(8)?;
         message.body = reader.take(length)?.to_vec();

@@ -3,8 +3,6 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use vrrpd_model::units::Family;
-
 use super::path::element;
 use crate::state::{Identity, InstanceDescription};
 
@@ -26,15 +24,12 @@ pub(super) struct Objects {
 
 impl Objects {
     /// Builds the object tree. `no_interface` is the path element used for instances without an interface.
-    pub(super) fn new<'i>(
-        root: &str,
-        no_interface: &str,
-        instances: impl Iterator<Item = &'i InstanceDescription>,
-    ) -> Self {
+    pub(super) fn new(root: &str, no_interface: &str, instances: &[InstanceDescription]) -> Self {
         let mut objects = Self { root: root.to_owned(), ..Self::default() };
         objects.by_path.insert(objects.daemon(), Object::Daemon);
         for instance in instances {
-            let path = objects.path_of(no_interface, instance);
+            let interface = element(instance.interface.as_deref().unwrap_or(no_interface));
+            let path = format!("{root}/Instance/{interface}/{}/{}", instance.vrid, instance.family);
             // `eth0.1` and `eth0-1` map to the same path. The first instance gets it, as in keepalived.
             if !objects.by_path.contains_key(&path) {
                 objects.instance_paths.insert(instance.identity, path.clone());
@@ -42,15 +37,6 @@ impl Objects {
             }
         }
         objects
-    }
-
-    fn path_of(&self, no_interface: &str, instance: &InstanceDescription) -> String {
-        let interface = instance.interface.as_deref().unwrap_or(no_interface);
-        let family = match instance.family {
-            Family::V4 => "IPv4",
-            Family::V6 => "IPv6",
-        };
-        format!("{}/Instance/{}/{}/{family}", self.root, element(interface), instance.vrid)
     }
 
     /// Returns the object path of the daemon.
@@ -80,8 +66,7 @@ impl Objects {
 
 #[cfg(test)]
 mod tests {
-    use vrrpd_model::config::Place;
-    use vrrpd_model::config::{Model, VrrpInstance};
+    use vrrpd_model::config::{Model, Place, VrrpInstance};
     use vrrpd_model::units::{AdvertInterval, IfName, Seconds, Vrid};
 
     use super::*;
@@ -102,7 +87,7 @@ mod tests {
             .into();
         let description = Description::of(&model, "node");
         let place = Place { instance: Some("lr-a".to_owned()), ..Place::default() };
-        let objects = Objects::new(&root(&place), "no-thing", description.instances.iter());
+        let objects = Objects::new(&root(&place), "no-thing", &description.instances);
         let instances = description.instances.iter();
         let paths: Vec<_> =
             instances.map(|one| (&*one.name, objects.instance(one.identity).unwrap())).collect();

@@ -15,7 +15,7 @@ use tracing::{info, warn};
 use vrrpd_model::units::Backoff;
 
 use super::connect::{LAST_SETUP_SERIAL, read_message};
-use super::dispatch::{BusCommand, DAEMON, Dispatch, INSTANCE, answer, state};
+use super::dispatch::{BusCommand, DAEMON, Dispatch, INSTANCE, dispatch, state};
 use super::event::InstanceEvent;
 use super::message::{Kind, Message};
 use super::objects::Objects;
@@ -38,14 +38,6 @@ pub enum BusRequest {
     Command(BusCommand),
 }
 
-/// Why the service closed a working bus connection.
-enum CloseReason {
-    /// A reload changed or disabled the D-Bus settings.
-    Reconfigured,
-    /// The daemon is stopping.
-    Shutdown,
-}
-
 /// Serves D-Bus whenever the configuration enables it, until the daemon stops. Bus connections are requested
 /// through `requests`. Each connection, or the error, arrives on `connections`.
 pub async fn serve_bus(
@@ -59,7 +51,7 @@ pub async fn serve_bus(
             return;
         }
         let wanted = service.cache().description().message_bus.clone();
-        let Some(on_bus) = wanted else {
+        let Some(settings) = wanted else {
             if generation.changed().await.is_err() {
                 return;
             }
@@ -68,14 +60,17 @@ pub async fn serve_bus(
         if requests.send(BusRequest::Connect).await.is_err() {
             return;
         }
-        let problem = match connections.recv().await {
+        let error = match connections.recv().await {
             None => return,
             Some(Err(error)) => error.to_string(),
             Some(Ok(stream)) => {
                 let started = Instant::now();
-                match Connection::new(&service, on_bus, stream, &requests).serve().await {
-                    Ok(CloseReason::Reconfigured) => continue,
-                    Ok(CloseReason::Shutdown) => return,
+                let (reader, writer) = stream.into_split();
+                let (service, objects, serial) = (&*service, Objects::default(), LAST_SETUP_SERIAL);
+                let connection =
+                    Connection { service, settings, objects, writer, serial, requests: &requests };
+                match connection.serve(BufReader::new(reader)).await {
+                    Ok(()) => continue,
                     Err(_) if started.elapsed() > STABLE_CONNECTION => backoff.reset(),
                     Err(_) => {}
                 }
@@ -83,10 +78,10 @@ pub async fn serve_bus(
                 String::new()
             }
         };
-        if problem != last_error && !problem.is_empty() {
-            warn!("not on D-Bus, trying again: {problem}");
+        if error != last_error && !error.is_empty() {
+            warn!("not on D-Bus, trying again: {error}");
         }
-        last_error = problem;
+        last_error = error;
         tokio::select! {
             () = sleep(backoff.next_pause()) => {}
             _ = generation.changed() => backoff.reset(),
@@ -98,36 +93,24 @@ struct Connection<'s> {
     service: &'s ControlService,
     settings: BusSettings,
     objects: Objects,
-    reader: Option<BufReader<OwnedReadHalf>>,
     writer: OwnedWriteHalf,
     serial: u32,
     requests: &'s mpsc::Sender<BusRequest>,
 }
 
-impl<'s> Connection<'s> {
-    fn new(
-        service: &'s ControlService,
-        on_bus: BusSettings,
-        stream: UnixStream,
-        asks: &'s mpsc::Sender<BusRequest>,
-    ) -> Self {
-        let (reader, writer) = stream.into_split();
-        let (objects, reader) = (Objects::default(), Some(BufReader::new(reader)));
-        Self { service, settings: on_bus, objects, reader, writer, serial: LAST_SETUP_SERIAL, requests: asks }
-    }
-
-    async fn serve(mut self) -> io::Result<CloseReason> {
+impl Connection<'_> {
+    /// Serves one bus connection until a reload changes the D-Bus settings or the daemon stops.
+    async fn serve(mut self, reader: BufReader<OwnedReadHalf>) -> io::Result<()> {
         let mut generation = self.service.generation();
         if !self.is_wanted() {
             // A reload changed the settings while the connection was being opened.
-            return Ok(CloseReason::Reconfigured);
+            return Ok(());
         }
         self.service.poll_instances().await;
         self.rebuild_objects();
         let mut events = self.service.bus_events();
         self.signal_daemon("VrrpStarted").await?;
         self.signal_all_instances(None).await?;
-        let Some(reader) = self.reader.take() else { return Ok(CloseReason::Reconfigured) };
         let mut received = pin!(receive(reader));
         loop {
             tokio::select! {
@@ -136,12 +119,18 @@ impl<'s> Connection<'s> {
                 event = events.recv() => match event {
                     Ok(event) => self.signal_event(event).await?,
                     Err(RecvError::Lagged(_)) => self.signal_all_instances(None).await?,
-                    Err(RecvError::Closed) => return Ok(CloseReason::Shutdown),
+                    Err(RecvError::Closed) => return Ok(()),
                 },
                 _ = generation.changed() => {
-                    if let Some(reason) = self.handle_config_change(generation.borrow_and_update().is_some()).await? {
-                        return Ok(reason);
+                    if generation.borrow_and_update().is_none() {
+                        self.signal_all_instances(Some(STOPPED)).await?;
+                        break;
                     }
+                    if !self.is_wanted() {
+                        break;
+                    }
+                    self.rebuild_objects();
+                    self.signal_daemon("VrrpReloaded").await?;
                 }
                 (message, reader) = &mut received => {
                     received.set(receive(reader));
@@ -151,22 +140,9 @@ impl<'s> Connection<'s> {
                 }
             }
         }
-    }
-
-    /// Emits the D-Bus signals for a reload, or for the shutdown if `running` is false. Returns a reason if
-    /// the connection must be closed.
-    async fn handle_config_change(&mut self, running: bool) -> io::Result<Option<CloseReason>> {
-        if running && self.is_wanted() {
-            self.rebuild_objects();
-            self.signal_daemon("VrrpReloaded").await?;
-            return Ok(None);
-        }
-        if !running {
-            self.signal_all_instances(Some(STOPPED)).await?;
-        }
         self.signal_daemon("VrrpStopped").await?;
         info!("Released DBus");
-        Ok(Some(if running { CloseReason::Reconfigured } else { CloseReason::Shutdown }))
+        Ok(())
     }
 
     /// Whether the D-Bus settings are still those for which this connection was opened.
@@ -175,20 +151,26 @@ impl<'s> Connection<'s> {
     }
 
     fn rebuild_objects(&mut self) {
-        let cache = self.service.cache();
-        let instances = cache.description().instances.iter();
-        self.objects = Objects::new(&self.settings.root, &self.settings.no_interface, instances);
+        let BusSettings { root, no_interface, .. } = &self.settings;
+        self.objects = Objects::new(root, no_interface, &self.service.cache().description().instances);
     }
 
-    /// Handles one message from the bus.
     async fn handle_message(&mut self, message: Message) -> io::Result<()> {
         match message.kind {
             Kind::Call => {
-                let answer = answer(&message, &self.objects, &|name| self.service.cache().state(name));
-                match answer {
-                    Dispatch::Reply(reply) => self.reply(&message, reply).await,
-                    Dispatch::Command(command) => self.execute(&message, command).await,
-                }
+                let reply = match dispatch(&message, &self.objects, &|name| self.service.cache().state(name))
+                {
+                    Dispatch::Reply(reply) => reply,
+                    // The bus has already applied its policy to the call. A second check of the sender would
+                    // override that policy, and would fail for callers that disconnect without waiting.
+                    Dispatch::Command(command) => {
+                        let request = self.requests.send(BusRequest::Command(command));
+                        request.await.map_err(|_| io::ErrorKind::BrokenPipe)?;
+                        // The reply does not wait for the supervisor to execute the command.
+                        Message::reply(&message)
+                    }
+                };
+                self.send(message.wants_reply.then_some(reply)).await
             }
             // This service makes no calls.
             Kind::Return | Kind::Error => Ok(()),
@@ -202,24 +184,6 @@ impl<'s> Connection<'s> {
                 Ok(())
             }
         }
-    }
-
-    /// Forwards a method call to the supervisor. The reply does not wait for the result.
-    ///
-    /// The bus has already applied its policy to the call. A second check of the sender would override that policy, and
-    /// would fail for callers that disconnect without waiting for the reply.
-    async fn execute(&mut self, call: &Message, command: BusCommand) -> io::Result<()> {
-        if self.requests.send(BusRequest::Command(command)).await.is_err() {
-            return Err(io::ErrorKind::BrokenPipe.into());
-        }
-        self.reply(call, Message::reply(call)).await
-    }
-
-    async fn reply(&mut self, call: &Message, reply: Message) -> io::Result<()> {
-        if call.wants_reply {
-            self.send([reply]).await?;
-        }
-        Ok(())
     }
 
     async fn signal_daemon(&mut self, member: &str) -> io::Result<()> {

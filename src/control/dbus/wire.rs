@@ -11,26 +11,22 @@ impl Writer {
     }
 
     pub(super) fn byte(&mut self, value: u8) -> &mut Self {
-        self.0.push(value);
-        self
+        self.bytes(&[value])
     }
 
     pub(super) fn number(&mut self, value: u32) -> &mut Self {
-        self.align(4).0.extend(value.to_le_bytes());
-        self
+        self.align(4).bytes(&value.to_le_bytes())
     }
 
     /// Writes a string or an object path.
     pub(super) fn string(&mut self, value: &str) -> &mut Self {
         self.number(u32::try_from(value.len()).unwrap_or(u32::MAX));
-        self.0.extend(value.as_bytes());
-        self.byte(0)
+        self.bytes(value.as_bytes()).byte(0)
     }
 
     pub(super) fn signature(&mut self, value: &str) -> &mut Self {
         self.byte(u8::try_from(value.len()).unwrap_or(u8::MAX));
-        self.0.extend(value.as_bytes());
-        self.byte(0)
+        self.bytes(value.as_bytes()).byte(0)
     }
 
     /// Writes an array of structs or dictionary entries. `fill` writes the elements, calling `align(8)`
