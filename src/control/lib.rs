@@ -14,6 +14,8 @@ mod server;
 mod service_tests;
 mod snmp;
 mod state;
+#[cfg(test)]
+mod test_support;
 pub mod text;
 mod web;
 

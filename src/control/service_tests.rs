@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use chrono::Utc;
-use vrrpd_config::{Request, read};
 use vrrpd_model::config::MetricNames;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{CommandInfo, Engine, GaveUp, TakeoverStatus};
@@ -11,6 +10,7 @@ use vrrpd_proto::takeover::services::{Failure, FailureCause, ServiceState, Servi
 use vrrpd_proto::vrrp::State;
 
 use crate::state::{Description, StateCache};
+use crate::test_support::model;
 use crate::{metrics, text, web};
 
 const CONFIG: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\nvirtual_ipaddress {\n10.0.0.100/24\n}\n}\n\
@@ -18,31 +18,28 @@ const CONFIG: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\
                       vrrp_sync_group site {\ngroup {\nweb\nwan\n}\n}\n";
 
 /// Returns a state cache with a sync group of two backups, whose `vrrp_takeover` block has one service, `db`.
-fn board(service: ServiceStatus, change: impl FnOnce(&mut TakeoverStatus)) -> StateCache {
-    let directory = tempfile::tempdir().unwrap();
-    let file = directory.path().join("keepalived.conf");
-    std::fs::write(&file, CONFIG).unwrap();
-    let model = read(&Request::offline(&file)).for_start().unwrap();
-    let remark =
+fn cache(service: ServiceStatus, change: impl FnOnce(&mut TakeoverStatus)) -> StateCache {
+    let model = model(CONFIG);
+    let command =
         (!service.is_managed).then(|| Arc::new(CommandInfo { by: "alice".into(), ..CommandInfo::default() }));
     let mut takeover = TakeoverStatus {
         name: "site".into(),
-        services: vec![(service, remark)],
+        services: vec![(service, command)],
         gave_up: None,
         abstains: false,
         vip_blocked_by: None,
         removed_service_may_run: false,
     };
     change(&mut takeover);
-    let mut board = StateCache::default();
-    board.set_description(Description::of(&model, "node1"));
+    let mut cache = StateCache::default();
+    cache.set_description(Description::of(&model, "node1"));
     let mut statuses = Engine::new(model, Instant::ZERO).statuses(0, 2);
     for (_, status, _) in &mut statuses {
         status.state = State::Backup;
         status.takeover = Some(Box::new(takeover.clone()));
     }
-    board.set_statuses(statuses);
-    board
+    cache.set_statuses(statuses);
+    cache
 }
 
 fn healthy(state: ServiceState) -> ServiceStatus {
@@ -63,8 +60,8 @@ fn failed(state: ServiceState, task: Task, reason: &str) -> ServiceStatus {
     ServiceStatus { is_failed: true, failure_count: 3, last_failure: Some(failure), ..healthy(state) }
 }
 
-fn check(board: &StateCache) -> (String, u8) {
-    text::check(&board.node(None).unwrap(), &[])
+fn check(cache: &StateCache) -> (String, u8) {
+    text::check(&cache.node(None).unwrap(), &[])
 }
 
 #[test]
@@ -79,7 +76,7 @@ fn the_monitoring_plugin_grades_each_problem_and_names_the_service_once() {
     let recovered = ServiceStatus { is_failed: false, ..failed(Running, Task::Monitor, "x") };
     let stuck = ServiceStatus { is_failed: false, ..failed(StopFailed, Task::Stop, "busy") };
     let unmanaged = ServiceStatus { is_managed: false, ..healthy(Running) };
-    for (service, change, status, words) in [
+    for (service, change, status, expected) in [
         (healthy(Stopped), unchanged, 0, "OK - 2 backup"),
         (healthy(Starting), unchanged, 0, "OK - 2 backup"),
         (recovered, unchanged, 0, "OK - 2 backup"),
@@ -97,24 +94,24 @@ fn the_monitoring_plugin_grades_each_problem_and_names_the_service_once() {
         (failed(Failed, Task::Start, "x"), blocked, 2, "the VIP is down because of service db"),
         (healthy(Stopped), removed, 2, "may still run here"),
     ] {
-        let (line, found) = check(&board(service, change));
-        assert_eq!((found, line.matches(words).count()), (status, 1), "{line}");
+        let (line, found) = check(&cache(service, change));
+        assert_eq!((found, line.matches(expected).count()), (status, 1), "{line}");
     }
 }
 
 #[test]
 fn every_output_shows_state_failure_count_and_exit_reason() {
-    let board = board(failed(ServiceState::Failed, Task::Start, "no disk"), |_| {});
-    let node = board.node(None).unwrap();
+    let cache = cache(failed(ServiceState::Failed, Task::Start, "no disk"), |_| {});
+    let node = cache.node(None).unwrap();
     let table = text::table(&node, Utc::now());
     let rows: Vec<&str> = table.lines().filter(|line| line.starts_with("db ")).collect();
     let [row] = rows[..] else { panic!("{table}") };
     assert_eq!(row.split_whitespace().take(4).collect::<Vec<_>>(), ["db", "site", "FAILED", "3"]);
     assert!(row.ends_with("start exited with status 1: no disk"), "{row}");
 
-    let why = text::why(&board.explain_instance("wan").unwrap());
-    for words in ["Service db has failed; failure count 3;", "no disk", "`vrrpd service db cleanup`"] {
-        assert!(why.contains(words), "{why}");
+    let why = text::explained(&cache.explain("wan").unwrap(), Utc::now());
+    for expected in ["Service db has failed; failure count 3;", "no disk", "`vrrpd service db cleanup`"] {
+        assert!(why.contains(expected), "{why}");
     }
 
     let json = serde_json::to_value(&node).unwrap();
@@ -122,12 +119,12 @@ fn every_output_shows_state_failure_count_and_exit_reason() {
     assert_eq!((&service["state"], &service["failure_count"]), (&"failed".into(), &3.into()));
     assert_eq!(service["last_failure"]["exit_reason"], "no disk");
 
-    let page = web::document(&board, true, Utc::now());
-    for words in [">db<", ">FAILED<", "\"Failures\">3<", "no disk"] {
-        assert_eq!(page.matches(words).count(), 1, "{words} in {page}");
+    let page = web::document(&cache, true, Utc::now());
+    for expected in [">db<", ">FAILED<", "\"Failures\">3<", "no disk"] {
+        assert_eq!(page.matches(expected).count(), 1, "{expected} in {page}");
     }
 
-    let metrics = metrics::render(&board, &[MetricNames::Vrrpd]);
+    let metrics = metrics::render(&cache, &[MetricNames::Vrrpd]);
     for sample in [
         r#"vrrpd_service_state{takeover="site",service="db",state="failed"} 1"#,
         r#"vrrpd_service_state{takeover="site",service="db",state="running"} 0"#,
@@ -144,15 +141,15 @@ fn every_output_shows_state_failure_count_and_exit_reason() {
 #[test]
 fn an_exit_reason_cannot_break_out_of_any_output() {
     let reason = "<b>\"} 1\nOK|x=1\r\x1b[2J\u{9b}\u{202e}";
-    let board = board(failed(ServiceState::Failed, Task::Start, reason), |_| {});
-    let node = board.node(None).unwrap();
-    let (line, _) = check(&board);
+    let cache = cache(failed(ServiceState::Failed, Task::Start, reason), |_| {});
+    let node = cache.node(None).unwrap();
+    let (line, _) = check(&cache);
     assert_eq!((line.lines().count(), line.matches('|').count()), (1, 1), "{line}");
-    let page = web::document(&board, true, Utc::now());
+    let page = web::document(&cache, true, Utc::now());
     assert!(page.contains("&lt;b&gt;&quot;} 1"), "{page}");
-    let metrics = metrics::render(&board, &[MetricNames::Vrrpd]);
+    let metrics = metrics::render(&cache, &[MetricNames::Vrrpd]);
     assert!(metrics.contains(r#"reason="<b>\"} 1\\x0aOK"#), "{metrics}");
-    let why = text::why(&board.explain_instance("web").unwrap());
+    let why = text::explained(&cache.explain("web").unwrap(), Utc::now());
     let json = serde_json::to_string(&node).unwrap();
     for output in [line, page, metrics, why, json, text::table(&node, Utc::now())] {
         assert!(!output.contains(['\r', '\x1b', '\u{9b}', '\u{202e}']), "{output}");

@@ -4,9 +4,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use vrrpd_proto::engine::ServiceAction;
 
-use super::invalid::InvalidCommand;
-use super::real_server_command::RealServerCommand;
-
 /// An operator command. It is sent as `POST /v1/NAME`, with its fields as the JSON body.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
@@ -102,10 +99,7 @@ impl ControlCommand {
     pub fn validate(self) -> Result<Self, InvalidCommand> {
         let (names, all) = match &self {
             Self::Reload {} | Self::Upgrade {} => return Ok(self),
-            Self::Server(wish) => {
-                wish.validate()?;
-                return Ok(self);
-            }
+            Self::Server(command) => return command.validate().map(|()| self),
             Self::Service { action, lasts: Some(_), .. } if *action != ServiceAction::Unmanage => {
                 return Err(InvalidCommand::DurationNotAllowed(*action));
             }
@@ -156,8 +150,8 @@ impl ControlCommand {
     /// Returns the path and body of the HTTP request for this command.
     pub fn to_request(&self) -> (String, String) {
         let Ok(Value::Object(whole)) = serde_json::to_value(self) else { return Default::default() };
-        let parts = whole.into_iter().next().unwrap_or_default();
-        (format!("/v1/{}", parts.0), parts.1.to_string())
+        let (name, fields) = whole.into_iter().next().unwrap_or_default();
+        (format!("/v1/{name}"), fields.to_string())
     }
 
     /// Parses and validates a request. `name` is the part of the path after `/v1/`.
@@ -168,9 +162,100 @@ impl ControlCommand {
         let body = if body.trim_ascii().is_empty() { b"{}" } else { body };
         let fields: Value = serde_json::from_slice(body).map_err(malformed)?;
         let whole = Map::from_iter([(name.to_owned(), fields)]);
-        let order: Self = serde_json::from_value(Value::Object(whole)).map_err(malformed)?;
-        order.validate()
+        serde_json::from_value::<Self>(Value::Object(whole)).map_err(malformed)?.validate()
     }
+}
+
+/// Limit on the length of `vrrpd server --reason`, in bytes. The reason appears in every status line of the
+/// real server.
+const MAX_OVERRIDE_REASON_LEN: usize = 200;
+
+/// A command that sets or removes the override of one real server.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RealServerCommand {
+    /// Name of the virtual server: `10.0.0.100:80/tcp`, `fwmark:3` or `group:NAME`.
+    pub virtual_server: String,
+    /// Address and port of the real server, such as `10.0.0.5:80`.
+    pub real_server: String,
+    pub task: RealServerAction,
+    /// Seconds after which the override expires.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seconds: Option<u32>,
+    /// Free text that `status` and `why` show.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+}
+
+/// What `vrrpd server` does to a real server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RealServerAction {
+    /// Send no new connections to the real server. Existing connections continue.
+    Drain,
+    /// Remove the override, so that the configuration and health checks apply again.
+    Ready,
+    /// Use this weight instead of the configured one.
+    Weight(u32),
+}
+
+/// The highest weight that IPVS accepts.
+const MAX_WEIGHT: u32 = 65_535;
+
+impl RealServerCommand {
+    /// Validates the command against the limits that are the same for all real servers.
+    fn validate(&self) -> Result<(), InvalidCommand> {
+        if matches!(self.task, RealServerAction::Weight(weight) if weight > MAX_WEIGHT) {
+            return Err(InvalidCommand::WeightTooHigh(MAX_WEIGHT));
+        }
+        if self.task == RealServerAction::Ready && self.seconds.is_some() {
+            return Err(InvalidCommand::ReadyWithDuration);
+        }
+        if self.seconds == Some(0) {
+            return Err(InvalidCommand::ZeroDuration);
+        }
+        let reason = self.reason.as_deref().unwrap_or_default();
+        if reason.len() > MAX_OVERRIDE_REASON_LEN || reason.contains(char::is_control) {
+            return Err(InvalidCommand::ReasonNotOneLine(MAX_OVERRIDE_REASON_LEN));
+        }
+        Ok(())
+    }
+}
+
+/// Why an operator command is invalid. Each number is the limit that was exceeded.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidCommand {
+    /// The request is not valid JSON, or has an unknown command or field.
+    #[error("{0}")]
+    Malformed(String),
+    #[error("--for applies to `unmanage`, not to `{0}`")]
+    DurationNotAllowed(ServiceAction),
+    #[error("--for takes from one second to 366 days")]
+    DurationOutOfRange,
+    #[error("a node is to be named")]
+    NoNode,
+    #[error("--back cannot be combined with --release, --force or --for")]
+    BackWithOptions,
+    #[error("a reason has at most {0} bytes")]
+    ReasonTooLong(usize),
+    #[error("the end of a maintenance needs nothing but names")]
+    MaintenanceOffWithOptions,
+    #[error("there are --for and --until-boot")]
+    DurationAndUntilBoot,
+    #[error("an instance or a sync group is to be named, or --all")]
+    NoInstance,
+    #[error("an order has at most {0} names, or --all")]
+    TooManyNames(usize),
+    #[error("there are names and --all")]
+    NamesAndAll,
+    #[error("a weight is a number from 0 to {0}")]
+    WeightTooHigh(u32),
+    #[error("`ready` has no end")]
+    ReadyWithDuration,
+    #[error("an order counts for at least a second")]
+    ZeroDuration,
+    #[error("a reason is one line of at most {0} bytes")]
+    ReasonNotOneLine(usize),
 }
 
 #[cfg(test)]

@@ -3,13 +3,10 @@
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::text::visible;
-use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{CommandInfo, TakeoverStatus};
-use vrrpd_proto::takeover::services as takeover;
-use vrrpd_proto::takeover::services::{FailureCause, ServiceState, ServiceStatus};
+use vrrpd_proto::takeover::services::{self, FailureCause, ServiceState, ServiceStatus};
 
-use super::admin::AdminStatus;
-use super::timestamp::Timestamp;
+use super::common::{AdminStatus, Timestamp, WallClock};
 
 /// All states that a `vrrp_service` can be in.
 pub(crate) const SERVICE_STATES: [ServiceState; 8] = [
@@ -89,19 +86,17 @@ pub struct GaveUp {
 }
 
 impl Takeover {
-    /// Converts the engine's status of a `vrrp_takeover` block to its API form. `time` converts monotonic
-    /// times to wall-clock times.
-    pub(crate) fn of(status: &TakeoverStatus, time: impl Fn(Instant) -> Timestamp) -> Self {
+    pub(crate) fn of(status: &TakeoverStatus, clock: WallClock) -> Self {
         let services = status.services.iter();
         Self {
             name: status.name.clone(),
             services: services
-                .map(|(one, unmanaged)| Service::of(one, unmanaged.as_deref(), &time))
+                .map(|(one, unmanaged)| Service::of(one, unmanaged.as_deref(), clock))
                 .collect(),
             gave_up: status.gave_up.as_ref().map(|gave_up| GaveUp {
                 service: gave_up.service.clone(),
-                until: gave_up.until.map(&time),
-                backoff_until: gave_up.backoff_until.map(&time),
+                until: gave_up.until.map(|at| clock.at(at)),
+                backoff_until: gave_up.backoff_until.map(|at| clock.at(at)),
             }),
             abstains: status.abstains,
             vip_blocked_by: status.vip_blocked_by.clone(),
@@ -111,18 +106,14 @@ impl Takeover {
 }
 
 impl Service {
-    fn of(
-        status: &ServiceStatus,
-        unmanaged: Option<&CommandInfo>,
-        time: impl Fn(Instant) -> Timestamp,
-    ) -> Self {
+    fn of(status: &ServiceStatus, unmanaged: Option<&CommandInfo>, clock: WallClock) -> Self {
         Self {
             name: status.name.clone(),
             state: service_state_name(status.state).to_owned(),
             failed: status.is_failed || status.state == ServiceState::StopFailed,
             failure_count: status.failure_count,
-            last_failure: status.last_failure.as_ref().map(|failure| Failure::of(failure, time(failure.at))),
-            retry_at: status.retry_at.map(&time),
+            last_failure: status.last_failure.as_ref().map(|failure| Failure::of(failure, clock)),
+            retry_at: status.retry_at.map(|at| clock.at(at)),
             unmanaged: unmanaged.map(AdminStatus::from),
         }
     }
@@ -133,9 +124,9 @@ impl Service {
 }
 
 impl Failure {
-    fn of(failure: &takeover::Failure, at: Timestamp) -> Self {
+    fn of(failure: &services::Failure, clock: WallClock) -> Self {
         Self {
-            at,
+            at: clock.at(failure.at),
             action: failure.task.to_string(),
             exit_status: match failure.cause {
                 FailureCause::ExitStatus(status) => Some(status),

@@ -7,11 +7,8 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 use vrrpd_proto::engine::Tracked;
 
-use super::admin::AdminStatus;
-use super::bfd::BfdProblem;
-use super::change::Change;
+use super::common::{AdminStatus, BfdProblem, Change, Timestamp};
 use super::services::Takeover;
-use super::timestamp::Timestamp;
 use super::virtual_servers::{ServerExplanation, VirtualServer};
 
 /// The reply to `vrrpd status`: a node with its instances and virtual servers.

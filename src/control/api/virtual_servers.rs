@@ -2,9 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::bfd::BfdProblem;
-use super::change::Change;
-use super::timestamp::Timestamp;
+use super::common::{BfdProblem, Change, Timestamp};
 
 /// The status of a virtual server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

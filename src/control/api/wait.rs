@@ -15,8 +15,8 @@ impl WaitCondition {
     /// The names of all conditions that `vrrpd wait` accepts.
     pub const NAMES: [&'static str; 5] = ["master", "backup", "fault", "served", "settled"];
 
-    pub(crate) fn from_name(word: &str) -> Option<Self> {
-        match Self::NAMES.into_iter().find(|known| *known == word)? {
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
+        match Self::NAMES.into_iter().find(|candidate| *candidate == name)? {
             "served" => Some(Self::Served),
             "settled" => Some(Self::Settled),
             state => Some(Self::State(state)),

@@ -2,9 +2,8 @@
 //!
 //! Metric names and labels must not change, because users' dashboards and alerts depend on them.
 
+mod exporters;
 mod exposition;
-mod gen2brain;
-mod mehdy;
 mod render;
 mod series;
 mod services;

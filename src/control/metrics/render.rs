@@ -3,9 +3,9 @@
 
 use vrrpd_model::config::MetricNames;
 
-use super::exposition::{Exposition, Kind};
+use super::exposition::Exposition;
 use super::series::{InstanceView, addresses};
-use super::{gen2brain, mehdy, services, virtual_servers, vrrpd};
+use super::{exporters, services, virtual_servers, vrrpd};
 use crate::state::StateCache;
 
 /// Renders all metrics under each of the selected sets of names: vrrpd's own, or those of a keepalived
@@ -17,21 +17,21 @@ pub(crate) fn render(cache: &StateCache, names: &[MetricNames]) -> String {
     if names.contains(&MetricNames::Vrrpd) {
         vrrpd::write(&mut out, cache, &instances, &addresses);
         services::write(&mut out, cache, &instances);
-        let (servers, error) = cache.virtual_server_statuses();
-        left_out += virtual_servers::write(&mut out, &servers, error.as_deref());
+        let servers = cache.virtual_servers.to_api(None, cache.clock());
+        left_out += virtual_servers::write(&mut out, &servers, cache.virtual_servers.error().as_deref());
         if left_out > 0 {
             let help = "Addresses and real servers that are too many to have series of their own.";
-            out.single("vrrpd_metrics_left_out", Kind::Gauge, help, left_out);
+            out.gauge("vrrpd_metrics_left_out", help).sample(&[], left_out);
         }
     }
     if names.contains(&MetricNames::Mehdy) || names.contains(&MetricNames::Gen2brain) {
-        out.single("keepalived_up", Kind::Gauge, "Whether the daemon runs.", 1);
+        out.gauge("keepalived_up", "Whether the daemon runs.").sample(&[], 1);
     }
     if names.contains(&MetricNames::Mehdy) {
-        mehdy::write(&mut out, cache, &instances, &addresses);
+        exporters::mehdy(&mut out, cache, &instances, &addresses);
     }
     if names.contains(&MetricNames::Gen2brain) {
-        gen2brain::write(&mut out, &instances);
+        exporters::gen2brain(&mut out, &instances);
     }
     out.into_text()
 }
@@ -41,10 +41,10 @@ pub(crate) fn render(cache: &StateCache, names: &[MetricNames]) -> String {
 pub(crate) fn render_down(names: &[MetricNames]) -> String {
     let mut out = Exposition::default();
     if names.contains(&MetricNames::Vrrpd) {
-        out.single("vrrpd_up", Kind::Gauge, vrrpd::UP_HELP, 0);
+        out.gauge("vrrpd_up", vrrpd::UP_HELP).sample(&[], 0);
     }
     if names.iter().any(|names| *names != MetricNames::Vrrpd) {
-        out.single("keepalived_up", Kind::Gauge, "Whether the daemon runs.", 0);
+        out.gauge("keepalived_up", "Whether the daemon runs.").sample(&[], 0);
     }
     out.into_text()
 }

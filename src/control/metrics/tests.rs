@@ -3,14 +3,14 @@
 
 use std::time::Duration;
 
-use vrrpd_config::{Request, read};
-use vrrpd_model::units::{AdvertInterval, Centiseconds, Instant, Priority};
+use vrrpd_model::units::Priority;
 use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::vrrp::{Counters, Reason, State};
 
 use super::*;
 use crate::metrics::series::MAX_SERIES;
-use crate::state::{AdvertDelays, CheckStatus, DaemonStatus, Description, GlobalStatus, InstanceTransition};
+use crate::state::{AdvertDelays, CheckStatus, DaemonStatus, GlobalStatus, InstanceTransition};
+use crate::test_support::{at, cache_for, instance_status};
 
 const FILE: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\npriority 150\n\
                     virtual_ipaddress {\n10.0.0.100/24\n10.0.0.101 dev eth1\n}\n\
@@ -19,63 +19,36 @@ const FILE: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\np
                     vrrp_instance own {\ninterface eth0\nvirtual_router_id 53\nuse_vmac\nvirtual_ipaddress {\n10.0.0.103/24\n}\n}\n\
                     vrrp_sync_group both {\ngroup {\nweb\n}\n}\n";
 
-fn at(seconds: u64) -> Instant {
-    Instant::ZERO + Duration::from_secs(seconds)
-}
-
 fn status(state: State) -> InstanceStatus {
     let counters =
         Counters { received: 7, sent: 9, interval_errors: 2, became_master: 1, ..Counters::default() };
     InstanceStatus {
-        state,
-        reason: Reason::Start,
         since: at(100),
-        deadline: None,
         priority: Priority::new(90).unwrap(),
-        source: None,
-        faults: Vec::new(),
         master: Some(([10, 0, 0, 2].into(), Priority::new(100).unwrap())),
-        last_master: None,
-        master_interval: AdvertInterval::V3(Centiseconds::new(100).unwrap()),
-        last_advert: None,
         counters,
-        ordered: None,
-        conflicts: Vec::new(),
-        pending: None,
-        takeover: None,
-        needs_lease: false,
-        lacks: None,
-        is_preempting: false,
-        store_fault: None,
-        waits_for_fence: None,
-        fence_fault: None,
-        has_hooks: false,
+        ..instance_status(state)
     }
 }
 
-fn board() -> StateCache {
-    let directory = tempfile::tempdir().unwrap();
-    let file = directory.path().join("k.conf");
-    std::fs::write(&file, FILE).unwrap();
-    let request = Request::offline(&file);
-    let mut board = StateCache::default();
-    board.set_clock(Duration::from_secs(1_700_000_000));
-    board.set_description(Description::of(&read(&request).for_start().unwrap(), "node1"));
-    board.set_statuses(vec![
+fn cache() -> StateCache {
+    let mut cache = cache_for(FILE);
+    cache.set_clock(Duration::from_secs(1_700_000_000));
+    cache.set_statuses(vec![
         ("web".into(), status(State::Master), Vec::new()),
         ("db".into(), status(State::Backup), Vec::new()),
         ("own".into(), status(State::Fault), Vec::new()),
     ]);
-    board.set_daemon_status(DaemonStatus { workers: 2, configured: at(50), reload: Some((at(60), false)) });
+    cache.set_daemon_status(DaemonStatus { workers: 2, configured: at(50), reload: Some((at(60), false)) });
     let mut delays = AdvertDelays::default();
     delays.count(Duration::from_micros(1500), 1);
     let check =
         |name: &str, passes, kills| CheckStatus { name: name.to_owned(), passes, counts: true, kills };
     let checks =
         vec![check("good", Some(true), None), check("bad", Some(false), Some(0)), check("new", None, None)];
-    board.set_global_status(GlobalStatus { checks, delays, ..GlobalStatus::default() });
+    cache.set_global_status(GlobalStatus { checks, delays, ..GlobalStatus::default() });
     for (seconds, state) in [(1, State::Backup), (2, State::Master), (3, State::Backup), (4, State::Master)] {
-        board.record_change(&InstanceTransition {
+        cache.record_change(&InstanceTransition {
             name: "web".into(),
             identity: None,
             at: at(seconds),
@@ -83,19 +56,19 @@ fn board() -> StateCache {
             reason: Reason::Recovered,
         });
     }
-    board
+    cache
 }
 
 #[test]
 fn series_keep_their_names_labels_and_values() {
-    let text = render(&board(), &MetricNames::WORDS.map(|(_, names)| names));
+    let text = render(&cache(), &MetricNames::WORDS.map(|(_, names)| names));
     let expected = include_str!("expected.txt").replace("VERSION", env!("CARGO_PKG_VERSION"));
     let difference = text.lines().zip(expected.lines()).find(|(is, was)| is != was);
     assert!(text == expected, "{difference:?} in\n{text}");
 }
 
 #[test]
-fn a_daemon_that_does_not_answer_shows_no_old_state() {
+fn an_unresponsive_daemon_exports_no_stale_state() {
     assert!(render_down(&[MetricNames::Vrrpd]).ends_with("\nvrrpd_up 0\n"));
     assert!(!render_down(&[MetricNames::Vrrpd]).contains("keepalived"));
     assert!(render_down(&[MetricNames::Gen2brain]).ends_with("\nkeepalived_up 0\n"));
@@ -103,8 +76,8 @@ fn a_daemon_that_does_not_answer_shows_no_old_state() {
 
 #[test]
 fn addresses_beyond_the_limit_are_counted() {
-    let known = board();
-    let (described, status) = known.instances().next().unwrap();
+    let cache = cache();
+    let (described, status) = cache.instances().next().unwrap();
     let mut many = described.clone();
     many.addresses = (0..200).map(|last| (format!("10.0.1.{last}/24"), None)).collect();
     let instances = vec![(&many, status); 600];

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use super::exposition::{Exposition, Kind};
+use super::exposition::Exposition;
 use super::series::MAX_SERIES;
 use crate::api::{RealServer, VirtualServer};
 
@@ -13,32 +13,26 @@ pub(super) fn write(out: &mut Exposition, servers: &[VirtualServer], error: Opti
         return 0;
     }
     let help = "Whether virtual servers are served; if not, their other metrics are omitted.";
-    out.single("vrrpd_balancing_up", Kind::Gauge, help, u8::from(error.is_none()));
-    type Getter = fn(&VirtualServer) -> u64;
-    let families: [(_, _, Getter); 4] = [
-        ("vrrpd_virtual_server_up", "Whether it has quorum and is in the IPVS table.", |one| {
-            (one.state == "up").into()
-        }),
-        ("vrrpd_virtual_server_weight", "Weight of the real servers that are up.", |one| one.quorum.weight),
-        ("vrrpd_virtual_server_quorum", "Weight that has to be up.", |one| one.quorum.needed),
-        ("vrrpd_virtual_server_sorry", "Whether the sorry server gets its traffic.", |one| {
-            one.sorry_server.as_ref().is_some_and(|sorry| sorry.used).into()
-        }),
-    ];
-    for (name, help, value) in families {
-        let mut family = out.family(name, Kind::Gauge, help);
+    out.gauge("vrrpd_balancing_up", help).sample(&[], u8::from(error.is_none()));
+    let mut gauge = |name, help, value: fn(&VirtualServer) -> u64| {
+        let mut family = out.gauge(name, help);
         for server in servers {
             family.sample(&[("virtual_server", &server.name)], value(server));
         }
-    }
+    };
+    let help = "Whether it has quorum and is in the IPVS table.";
+    gauge("vrrpd_virtual_server_up", help, |one| (one.state == "up").into());
+    gauge("vrrpd_virtual_server_weight", "Weight of the real servers that are up.", |one| one.quorum.weight);
+    gauge("vrrpd_virtual_server_quorum", "Weight that has to be up.", |one| one.quorum.needed);
+    gauge("vrrpd_virtual_server_sorry", "Whether the sorry server gets its traffic.", |one| {
+        one.sorry_server.as_ref().is_some_and(|sorry| sorry.used).into()
+    });
     let mut seen = HashSet::new();
     let all = servers.iter().flat_map(|server| server.real_servers.iter().map(move |real| (server, real)));
     let all: Vec<_> = all.filter(|(server, real)| seen.insert((&server.name, &real.address))).collect();
     let shown = &all[..all.len().min(MAX_SERIES)];
-    let up = |real: &RealServer| (real.state != "unchecked").then(|| u32::from(real.state == "up"));
-    let weight = |real: &RealServer| Some(real.weight.unwrap_or(0));
-    let mut write = |name, help, value: &dyn Fn(&RealServer) -> Option<u32>| {
-        let mut family = out.family(name, Kind::Gauge, help);
+    let mut gauge = |name, help, value: fn(&RealServer) -> Option<u32>| {
+        let mut family = out.gauge(name, help);
         for (server, real) in shown {
             let labels = [("virtual_server", server.name.as_str()), ("real_server", &real.address)];
             if let Some(value) = value(real) {
@@ -46,20 +40,19 @@ pub(super) fn write(out: &mut Exposition, servers: &[VirtualServer], error: Opti
             }
         }
     };
-    write("vrrpd_real_server_up", "Whether a real server passes its checks and is not drained.", &up);
-    write(
-        "vrrpd_real_server_weight",
-        "Its weight in the kernel's table; 0 also when it is not there.",
-        &weight,
-    );
+    let help = "Whether a real server passes its checks and is not drained.";
+    gauge("vrrpd_real_server_up", help, |real| {
+        (real.state != "unchecked").then_some((real.state == "up").into())
+    });
+    let help = "Its weight in the kernel's table; 0 also when it is not there.";
+    gauge("vrrpd_real_server_weight", help, |real| Some(real.weight.unwrap_or(0)));
     all.len() - shown.len()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::Timestamp;
-    use crate::api::{Quorum, SorryServer};
+    use crate::api::{Quorum, SorryServer, Timestamp};
 
     #[test]
     fn lost_quorum_and_a_failed_real_server_are_exported() {
@@ -94,7 +87,7 @@ mod tests {
         assert_eq!(write(&mut out, &[server], None), 0);
         let text = out.into_text();
         let samples: Vec<&str> = text.lines().filter(|line| !line.starts_with('#')).collect();
-        let pool = |name: &str, value| {
+        let server = |name: &str, value| {
             format!("vrrpd_virtual_server_{name}{{virtual_server=\"10.0.0.100:80/tcp\"}} {value}")
         };
         let real = |name: &str, real: &str, value| {
@@ -104,10 +97,10 @@ mod tests {
         };
         let expected = [
             "vrrpd_balancing_up 1".to_owned(),
-            pool("up", 0),
-            pool("weight", 2),
-            pool("quorum", 3),
-            pool("sorry", 1),
+            server("up", 0),
+            server("weight", 2),
+            server("quorum", 3),
+            server("sorry", 1),
             real("up", "a", 1),
             real("up", "b", 0),
             real("weight", "a", 2),

@@ -3,18 +3,14 @@
 
 use std::collections::HashSet;
 use std::fmt::Display;
-use std::time::Duration;
 
-use vrrpd_model::units::Family;
 use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::vrrp::{AdminState, Counters, State};
 
-use super::exposition::{Exposition, Kind};
+use super::exposition::{Exposition, Family};
 use super::series::{InstanceView, Vip};
 use crate::api::Timestamp;
-use crate::state::{AdvertDelays, StateCache, state_name};
-
-const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
+use crate::state::{AdvertDelays, InstanceDescription, STATES, StateCache, family_name, state_name};
 
 /// Help text of `vrrpd_up`.
 pub(super) const UP_HELP: &str = "Whether the daemon answers; if not, all other metrics are omitted.";
@@ -28,11 +24,20 @@ pub(super) fn write(
 ) {
     daemon(out, cache);
     states(out, cache, instances);
-    served(out, addresses);
-    transitions(out, cache);
+    vips(
+        out.gauge("vrrpd_address_served", "Whether this node has the address."),
+        addresses,
+        &[State::Master],
+    );
+    let help = "Whether this node has the address or would take it over.";
+    vips(out.gauge("vrrpd_address_ready", help), addresses, &[State::Master, State::Backup]);
+    let mut family = out.counter("vrrpd_transitions_total", "Changes of state, by what led to them.");
+    for (name, to, reason, count) in cache.transitions() {
+        family.sample(&[("name", name), ("to", to), ("reason", reason)], count);
+    }
     packets(out, instances);
     groups(out, instances);
-    let mut passes = out.family("vrrpd_script_ok", Kind::Gauge, "Whether a check passes.");
+    let mut passes = out.gauge("vrrpd_script_ok", "Whether a check passes.");
     for check in &cache.global().checks {
         if let Some(ok) = check.passes {
             passes.sample(&[("script", &check.name)], u8::from(ok));
@@ -42,92 +47,74 @@ pub(super) fn write(
 }
 
 fn daemon(out: &mut Exposition, cache: &StateCache) {
-    out.single("vrrpd_up", Kind::Gauge, UP_HELP, 1);
-    let version = env!("CARGO_PKG_VERSION");
-    out.family("vrrpd_build_info", Kind::Gauge, "Which daemon runs.").sample(&[("version", version)], 1);
+    out.gauge("vrrpd_up", UP_HELP).sample(&[], 1);
+    out.gauge("vrrpd_build_info", "Which daemon runs.").sample(&[("version", env!("CARGO_PKG_VERSION"))], 1);
     let daemon = cache.daemon();
     let help = "Workers that were started; 1 if none has died.";
-    out.single("vrrpd_worker_starts_total", Kind::Counter, help, daemon.workers);
-    let runs = daemon.reload.is_none_or(|(_, applied)| applied);
+    out.counter("vrrpd_worker_starts_total", help).sample(&[], daemon.workers);
+    let is_applied = daemon.reload.is_none_or(|(_, applied)| applied);
     let help = "Whether the configuration of the last reload runs; if not, the one before it does.";
-    out.single("vrrpd_config_last_reload_successful", Kind::Gauge, help, u8::from(runs));
+    out.gauge("vrrpd_config_last_reload_successful", help).sample(&[], u8::from(is_applied));
     let help = "Since when the configuration runs.";
-    let since = seconds(cache.unix(daemon.configured));
-    out.single("vrrpd_config_last_reload_success_timestamp_seconds", Kind::Gauge, help, since);
+    let since = seconds(cache.clock().at(daemon.configured));
+    out.gauge("vrrpd_config_last_reload_success_timestamp_seconds", help).sample(&[], since);
 }
 
-/// Formats a duration as seconds with millisecond precision.
-fn seconds(time: Duration) -> String {
-    format!("{}.{:03}", time.as_secs(), time.subsec_millis())
+/// Formats a time as Unix seconds with millisecond precision.
+fn seconds(Timestamp(at): Timestamp) -> String {
+    format!("{}.{:03}", at.timestamp(), at.timestamp_subsec_millis())
 }
 
-/// Writes a metric family with one sample for each instance that has a value.
+/// Writes one sample for each instance to a metric family.
 fn each<T: Display>(
-    out: &mut Exposition,
-    (name, kind, help): (&'static str, Kind, &'static str),
+    mut family: Family<'_>,
     instances: &[InstanceView<'_>],
-    value: impl Fn(&InstanceView<'_>) -> Option<T>,
+    value: impl Fn(&InstanceDescription, &InstanceStatus) -> T,
 ) {
-    let mut family = out.family(name, kind, help);
-    for instance_view in instances {
-        if let Some(value) = value(instance_view) {
-            family.sample(&[("name", &instance_view.0.name)], value);
-        }
+    for (described, status) in instances {
+        family.sample(&[("name", &described.name)], value(described, status));
     }
 }
 
 fn states(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_>]) {
-    let mut info = out.family("vrrpd_instance_info", Kind::Gauge, "What an instance is.");
+    let mut info = out.gauge("vrrpd_instance_info", "What an instance is.");
     for (described, _) in instances {
         let labels = [
             ("name", described.name.as_str()),
             ("interface", described.interface.as_deref().unwrap_or_default()),
             ("vrid", &described.vrid.to_string()),
-            ("family", if described.family == Family::V4 { "ipv4" } else { "ipv6" }),
+            ("family", family_name(described.family)),
             ("version", &described.version.to_string()),
             ("group", described.group.as_deref().unwrap_or_default()),
         ];
         info.sample(&labels, 1);
     }
-    let mut state =
-        out.family("vrrpd_instance_state", Kind::Gauge, "1 for the state of an instance, 0 for others.");
+    let mut state = out.gauge("vrrpd_instance_state", "1 for the state of an instance, 0 for others.");
     for (described, status) in instances {
         for one in STATES {
             let is_set = u8::from(one == status.state);
             state.sample(&[("name", &described.name), ("state", state_name(one))], is_set);
         }
     }
-    let since = ("vrrpd_instance_state_timestamp_seconds", Kind::Gauge, "When it entered that state.");
-    each(out, since, instances, |(described, status)| {
-        let Timestamp(at) = cache.entered(&described.name, status).0;
-        Some(format!("{}.{:03}", at.timestamp(), at.timestamp_subsec_millis()))
-    });
-    let priority = ("vrrpd_instance_priority", Kind::Gauge, "The priority that counts.");
-    each(out, priority, instances, |(_, status)| Some(status.priority.get()));
-    let configured =
-        ("vrrpd_instance_configured_priority", Kind::Gauge, "The priority of the configuration.");
-    each(out, configured, instances, |(described, _)| Some(described.priority));
-    let maintenance = ("vrrpd_instance_maintenance", Kind::Gauge, "Whether it is in maintenance.");
-    each(out, maintenance, instances, |(_, status)| {
-        Some(u8::from(has_admin_state(status, AdminState::Maintenance)))
-    });
-    let hold = (
-        "vrrpd_instance_hold",
-        Kind::Gauge,
-        "Whether it leaves its addresses to another node since a switchover.",
-    );
-    each(out, hold, instances, |(_, status)| Some(u8::from(has_admin_state(status, AdminState::Hold))));
-    let mut conflict = out.family(
-        "vrrpd_instance_conflict",
-        Kind::Gauge,
-        "1 while an instance is in conflict with another host.",
-    );
+    let since = out.gauge("vrrpd_instance_state_timestamp_seconds", "When it entered that state.");
+    each(since, instances, |described, status| seconds(cache.entered(&described.name, status).0));
+    let priority = out.gauge("vrrpd_instance_priority", "The priority that counts.");
+    each(priority, instances, |_, status| status.priority.get());
+    let configured = out.gauge("vrrpd_instance_configured_priority", "The priority of the configuration.");
+    each(configured, instances, |described, _| described.priority);
+    let maintenance = out.gauge("vrrpd_instance_maintenance", "Whether it is in maintenance.");
+    each(maintenance, instances, |_, status| u8::from(has_admin_state(status, AdminState::Maintenance)));
+    let help = "Whether it leaves its addresses to another node since a switchover.";
+    let hold = out.gauge("vrrpd_instance_hold", help);
+    each(hold, instances, |_, status| u8::from(has_admin_state(status, AdminState::Hold)));
+    let help = "1 while an instance is in conflict with another host.";
+    let mut conflicts = out.gauge("vrrpd_instance_conflict", help);
     for (described, status) in instances {
-        for (_, what) in &status.conflicts {
-            conflict.sample(&[("name", &described.name), ("kind", what.code())], 1);
+        for (_, conflict) in &status.conflicts {
+            conflicts.sample(&[("name", &described.name), ("kind", conflict.code())], 1);
         }
     }
-    let mut master = out.family("vrrpd_instance_master_info", Kind::Gauge, "Whom a backup follows.");
+    let mut master = out.gauge("vrrpd_instance_master_info", "Whom a backup follows.");
     for (described, status) in instances.iter().filter(|(_, status)| status.state == State::Backup) {
         if let Some((address, _)) = status.master {
             master.sample(&[("name", &described.name), ("address", &address.to_string())], 1);
@@ -135,45 +122,23 @@ fn states(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_
     }
 }
 
-fn has_admin_state(status: &InstanceStatus, duty: AdminState) -> bool {
-    status.ordered.as_ref().is_some_and(|ordered| ordered.duty == duty)
+fn has_admin_state(status: &InstanceStatus, kind: AdminState) -> bool {
+    status.ordered.as_ref().is_some_and(|active| active.duty == kind)
 }
 
-fn served(out: &mut Exposition, addresses: &[Vip<'_>]) {
-    let families: [(_, _, &[State]); 2] = [
-        ("vrrpd_address_served", "Whether this node has the address.", &[State::Master]),
-        (
-            "vrrpd_address_ready",
-            "Whether this node has the address or would take it over.",
-            &[State::Master, State::Backup],
-        ),
-    ];
-    for (name, help, states) in families {
-        let mut family = out.family(name, Kind::Gauge, help);
-        let mut seen = HashSet::new();
-        for held in addresses {
-            let (described, status) = held.instance;
-            let address = held.address.split('/').next().unwrap_or_default();
-            // The same VIP may be configured on two interfaces.
-            if seen.insert((&described.name, address)) {
-                // An instance in maintenance, or kept out of the election by its services, cannot take over a
-                // VIP.
-                let abstains = status.takeover.as_ref().is_some_and(|takeover| takeover.abstains);
-                let is_set = states.contains(&status.state)
-                    && !has_admin_state(status, AdminState::Maintenance)
-                    && !abstains;
-                let is_set = u8::from(is_set);
-                family.sample(&[("address", address), ("name", &described.name)], is_set);
-            }
+/// Writes for each VIP whether its instance is in one of `states` and takes part in the election.
+fn vips(mut family: Family<'_>, addresses: &[Vip<'_>], states: &[State]) {
+    let mut seen = HashSet::new();
+    for Vip { instance: (described, status), address, .. } in addresses {
+        let address = address.split('/').next().unwrap_or_default();
+        // An instance in maintenance, or kept out of the election by its services, cannot take over a VIP.
+        let abstains = status.takeover.as_ref().is_some_and(|takeover| takeover.abstains);
+        let is_eligible = !abstains && !has_admin_state(status, AdminState::Maintenance);
+        // The same VIP may be configured on two interfaces.
+        if seen.insert((&described.name, address)) {
+            let is_set = is_eligible && states.contains(&status.state);
+            family.sample(&[("address", address), ("name", &described.name)], u8::from(is_set));
         }
-    }
-}
-
-fn transitions(out: &mut Exposition, cache: &StateCache) {
-    let mut family =
-        out.family("vrrpd_transitions_total", Kind::Counter, "Changes of state, by what led to them.");
-    for (name, to, reason, count) in cache.transitions() {
-        family.sample(&[("name", name), ("to", to), ("reason", reason)], count);
     }
 }
 
@@ -199,28 +164,20 @@ fn rejections(counters: &Counters) -> [(&'static str, u64); 15] {
 }
 
 fn packets(out: &mut Exposition, instances: &[InstanceView<'_>]) {
-    type Getter = fn(&Counters) -> u64;
-    let families: [(_, _, Getter); 6] = [
-        ("vrrpd_adverts_sent_total", "Adverts sent; those for several peers count once.", |c| c.sent),
-        ("vrrpd_adverts_received_total", "Adverts that were accepted.", |c| c.received),
-        ("vrrpd_releases_sent_total", "Adverts of priority 0 sent: the addresses were given up.", |c| {
-            c.release_sent
-        }),
-        ("vrrpd_releases_received_total", "Adverts of priority 0 received.", |c| c.release_received),
-        ("vrrpd_packets_rejected_total", "Packets that were rejected.", |c| {
-            rejections(c).iter().map(|(_, count)| count).sum()
-        }),
-        (
-            "vrrpd_address_list_mismatches_total",
-            "Adverts with other addresses than ours, which count all the same.",
-            |c| c.address_list_errors,
-        ),
-    ];
-    for (name, help, count) in families {
-        each(out, (name, Kind::Counter, help), instances, |(_, status)| Some(count(&status.counters)));
-    }
+    let mut counter = |name, help, count: fn(&Counters) -> u64| {
+        each(out.counter(name, help), instances, |_, status| count(&status.counters));
+    };
+    counter("vrrpd_adverts_sent_total", "Adverts sent; those for several peers count once.", |c| c.sent);
+    counter("vrrpd_adverts_received_total", "Adverts that were accepted.", |c| c.received);
+    let help = "Adverts of priority 0 sent: the addresses were given up.";
+    counter("vrrpd_releases_sent_total", help, |c| c.release_sent);
+    counter("vrrpd_releases_received_total", "Adverts of priority 0 received.", |c| c.release_received);
+    let help = "Packets that were rejected.";
+    counter("vrrpd_packets_rejected_total", help, |c| rejections(c).iter().map(|(_, count)| count).sum());
+    let help = "Adverts with other addresses than ours, which count all the same.";
+    counter("vrrpd_address_list_mismatches_total", help, |c| c.address_list_errors);
     let help = "Packets that were rejected, by what was wrong with them.";
-    let mut family = out.family("vrrpd_packets_rejected_by_reason_total", Kind::Counter, help);
+    let mut family = out.counter("vrrpd_packets_rejected_by_reason_total", help);
     for (described, status) in instances {
         for (reason, count) in rejections(&status.counters).into_iter().filter(|(_, count)| *count > 0) {
             family.sample(&[("name", &described.name), ("reason", reason)], count);
@@ -232,7 +189,7 @@ fn packets(out: &mut Exposition, instances: &[InstanceView<'_>]) {
 /// group.
 fn groups(out: &mut Exposition, instances: &[InstanceView<'_>]) {
     let help = "1 for the state of a sync group, 0 for others.";
-    let mut family = out.family("vrrpd_group_state", Kind::Gauge, help);
+    let mut family = out.gauge("vrrpd_group_state", help);
     let mut seen = HashSet::new();
     for (described, status) in instances {
         let Some(group) = described.group.as_deref().filter(|group| seen.insert(*group)) else { continue };
@@ -244,7 +201,7 @@ fn groups(out: &mut Exposition, instances: &[InstanceView<'_>]) {
 
 fn delays(out: &mut Exposition, delays: &AdvertDelays) {
     let help = "How much later than planned adverts were sent.";
-    let mut family = out.family("vrrpd_advert_delay_seconds", Kind::Histogram, help);
+    let mut family = out.family("vrrpd_advert_delay_seconds", "histogram", help);
     let mut all = 0;
     for (limit, count) in AdvertDelays::LIMITS.iter().map(|limit| limit.as_secs_f64()).zip(delays.counts) {
         all += count;

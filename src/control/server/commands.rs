@@ -5,15 +5,13 @@ use tokio::io::AsyncReadExt;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 
-use super::http::{self, REQUEST_TIMEOUT, Response};
-use crate::api::{ApiError, ControlCommand, ErrorBody, Outcome, RefusalReason, Report, SCHEMA};
+use super::http::{self, MAX_HEADERS, REQUEST_TIMEOUT, Response};
+use crate::api::{ControlCommand, ErrorBody, Outcome, RefusalReason, Report, SCHEMA};
 
 /// File name of the command socket, which is in the same directory as the read-only socket.
 pub const COMMAND_SOCKET: &str = "steer.sock";
 /// Size limit for a request body, in bytes.
 const MAX_BODY_LEN: usize = 65_536;
-/// Limit on the number of request headers.
-const MAX_HEADERS: usize = 64;
 
 /// Reads one command from a client.
 ///
@@ -21,41 +19,34 @@ const MAX_HEADERS: usize = 64;
 /// The request is invalid or too slow. The error is the outcome to send back.
 pub async fn read_command(stream: &mut UnixStream) -> Result<ControlCommand, Outcome> {
     let refused = |message: &str| Outcome::refused(RefusalReason::Malformed, message);
-    match timeout(REQUEST_TIMEOUT, read(stream)).await {
-        Err(_) => Err(refused("the request took too long")),
-        Ok(Err(message)) => Err(refused(message)),
-        Ok(Ok((subcommand, body))) => {
-            ControlCommand::from_request(&subcommand, &body).map_err(|error| refused(&error.to_string()))
-        }
-    }
+    let request = timeout(REQUEST_TIMEOUT, read(stream)).await.unwrap_or(Err("the request took too long"));
+    let (subcommand, body) = request.map_err(refused)?;
+    ControlCommand::from_request(&subcommand, &body).map_err(|error| refused(&error.to_string()))
 }
 
 /// Reads a POST request, and returns the command name from its path and its body.
 async fn read(stream: &mut UnixStream) -> Result<(String, Vec<u8>), &'static str> {
     const NO_REQUEST: &str = "this is no request of HTTP";
     let text = http::read_head(stream).await.map_err(|_| NO_REQUEST)?;
-    let mut lines = [httparse::EMPTY_HEADER; MAX_HEADERS];
-    let mut request = httparse::Request::new(&mut lines);
+    let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
+    let mut request = httparse::Request::new(&mut headers);
     let Ok(httparse::Status::Complete(head)) = request.parse(&text) else { return Err(NO_REQUEST) };
     let subcommand = request.path.and_then(|path| path.strip_prefix("/v1/")).unwrap_or_default().to_owned();
     if request.method != Some("POST") {
         return Err("orders are given by POST");
     }
-    let header = |name: &str| request.headers.iter().find(|line| line.name.eq_ignore_ascii_case(name));
+    let header = |name: &str| request.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name));
     if header("transfer-encoding").is_some() {
         return Err("a request says how long it is, by Content-Length");
     }
     let length =
-        header("content-length").map_or(Some(0), |line| str::from_utf8(line.value).ok()?.parse().ok());
+        header("content-length").map_or(Some(0), |header| str::from_utf8(header.value).ok()?.parse().ok());
     let length: usize =
         length.filter(|length| *length <= MAX_BODY_LEN).ok_or("an order has at most 65536 bytes")?;
     let mut body = text.get(head..).unwrap_or_default().to_vec();
-    if let Some(missing) = length.checked_sub(body.len()) {
-        let mut rest = vec![0; missing];
-        stream.read_exact(&mut rest).await.map_err(|_| "the request has an end before its end")?;
-        body.extend(rest);
-    }
-    body.truncate(length);
+    let received = body.len().min(length);
+    body.resize(length, 0);
+    stream.read_exact(&mut body[received..]).await.map_err(|_| "the request has an end before its end")?;
     Ok((subcommand, body))
 }
 
@@ -77,8 +68,7 @@ fn response_for(outcome: Outcome) -> Response {
                 RefusalReason::Busy => (409, "busy"),
                 RefusalReason::Unavailable => (503, "worker_silent"),
             };
-            let error = ApiError { code: code.to_owned(), message, did_you_mean };
-            http::json(status, &ErrorBody { error })
+            http::json(status, &ErrorBody::new(code, message, did_you_mean))
         }
     }
 }

@@ -1,7 +1,6 @@
 //! The subset of HTTP/1.1 that `curl`, Prometheus and browsers need. Each connection carries one request and
 //! is closed after the response.
 
-use std::fmt::Write;
 use std::io;
 use std::time::Duration;
 
@@ -9,12 +8,12 @@ use serde::Serialize;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 
-use crate::api::{ApiError, ErrorBody, json_line};
+use crate::api::{ErrorBody, json_line};
 
 /// Size limit for the request line and headers, in bytes.
 const MAX_HEAD_LEN: usize = 8192;
 /// Limit on the number of request headers.
-const MAX_HEADERS: usize = 64;
+pub(super) const MAX_HEADERS: usize = 64;
 /// Timeout for receiving a complete request.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// A client that accepts no bytes of a response for this long is disconnected.
@@ -108,25 +107,30 @@ fn percent_decode(part: &str) -> Option<String> {
 
 /// Percent-encodes a name for use as a path segment.
 pub(crate) fn percent_encode(part: &str) -> String {
-    part.bytes().fold(String::with_capacity(part.len()), |mut text, byte| {
-        if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~') {
-            text.push(byte.into());
-        } else {
-            let _ = write!(text, "%{byte:02X}");
-        }
-        text
-    })
+    let encode = |byte: u8| match byte {
+        b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' | b'-' | b'_' | b'.' | b'~' => char::from(byte).to_string(),
+        _ => format!("%{byte:02X}"),
+    };
+    part.bytes().map(encode).collect()
 }
 
 /// Writes a complete response.
-pub(crate) async fn write(stream: &mut (impl AsyncWrite + Unpin), answer: &Response) -> io::Result<()> {
-    write_head(stream, answer).await?;
-    send(stream, answer.body.as_bytes()).await
+pub(crate) async fn write(stream: &mut (impl AsyncWrite + Unpin), response: &Response) -> io::Result<()> {
+    write_head(stream, response).await?;
+    send(stream, response.body.as_bytes()).await
 }
 
 /// Writes only the status line and headers, as the response to HEAD.
-pub(crate) async fn write_head(stream: &mut (impl AsyncWrite + Unpin), answer: &Response) -> io::Result<()> {
-    let head = format_head(answer.status, answer.content_type, answer.extra_headers, Some(answer.body.len()));
+pub(crate) async fn write_head(
+    stream: &mut (impl AsyncWrite + Unpin),
+    response: &Response,
+) -> io::Result<()> {
+    let head = format_head(
+        response.status,
+        response.content_type,
+        response.extra_headers,
+        Some(response.body.len()),
+    );
     send(stream, head.as_bytes()).await
 }
 
@@ -146,7 +150,7 @@ pub(crate) async fn send(stream: &mut (impl AsyncWrite + Unpin), mut bytes: &[u8
     Ok(())
 }
 
-fn format_head(status: u16, kind: &str, policy: &str, length: Option<usize>) -> String {
+fn format_head(status: u16, content_type: &str, extra_headers: &str, length: Option<usize>) -> String {
     let phrase = match status {
         200 => "OK",
         400 => "Bad Request",
@@ -160,13 +164,12 @@ fn format_head(status: u16, kind: &str, policy: &str, length: Option<usize>) -> 
     };
     let length = length.map_or(String::new(), |length| format!("Content-Length: {length}\r\n"));
     format!(
-        "HTTP/1.1 {status} {phrase}\r\nContent-Type: {kind}\r\n{length}{policy}Cache-Control: no-store\r\nConnection: close\r\n\r\n"
+        "HTTP/1.1 {status} {phrase}\r\nContent-Type: {content_type}\r\n{length}{extra_headers}Cache-Control: no-store\r\nConnection: close\r\n\r\n"
     )
 }
 
 pub(crate) fn error_response(status: u16, code: &str, message: &str) -> Response {
-    let error = ApiError { code: code.to_owned(), message: message.to_owned(), did_you_mean: None };
-    json(status, &ErrorBody { error })
+    json(status, &ErrorBody::new(code, message.to_owned(), None))
 }
 
 /// Creates a response whose body is one line of JSON.
@@ -210,7 +213,7 @@ mod tests {
             if ends {
                 theirs.shutdown().await.unwrap();
             }
-            read(&mut ours, Duration::from_millis(50)).await.map_err(|answer| answer.status)
+            read(&mut ours, Duration::from_millis(50)).await.map_err(|response| response.status)
         };
         assert_eq!(status(b"GET / HT", false).await, Err(408));
         assert_eq!(status(b"GET / HT", true).await, Err(400));

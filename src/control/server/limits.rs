@@ -65,15 +65,15 @@ impl ConnectionLimits {
     pub(crate) fn admit(self: &Rc<Self>, peer: Peer) -> Option<Permit> {
         let mut open = self.open.borrow_mut();
         let all: usize = open.values().sum();
-        let remote =
+        let remote: usize =
             open.iter().filter(|(peer, _)| matches!(peer, Peer::Host(_))).map(|(_, count)| count).sum();
         let own = open.get(&peer).copied().unwrap_or(0);
-        let has_room = match peer {
+        let is_within_limit = match peer {
             Peer::User(0) => true,
             Peer::User(_) => own < MAX_PER_PEER,
-            Peer::Host(_) => own < MAX_PER_PEER && MAX_REMOTE > remote,
+            Peer::Host(_) => own < MAX_PER_PEER && remote < MAX_REMOTE,
         };
-        if all < MAX_CONNECTIONS && has_room {
+        if all < MAX_CONNECTIONS && is_within_limit {
             open.insert(peer, own + 1);
             return Some(Permit { peer, limits: self.clone() });
         }
@@ -127,51 +127,49 @@ mod tests {
     #[tokio::test(flavor = "current_thread")]
     async fn idle_time_starts_when_the_last_connection_closes() {
         const SPAN: Duration = Duration::from_millis(50);
-        let visitors = Rc::new(ConnectionLimits::default());
-        let began = Instant::now();
-        visitors.idle_for(SPAN).await;
-        assert!(began.elapsed() >= SPAN, "there has never been a connection");
-        let permits =
-            [visitors.admit(Peer::User(7)), visitors.admit(Peer::User(7)), visitors.admit(Peer::User(8))];
-        let idle = visitors.idle_for(SPAN);
+        let started = Instant::now();
+        let limits = Rc::new(ConnectionLimits::default());
+        limits.idle_for(SPAN).await;
+        assert!(started.elapsed() >= SPAN, "there has never been a connection");
+        let permits = [limits.admit(Peer::User(7)), limits.admit(Peer::User(7)), limits.admit(Peer::User(8))];
+        let idle = limits.idle_for(SPAN);
         assert!(tokio::time::timeout(2 * SPAN, idle).await.is_err(), "three connections are open");
+        let closed = Instant::now();
         drop(permits);
-        let left = Instant::now();
-        visitors.idle_for(SPAN).await;
-        assert!(left.elapsed() >= SPAN - Duration::from_millis(1));
+        limits.idle_for(SPAN).await;
+        assert!(closed.elapsed() >= SPAN);
     }
 
     #[tokio::test(flavor = "current_thread")]
-    async fn one_user_leaves_room_for_others_and_root_always_finds_some() {
-        let visitors = Rc::new(ConnectionLimits::default());
-        let mut permits: Vec<Permit> = (0..100).filter_map(|_| visitors.admit(Peer::User(7))).collect();
+    async fn the_limit_per_user_does_not_apply_to_root() {
+        let limits = Rc::new(ConnectionLimits::default());
+        let mut permits: Vec<Permit> = (0..100).filter_map(|_| limits.admit(Peer::User(7))).collect();
         assert_eq!(permits.len(), MAX_PER_PEER);
-        permits.extend((0..100).filter_map(|_| visitors.admit(Peer::User(0))));
+        permits.extend((0..100).filter_map(|_| limits.admit(Peer::User(0))));
         assert_eq!(permits.len(), MAX_CONNECTIONS);
-        assert!(visitors.admit(Peer::User(8)).is_none());
-        assert!(visitors.admit(Peer::Host([192, 0, 2, 1].into())).is_none());
+        assert!(limits.admit(Peer::User(8)).is_none());
+        assert!(limits.admit(Peer::Host([192, 0, 2, 1].into())).is_none());
         permits.pop();
-        assert!(visitors.admit(Peer::User(8)).is_some());
+        assert!(limits.admit(Peer::User(8)).is_some());
     }
 
     #[tokio::test(flavor = "current_thread")]
-    async fn watchers_leave_room_for_short_requests() {
-        let visitors = Rc::new(ConnectionLimits::default());
-        let mut watchers: Vec<_> = (0..1000)
-            .filter_map(|_| visitors.admit(Peer::User(0)).zip(visitors.admit_long_lived()))
-            .collect();
+    async fn watchers_cannot_block_short_requests() {
+        let limits = Rc::new(ConnectionLimits::default());
+        let mut watchers: Vec<_> =
+            (0..1000).filter_map(|_| limits.admit(Peer::User(0)).zip(limits.admit_long_lived())).collect();
         assert_eq!(watchers.len(), MAX_LONG_LIVED);
-        assert!(visitors.admit(Peer::User(0)).is_some());
+        assert!(limits.admit(Peer::User(0)).is_some());
         watchers.pop();
-        assert!(visitors.admit_long_lived().is_some());
+        assert!(limits.admit_long_lived().is_some());
     }
 
     #[tokio::test(flavor = "current_thread")]
-    async fn the_network_leaves_room_for_this_host() {
-        let visitors = Rc::new(ConnectionLimits::default());
+    async fn remote_clients_cannot_block_local_clients() {
+        let limits = Rc::new(ConnectionLimits::default());
         let hosts = (0..=255).flat_map(|host| [Peer::Host([192, 0, 2, host].into()); 20]);
-        let permits: Vec<Permit> = hosts.filter_map(|host| visitors.admit(host)).collect();
+        let permits: Vec<Permit> = hosts.filter_map(|host| limits.admit(host)).collect();
         assert_eq!(permits.len(), MAX_REMOTE);
-        assert!(visitors.admit(Peer::User(7)).is_some());
+        assert!(limits.admit(Peer::User(7)).is_some());
     }
 }

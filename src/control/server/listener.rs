@@ -15,8 +15,8 @@ use vrrpd_host::resources::shortage;
 use vrrpd_model::config::MetricNames;
 
 use super::http::{self, Response};
-use super::limits::{Peer, Permit};
-use super::routes::{self, PublicRoute, Route};
+use super::limits::Peer;
+use super::routes::{self, Route};
 use super::service::ControlService;
 use crate::api::{self, ErrorBody, Node, WaitCondition};
 use crate::state::StateCache;
@@ -42,22 +42,21 @@ pub async fn serve_privileged(service: Rc<ControlService>, listener: UnixListene
 
 async fn accept_local(service: Rc<ControlService>, listener: UnixListener, refusal: Option<String>) {
     loop {
-        match listener.accept().await {
-            Ok((mut stream, _)) => {
-                let user = stream.peer_cred().map_or(u32::MAX, |peer| peer.uid());
-                if let Some(refusal) = refusal.as_ref().filter(|_| user != 0 && user != geteuid().as_raw()) {
-                    let answer = http::error_response(503, "busy", refusal);
-                    spawn_local(async move { http::write(&mut stream, &answer).await });
-                    continue;
-                }
-                // Count the connection before spawning its task, so that the process cannot exit as idle in
-                // between.
-                let permit = service.connection_limits().admit(Peer::User(user));
-                let service = service.clone();
-                spawn_local(async move { serve_connection(&service, stream, permit).await });
-            }
-            Err(error) => handle_accept_error(&error).await,
+        let (mut stream, _) = retry_accept(async || listener.accept().await).await;
+        let user = stream.peer_cred().map_or(u32::MAX, |peer| peer.uid());
+        if let Some(refusal) = refusal.as_ref().filter(|_| user != 0 && user != geteuid().as_raw()) {
+            let response = http::error_response(503, "busy", refusal);
+            spawn_local(async move { http::write(&mut stream, &response).await });
+            continue;
         }
+        // Count the connection before spawning its task, so that the process cannot exit as idle in between.
+        let permit = service.connection_limits().admit(Peer::User(user));
+        let service = service.clone();
+        // The task's result is dropped, because an error only means that the client has disconnected.
+        spawn_local(async move {
+            let Some(_permit) = permit else { return http::write(&mut stream, &busy()).await };
+            serve_local_request(&service, &mut stream).await
+        });
     }
 }
 
@@ -65,50 +64,40 @@ async fn accept_local(service: Rc<ControlService>, listener: UnixListener, refus
 /// available there.
 pub async fn serve_remote(service: Rc<ControlService>, listener: TcpListener) {
     loop {
-        match listener.accept().await {
-            Ok((mut stream, from)) => {
-                let permit = service.connection_limits().admit(Peer::Host(from.ip()));
-                let service = service.clone();
-                spawn_local(async move {
-                    // An error only means that the client has disconnected.
-                    drop(match permit {
-                        Some(_) => timeout(REMOTE_TIMEOUT, serve_remote_request(&service, &mut stream))
-                            .await
-                            .unwrap_or(Ok(())),
-                        None => http::write(&mut stream, &busy()).await,
-                    });
-                });
-            }
-            Err(error) => handle_accept_error(&error).await,
-        }
+        let (mut stream, from) = retry_accept(async || listener.accept().await).await;
+        let permit = service.connection_limits().admit(Peer::Host(from.ip()));
+        let service = service.clone();
+        // The task's result is dropped, because an error only means that the client has disconnected.
+        spawn_local(async move {
+            let Some(_permit) = permit else { return http::write(&mut stream, &busy()).await };
+            timeout(REMOTE_TIMEOUT, serve_remote_request(&service, &mut stream)).await?
+        });
     }
 }
 
-async fn handle_accept_error(error: &io::Error) {
-    shortage::report("Cannot accept a status request, retrying", error);
-    sleep(Duration::from_secs(1)).await;
+/// Calls `accept` until it returns a connection, and pauses for a second after each error.
+async fn retry_accept<T>(accept: impl AsyncFn() -> io::Result<T>) -> T {
+    loop {
+        match accept().await {
+            Ok(connection) => return connection,
+            Err(error) => shortage::report("Cannot accept a status request, retrying", &error),
+        }
+        sleep(Duration::from_secs(1)).await;
+    }
 }
 
 fn busy() -> Response {
     http::error_response(429, "busy", "too many connections")
 }
 
-async fn serve_connection(service: &ControlService, mut stream: UnixStream, permit: Option<Permit>) {
-    // An error only means that the client has disconnected.
-    drop(match permit {
-        Some(_) => serve_local_request(service, &mut stream).await,
-        None => http::write(&mut stream, &busy()).await,
-    });
-}
-
 async fn serve_local_request(service: &ControlService, stream: &mut UnixStream) -> io::Result<()> {
     let request = match http::read(stream, http::REQUEST_TIMEOUT).await {
         Ok(request) => request,
-        Err(answer) => return http::write(stream, &answer).await,
+        Err(response) => return http::write(stream, &response).await,
     };
     let is_head = request.method == "HEAD";
-    let answer = match routes::route(&request) {
-        Err(answer) => answer,
+    let response = match routes::route(&request) {
+        Err(response) => response,
         Ok(Route::Events) if !is_head => match service.connection_limits().admit_long_lived() {
             Some(_slot) => return stream_events(service, stream).await,
             None => busy(),
@@ -117,43 +106,37 @@ async fn serve_local_request(service: &ControlService, stream: &mut UnixStream) 
             Some(_slot) => {
                 let (mut reader, _) = stream.split();
                 tokio::select! {
-                    answer = wait(service, &name, condition, limit) => answer,
+                    response = wait(service, &name, condition, limit) => response,
                     // The client has disconnected.
                     _ = reader.read_u8() => return Ok(()),
                 }
             }
             None => busy(),
         },
-        Ok(Route::Status(name)) => {
-            json_response(service, name.as_deref(), |cache| cache.node(name.as_deref())).await
-        }
-        Ok(Route::Events) => json_response(service, None, |cache| cache.node(None)).await,
+        Ok(Route::Status(name)) => status_response(service, name.as_deref()).await,
+        Ok(Route::Events) => status_response(service, None).await,
         Ok(Route::Why(name)) => json_response(service, Some(&name), |cache| cache.explain(&name)).await,
-        Ok(Route::Public(open)) => public_response(service, open).await,
+        Ok(Route::Metrics(names)) => metrics_response(service, names).await,
+        Ok(Route::Page) => page_response(service).await,
     };
-    if is_head { http::write_head(stream, &answer).await } else { http::write(stream, &answer).await }
+    if is_head { http::write_head(stream, &response).await } else { http::write(stream, &response).await }
 }
 
 async fn serve_remote_request(service: &ControlService, stream: &mut TcpStream) -> io::Result<()> {
     let request = match http::read(stream, http::REQUEST_TIMEOUT).await {
         Ok(request) => request,
-        Err(answer) => return http::write(stream, &answer).await,
+        Err(response) => return http::write(stream, &response).await,
     };
-    let answer = match routes::route_public(&request) {
-        Ok(open) => public_response(service, open).await,
-        Err(answer) => answer,
+    let response = match routes::route(&request) {
+        Ok(Route::Metrics(names)) => metrics_response(service, names).await,
+        Ok(Route::Page) => page_response(service).await,
+        Err(response) if response.status != 404 => response,
+        _ => http::error_response(404, "unknown_path", "there are / and /metrics"),
     };
     if request.method == "HEAD" {
-        return http::write_head(stream, &answer).await;
+        return http::write_head(stream, &response).await;
     }
-    http::write(stream, &answer).await
-}
-
-async fn public_response(service: &ControlService, route: PublicRoute) -> Response {
-    match route {
-        PublicRoute::Metrics(names) => metrics_response(service, names).await,
-        PublicRoute::Page => page_response(service).await,
-    }
+    http::write(stream, &response).await
 }
 
 /// Renders the metrics. Always returns status 200, because Prometheus could not otherwise distinguish a
@@ -161,7 +144,7 @@ async fn public_response(service: &ControlService, route: PublicRoute) -> Respon
 async fn metrics_response(service: &ControlService, names: Option<Vec<MetricNames>>) -> Response {
     let is_fresh = service.refresh(Instant::now() - MAX_STATUS_AGE).await;
     let cache = service.cache();
-    let names = names.as_deref().unwrap_or(cache.metric_names());
+    let names = names.as_deref().unwrap_or(&cache.description().metric_names);
     let body = if is_fresh { metrics::render(&cache, names) } else { metrics::render_down(names) };
     Response { status: 200, content_type: metrics::CONTENT_TYPE, extra_headers: "", body }
 }
@@ -179,11 +162,11 @@ async fn json_response<T: serde::Serialize>(
     build: impl FnOnce(&StateCache) -> Result<T, ErrorBody>,
 ) -> Response {
     if !service.refresh_named(name, Instant::now() - MAX_STATUS_AGE).await {
-        return no_response();
+        return worker_timeout();
     }
     match build(&service.cache()) {
-        Ok(found) => http::json(200, &found),
-        Err(refusal) => http::json(404, &refusal),
+        Ok(value) => http::json(200, &value),
+        Err(error) => http::json(404, &error),
     }
 }
 
@@ -193,13 +176,13 @@ async fn stream_events(service: &ControlService, stream: &mut UnixStream) -> io:
     let mut changes = service.subscribe();
     let (mut reader, mut writer) = stream.split();
     http::start_stream(&mut writer, "application/x-ndjson").await?;
-    http::send(&mut writer, status_line(service).await.as_bytes()).await?;
+    http::send(&mut writer, status_response(service, None).await.body.as_bytes()).await?;
     loop {
         let line = tokio::select! {
             change = changes.recv() => match change {
                 Ok(change) => api::json_line(&change),
                 Err(RecvError::Lagged(lost)) => {
-                    format!("{{\"lost\":{lost}}}\n{}", status_line(service).await)
+                    format!("{{\"lost\":{lost}}}\n{}", status_response(service, None).await.body)
                 }
                 Err(RecvError::Closed) => return Ok(()),
             },
@@ -209,8 +192,8 @@ async fn stream_events(service: &ControlService, stream: &mut UnixStream) -> io:
     }
 }
 
-async fn status_line(service: &ControlService) -> String {
-    json_response(service, None, |cache| cache.node(None)).await.body
+async fn status_response(service: &ControlService, name: Option<&str>) -> Response {
+    json_response(service, name, |cache| cache.node(name)).await
 }
 
 async fn wait(service: &ControlService, name: &str, condition: WaitCondition, limit: Duration) -> Response {
@@ -218,11 +201,11 @@ async fn wait(service: &ControlService, name: &str, condition: WaitCondition, li
     let mut changes = service.subscribe();
     loop {
         if !service.refresh_named(Some(name), Instant::now()).await {
-            return no_response();
+            return worker_timeout();
         }
         let node = match service.cache().node(Some(name)) {
             Ok(node) => node,
-            Err(refusal) => return http::json(404, &refusal),
+            Err(error) => return http::json(404, &error),
         };
         let (satisfied, now) = (is_met(&node, condition), Instant::now());
         if satisfied || now >= until {
@@ -233,7 +216,7 @@ async fn wait(service: &ControlService, name: &str, condition: WaitCondition, li
     }
 }
 
-fn no_response() -> Response {
+fn worker_timeout() -> Response {
     http::error_response(503, "worker_silent", "the worker does not answer")
 }
 

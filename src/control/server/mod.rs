@@ -8,7 +8,6 @@ mod outcome;
 mod queries;
 mod routes;
 mod service;
-mod service_outcome;
 
 pub use commands::{COMMAND_SOCKET, read_command, write_outcome};
 pub(crate) use http::percent_encode;

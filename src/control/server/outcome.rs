@@ -1,16 +1,19 @@
 //! Turns the VRRP engine's result of an operator command into the message that the operator sees.
 
-use vrrpd_proto::engine::{Abort, CurrentMaster, FailedService, OperatorReply, TargetOutcome, WayBack};
+use vrrpd_model::text::visible;
+use vrrpd_proto::engine::{
+    Abort, FailedService, OperatorReply, ServiceAction, ServiceAnswer, ServiceOutcome, TargetOutcome, WayBack,
+};
 use vrrpd_proto::takeover::fence::ConfirmationResult;
+use vrrpd_proto::takeover::services::Task;
 use vrrpd_proto::vrrp::State;
 
-use super::service_outcome;
-use crate::api::{Outcome, RefusalReason};
+use crate::api::{Outcome, RefusalReason, service_state_name};
 
 /// Converts the engine's result to an outcome. A command succeeds only if it succeeded for every instance
 /// that it named.
-pub fn outcome_of(steered: &OperatorReply) -> Outcome {
-    match steered {
+pub fn outcome_of(reply: &OperatorReply) -> Outcome {
+    match reply {
         OperatorReply::Unknown(name, suggestion) => Outcome::Refused {
             why: RefusalReason::UnknownName,
             message: format!("no instance or sync group \"{name}\""),
@@ -19,11 +22,11 @@ pub fn outcome_of(steered: &OperatorReply) -> Outcome {
         OperatorReply::Busy(name) => {
             Outcome::refused(RefusalReason::Busy, format!("{name}: the order before this one has not ended"))
         }
-        OperatorReply::Service(answer) => service_outcome::outcome_of(answer),
-        OperatorReply::Ended(endings) => {
-            let text: Vec<String> = endings.iter().map(|(name, ending)| sentence(name, ending)).collect();
+        OperatorReply::Service(reply) => service_outcome(reply),
+        OperatorReply::Ended(outcomes) => {
+            let text: Vec<String> = outcomes.iter().map(|(name, outcome)| message(name, outcome)).collect();
             let text = if text.is_empty() { "there is nothing to do".to_owned() } else { text.join("\n") };
-            if endings.iter().all(|(_, ending)| is_done(ending)) {
+            if outcomes.iter().all(|(_, outcome)| is_done(outcome)) {
                 Outcome::Done(text)
             } else {
                 Outcome::Failed(text)
@@ -32,8 +35,8 @@ pub fn outcome_of(steered: &OperatorReply) -> Outcome {
     }
 }
 
-fn is_done(ending: &TargetOutcome) -> bool {
-    match ending {
+fn is_done(outcome: &TargetOutcome) -> bool {
+    match outcome {
         TargetOutcome::Announced
         | TargetOutcome::HandedOver(..)
         | TargetOutcome::InMaintenance(_)
@@ -66,8 +69,8 @@ fn is_done(ending: &TargetOutcome) -> bool {
     }
 }
 
-fn sentence(name: &str, ending: &TargetOutcome) -> String {
-    match ending {
+fn message(name: &str, outcome: &TargetOutcome) -> String {
+    match outcome {
         TargetOutcome::Announced => format!("{name}: its addresses have been announced"),
         TargetOutcome::TooSoon => format!("{name}: its addresses have been announced less than a second ago"),
         TargetOutcome::NotMaster(State::Master, _) => {
@@ -85,8 +88,8 @@ fn sentence(name: &str, ending: &TargetOutcome) -> String {
             } else {
                 format!("nobody did for {:.3} s", gap.as_secs_f64())
             };
-            let peer = node(*master);
-            format!("{peer} serves {name}; {how}. {}.", way_back_text(name, &peer, *way_back))
+            let peer = master.map_or("another node".to_owned(), |(from, _)| from.to_string());
+            format!("{peer} serves {name}; {how}. {}.", undo_hint(name, &peer, *way_back))
         }
         TargetOutcome::Unconfirmed { peer, is_conclusive, way_back } => {
             let meaning = if *is_conclusive {
@@ -97,7 +100,7 @@ fn sentence(name: &str, ending: &TargetOutcome) -> String {
             format!(
                 "{peer} is MASTER for {name}, but its confirmation that the services have started did not arrive. {meaning}; \
                  check `vrrpd status` there. {}.",
-                way_back_text(name, &peer.to_string(), *way_back)
+                undo_hint(name, &peer.to_string(), *way_back)
             )
         }
         TargetOutcome::Undone(abort, is_up) => {
@@ -198,7 +201,7 @@ fn sentence(name: &str, ending: &TargetOutcome) -> String {
     }
 }
 
-fn way_back_text(name: &str, peer: &str, way_back: WayBack) -> String {
+fn undo_hint(name: &str, peer: &str, way_back: WayBack) -> String {
     match way_back {
         WayBack::MaintenanceOff => {
             format!("{name} is in maintenance here until `vrrpd maintenance off {name}`")
@@ -235,6 +238,59 @@ fn stop_error_text(error: Option<&FailedService>) -> String {
     }
 }
 
-fn node(master: CurrentMaster) -> String {
-    master.map_or("another node".to_owned(), |(from, _)| from.to_string())
+/// Converts the engine's result of a service command to the outcome that the operator sees.
+fn service_outcome(reply: &ServiceAnswer) -> Outcome {
+    let ServiceAnswer { service, action, outcome } = reply;
+    let failed = |reason: String| {
+        Outcome::Failed(match action {
+            ServiceAction::Cleanup => format!("Cleared the failures of service {service}, but {reason}"),
+            _ => format!("Cannot {action} service {service}: {reason}"),
+        })
+    };
+    match outcome {
+        ServiceOutcome::Unknown(similar) => Outcome::Refused {
+            why: RefusalReason::UnknownName,
+            message: format!("no service \"{service}\""),
+            did_you_mean: similar.clone(),
+        },
+        ServiceOutcome::CleanedUp { state, also_failed } => {
+            let mut text =
+                format!("Cleared the failures of service {service}; it is {}", service_state_name(*state));
+            if let Some(other) = also_failed {
+                text += &format!("\nThe priority stays low until `vrrpd service {other} cleanup` is run too");
+            }
+            Outcome::Done(text)
+        }
+        ServiceOutcome::Restarted(services) => Outcome::Done(format!("Restarted {}", services.join(", "))),
+        ServiceOutcome::Unmanaged { is_active } => {
+            let effect = if *is_active {
+                "It is still stopped if the VIP leaves this node"
+            } else {
+                "This node cannot take over meanwhile"
+            };
+            Outcome::Done(format!(
+                "Service {service} is unmanaged: it is not monitored, started or recovered. {effect}. \
+                 `vrrpd service {service} manage` ends that."
+            ))
+        }
+        ServiceOutcome::Managed => Outcome::Done(format!("Service {service} is managed")),
+        ServiceOutcome::NotActive => {
+            failed("it is not active on this node; `vrrpd status` shows which node is MASTER".to_owned())
+        }
+        ServiceOutcome::BlockedByUnmanaged(other) => {
+            failed(format!("service {other} is unmanaged; run `vrrpd service {other} manage` first"))
+        }
+        ServiceOutcome::BlockedByFailedStop(other) => {
+            failed(format!("service {other} failed to stop; run `vrrpd service {other} cleanup` first"))
+        }
+        ServiceOutcome::Failed(other, failure) => {
+            let risk = if failure.task == Task::Stop { " and may still run here" } else { "" };
+            failed(format!("service {other} failed{risk} ({})", visible(&failure.to_string())))
+        }
+        ServiceOutcome::Interrupted => failed("this node is giving up the VIP".to_owned()),
+        ServiceOutcome::Removed => failed("a reload has removed it".to_owned()),
+        ServiceOutcome::TimedOut(limit) => {
+            failed(format!("there is no result after {} s; `vrrpd status` shows its state", limit.as_secs()))
+        }
+    }
 }

@@ -18,10 +18,10 @@ pub struct StatusQuery {
 }
 
 impl StatusQuery {
-    /// Completes the query if the status batch `slice` contains the queried instance. Otherwise a reload has
+    /// Completes the query if the status batch contains the queried instance. Otherwise a reload has
     /// changed the instance's index, and the query is dropped.
-    pub fn complete(self, slice: &StatusBatch) {
-        if slice.instances.iter().any(|(name, ..)| **name == *self.name) {
+    pub fn complete(self, batch: &StatusBatch) {
+        if batch.instances.iter().any(|(name, ..)| **name == *self.name) {
             // The client may have disconnected.
             let _ = self.done.send(());
         }
@@ -56,9 +56,9 @@ impl QueryQueue {
     /// if a reload has changed the index of one of them.
     pub(crate) async fn query(&self, instances: Vec<(usize, String)>, limit: Duration) -> Option<bool> {
         let mut receivers = Vec::new();
-        for (place, name) in instances {
-            let (tell, receiver) = oneshot::channel();
-            self.pending.borrow_mut().push(StatusQuery { index: place, name, done: tell });
+        for (index, name) in instances {
+            let (done, receiver) = oneshot::channel();
+            self.pending.borrow_mut().push(StatusQuery { index, name, done });
             receivers.push(receiver);
         }
         self.added.notify_one();

@@ -14,7 +14,7 @@ use super::queries::{QueryQueue, StatusQuery};
 use crate::api::Change;
 use crate::dbus::InstanceEvent;
 use crate::snmp::{TrapEvent, group_changed};
-use crate::state::{Description, InstanceTransition, StateCache};
+use crate::state::{Description, InstanceTransition, StateCache, server_change};
 
 /// Number of state changes queued for a slow subscriber.
 const EVENT_QUEUE_LEN: usize = 1024;
@@ -73,8 +73,8 @@ impl ControlService {
             let _ = self.bus_events.send(InstanceEvent::removed(&removed));
             self.queue_trap(|_| TrapEvent::Removed(Box::new(removed.clone())));
         }
-        for changed in self.update(StateCache::take_deferred) {
-            self.publish_change(&changed);
+        for transition in self.update(StateCache::take_deferred) {
+            self.publish_change(&transition);
         }
         self.invalidate();
         self.generation.send_modify(|number| *number = number.map(|number| number.wrapping_add(1)));
@@ -138,22 +138,22 @@ impl ControlService {
     }
 
     /// Records an instance's state change and publishes it to watchers, D-Bus and SNMP.
-    pub fn publish_change(&self, changed: &InstanceTransition) {
-        if let Some(change) = self.update(|cache| cache.record_change(changed)) {
+    pub fn publish_change(&self, transition: &InstanceTransition) {
+        if let Some(change) = self.update(|cache| cache.record_change(transition)) {
             // Sending fails if no client is watching.
             let _ = self.changes.send(change);
-            if let Some(identity) = changed.identity {
-                let _ = self.bus_events.send(InstanceEvent::Entered(identity, changed.state));
+            if let Some(identity) = transition.identity {
+                let _ = self.bus_events.send(InstanceEvent::Entered(identity, transition.state));
             }
-            self.queue_trap(|known| TrapEvent::Changed(changed.clone(), group_changed(known, changed)));
+            self.queue_trap(|cache| TrapEvent::Changed(transition.clone(), group_changed(cache, transition)));
         }
     }
 
     /// Publishes a state change of a real server or quorum to watchers and SNMP.
-    pub fn publish_server_change(&self, turn: &ServerTransition) {
+    pub fn publish_server_change(&self, transition: &ServerTransition) {
         // Sending fails if no client is watching.
-        let _ = self.changes.send(self.update(|cache| cache.server_change(turn)));
-        self.queue_trap(|_| TrapEvent::ServerChanged(turn.clone()));
+        let _ = self.changes.send(server_change(transition, self.cache().clock()));
+        self.queue_trap(|_| TrapEvent::ServerChanged(transition.clone()));
     }
 
     /// Queues the SNMP trap for a rejected VRRP packet.
@@ -162,8 +162,8 @@ impl ControlService {
     }
 
     /// Sets the queue that receives events for SNMP traps.
-    pub(crate) fn set_trap_queue(&self, to: mpsc::Sender<TrapEvent>) {
-        self.traps.replace(Some(to));
+    pub(crate) fn set_trap_queue(&self, queue: mpsc::Sender<TrapEvent>) {
+        self.traps.replace(Some(queue));
     }
 
     fn queue_trap(&self, event: impl Fn(&StateCache) -> TrapEvent) {
@@ -184,14 +184,14 @@ impl ControlService {
         self.connections.idle_for(span).await;
     }
 
-    /// Records that the poll of all instances that started at `began` is complete.
-    pub fn instances_polled(&self, began: Instant) {
-        self.instances_polled.send_replace(Some(began));
+    /// Records that the poll of all instances that started at `started` is complete.
+    pub fn instances_polled(&self, started: Instant) {
+        self.instances_polled.send_replace(Some(started));
     }
 
-    /// Records that the poll of all virtual servers that started at `began` is complete.
-    pub fn servers_polled(&self, began: Instant) {
-        self.servers_polled.send_replace(Some(began));
+    /// Records that the poll of all virtual servers that started at `started` is complete.
+    pub fn servers_polled(&self, started: Instant) {
+        self.servers_polled.send_replace(Some(started));
     }
 
     /// Waits until clients need the status of particular instances. Cancel-safe.
@@ -203,11 +203,8 @@ impl ControlService {
     /// whether the instances' status is now that recent. A failed poll of virtual servers does not affect the
     /// result.
     pub(crate) async fn refresh(&self, since: Instant) -> bool {
-        tokio::join!(
-            self.await_poll(&self.instances_polled, since, POLL_TIMEOUT),
-            self.refresh_servers(since)
-        )
-        .0
+        let instances = self.await_poll(&self.instances_polled, since, POLL_TIMEOUT);
+        tokio::join!(instances, self.refresh_servers(since)).0
     }
 
     /// Like `refresh`, but polls only the instance or sync group `name` where possible.
@@ -223,7 +220,8 @@ impl ControlService {
     }
 
     async fn refresh_servers(&self, since: Instant) {
-        if self.update(|cache| cache.has_virtual_servers())
+        let has_servers = self.cache().has_virtual_servers();
+        if has_servers
             && !self.await_poll(&self.servers_polled, since, SERVER_POLL_TIMEOUT).await
             && !self.is_shut_down()
         {
@@ -233,7 +231,9 @@ impl ControlService {
 
     /// Whether the cached status of the instances is valid and at most `span` old.
     pub(crate) fn is_fresher_than(&self, span: Duration) -> bool {
-        self.instances_polled.borrow().is_some_and(|began| began.elapsed() < span && self.is_current(began))
+        self.instances_polled
+            .borrow()
+            .is_some_and(|started| started.elapsed() < span && self.is_current(started))
     }
 
     fn is_current(&self, time: Instant) -> bool {
@@ -249,15 +249,16 @@ impl ControlService {
 
     async fn await_poll(
         &self,
-        looked: &watch::Sender<Option<Instant>>,
+        polled: &watch::Sender<Option<Instant>>,
         since: Instant,
         limit: Duration,
     ) -> bool {
-        let mut looked = looked.subscribe();
+        let mut polled = polled.subscribe();
         let until = Instant::now() + limit;
-        while !looked.borrow_and_update().is_some_and(|began| began >= since && self.is_current(began)) {
+        while !polled.borrow_and_update().is_some_and(|started| started >= since && self.is_current(started))
+        {
             self.poll_requested.notify_one();
-            if self.is_shut_down() || !matches!(timeout_at(until, looked.changed()).await, Ok(Ok(()))) {
+            if self.is_shut_down() || !matches!(timeout_at(until, polled.changed()).await, Ok(Ok(()))) {
                 return false;
             }
         }

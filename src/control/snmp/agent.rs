@@ -11,7 +11,8 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, interval, timeout};
 
 use super::message::{HEADER_LEN, Header, Kind, Message, PduIds, Request};
-use super::notifications::{TrapEvent, lacks_address, notifications};
+use super::notifications::{TrapEvent, needs_source_address, notifications};
+use super::resolve::resolve;
 use super::response::{general_error, respond};
 use super::value::Oid;
 use crate::server::ControlService;
@@ -42,7 +43,7 @@ const MAX_DATAGRAM: usize = 64 * 1024;
 /// The AgentX subagent. It keeps its queue of trap events across sessions.
 pub struct Agent {
     service: Rc<ControlService>,
-    changes: mpsc::Receiver<TrapEvent>,
+    events: mpsc::Receiver<TrapEvent>,
     /// When the status was last polled to fetch values for a trap.
     polled_at: Option<Instant>,
 }
@@ -50,9 +51,9 @@ pub struct Agent {
 impl Agent {
     /// Creates the subagent and starts queueing trap events.
     pub fn new(service: Rc<ControlService>) -> Self {
-        let (sender, changes) = mpsc::channel(TRAP_QUEUE_LEN);
+        let (sender, events) = mpsc::channel(TRAP_QUEUE_LEN);
         service.set_trap_queue(sender);
-        Self { service, changes, polled_at: None }
+        Self { service, events, polled_at: None }
     }
 
     /// Opens an AgentX session on `stream` and registers the enabled MIBs.
@@ -60,8 +61,8 @@ impl Agent {
     /// # Errors
     /// The master agent rejects the session or a registration, or the connection fails.
     pub async fn open(&self, stream: UnixStream) -> io::Result<Session> {
-        let subtrees = self.service.update(|cache| cache.subtrees());
-        let mut session = Session { stream, received: Vec::new(), label: PduIds::default(), subtrees };
+        let subtrees = self.service.cache().subtrees();
+        let mut session = Session { stream, received: Vec::new(), ids: PduIds::default(), subtrees };
         // Poll first, because requests can arrive as soon as a MIB is registered.
         self.service.refresh(Instant::now() - POLL_INTERVAL).await;
         session.open().await?;
@@ -78,19 +79,19 @@ impl Agent {
         ping.reset();
         let mut pinged = None;
         let mut generation = self.service.generation();
-        while self.service.update(|cache| cache.subtrees()) == session.subtrees {
+        while self.service.cache().subtrees() == session.subtrees {
             tokio::select! {
                 received = session.receive() => {
                     let (header, request) = received?;
                     match request {
-                        Request::Close => return Err(io::ErrorKind::ConnectionAborted.into()),
-                        Request::Response { error: 0 } if pinged == Some(header.label.packet) => pinged = None,
+                        Request::Other(Kind::CLOSE) => return Err(io::ErrorKind::ConnectionAborted.into()),
+                        Request::Response { error: 0 } if pinged == Some(header.ids.packet) => pinged = None,
                         Request::Response { error: 0 } => {}
                         Request::Response { error } => return Err(agentx_error(error)),
-                        request => self.answer(session, header.label, &request).await?,
+                        request => self.handle_request(session, header.ids, &request).await?,
                     }
                 }
-                event = self.changes.recv() => {
+                event = self.events.recv() => {
                     let Some(event) = event else { break };
                     self.send_traps(session, &event).await?;
                 }
@@ -100,27 +101,25 @@ impl Agent {
                     if pinged.is_some() {
                         return Err(io::ErrorKind::TimedOut.into());
                     }
-                    let label = session.next_ids();
-                    pinged = Some(label.packet);
-                    session.send(Message::new(Kind::Ping, label)).await?;
+                    let message = session.message(Kind::PING);
+                    pinged = Some(session.ids.packet);
+                    session.send(message).await?;
                 }
             }
         }
-        let label = session.next_ids();
-        let close = Message::new(Kind::Close, label).bytes([SHUTDOWN, 0, 0, 0]);
+        let close = session.message(Kind::CLOSE).bytes([SHUTDOWN, 0, 0, 0]);
         // Wait for the response: snmpd discards unread traps when it finds the socket closed.
-        session.call(close, label).await.map(drop)
+        session.call(close).await.map(drop)
     }
 
     async fn send_traps(&mut self, session: &mut Session, event: &TrapEvent) -> io::Result<()> {
         self.refresh_for_trap(event).await;
         let is_bulk = matches!(event, TrapEvent::InstancesStopped | TrapEvent::ServersStopped);
         for notification in self.service.update(|cache| notifications(cache, event)) {
-            let label = session.next_ids();
-            let message = notification.append_to(Message::new(Kind::Notify, label));
+            let message = notification.append_to(session.message(Kind::NOTIFY));
             if is_bulk {
                 // Hundreds of unread responses would block the master agent.
-                session.call(message, label).await?;
+                session.call(message).await?;
             } else {
                 session.send(message).await?;
             }
@@ -129,15 +128,11 @@ impl Agent {
     }
 
     /// Polls the status if the trap for this event needs it. Polls are rate-limited, because thousands of
-    /// instances can change at once.
+    /// instances can change at non_repeaters.
     async fn refresh_for_trap(&mut self, event: &TrapEvent) {
         let needs_poll = match event {
-            TrapEvent::Changed(changed, _) => self.service.update(|cache| lacks_address(cache, changed)),
-            TrapEvent::ServerChanged(_) => true,
-            TrapEvent::Rejected(_)
-            | TrapEvent::Removed(_)
-            | TrapEvent::InstancesStopped
-            | TrapEvent::ServersStopped => false,
+            TrapEvent::Changed(changed, _) => needs_source_address(&self.service.cache(), changed),
+            other => matches!(other, TrapEvent::ServerChanged(_)),
         };
         if needs_poll && self.polled_at.is_none_or(|time| time.elapsed() > TRAP_POLL_INTERVAL) {
             self.service.refresh(Instant::now()).await;
@@ -157,15 +152,17 @@ impl Agent {
         timeout(POLL_TIMEOUT, self.service.refresh(Instant::now() - MAX_STATUS_AGE)).await.unwrap_or(false)
     }
 
-    async fn answer(&self, session: &mut Session, label: PduIds, request: &Request) -> io::Result<()> {
+    async fn handle_request(&self, session: &mut Session, ids: PduIds, request: &Request) -> io::Result<()> {
         let has_status = !request.is_read() || self.ensure_status().await;
         self.service.update(StateCache::update_if_indexes);
-        let answer = self.service.update(|cache| match cache.snmp_objects() {
-            Some(objects) if has_status => respond(label, request, objects, &|fact| cache.snmp_value(fact)),
-            _ => Some(general_error(label)),
+        let response = self.service.update(|cache| match cache.snmp_objects() {
+            Some(objects) if has_status => {
+                respond(ids, request, objects, &|variable| resolve(cache, variable))
+            }
+            _ => Some(general_error(ids)),
         });
-        match answer {
-            Some(answer) => session.send(answer).await,
+        match response {
+            Some(response) => session.send(response).await,
             None => Ok(()),
         }
     }
@@ -179,35 +176,32 @@ pub struct Session {
     stream: UnixStream,
     /// Received bytes that do not form a complete message yet.
     received: Vec<u8>,
-    label: PduIds,
+    ids: PduIds,
     /// The registered OID subtrees.
     subtrees: Vec<Oid>,
 }
 
 impl Session {
     async fn open(&mut self) -> io::Result<()> {
-        let label = self.next_ids();
         // The payload has the default timeout, a null OID and a description.
-        let open = Message::new(Kind::Open, label).bytes([0; 4]).oid(&[]).octets(b"vrrpd");
-        self.label.session = self.call(open, label).await?;
+        let open = self.message(Kind::OPEN).bytes([0; 4]).oid(&[]).octets(b"vrrpd");
+        self.ids.session = self.call(open).await?;
         for subtree in self.subtrees.clone() {
-            let label = self.next_ids();
-            let register = Message::new(Kind::Register, label).bytes([0, PRIORITY, 0, 0]).oid(&subtree);
-            self.call(register, label).await?;
+            let register = self.message(Kind::REGISTER).bytes([0, PRIORITY, 0, 0]).oid(&subtree);
+            self.call(register).await?;
         }
         Ok(())
     }
 
-    /// Sends a message and waits for its response. Returns the session ID in the response.
-    async fn call(&mut self, message: Message, label: PduIds) -> io::Result<u32> {
+    /// Sends the PDU that `Self::message` started last, and waits for its response. Returns the session ID in the
+    /// response.
+    async fn call(&mut self, message: Message) -> io::Result<u32> {
         self.send(message).await?;
         timeout(IO_TIMEOUT, async {
             loop {
-                let (header, request) = self.receive().await?;
+                let (Header { ids, .. }, request) = self.receive().await?;
                 match request {
-                    Request::Response { error: 0 } if header.label.packet == label.packet => {
-                        return Ok(header.label.session);
-                    }
+                    Request::Response { error: 0 } if ids.packet == self.ids.packet => return Ok(ids.session),
                     Request::Response { error } if error != 0 => return Err(agentx_error(error)),
                     // Ignore requests for subtrees that are already registered. The manager retries them.
                     _ => {}
@@ -217,10 +211,10 @@ impl Session {
         .await?
     }
 
-    /// Returns the session, transaction and packet IDs for the next outgoing PDU.
-    fn next_ids(&mut self) -> PduIds {
-        self.label.packet = self.label.packet.wrapping_add(1);
-        PduIds { transaction: self.label.packet, ..self.label }
+    /// Starts an outgoing AgentX PDU with a new packet ID.
+    fn message(&mut self, kind: Kind) -> Message {
+        self.ids.packet = self.ids.packet.wrapping_add(1);
+        Message::new(kind, PduIds { transaction: self.ids.packet, ..self.ids })
     }
 
     async fn send(&mut self, message: Message) -> io::Result<()> {

@@ -2,9 +2,10 @@
 //! compile this module.
 
 use super::message::{HEADER_LEN, Header, Request};
-use super::objects::{Objects, Table, Variable};
+use super::objects::{Objects, Table};
 use super::response::respond;
 use super::value::Value;
+use super::variable::Variable;
 
 /// Decodes `bytes` as an AgentX header and payload, and checks the response.
 ///
@@ -14,11 +15,11 @@ pub fn hold(bytes: &[u8]) {
     let Some(header) = bytes.first_chunk::<HEADER_LEN>().and_then(Header::read) else { return };
     // Use all remaining bytes as the payload, whatever length the header declares.
     let Some(request) = Request::read(&header, &bytes[HEADER_LEN..]) else { return };
-    let facts = |fact: &Variable| (*fact == Variable::State(1)).then_some(Value::Integer(2));
-    let Some(answer) = respond(header.label, &request, &objects(), &facts) else { return };
-    let encoded = answer.finish();
+    let resolve = |variable: &Variable| (*variable == Variable::State(1)).then_some(Value::Integer(2));
+    let Some(response) = respond(header.ids, &request, &objects(), &resolve) else { return };
+    let encoded = response.finish();
     let read = encoded.first_chunk::<HEADER_LEN>().and_then(Header::read);
-    assert!(read.is_none_or(|read| read.label == header.label && read.length == encoded.len() - HEADER_LEN));
+    assert!(read.is_none_or(|read| read.ids == header.ids && read.length == encoded.len() - HEADER_LEN));
     assert!(encoded.len().is_multiple_of(4), "everything is padded");
 }
 
@@ -49,7 +50,7 @@ mod tests {
             for name in names {
                 bytes.extend([u8::try_from(name.len()).unwrap(), rest.first().copied().unwrap_or_default() % 5, 1, 0]);
                 let number = |number: u32| if flags & 0x10 == 0 { number.to_le_bytes() } else { number.to_be_bytes() };
-                name.into_iter().for_each(|part| bytes.extend(number(part)));
+                bytes.extend(name.into_iter().flat_map(number));
             }
             bytes.extend(rest);
             hold(&bytes);

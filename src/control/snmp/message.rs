@@ -12,43 +12,24 @@ const MAX_OID_LEN: usize = 128;
 const NETWORK_ORDER: u8 = 0x10;
 const HAS_CONTEXT: u8 = 0x08;
 
-/// The PDU type, with its number from RFC 2741.
+/// The AgentX PDU type, with its number from RFC 2741.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
-    Open = 1,
-    Close = 2,
-    Register = 3,
-    Get = 5,
-    GetNext = 6,
-    GetBulk = 7,
-    TestSet = 8,
-    CommitSet = 9,
-    UndoSet = 10,
-    CleanupSet = 11,
-    Notify = 12,
-    Ping = 13,
-    Response = 18,
-}
+pub(super) struct Kind(u8);
 
 impl Kind {
-    fn from_number(number: u8) -> Option<Self> {
-        const ALL: [Kind; 13] = [
-            Kind::Open,
-            Kind::Close,
-            Kind::Register,
-            Kind::Get,
-            Kind::GetNext,
-            Kind::GetBulk,
-            Kind::TestSet,
-            Kind::CommitSet,
-            Kind::UndoSet,
-            Kind::CleanupSet,
-            Kind::Notify,
-            Kind::Ping,
-            Kind::Response,
-        ];
-        ALL.into_iter().find(|kind| *kind as u8 == number)
-    }
+    pub(super) const OPEN: Self = Self(1);
+    pub(super) const CLOSE: Self = Self(2);
+    pub(super) const REGISTER: Self = Self(3);
+    pub(super) const GET: Self = Self(5);
+    pub(super) const GET_NEXT: Self = Self(6);
+    pub(super) const GET_BULK: Self = Self(7);
+    pub(super) const TEST_SET: Self = Self(8);
+    pub(super) const COMMIT_SET: Self = Self(9);
+    pub(super) const UNDO_SET: Self = Self(10);
+    pub(super) const CLEANUP_SET: Self = Self(11);
+    pub(super) const NOTIFY: Self = Self(12);
+    pub(super) const PING: Self = Self(13);
+    pub(super) const RESPONSE: Self = Self(18);
 }
 
 /// The session, transaction and packet IDs of a PDU. A response repeats those of its request.
@@ -62,10 +43,9 @@ pub(super) struct PduIds {
 /// The 20-byte header of a PDU.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header {
-    /// The PDU type, or `None` for a type that this subagent does not handle.
-    pub(super) kind: Option<Kind>,
+    kind: Kind,
     flags: u8,
-    pub(super) label: PduIds,
+    pub(super) ids: PduIds,
     /// Length of the payload in bytes.
     pub(super) length: usize,
 }
@@ -85,26 +65,20 @@ pub(super) struct Range {
 pub(super) enum Request {
     Get(Vec<Range>),
     GetNext(Vec<Range>),
-    /// GetBulk. The first `once` ranges are non-repeaters. The others are repeated up to `times` times.
+    /// GetBulk. The first `non_repeaters` ranges are non-repeaters. The others are repeated up to `repetitions` repetitions.
     GetBulk {
-        once: usize,
-        times: usize,
+        non_repeaters: usize,
+        repetitions: usize,
         ranges: Vec<Range>,
     },
     /// The response to a PDU of the subagent. An `error` of 0 means success.
     Response {
         error: u16,
     },
-    /// TestSet. It and the next three variants are the phases of a Set request.
-    Test,
-    Commit,
-    Undo,
-    Cleanup,
-    Close,
     /// A request for a non-default SNMP context. Only the default context is served.
     OtherContext,
-    Ping,
-    Unknown,
+    /// A PDU whose payload the subagent does not need, such as Ping, Close or a phase of a Set request.
+    Other(Kind),
 }
 
 impl Header {
@@ -112,9 +86,9 @@ impl Header {
     pub(super) fn read(bytes: &[u8; HEADER_LEN]) -> Option<Self> {
         let flags = bytes[2];
         let mut reader = Reader { rest: &bytes[4..], network_order: flags & NETWORK_ORDER != 0 };
-        let label = PduIds { session: reader.long()?, transaction: reader.long()?, packet: reader.long()? };
+        let ids = PduIds { session: reader.long()?, transaction: reader.long()?, packet: reader.long()? };
         let length = usize::try_from(reader.long()?).ok()?;
-        let header = Self { kind: Kind::from_number(bytes[1]), flags, label, length };
+        let header = Self { kind: Kind(bytes[1]), flags, ids, length };
         (bytes[0] == 1 && length <= MAX_PAYLOAD_LEN).then_some(header)
     }
 }
@@ -133,23 +107,17 @@ impl Request {
             return Some(Self::OtherContext);
         }
         Some(match header.kind {
-            Some(Kind::Get) => Self::Get(reader.ranges()?),
-            Some(Kind::GetNext) => Self::GetNext(reader.ranges()?),
-            Some(Kind::GetBulk) => {
-                let (once, times) = (reader.short()?.into(), reader.short()?.into());
-                Self::GetBulk { once, times, ranges: reader.ranges()? }
+            Kind::GET => Self::Get(reader.ranges()?),
+            Kind::GET_NEXT => Self::GetNext(reader.ranges()?),
+            Kind::GET_BULK => {
+                let (non_repeaters, repetitions) = (reader.short()?.into(), reader.short()?.into());
+                Self::GetBulk { non_repeaters, repetitions, ranges: reader.ranges()? }
             }
-            Some(Kind::Response) => {
+            Kind::RESPONSE => {
                 reader.long()?;
                 Self::Response { error: reader.short()? }
             }
-            Some(Kind::TestSet) => Self::Test,
-            Some(Kind::CommitSet) => Self::Commit,
-            Some(Kind::UndoSet) => Self::Undo,
-            Some(Kind::CleanupSet) => Self::Cleanup,
-            Some(Kind::Close) => Self::Close,
-            Some(Kind::Ping) => Self::Ping,
-            Some(Kind::Open | Kind::Register | Kind::Notify) | None => Self::Unknown,
+            other => Self::Other(other),
         })
     }
 }
@@ -207,40 +175,38 @@ impl Reader<'_> {
 pub(super) struct Message(Vec<u8>);
 
 impl Message {
-    pub(super) fn new(kind: Kind, label: PduIds) -> Self {
-        let mut bytes = vec![1, kind as u8, NETWORK_ORDER, 0];
-        for number in [label.session, label.transaction, label.packet, 0] {
+    pub(super) fn new(kind: Kind, ids: PduIds) -> Self {
+        let mut bytes = vec![1, kind.0, NETWORK_ORDER, 0];
+        for number in [ids.session, ids.transaction, ids.packet, 0] {
             bytes.extend(number.to_be_bytes());
         }
         Self(bytes)
     }
 
     /// Starts a Response PDU, without variable bindings.
-    pub(super) fn response(label: PduIds, error: u16, index: u16) -> Self {
+    pub(super) fn response(ids: PduIds, error: u16, index: u16) -> Self {
         // `sysUpTime` is 0, because only the master agent's value matters.
-        Self::new(Kind::Response, label).long(0).short(error).short(index)
+        Self::new(Kind::RESPONSE, ids).long(0).short(error).short(index)
     }
 
-    pub(super) fn bytes(mut self, bytes: [u8; 4]) -> Self {
+    pub(super) fn bytes<const N: usize>(mut self, bytes: [u8; N]) -> Self {
         self.0.extend(bytes);
         self
     }
 
-    pub(super) fn short(mut self, number: u16) -> Self {
-        self.0.extend(number.to_be_bytes());
-        self
+    fn short(self, number: u16) -> Self {
+        self.bytes(number.to_be_bytes())
     }
 
-    pub(super) fn long(mut self, number: u32) -> Self {
-        self.0.extend(number.to_be_bytes());
-        self
+    fn long(self, number: u32) -> Self {
+        self.bytes(number.to_be_bytes())
     }
 
     pub(super) fn oid(mut self, name: &[u32]) -> Self {
         debug_assert!(name.len() <= MAX_OID_LEN, "{name:?}");
         let name = &name[..name.len().min(MAX_OID_LEN)];
         self.0.extend([u8::try_from(name.len()).unwrap_or_default(), 0, 0, 0]);
-        name.iter().for_each(|number| self.0.extend(number.to_be_bytes()));
+        self.0.extend(name.iter().flat_map(|number| number.to_be_bytes()));
         self
     }
 
@@ -253,20 +219,16 @@ impl Message {
 
     /// Appends a variable binding.
     pub(super) fn value(self, name: &[u32], value: &Value) -> Self {
-        let named = |kind| move |message: Self| message.short(kind).short(0).oid(name);
+        let named = |kind| self.short(kind).short(0).oid(name);
         match value {
-            Value::Integer(number) => named(2)(self).long(number.cast_unsigned()),
-            Value::Octets(octets) => named(4)(self).octets(octets),
-            Value::Oid(other) => named(6)(self).oid(other),
-            Value::Address(address) => named(64)(self).octets(&address.octets()),
-            Value::Counter(number) => named(65)(self).long(*number),
-            Value::Gauge(number) => named(66)(self).long(*number),
-            Value::Ticks(number) => named(67)(self).long(*number),
-            Value::Counter64(number) => {
-                let mut message = named(70)(self);
-                message.0.extend(number.to_be_bytes());
-                message
-            }
+            Value::Integer(number) => named(2).long(number.cast_unsigned()),
+            Value::Octets(octets) => named(4).octets(octets),
+            Value::Oid(other) => named(6).oid(other),
+            Value::Address(address) => named(64).octets(&address.octets()),
+            Value::Counter(number) => named(65).long(*number),
+            Value::Gauge(number) => named(66).long(*number),
+            Value::Ticks(number) => named(67).long(*number),
+            Value::Counter64(number) => named(70).bytes(number.to_be_bytes()),
         }
     }
 

@@ -7,17 +7,15 @@ mod interfaces;
 #[cfg(any(test, fuzzing))]
 pub mod invariants;
 mod message;
-mod mibs;
 mod notifications;
 mod objects;
 mod resolve;
 mod response;
 mod server_traps;
-mod server_values;
-mod statistics;
 mod tables;
 mod trap;
 mod value;
+mod variable;
 
 pub use agent::Agent;
 pub(crate) use interfaces::Links;

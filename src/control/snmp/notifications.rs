@@ -2,22 +2,21 @@
 //! same order.
 
 use std::collections::HashSet;
-use std::time::Duration;
 
+use chrono::{TimeDelta, Utc};
 use vrrpd_model::config::InitialState;
 use vrrpd_model::units::Family;
 use vrrpd_proto::balancer::ServerTransition;
 use vrrpd_proto::vrrp::{RejectReason, Rejection, State};
 
-use super::mibs::{VRRP_V2, VRRP_V3};
-use super::resolve::{address, master_reason, state};
+use super::resolve::{address, master_reason};
 use super::server_traps::{self, state_change_trap};
-use super::trap::{Notification, keepalived_oid, router_id};
-use super::value::Value;
-use crate::state::{InstanceDescription, InstanceTransition, StateCache, state_name};
+use super::trap::{Notification, router_id};
+use super::value::{VRRP_V2, VRRP_V3, Value, keepalived_oid};
+use crate::state::{InstanceDescription, InstanceTransition, StateCache, state_name, state_number};
 
 /// Traps for state changes older than this are dropped, because they would raise stale alerts.
-const MAX_TRAP_AGE: Duration = Duration::from_secs(60);
+const MAX_TRAP_AGE: TimeDelta = TimeDelta::seconds(60);
 
 /// The `VrrpState` value that KEEPALIVED-MIB's traps report when the daemon stops.
 const SHUTDOWN: i32 = 5;
@@ -45,18 +44,19 @@ pub(crate) enum TrapEvent {
 
 /// Returns the traps for an event, in the order in which they are sent.
 pub(super) fn notifications(cache: &StateCache, event: &TrapEvent) -> Vec<Notification> {
-    if !cache.has_traps() {
+    if !cache.description().traps {
         return Vec::new();
     }
+    let is_recent = |at| Utc::now() - cache.clock().at(at).0 < MAX_TRAP_AGE;
     match event {
-        TrapEvent::Changed(changed, group) if cache.age(changed.at) < MAX_TRAP_AGE => {
-            of_instance(cache, changed, group.as_deref())
+        TrapEvent::Changed(transition, group) if is_recent(transition.at) => {
+            of_instance(cache, transition, group.as_deref())
         }
-        TrapEvent::ServerChanged(turn) if cache.age(turn.at) < MAX_TRAP_AGE => {
-            state_change_trap(cache, turn).into_iter().collect()
+        TrapEvent::ServerChanged(transition) if is_recent(transition.at) => {
+            state_change_trap(cache, transition).into_iter().collect()
         }
         TrapEvent::Removed(instance) => {
-            let state = if instance.reports_deleted { DELETED } else { state(State::Fault) };
+            let state = if instance.reports_deleted { DELETED } else { state_number(State::Fault) };
             instance_trap(cache, instance, state).into_iter().collect()
         }
         TrapEvent::Rejected(rejection) => of_rejection(cache, rejection).into_iter().collect(),
@@ -66,61 +66,29 @@ pub(super) fn notifications(cache: &StateCache, event: &TrapEvent) -> Vec<Notifi
     }
 }
 
-/// Returns `vrrpTrapNewMaster` and `vrrpv3NewMaster` for an instance that became MASTER.
-fn new_masters(cache: &StateCache, changed: &InstanceTransition, index: usize) -> Vec<Notification> {
-    let (Some(instance), State::Master) = (cache.description().instances.get(index), changed.state) else {
-        return Vec::new();
-    };
-    let number = if_index(cache, instance);
-    let source = cache.status_at(index).and_then(|status| status.source);
-    let mut found = Vec::new();
-    if is_enabled(cache, &VRRP_V2) && instance.version == 2 && instance.family == Family::V4 {
-        let name = [&VRRP_V2[..], &[1, 3, 1, 7, number, instance.vrid.into()]].concat();
-        let what = [&VRRP_V2[..], &[0, 1]].concat();
-        found.push(Notification { oid: what, objects: vec![(name, address(source, false))] });
-    }
-    if is_enabled(cache, &VRRP_V3) {
-        let name = |column: &[u32]| [&VRRP_V3[..], column, &row_v3(instance, number)].concat();
-        let objects = vec![
-            (name(&[1, 1, 1, 1, 3]), address(source, true)),
-            (name(&[1, 2, 5, 1, 2]), master_reason(changed.reason)),
-        ];
-        found.push(Notification { oid: [&VRRP_V3[..], &[0, 1]].concat(), objects });
-    }
-    found
-}
-
-/// Whether this MIB is enabled.
 fn is_enabled(cache: &StateCache, mib: &[u32]) -> bool {
     cache.subtrees().iter().any(|subtree| subtree == mib)
 }
 
-/// Returns the ifIndex of an instance's interface, which is part of its row index in the RFC MIBs.
-fn if_index(cache: &StateCache, instance: &InstanceDescription) -> u32 {
-    instance.interface.as_deref().map_or(0, |name| cache.links.if_index(name).cast_unsigned())
-}
-
-/// Returns the row index of an instance in VRRPV3-MIB.
-fn row_v3(instance: &InstanceDescription, number: u32) -> [u32; 3] {
-    [number, instance.vrid.into(), if instance.family == Family::V4 { 1 } else { 2 }]
+/// Returns an instance's row index in VRRPV3-MIB: ifIndex, VRID and address family. VRRP-MIB uses the first two.
+fn row_index(cache: &StateCache, instance: &InstanceDescription) -> [u32; 3] {
+    let if_index = instance.interface.as_deref().map_or(0, |name| cache.links.if_index(name));
+    [if_index, instance.vrid.into(), if instance.family == Family::V4 { 1 } else { 2 }]
 }
 
 /// Returns `vrrpTrapAuthFailure` or `vrrpv3ProtoError` for a rejected packet.
 fn of_rejection(cache: &StateCache, rejection: &Rejection) -> Option<Notification> {
     let instance = cache.description().instances.iter().find(|instance| *instance.name == *rejection.name)?;
-    let number = if_index(cache, instance);
+    let row = row_index(cache, instance);
     let authentication = |code: i32| {
-        let name = |column| [&VRRP_V2[..], &[1, column, number, instance.vrid.into()]].concat();
+        let name = |column| [&VRRP_V2[..], &[1, column], &row[..2]].concat();
         let objects = vec![(name(5), address(Some(rejection.from), false)), (name(6), Value::Integer(code))];
-        let what = [&VRRP_V2[..], &[0, 2]].concat();
-        let is_known = is_enabled(cache, &VRRP_V2) && rejection.from.is_ipv4();
-        is_known.then_some(Notification { oid: what, objects })
+        let trap = Notification { oid: [&VRRP_V2[..], &[0, 2]].concat(), objects };
+        (is_enabled(cache, &VRRP_V2) && rejection.from.is_ipv4()).then_some(trap)
     };
     let protocol = |code: i32| {
-        let name = [&VRRP_V3[..], &[1, 2, 5, 1, 6], &row_v3(instance, number)].concat();
-        let what = [&VRRP_V3[..], &[0, 2]].concat();
-        is_enabled(cache, &VRRP_V3)
-            .then(|| Notification { oid: what, objects: vec![(name, Value::Integer(code))] })
+        let objects = vec![([&VRRP_V3[..], &[1, 2, 5, 1, 6], &row].concat(), Value::Integer(code))];
+        is_enabled(cache, &VRRP_V3).then(|| Notification { oid: [&VRRP_V3[..], &[0, 2]].concat(), objects })
     };
     match rejection.mistake {
         RejectReason::AuthenticationType => authentication(1),
@@ -133,47 +101,60 @@ fn of_rejection(cache: &StateCache, rejection: &Rejection) -> Option<Notificatio
 }
 
 /// Whether the trap for a new master needs its source address, and that address is not cached yet.
-pub(super) fn lacks_address(cache: &StateCache, changed: &InstanceTransition) -> bool {
-    let status = cache.instance_of(changed).and_then(|(index, _)| cache.status_at(index));
+pub(super) fn needs_source_address(cache: &StateCache, transition: &InstanceTransition) -> bool {
+    let status = cache.instance_of(transition).and_then(|(index, _)| cache.status_at(index));
     let source = status.and_then(|status| status.source);
-    changed.state == State::Master && source.is_none() && cache.subtrees().len() > 1
+    transition.state == State::Master && source.is_none() && cache.subtrees().len() > 1
 }
 
 /// Returns the instance's sync group if all its members have now entered the same state.
-pub(crate) fn group_changed(cache: &StateCache, changed: &InstanceTransition) -> Option<String> {
+pub(crate) fn group_changed(cache: &StateCache, transition: &InstanceTransition) -> Option<String> {
     let instances = &cache.description().instances;
-    let group = cache.instance_of(changed)?.1.group.as_ref()?;
+    let group = cache.instance_of(transition)?.1.group.as_ref()?;
     // Members change state in configuration order, so a search from the end finds an unchanged member
     // soonest.
     let mut members = instances.iter().rev().filter(|instance| instance.group.as_ref() == Some(group));
     let has_changed =
-        |name: &str| cache.last_change(name).is_some_and(|last| last.to == state_name(changed.state));
+        |name: &str| cache.last_change(name).is_some_and(|last| last.to == state_name(transition.state));
     members.all(|instance| has_changed(&instance.name)).then(|| group.clone())
 }
 
-fn of_instance(cache: &StateCache, changed: &InstanceTransition, group: Option<&str>) -> Vec<Notification> {
-    let Some((index, instance)) = cache.instance_of(changed) else { return Vec::new() };
-    let state = state(changed.state);
-    let group = group.and_then(|group| group_trap(cache, group, state));
-    instance_trap(cache, instance, state)
-        .into_iter()
-        .chain(new_masters(cache, changed, index))
-        .chain(group)
-        .collect()
+/// Returns the traps for the state change of an instance. `group` names its sync group if all members have changed.
+fn of_instance(
+    cache: &StateCache,
+    transition: &InstanceTransition,
+    group: Option<&str>,
+) -> Vec<Notification> {
+    let Some((index, instance)) = cache.instance_of(transition) else { return Vec::new() };
+    let state = state_number(transition.state);
+    let mut traps = Vec::from_iter(instance_trap(cache, instance, state));
+    let source = cache.status_at(index).and_then(|status| status.source);
+    let row = row_index(cache, instance);
+    let is_master = transition.state == State::Master;
+    if is_master && is_enabled(cache, &VRRP_V2) && instance.version == 2 && instance.family == Family::V4 {
+        // vrrpTrapNewMaster
+        let objects = vec![([&VRRP_V2[..], &[1, 3, 1, 7], &row[..2]].concat(), address(source, false))];
+        traps.push(Notification { oid: [&VRRP_V2[..], &[0, 1]].concat(), objects });
+    }
+    if is_master && is_enabled(cache, &VRRP_V3) {
+        // vrrpv3NewMaster
+        let objects = vec![
+            ([&VRRP_V3[..], &[1, 1, 1, 1, 3], &row].concat(), address(source, true)),
+            ([&VRRP_V3[..], &[1, 2, 5, 1, 2], &row].concat(), master_reason(transition.reason)),
+        ];
+        traps.push(Notification { oid: [&VRRP_V3[..], &[0, 1]].concat(), objects });
+    }
+    traps.extend(group.and_then(|group| group_trap(cache, group, state)));
+    traps
 }
 
 /// Returns one shutdown trap for every instance, whatever its state, and then one for every sync group.
 fn instances_at_shutdown(cache: &StateCache) -> Vec<Notification> {
     let instances = &cache.description().instances;
     let mut seen = HashSet::new();
-    let groups =
-        instances.iter().filter_map(|instance| instance.group.as_deref()).filter(|group| seen.insert(*group));
-    let group_traps = groups.filter_map(|group| group_trap(cache, group, SHUTDOWN));
-    instances
-        .iter()
-        .filter_map(|instance| instance_trap(cache, instance, SHUTDOWN))
-        .chain(group_traps)
-        .collect()
+    let groups = instances.iter().filter_map(|one| one.group.as_deref()).filter(|group| seen.insert(*group));
+    let instance_traps = instances.iter().filter_map(|instance| instance_trap(cache, instance, SHUTDOWN));
+    instance_traps.chain(groups.filter_map(|group| group_trap(cache, group, SHUTDOWN))).collect()
 }
 
 /// Builds the trap `vrrpInstanceStateChange`, if it is enabled.

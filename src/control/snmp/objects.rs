@@ -4,56 +4,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::message::Exception;
-use super::mibs::MIBS;
-use super::server_values::ServerVariable;
-use super::statistics::Statistic;
-use super::value::{Oid, Value};
-
-/// A reference to an SNMP value that changes at run time. Each `u32` is the index of an instance, server or
-/// tracked object in the configuration.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Variable {
-    /// The state of an instance, as KEEPALIVED-MIB numbers it.
-    State(u32),
-    /// The effective priority of an instance.
-    Priority(u32),
-    /// Whether an instance's VIPs, routes and rules are installed.
-    Installed(u32),
-    /// The state of an instance, as the RFC MIBs number it.
-    Role(u32),
-    /// The address of an instance's current master: an `InetAddress` if the `bool` is true, else an
-    /// `IpAddress`.
-    Master(u32, bool),
-    /// The source address of an instance's adverts: an `InetAddress` if the `bool` is true, else an
-    /// `IpAddress`.
-    Source(u32, bool),
-    /// When an instance left INIT or FAULT, relative to when the configuration was loaded.
-    Since(u32),
-    /// The time since an instance left INIT or FAULT.
-    UpTime(u32),
-    /// Why an instance became MASTER.
-    MasterReason(u32),
-    /// The most frequent protocol error in the packets that an instance received.
-    LastError(u32),
-    /// A statistic of one instance: a `Counter64` if the `bool` is true, else a `Counter32`.
-    Counted(u32, Statistic, bool),
-    /// A statistic summed over all instances: a `Counter64` if the `bool` is true, else a `Counter32`.
-    Total(Statistic, bool),
-    /// A value of a virtual server or, with a second index, of one of its real servers.
-    Server(u32, Option<u32>, ServerVariable),
-    /// The ifIndex of an interface.
-    Link(String),
-    /// The MAC address of an interface.
-    Hardware(String),
-    /// The result of a `vrrp_script`.
-    Script(u32),
-    /// The number in a `track_file`.
-    File(u32),
-    /// The number of processes that a `vrrp_track_process` found.
-    Processes(u32),
-    /// Whether a `vrrp_track_process` has quorum.
-    Quorum(u32),
-}
+use super::value::{MIBS, Oid, Value};
+use super::variable::Variable;
 
 /// A callback that returns the current value of a [`Variable`], or `None` if the value is not known.
 pub(super) type Resolver<'f> = &'f dyn Fn(&Variable) -> Option<Value>;
@@ -69,8 +21,6 @@ pub(super) struct Table {
     entry: Oid,
     /// A bitmap of the columns that occur in any row.
     columns: u128,
-    /// Whether each row index starts with an ifIndex, which can change at run time.
-    by_link: bool,
     /// The rows, sorted by index.
     rows: Vec<Row>,
 }
@@ -79,6 +29,8 @@ pub(super) struct Table {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Row {
     index: Box<[u32]>,
+    /// The interface whose ifIndex is the first part of the row index. The ifIndex can change at run time.
+    link: Option<Box<str>>,
     /// The row's (column, [`Cell`]) pairs, serialized one after another with postcard.
     cells: Vec<u8>,
 }
@@ -89,47 +41,40 @@ enum Cell {
     Dynamic(Variable),
 }
 
-/// Number of a hidden column that names the interface whose ifIndex is the first part of the row index.
-const LINK_COLUMN: u8 = 0;
-
 /// A builder that adds cells to the last row of an SNMP table.
 pub(super) struct RowBuilder<'t>(&'t mut Table);
 
 impl Table {
     pub(super) fn new(entry: &[u32]) -> Self {
-        Self { entry: entry.to_vec(), columns: 0, by_link: false, rows: Vec::new() }
+        Self { entry: entry.to_vec(), columns: 0, rows: Vec::new() }
     }
 
     /// Appends a row. Its index must be greater than those of all earlier rows.
     pub(super) fn row(&mut self, index: &[u32]) -> RowBuilder<'_> {
-        self.rows.push(Row { index: index.into(), cells: Vec::new() });
+        self.rows.push(Row { index: index.into(), link: None, cells: Vec::new() });
         RowBuilder(self)
     }
 
     /// Appends a row whose index is the ifIndex of `link` followed by `index`.
     pub(super) fn row_by_link(&mut self, link: &str, index: &[u32]) -> RowBuilder<'_> {
-        self.by_link = true;
-        let mut row = self.row(&[&[0], index].concat());
-        row.put(LINK_COLUMN, &Cell::Dynamic(Variable::Link(link.to_owned())));
-        row
+        self.rows.push(Row {
+            index: [&[0], index].concat().into(),
+            link: Some(link.into()),
+            cells: Vec::new(),
+        });
+        RowBuilder(self)
     }
 
     fn columns_from(&self, first: u32) -> impl Iterator<Item = u8> {
         (1..128_u8).filter(move |column| u32::from(*column) >= first && (self.columns >> column) & 1 == 1)
     }
 
-    fn name(&self, column: u8, row: &Row) -> Oid {
-        [&self.entry[..], &[column.into()], &row.index].concat()
-    }
-
     fn get(&self, name: &[u32], resolve: Resolver<'_>) -> Result<Value, Exception> {
         let Some([column, index @ ..]) = name.strip_prefix(&self.entry[..]) else {
             return Err(Exception::NoSuchObject);
         };
-        let Some(column) = self.columns_from(*column).next().filter(|known| u32::from(*known) == *column)
-        else {
-            return Err(Exception::NoSuchObject);
-        };
+        let found = self.columns_from(*column).next().filter(|first| u32::from(*first) == *column);
+        let column = found.ok_or(Exception::NoSuchObject)?;
         let position = self.rows.binary_search_by(|row| (*row.index).cmp(index));
         let found = position.ok().and_then(|position| self.rows[position].value(column, resolve));
         found.ok_or(Exception::NoSuchInstance)
@@ -147,22 +92,9 @@ impl Table {
             let is_first = u32::from(column) == first;
             let position = if is_first { self.rows.partition_point(is_before) } else { 0 };
             let mut rows = self.rows[position..].iter();
-            rows.find_map(|row| Some((self.name(column, row), row.value(column, resolve)?)))
+            let (row, value) = rows.find_map(|row| Some((row, row.value(column, resolve)?)))?;
+            Some(([&self.entry[..], &[column.into()], &row.index].concat(), value))
         })
-    }
-
-    /// Updates the ifIndex in every row index and sorts the rows again.
-    fn update_if_indexes(&mut self, resolve: Resolver<'_>) {
-        for row in &mut self.rows {
-            let number = match row.value(LINK_COLUMN, resolve) {
-                Some(Value::Integer(number)) => number.cast_unsigned(),
-                _ => 0,
-            };
-            if let Some(first) = row.index.first_mut() {
-                *first = number;
-            }
-        }
-        self.rows.sort_by(|one, other| one.index.cmp(&other.index));
     }
 }
 
@@ -173,7 +105,7 @@ impl Row {
             if found == column {
                 return match cell {
                     Cell::Constant(value) => Some(value),
-                    Cell::Dynamic(fact) => resolve(&fact),
+                    Cell::Dynamic(variable) => resolve(&variable),
                 };
             }
             rest = after;
@@ -183,19 +115,19 @@ impl Row {
 }
 
 impl RowBuilder<'_> {
-    fn put(&mut self, column: u8, cell: &Cell) {
+    fn put(self, column: u8, cell: &Cell) -> Self {
         // Encoding to memory cannot fail.
         let packed = postcard::to_stdvec(&(column, cell)).unwrap_or_default();
         if let Some(row) = self.0.rows.last_mut() {
             row.cells.extend(&packed);
         }
-        self.0.columns |= (1 << column) & !1;
+        self.0.columns |= 1 << column;
+        self
     }
 
     /// Adds a cell with a constant value to the row.
-    pub(super) fn value(mut self, column: u8, value: Value) -> Self {
-        self.put(column, &Cell::Constant(value));
-        self
+    pub(super) fn value(self, column: u8, value: Value) -> Self {
+        self.put(column, &Cell::Constant(value))
     }
 
     /// Adds a cell with a constant value to the row, unless the value is `None`.
@@ -217,13 +149,8 @@ impl RowBuilder<'_> {
     }
 
     /// Adds a constant `INTEGER`, usually an enumeration value.
-    pub(super) fn integer(self, column: u8, number: i32) -> Self {
-        self.value(column, Value::Integer(number))
-    }
-
-    /// Adds a `TimeStamp` of 0, which means that the event has not occurred.
-    pub(super) fn never(self, column: u8) -> Self {
-        self.value(column, Value::Ticks(0))
+    pub(super) fn integer(self, column: u8, number: impl TryInto<i32>) -> Self {
+        self.value(column, Value::integer(number))
     }
 
     /// Adds a constant `Gauge32` or `Unsigned32`.
@@ -232,15 +159,13 @@ impl RowBuilder<'_> {
     }
 
     /// Adds a cell whose value is resolved for each request.
-    pub(super) fn dynamic(mut self, column: u8, fact: Variable) -> Self {
-        self.put(column, &Cell::Dynamic(fact));
-        self
+    pub(super) fn dynamic(self, column: u8, variable: Variable) -> Self {
+        self.put(column, &Cell::Dynamic(variable))
     }
 }
 
 impl Objects {
-    pub(super) fn new(tables: Vec<Table>) -> Self {
-        let mut tables = tables;
+    pub(super) fn new(mut tables: Vec<Table>) -> Self {
         tables.retain(|table| table.columns != 0);
         // Include the first column in the key, because a table can lie between scalars of the same parent
         // OID.
@@ -256,16 +181,8 @@ impl Objects {
 
     /// Returns the value of the object with this OID.
     pub(super) fn get(&self, name: &[u32], resolve: Resolver<'_>) -> Result<Value, Exception> {
-        let tables = self.0.iter().map(|table| table.get(name, resolve));
-        let mut exception = Exception::NoSuchObject;
-        for found in tables {
-            match found {
-                Err(Exception::NoSuchObject) => {}
-                Err(other) => exception = other,
-                found => return found,
-            }
-        }
-        Err(exception)
+        let mut results = self.0.iter().map(|table| table.get(name, resolve));
+        results.find(|result| *result != Err(Exception::NoSuchObject)).unwrap_or(Err(Exception::NoSuchObject))
     }
 
     /// Returns the first object after `from`, or at `from` if `includes` is set.
@@ -274,8 +191,15 @@ impl Objects {
     }
 
     /// Updates the tables that are indexed by ifIndex, after interfaces were added, removed or renumbered.
-    pub(super) fn update_if_indexes(&mut self, resolve: Resolver<'_>) {
-        self.0.iter_mut().filter(|table| table.by_link).for_each(|table| table.update_if_indexes(resolve));
+    pub(crate) fn update_if_indexes(&mut self, if_index: impl Fn(&str) -> u32) {
+        for table in &mut self.0 {
+            for row in &mut table.rows {
+                if let (Some(link), Some(first)) = (&row.link, row.index.first_mut()) {
+                    *first = if_index(link);
+                }
+            }
+            table.rows.sort_by(|one, other| one.index.cmp(&other.index));
+        }
     }
 }
 

@@ -59,15 +59,9 @@ fn rows_follow_if_index_changes() {
     table.row_by_link("eth0", &[51]).text(2, "web");
     table.row_by_link("eth1", &[52]).text(2, "db");
     let mut objects = Objects::new(vec![table]);
-    let numbers = |eth0, eth1| {
-        move |fact: &Variable| match fact {
-            Variable::Link(name) if name == "eth0" => Some(Value::Integer(eth0)),
-            Variable::Link(_) => Some(Value::Integer(eth1)),
-            _ => None,
-        }
-    };
-    objects.update_if_indexes(&numbers(7, 3));
+    let numbers = |eth0, eth1| move |name: &str| if name == "eth0" { eth0 } else { eth1 };
+    objects.update_if_indexes(numbers(7, 3));
     assert_eq!(objects.next(&[1], false, NONE), Some((vec![1, 2, 3, 52], "db".into())));
-    objects.update_if_indexes(&numbers(2, 3));
+    objects.update_if_indexes(numbers(2, 3));
     assert_eq!(objects.next(&[1], false, NONE), Some((vec![1, 2, 2, 51], "web".into())));
 }

@@ -1,136 +1,93 @@
 //! Resolves the dynamic SNMP values from the state cache.
 
 use std::net::IpAddr;
-use std::time::Duration;
 
-use chrono::Utc;
+use chrono::{TimeDelta, Utc};
+use vrrpd_proto::balancer::{RealStatus, Serving, Traffic};
 use vrrpd_proto::vrrp::{Reason, State};
 
-use super::objects::Variable;
-use super::server_values::server_value;
-use super::statistics::Statistic;
 use super::value::Value;
-use crate::state::StateCache;
+use super::variable::{Server, ServerVariable, Variable};
+use crate::state::{ServerCache, StateCache, state_number};
 
-/// Converts a VRRP state to KEEPALIVED-MIB's `VrrpState`.
-pub(super) const fn state(state: State) -> i32 {
-    match state {
-        State::Init => 0,
-        State::Backup => 1,
-        State::Master => 2,
-        State::Fault => 3,
-    }
-}
-
-impl StateCache {
-    /// Re-sorts the rows that are indexed by ifIndex if the host's interfaces have changed.
-    pub(super) fn update_if_indexes(&mut self) {
-        if self.links.read() {
-            let mut objects = self.take_objects();
-            if let Some(objects) = &mut objects {
-                objects.update_if_indexes(&|fact| self.snmp_value(fact));
-            }
-            self.put_objects(objects);
+/// Resolves a dynamic SNMP value. Returns `None` if the underlying status has not been reported yet.
+pub(super) fn resolve(cache: &StateCache, variable: &Variable) -> Option<Value> {
+    let status = |index: u32| cache.status_at(index as usize);
+    let state = |index: u32| cache.state_at(index as usize);
+    let is_master = |index| state(index) == Some(State::Master);
+    let since = |index| status(index).map(|_| cache.participating_since(index as usize));
+    let global = cache.global();
+    Some(match *variable {
+        Variable::State(index) => Value::Integer(state_number(state(index)?)),
+        Variable::Priority(index) => Value::integer(status(index)?.priority.get()),
+        Variable::Installed(index) => Value::truth(state(index)? == State::Master),
+        Variable::Role(index) => Value::Integer(match status(index).and(state(index))? {
+            State::Init | State::Fault => 1,
+            State::Backup => 2,
+            State::Master => 3,
+        }),
+        Variable::Master(index, as_bytes) if is_master(index) => address(status(index)?.source, as_bytes),
+        Variable::Master(index, as_bytes) => address(status(index)?.master.map(|(from, _)| from), as_bytes),
+        Variable::Source(index, as_bytes) => address(status(index)?.source, as_bytes),
+        Variable::Since(index) => {
+            let configured = cache.clock().at(cache.daemon().configured);
+            ticks(since(index)?.map(|at| at.0 - configured.0))
         }
-    }
-
-    /// Resolves a value that exists only in VRRP-MIB and VRRPV3-MIB, for the instance at `index`.
-    fn rfc_value(&self, fact: &Variable, index: usize) -> Option<Value> {
-        let status = self.status_at(index)?;
-        let state = self.state_at(index)?;
-        let is_master = state == State::Master;
-        let own = status.source;
-        Some(match fact {
-            Variable::Role(_) => Value::Integer(match state {
-                State::Init | State::Fault => 1,
-                State::Backup => 2,
-                State::Master => 3,
-            }),
-            Variable::Master(_, as_bytes) => {
-                let followed = status.master.map(|(address, _)| address);
-                address(if is_master { own } else { followed }, *as_bytes)
-            }
-            Variable::Source(_, as_bytes) => address(own, *as_bytes),
-            Variable::Since(_) => {
-                let since = self
-                    .participating_since(index)
-                    .map(|at| at.0.signed_duration_since(self.configured_at()));
-                ticks(since.and_then(|since| since.to_std().ok()))
-            }
-            Variable::UpTime(_) => {
-                let since = self.participating_since(index).map(|at| Utc::now().signed_duration_since(at.0));
-                ticks(since.and_then(|since| since.to_std().ok()))
-            }
-            Variable::MasterReason(_) if !is_master => Value::Integer(0),
-            Variable::MasterReason(_) => master_reason(status.reason),
-            Variable::LastError(_) => {
-                let kinds = [
-                    (1, Statistic::HopLimitErrors),
-                    (2, Statistic::VersionErrors),
-                    (3, Statistic::ChecksumErrors),
-                ];
-                let counted = kinds.map(|(code, count)| (count.of(&status.counters), code));
-                let most = counted.into_iter().filter(|(times, _)| *times > 0).max();
-                Value::Integer(most.map_or(0, |(_, code)| code))
-            }
-            Variable::Counted(_, count, long) => counter(count.of(&status.counters), *long),
-            _ => return None,
-        })
-    }
-
-    /// Resolves a dynamic value. Returns `None` if the underlying status has not been reported yet.
-    pub(super) fn snmp_value(&self, fact: &Variable) -> Option<Value> {
-        let index = |index: u32| usize::try_from(index).ok();
-        let overall = self.global();
-        match fact {
-            Variable::State(one) => Some(Value::Integer(state(self.state_at(index(*one)?)?))),
-            Variable::Priority(one) => {
-                Some(Value::Integer(self.status_at(index(*one)?)?.priority.get().into()))
-            }
-            Variable::Installed(one) => Some(Value::truth(self.state_at(index(*one)?)? == State::Master)),
-            Variable::Link(name) => Some(Value::Integer(self.links.if_index(name))),
-            Variable::Hardware(name) => {
-                self.links.mac_address(name).map(|address| Value::Octets(address.to_vec()))
-            }
-            Variable::Server(server, real, what) => {
-                let real = real.map(index);
-                server_value(&self.virtual_servers, index(*server)?, real.flatten(), *what)
-            }
-            Variable::Total(count, long) => {
-                Some(counter(self.instances().map(|(_, status)| count.of(&status.counters)).sum(), *long))
-            }
-            Variable::Role(one)
-            | Variable::Master(one, _)
-            | Variable::Source(one, _)
-            | Variable::Since(one)
-            | Variable::UpTime(one)
-            | Variable::MasterReason(one)
-            | Variable::LastError(one)
-            | Variable::Counted(one, ..) => self.rfc_value(fact, index(*one)?),
-            Variable::Script(one) => {
-                let check = overall.checks.get(index(*one)?)?;
-                Some(Value::Integer(match check.passes {
-                    Some(true) => 3,
-                    Some(false) => 2,
-                    None if check.counts => 1,
-                    None => 5,
-                }))
-            }
-            Variable::File(one) => Some(Value::Integer(*overall.numbers.get(index(*one)?)?)),
-            Variable::Processes(one) => {
-                overall.quorums.get(index(*one)?).map(|(count, _)| Value::Integer(signed(*count)))
-            }
-            Variable::Quorum(one) => overall.quorums.get(index(*one)?).map(|(_, met)| Value::truth(*met)),
+        Variable::UpTime(index) => ticks(since(index)?.map(|at| Utc::now() - at.0)),
+        Variable::MasterReason(index) if is_master(index) => master_reason(status(index)?.reason),
+        Variable::MasterReason(index) => status(index).map(|_| Value::Integer(0))?,
+        Variable::LastError(index) => {
+            let counters = &status(index)?.counters;
+            let counts = [counters.hop_limit_errors, counters.version_errors, counters.checksum_errors];
+            let most_frequent = counts.into_iter().zip(1..).filter(|(count, _)| *count > 0).max();
+            Value::Integer(most_frequent.map_or(0, |(_, code)| code))
         }
-    }
+        Variable::Counted(index, statistic, form) => form.of(statistic.of(&status(index)?.counters)),
+        Variable::Total(statistic, form) => {
+            form.of(cache.instances().map(|(_, status)| statistic.of(&status.counters)).sum())
+        }
+        Variable::Server(index, server, variable) => {
+            server_value(&cache.virtual_servers, index, server, variable)?
+        }
+        Variable::Link(ref name) => Value::integer(cache.links.if_index(name)),
+        Variable::Hardware(ref name) => Value::Octets(cache.links.mac_address(name)?.to_vec()),
+        Variable::Script(index) => {
+            let check = global.checks.get(index as usize)?;
+            Value::Integer(match check.passes {
+                Some(true) => 3,
+                Some(false) => 2,
+                None if check.counts => 1,
+                None => 5,
+            })
+        }
+        Variable::File(index) => Value::Integer(*global.numbers.get(index as usize)?),
+        Variable::Processes(index) => Value::integer(global.quorums.get(index as usize)?.0),
+        Variable::Quorum(index) => Value::truth(global.quorums.get(index as usize)?.1),
+    })
 }
 
-fn signed(number: u32) -> i32 {
-    i32::try_from(number).unwrap_or(i32::MAX)
-}
-
-fn counter(number: u64, long: bool) -> Value {
-    if long { Value::Counter64(number) } else { Value::counter(number) }
+/// Resolves an SNMP value of the `virtual_server` block at `index`.
+fn server_value(cache: &ServerCache, index: u32, server: Server, variable: ServerVariable) -> Option<Value> {
+    let (status, reals) = cache.at(index as usize)?;
+    // A real or sorry server that is not in the IPVS table has zero counters.
+    let zeros = status.traffic.map(|_| Traffic::default());
+    let (real, traffic) = match server {
+        Server::Virtual => (None, status.traffic),
+        Server::Sorry => (None, status.sorry_traffic.or(zeros)),
+        Server::Real(index) => reals.get(index as usize).map(|real| (Some(real), real.traffic.or(zeros)))?,
+    };
+    let is_up = |real: &RealStatus| real.serving != Serving::Down;
+    Some(match variable {
+        ServerVariable::IsAlive => Value::truth(reals.iter().any(is_up)),
+        ServerVariable::Up => Value::gauge(reals.iter().filter(|real| is_up(real)).count()),
+        ServerVariable::HasQuorum => Value::truth(status.has_quorum),
+        ServerVariable::RealIsUp => Value::truth(is_up(real?)),
+        ServerVariable::Weight => Value::integer(real?.weight.unwrap_or(real?.configured)),
+        ServerVariable::Failed => Value::gauge(real?.checks.iter().filter(|check| !check.is_up).count()),
+        ServerVariable::NotRun => Value::gauge(real?.checks.iter().filter(|one| one.last.is_none()).count()),
+        ServerVariable::Count(which, form) => form.of(*traffic?.counts.get(usize::from(which))?),
+        ServerVariable::Connections(which) => Value::Gauge(*traffic?.connections.get(usize::from(which))?),
+    })
 }
 
 /// Returns the VRRPV3-MIB reason why an instance became MASTER: `masterNoResponse` or `priority`. Preemption
@@ -139,9 +96,10 @@ pub(super) fn master_reason(reason: Reason) -> Value {
     Value::Integer(if matches!(reason, Reason::Silence(..) | Reason::Preempted(..)) { 3 } else { 1 })
 }
 
-/// Converts a duration to `TimeTicks` (hundredths of a second). `None` becomes 0.
-fn ticks(span: Option<Duration>) -> Value {
-    Value::Ticks(u32::try_from(span.unwrap_or_default().as_millis() / 10).unwrap_or(u32::MAX))
+/// Converts a duration to SNMP `TimeTicks` (hundredths of a second). `None` and negative durations become 0.
+fn ticks(span: Option<TimeDelta>) -> Value {
+    let hundredths = span.unwrap_or_default().num_milliseconds().max(0) / 10;
+    Value::Ticks(u32::try_from(hundredths).unwrap_or(u32::MAX))
 }
 
 /// Converts an address to `InetAddress` if `as_bytes` is set, else to `IpAddress`. `None` becomes 0.0.0.0.

@@ -1,8 +1,8 @@
 //! Builds the responses to AgentX requests. All objects are read-only.
 
-use super::message::{Exception, Message, PduIds, Range, Request};
+use super::message::{Exception, Kind, Message, PduIds, Range, Request};
 use super::objects::{Objects, Resolver};
-use super::value::{Oid, Value};
+use super::value::Oid;
 
 /// Error codes from RFC 3416 and RFC 2741.
 const GENERAL_ERROR: u16 = 5;
@@ -16,76 +16,70 @@ const MAX_BULK_LEN: usize = 64 * 1024;
 
 /// Returns the response to a request, or `None` for PDUs that get no response.
 pub(super) fn respond(
-    label: PduIds,
+    ids: PduIds,
     request: &Request,
     objects: &Objects,
-    facts: Resolver<'_>,
+    resolve: Resolver<'_>,
 ) -> Option<Message> {
-    let answer = Message::response(label, 0, 0);
+    let response = Message::response(ids, 0, 0);
+    // Appends the first object in `range`, or `endOfMibView`. Also returns the OID of that object.
+    let next = |response: Message, range: &Range| {
+        let found = objects.next(&range.start, range.includes_start, resolve);
+        match found.filter(|(name, _)| range.end.is_empty() || *name < range.end) {
+            Some((name, value)) => (response.value(&name, &value), Some(name)),
+            None => (response.exception(&range.start, Exception::EndOfView), None),
+        }
+    };
     Some(match request {
         Request::Get(ranges) => {
-            ranges.iter().fold(answer, |answer, range| match objects.get(&range.start, facts) {
-                Ok(value) => answer.value(&range.start, &value),
-                Err(exception) => answer.exception(&range.start, exception),
+            ranges.iter().fold(response, |response, range| match objects.get(&range.start, resolve) {
+                Ok(value) => response.value(&range.start, &value),
+                Err(exception) => response.exception(&range.start, exception),
             })
         }
-        Request::GetNext(ranges) => {
-            ranges.iter().fold(answer, |answer, range| next(answer, range, objects, facts).0)
+        Request::GetNext(ranges) => ranges.iter().fold(response, |response, range| next(response, range).0),
+        Request::GetBulk { non_repeaters, repetitions, ranges } => {
+            let (single, repeated) = ranges.split_at(ranges.len().min(*non_repeaters));
+            let response = single.iter().fold(response, |response, range| next(response, range).0);
+            repeat(response, repeated.to_vec(), *repetitions, next)
         }
-        Request::GetBulk { once, times, ranges } => bulk(answer, (*once, *times), ranges, objects, facts),
-        Request::Test => Message::response(label, NOT_WRITABLE, 1),
-        Request::Commit => Message::response(label, COMMIT_FAILED, 1),
-        Request::Undo | Request::Ping => answer,
-        Request::OtherContext => Message::response(label, UNSUPPORTED_CONTEXT, 0),
-        Request::Unknown => Message::response(label, PARSE_ERROR, 0),
-        Request::Response { .. } | Request::Cleanup | Request::Close => return None,
+        Request::Other(Kind::TEST_SET) => Message::response(ids, NOT_WRITABLE, 1),
+        Request::Other(Kind::COMMIT_SET) => Message::response(ids, COMMIT_FAILED, 1),
+        Request::Other(Kind::UNDO_SET | Kind::PING) => response,
+        Request::Response { .. } | Request::Other(Kind::CLEANUP_SET | Kind::CLOSE) => return None,
+        Request::Other(_) => Message::response(ids, PARSE_ERROR, 0),
+        Request::OtherContext => Message::response(ids, UNSUPPORTED_CONTEXT, 0),
     })
 }
 
 /// Returns a `genErr` response, for when the status of the instances is unavailable.
-pub(super) fn general_error(label: PduIds) -> Message {
-    Message::response(label, GENERAL_ERROR, 1)
+pub(super) fn general_error(ids: PduIds) -> Message {
+    Message::response(ids, GENERAL_ERROR, 1)
 }
 
-/// Appends the first object in `range`, or `endOfMibView`. Also returns the OID of that object.
-fn next(answer: Message, range: &Range, objects: &Objects, facts: Resolver<'_>) -> (Message, Option<Oid>) {
-    let found: Option<(Oid, Value)> = objects.next(&range.start, range.includes_start, facts);
-    match found.filter(|(name, _)| range.end.is_empty() || *name < range.end) {
-        Some((name, value)) => (answer.value(&name, &value), Some(name)),
-        None => (answer.exception(&range.start, Exception::EndOfView), None),
-    }
-}
-
-/// Answers GetBulk: the first `once` ranges yield one object each, and the others up to `times` objects each,
-/// interleaved.
-fn bulk(
-    mut answer: Message,
-    (once, times): (usize, usize),
-    ranges: &[Range],
-    objects: &Objects,
-    facts: Resolver<'_>,
+/// Appends up to `repetitions` consecutive objects for each repeated range of a GetBulk request, interleaved.
+fn repeat(
+    mut response: Message,
+    mut repeated: Vec<Range>,
+    repetitions: usize,
+    next: impl Fn(Message, &Range) -> (Message, Option<Oid>),
 ) -> Message {
-    let (single, repeated) = ranges.split_at(once.min(ranges.len()));
-    for range in single {
-        answer = next(answer, range, objects, facts).0;
-    }
-    let mut repeated = repeated.to_vec();
-    for _ in 0..times {
+    for _ in 0..repetitions {
         let mut found_any = false;
         for range in &mut repeated {
             let found;
-            (answer, found) = next(answer, range, objects, facts);
+            (response, found) = next(response, range);
             if let Some(name) = found {
                 range.start = name;
                 range.includes_start = false;
                 found_any = true;
             }
         }
-        if !found_any || answer.len() > MAX_BULK_LEN {
+        if !found_any || response.len() > MAX_BULK_LEN {
             break;
         }
     }
-    answer
+    response
 }
 
 #[cfg(test)]

@@ -2,7 +2,9 @@
 
 use super::*;
 use crate::snmp::message::{HEADER_LEN, Header};
-use crate::snmp::objects::{Table, Variable};
+use crate::snmp::objects::Table;
+use crate::snmp::value::Value;
+use crate::snmp::variable::Variable;
 
 const K: [u32; 9] = [1, 3, 6, 1, 4, 1, 9586, 100, 5];
 
@@ -29,9 +31,9 @@ fn objects() -> Objects {
 }
 
 /// Returns the encoded response to `request`, without its header.
-fn answered(request: &Request) -> Vec<u8> {
-    let facts: Resolver<'_> = &|fact| (*fact == Variable::State(0)).then_some(Value::Integer(2));
-    respond(PduIds::default(), request, &objects(), facts).unwrap().finish().split_off(HEADER_LEN)
+fn response_to(request: &Request) -> Vec<u8> {
+    let resolve: Resolver<'_> = &|variable| (*variable == Variable::State(0)).then_some(Value::Integer(2));
+    respond(PduIds::default(), request, &objects(), resolve).unwrap().finish().split_off(HEADER_LEN)
 }
 
 #[test]
@@ -40,16 +42,16 @@ fn get_returns_the_value_of_an_oid() {
         "0105080010000000610b0000620b00002800000000000000
          070400000100000072250000640000000500000001000000020000000000000000000000",
     );
-    assert_eq!(header.label, PduIds { session: 16, transaction: 0xb61, packet: 0xb62 });
+    assert_eq!(header.ids, PduIds { session: 16, transaction: 0xb61, packet: 0xb62 });
     let oid = [&K[..], &[1, 2, 0]].concat();
     assert_eq!(request, Request::Get(vec![Range { start: oid.clone(), includes_start: false, end: vec![] }]));
     let response = Message::response(PduIds::default(), 0, 0).value(&oid, &"n".into());
-    assert_eq!(answered(&request), response.finish()[HEADER_LEN..]);
+    assert_eq!(response_to(&request), response.finish()[HEADER_LEN..]);
     // No error, then an octet string with an OID of 12 sub-identifiers. Its value is one byte, padded to
     // four.
     let expected = bytes("00000000 00000000 0004 0000 0c000000");
-    assert_eq!(answered(&request)[..16], expected);
-    assert!(answered(&request).ends_with(&[0, 0, 0, 1, b'n', 0, 0, 0]));
+    assert_eq!(response_to(&request)[..16], expected);
+    assert!(response_to(&request).ends_with(&[0, 0, 0, 1, b'n', 0, 0, 0]));
 }
 
 #[test]
@@ -64,14 +66,14 @@ fn get_next_stays_within_the_range() {
     let response = Message::response(PduIds::default(), 0, 0)
         .value(&name(&[1, 2, 0]), &"n".into())
         .value(&name(&[2, 3, 1, 2, 1]), &"a2".into());
-    assert_eq!(answered(&request), response.finish()[HEADER_LEN..]);
+    assert_eq!(response_to(&request), response.finish()[HEADER_LEN..]);
     let (_, request) = read(
         "0106080010000000660b0000680b000050000000000000000904000001000000722500006400000005000000020000000300000001
          0000000200000001000000080400000100000072250000640000000500000002000000030000000100000003000000",
     );
     let response =
         Message::response(PduIds::default(), 0, 0).exception(&name(&[2, 3, 1, 2, 1]), Exception::EndOfView);
-    assert_eq!(answered(&request), response.finish()[HEADER_LEN..]);
+    assert_eq!(response_to(&request), response.finish()[HEADER_LEN..]);
 }
 
 #[test]
@@ -81,8 +83,8 @@ fn missing_objects_are_reported_and_set_is_rejected() {
     let response = Message::response(PduIds::default(), 0, 0)
         .exception(&[&K[..], &[1, 99, 0]].concat(), Exception::NoSuchObject)
         .exception(&[&K[..], &[1, 2, 1]].concat(), Exception::NoSuchInstance);
-    assert_eq!(answered(&get), response.finish()[HEADER_LEN..]);
-    assert_eq!(answered(&Request::Test), bytes("00000000 0011 0001"));
+    assert_eq!(response_to(&get), response.finish()[HEADER_LEN..]);
+    assert_eq!(response_to(&Request::Other(Kind::TEST_SET)), bytes("00000000 0011 0001"));
 }
 
 #[test]
@@ -95,9 +97,9 @@ fn get_bulk_stops_at_the_repetition_count_or_the_end_of_the_mib() {
         .value(&name(&[2, 3, 1, 2, 1]), &"a2".into())
         .value(&name(&[2, 3, 1, 3, 1]), &Value::Gauge(51));
     assert_eq!(
-        answered(&Request::GetBulk { once: 1, times: 2, ranges: ranges.clone() }),
+        response_to(&Request::GetBulk { non_repeaters: 1, repetitions: 2, ranges: ranges.clone() }),
         response.finish()[HEADER_LEN..]
     );
-    let all = answered(&Request::GetBulk { once: 0, times: 65_535, ranges });
+    let all = response_to(&Request::GetBulk { non_repeaters: 0, repetitions: 65_535, ranges });
     assert!(all.len() < 1000, "the response stops at the end of the MIB: {}", all.len());
 }

@@ -2,8 +2,9 @@
 
 use vrrpd_proto::balancer::{ServerTransition, Serving};
 
-use super::trap::{Notification, keepalived_oid, router_id};
-use super::value::{Oid, Value};
+use super::resolve::resolve;
+use super::trap::{Notification, router_id};
+use super::value::{Oid, Value, keepalived_oid};
 use crate::state::StateCache;
 
 /// The value of `virtualServerProtocol` for a virtual server without a protocol.
@@ -18,16 +19,10 @@ const QUORUM: u32 = 22;
 const QUORUM_STATUS: u32 = 23;
 
 /// Returns the trap for a real server or quorum that went up or down.
-pub(super) fn state_change_trap(board: &StateCache, turn: &ServerTransition) -> Option<Notification> {
-    let (server, real) = match &turn.real {
-        Some(real) => board
-            .virtual_servers
-            .index_of_real(&turn.server, real)
-            .map(|(server, real)| (server, Some(real)))?,
-        None => (board.virtual_servers.index_of(&turn.server)?, None),
-    };
-    let server = ServerRow::at(board, server)?;
-    let status = Value::truth(turn.to != Serving::Down);
+pub(super) fn state_change_trap(cache: &StateCache, transition: &ServerTransition) -> Option<Notification> {
+    let (server, real) = cache.virtual_servers.position(transition)?;
+    let server = ServerRow::at(cache, server)?;
+    let status = Value::truth(transition.to != Serving::Down);
     let up = server.column(REAL_SERVERS_UP)?.1;
     match real {
         Some(real) => server.real_server_trap(real, status, up),
@@ -37,16 +32,15 @@ pub(super) fn state_change_trap(board: &StateCache, turn: &ServerTransition) -> 
 
 /// Returns the traps for a shutdown that removes the virtual servers: one for each real server in use, then
 /// one for the quorum.
-pub(super) fn at_shutdown(board: &StateCache) -> Vec<Notification> {
+pub(super) fn at_shutdown(cache: &StateCache) -> Vec<Notification> {
     let mut traps = Vec::new();
-    for (position, (status, reals)) in
-        (0..).map_while(|position| board.virtual_servers.at(position)).enumerate()
-    {
-        let Some(server) = ServerRow::at(board, position) else { continue };
+    let servers = (0..).map_while(|position| cache.virtual_servers.at(position));
+    for (position, (status, reals)) in servers.enumerate() {
+        let Some(server) = ServerRow::at(cache, position) else { continue };
         let alive = reals.iter().enumerate().filter(|(_, real)| real.serving != Serving::Down);
         let mut up = alive.clone().count();
         let uses_sorry_server = status.sorry.is_some() && !status.has_quorum;
-        if board.description().removes_real_servers_at_stop && !uses_sorry_server {
+        if cache.description().removes_real_servers_at_stop && !uses_sorry_server {
             for (real, _) in alive {
                 up -= 1;
                 traps.extend(server.real_server_trap(real, Value::truth(false), Value::gauge(up)));
@@ -59,13 +53,13 @@ pub(super) fn at_shutdown(board: &StateCache) -> Vec<Notification> {
 
 /// One row of `virtualServerTable`.
 struct ServerRow<'b> {
-    board: &'b StateCache,
+    cache: &'b StateCache,
     index: u32,
 }
 
 impl<'b> ServerRow<'b> {
-    fn at(board: &'b StateCache, position: usize) -> Option<Self> {
-        Some(Self { board, index: u32::try_from(position + 1).ok()? })
+    fn at(cache: &'b StateCache, position: usize) -> Option<Self> {
+        Some(Self { cache, index: u32::try_from(position + 1).ok()? })
     }
 
     /// Builds `virtualServerQuorumStateChange`. `up` is the number of real servers that are up.
@@ -107,7 +101,7 @@ impl<'b> ServerRow<'b> {
 
     fn counts_and_router_id(&self, up: Value) -> impl Iterator<Item = (Oid, Value)> {
         let up = (keepalived_oid(&[3, 3, 1, REAL_SERVERS_UP]), up);
-        [Some(up), self.column(REAL_SERVERS_TOTAL), Some(router_id(self.board))].into_iter().flatten()
+        [Some(up), self.column(REAL_SERVERS_TOTAL), Some(router_id(self.cache))].into_iter().flatten()
     }
 
     fn column(&self, column: u32) -> Option<(Oid, Value)> {
@@ -115,6 +109,6 @@ impl<'b> ServerRow<'b> {
     }
 
     fn value(&self, name: &[u32]) -> Option<Value> {
-        self.board.snmp_objects()?.get(&keepalived_oid(name), &|fact| self.board.snmp_value(fact)).ok()
+        self.cache.snmp_objects()?.get(&keepalived_oid(name), &|variable| resolve(self.cache, variable)).ok()
     }
 }

@@ -1,4 +1,4 @@
-//! SNMP object identifiers and typed values.
+//! SNMP object identifiers, the root OIDs of the supported MIBs, and typed values.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -6,6 +6,23 @@ use serde::{Deserialize, Serialize};
 
 /// An object identifier. The ordering of `Vec` is the lexicographic order that SNMP requires.
 pub(crate) type Oid = Vec<u32>;
+
+/// The root OID of KEEPALIVED-MIB, below Debian's enterprise number.
+pub(super) const KEEPALIVED: [u32; 9] = [1, 3, 6, 1, 4, 1, 9586, 100, 5];
+
+/// The root OID of VRRP-MIB (RFC 2787).
+pub(super) const VRRP_V2: [u32; 7] = [1, 3, 6, 1, 2, 1, 68];
+
+/// The root OID of VRRPV3-MIB (RFC 6527).
+pub(super) const VRRP_V3: [u32; 7] = [1, 3, 6, 1, 2, 1, 207];
+
+/// The root OIDs of all MIBs. Each is registered separately.
+pub(super) const MIBS: [&[u32]; 3] = [&KEEPALIVED, &VRRP_V2, &VRRP_V3];
+
+/// Returns the root OID of KEEPALIVED-MIB followed by `rest`.
+pub(super) fn keepalived_oid(rest: &[u32]) -> Oid {
+    [&KEEPALIVED[..], rest].concat()
+}
 
 /// An SNMP value with its SMI type.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,6 +48,11 @@ impl Value {
     /// Creates a `TruthValue` or a similar enumeration: 1 for true, 2 for false.
     pub(super) const fn truth(holds: bool) -> Self {
         Self::Integer(if holds { 1 } else { 2 })
+    }
+
+    /// Creates an SNMP `INTEGER`, saturating at its maximum.
+    pub(super) fn integer(number: impl TryInto<i32>) -> Self {
+        Self::Integer(number.try_into().unwrap_or(i32::MAX))
     }
 
     /// Creates a `Gauge32`, saturating at its maximum.

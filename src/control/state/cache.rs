@@ -5,26 +5,24 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use chrono::DateTime;
-use vrrpd_model::config::MetricNames;
 use vrrpd_model::text::nearest;
 use vrrpd_model::units::{self, Family, master_down};
-use vrrpd_proto::balancer::ServerTransition;
-use vrrpd_proto::engine::{Contribution, InstanceStatus, TakeoverStatus};
+use vrrpd_proto::engine::{Contribution, InstanceStatus};
 use vrrpd_proto::takeover::fence::FenceProblem;
-use vrrpd_proto::vrrp::{self, AdminState, Reason, State};
+use vrrpd_proto::vrrp::{AdminState, Reason, State};
 
 use super::description::{Description, InstanceDescription};
 use super::identity::Identity;
-use super::servers::{self, ServerCache};
+use super::servers::ServerCache;
 use super::updates::{DaemonStatus, GlobalStatus, InstanceTransition, Status, StatusBatch};
 use crate::api::{
-    Address, AdminStatus, ApiError, BfdProblem, Change, Conflict, ErrorBody, Explanation, FenceStatus,
-    Instance, InstanceExplanation, Master, NoLease, Node, PendingService, Reload, SCHEMA, ServerExplanation,
-    Takeover, Timestamp, VirtualServer, Weight,
+    Address, AdminStatus, BfdProblem, Change, Conflict, ErrorBody, Explanation, FenceStatus, Instance,
+    InstanceExplanation, Master, NoLease, Node, PendingService, Reload, SCHEMA, ServerExplanation, Takeover,
+    Timestamp, VirtualServer, WallClock, Weight,
 };
 use crate::snmp::{Links, Objects, Oid};
 
+pub(crate) const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
 /// Number of state changes kept for each instance.
 pub(crate) const MAX_CHANGES: usize = 32;
 /// Limit on the state changes that are deferred until a reload completes: a few for each of thousands of new
@@ -52,8 +50,7 @@ pub struct StateCache {
     pub(crate) links: Links,
     /// Number of state changes, keyed by instance name, new state and reason.
     transitions: BTreeMap<(Arc<str>, &'static str, &'static str), u64>,
-    /// Unix time at which the VRRP process's monotonic clock was zero.
-    unix_at_zero: Duration,
+    clock: WallClock,
 }
 
 impl StateCache {
@@ -97,25 +94,28 @@ impl StateCache {
     /// current configuration, oldest first.
     pub(crate) fn take_deferred(&mut self) -> Vec<InstanceTransition> {
         let mut deferred = std::mem::take(&mut self.deferred);
-        deferred.retain(|changed| self.instance_of(changed).is_some());
+        deferred.retain(|transition| self.instance_of(transition).is_some());
         deferred
     }
 
     /// Returns the instance whose state changed, with its position in the configuration.
-    pub(crate) fn instance_of(&self, changed: &InstanceTransition) -> Option<(usize, &InstanceDescription)> {
+    pub(crate) fn instance_of(
+        &self,
+        transition: &InstanceTransition,
+    ) -> Option<(usize, &InstanceDescription)> {
         let instances = &self.description.instances;
-        let index = match changed.identity {
+        let index = match transition.identity {
             Some(identity) => *self.by_identity.get(&identity)?,
-            None => instances.iter().position(|one| *one.name == *changed.name)?,
+            None => instances.iter().position(|one| *one.name == *transition.name)?,
         };
         Some((index, instances.get(index)?))
     }
 
-    /// Renames the instances in the status batch `slice` to match the cached configuration, and drops those
+    /// Renames the instances in the status batch to match the cached configuration, and drops those
     /// that it lacks. During a reload the VRRP process already runs the new configuration.
-    pub fn use_described_names(&self, slice: &mut StatusBatch) {
-        let mut identities = std::mem::take(&mut slice.identities).into_iter();
-        slice.instances.retain_mut(|(name, ..)| {
+    pub fn use_described_names(&self, batch: &mut StatusBatch) {
+        let mut identities = std::mem::take(&mut batch.identities).into_iter();
+        batch.instances.retain_mut(|(name, ..)| {
             let Some(index) = identities.next().and_then(|identity| self.by_identity.get(&identity)) else {
                 return false;
             };
@@ -145,7 +145,7 @@ impl StateCache {
     pub(crate) fn find_instances(&self, name: &str) -> Option<Vec<(usize, String)>> {
         const MAX_MATCHES: usize = 16;
         let all = self.description.instances.iter().enumerate();
-        let matching = all.filter(|(_, one)| one.name == name || one.group.as_deref() == Some(name));
+        let matching = all.filter(|(_, one)| one.matches(name));
         let found: Vec<_> =
             matching.map(|(index, one)| (index, one.name.clone())).take(MAX_MATCHES + 1).collect();
         (1..=MAX_MATCHES).contains(&found.len()).then_some(found)
@@ -157,8 +157,8 @@ impl StateCache {
     }
 
     /// Stores the status that is not specific to an instance, such as the results of track scripts.
-    pub fn set_global_status(&mut self, overall: GlobalStatus) {
-        self.global = overall;
+    pub fn set_global_status(&mut self, global: GlobalStatus) {
+        self.global = global;
     }
 
     /// Replaces the cached reasons why BFD sessions are not up.
@@ -168,7 +168,7 @@ impl StateCache {
 
     /// Sets the offset used to convert monotonic times to wall-clock times.
     pub fn set_clock(&mut self, unix_at_zero: Duration) {
-        self.unix_at_zero = unix_at_zero;
+        self.clock = WallClock(unix_at_zero);
     }
 
     /// Stores the status of the given instances.
@@ -180,50 +180,37 @@ impl StateCache {
 
     /// Records a state change and returns it for display. Returns `None` if the state is the same as before, or if the change
     /// is deferred until a reload completes.
-    pub fn record_change(&mut self, changed: &InstanceTransition) -> Option<Change> {
-        let Some((_, subject)) = self.instance_of(changed) else {
+    pub fn record_change(&mut self, transition: &InstanceTransition) -> Option<Change> {
+        let Some((_, instance)) = self.instance_of(transition) else {
             if self.deferred.len() < MAX_DEFERRED {
-                self.deferred.push(changed.clone());
+                self.deferred.push(transition.clone());
             }
             return None;
         };
-        let name: Arc<str> = subject.name.as_str().into();
-        let to = state_name(changed.state).to_owned();
-        let at = self.timestamp(changed.at);
-        let before = self.changes.entry(name.clone()).or_default();
-        let from = before.back().map(|last| last.to.clone());
+        let name = instance.name.clone();
+        let to = state_name(transition.state).to_owned();
+        let from = self.last_change(&name).map(|last| last.to.clone());
         if from.as_ref() == Some(&to) {
             // A restarted VRRP process reports the state in which it resumes.
             return None;
         }
-        self.count_changes(changed, 1);
-        let change = Change {
-            at,
-            name: name.to_string(),
-            real_server: None,
-            from,
-            to,
-            reason: changed.reason.code().to_owned(),
-            detail: changed.reason.to_string(),
-        };
-        let before = self.changes.entry(name).or_default();
-        before.push_back(change.clone());
-        if before.len() > MAX_CHANGES {
-            before.pop_front();
+        self.count_changes(transition, 1);
+        let (at, reason) = (self.clock.at(transition.at), transition.reason.code().to_owned());
+        let change =
+            Change { at, name, real_server: None, from, to, reason, detail: transition.reason.to_string() };
+        let history = self.changes.entry(change.name.as_str().into()).or_default();
+        history.push_back(change.clone());
+        if history.len() > MAX_CHANGES {
+            history.pop_front();
         }
         Some(change)
     }
 
-    /// Converts a state change of a real server or quorum to its API form.
-    pub fn server_change(&self, turn: &ServerTransition) -> Change {
-        servers::change(turn, |at| self.timestamp(at))
-    }
-
     /// Adds `times` to the state change counter for this instance, new state and reason, without storing the
     /// change itself.
-    pub fn count_changes(&mut self, changed: &InstanceTransition, times: u64) {
-        let Some((_, subject)) = self.instance_of(changed) else { return };
-        let key = (subject.name.as_str().into(), state_name(changed.state), changed.reason.code());
+    pub fn count_changes(&mut self, transition: &InstanceTransition, times: u64) {
+        let Some((_, instance)) = self.instance_of(transition) else { return };
+        let key = (instance.name.as_str().into(), state_name(transition.state), transition.reason.code());
         *self.transitions.entry(key).or_default() += times;
     }
 
@@ -232,12 +219,10 @@ impl StateCache {
     /// # Errors
     /// Nothing is called `name`.
     pub fn node(&self, name: Option<&str>) -> Result<Node, ErrorBody> {
-        let wanted = |one: &&InstanceDescription| {
-            name.is_none_or(|name| one.name == name || one.group.as_deref() == Some(name))
-        };
-        let instances: Vec<Instance> =
-            self.description.instances.iter().filter(wanted).filter_map(|one| self.instance(one)).collect();
-        let virtual_servers = self.virtual_servers.to_api(name, |at| self.timestamp(at));
+        let wanted =
+            self.description.instances.iter().filter(|one| name.is_none_or(|name| one.matches(name)));
+        let instances: Vec<Instance> = wanted.filter_map(|one| self.instance(one)).collect();
+        let virtual_servers = self.virtual_servers.to_api(name, self.clock);
         if let Some(name) = name
             && instances.is_empty()
             && virtual_servers.is_empty()
@@ -248,7 +233,7 @@ impl StateCache {
             schema: SCHEMA,
             node: self.description.node.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            reload: self.daemon.reload.map(|(at, applied)| Reload { at: self.timestamp(at), applied }),
+            reload: self.daemon.reload.map(|(at, applied)| Reload { at: self.clock.at(at), applied }),
             instances,
             virtual_servers,
             balancing_fault: self.virtual_servers.error().filter(|_| name.is_none()),
@@ -260,45 +245,42 @@ impl StateCache {
     /// # Errors
     /// No instance or virtual server is called `name`.
     pub fn explain(&self, name: &str) -> Result<Explanation, ErrorBody> {
-        let server = || {
-            let why = self.virtual_servers.explain(name, |at| self.timestamp(at))?;
+        if let Some(explanation) = self.explain_instance(name) {
+            return Ok(Explanation::Instance(explanation));
+        }
+        if let Some(why) = self.virtual_servers.explain(name, self.clock) {
             let bfd_problems = self.bfd_problems(|session| is_checked_by(&why.virtual_server, session));
-            Some(ServerExplanation { bfd_problems, ..why })
-        };
-        self.explain_instance(name)
-            .map(Explanation::Instance)
-            .or_else(|refusal| server().map(Explanation::Server).ok_or(refusal))
+            return Ok(Explanation::Server(ServerExplanation { bfd_problems, ..why }));
+        }
+        let members = self.description.instances.iter().filter(|one| one.group.as_deref() == Some(name));
+        let members: Vec<&str> = members.map(|one| one.name.as_str()).collect();
+        let Some(first) = members.first() else { return Err(self.unknown_name(name)) };
+        let message = format!("{name} is a sync group; its instances are {}", members.join(", "));
+        Err(ErrorBody::new("sync_group", message, Some((*first).to_owned())))
     }
 
-    /// Returns the status and recent state changes of an instance.
-    ///
-    /// # Errors
-    /// No instance is called `name`.
-    pub fn explain_instance(&self, name: &str) -> Result<InstanceExplanation, ErrorBody> {
-        let described = self.description.instances.iter().find(|one| one.name == name);
-        let instance = described.and_then(|one| self.instance(one)).ok_or_else(|| {
-            let members = self.description.instances.iter().filter(|one| one.group.as_deref() == Some(name));
-            let members: Vec<&str> = members.map(|one| one.name.as_str()).collect();
-            match &members[..] {
-                [] => self.unknown_name(name),
-                [first, ..] => ErrorBody {
-                    error: ApiError {
-                        code: "sync_group".to_owned(),
-                        message: format!("{name} is a sync group; its instances are {}", members.join(", ")),
-                        did_you_mean: Some((*first).to_owned()),
-                    },
-                },
-            }
-        })?;
+    fn explain_instance(&self, name: &str) -> Option<InstanceExplanation> {
+        let described = self.description.instances.iter().find(|one| one.name == name)?;
         let changes = self.changes.get(name).into_iter().flatten().rev().cloned().collect();
-        let tracked = described.map_or(&[][..], |one| &one.bfd_sessions);
-        let bfd_problems = self.bfd_problems(|session| tracked.iter().any(|name| name == session));
-        Ok(InstanceExplanation { schema: SCHEMA, instance, changes, bfd_problems })
+        let bfd_problems =
+            self.bfd_problems(|session| described.bfd_sessions.iter().any(|one| one == session));
+        Some(InstanceExplanation {
+            schema: SCHEMA,
+            instance: self.instance(described)?,
+            changes,
+            bfd_problems,
+        })
     }
 
     fn bfd_problems(&self, is_tracked: impl Fn(&str) -> bool) -> Vec<BfdProblem<Timestamp>> {
         let tracked = self.bfd_problems.iter().filter(|problem| is_tracked(&problem.session));
-        tracked.map(|problem| problem.with_timestamp(self.timestamp(problem.at))).collect()
+        let convert = |BfdProblem { session, reason, detail, at }| BfdProblem {
+            session,
+            reason,
+            detail,
+            at: self.clock.at(at),
+        };
+        tracked.cloned().map(convert).collect()
     }
 
     fn unknown_name(&self, name: &str) -> ErrorBody {
@@ -307,26 +289,26 @@ impl StateCache {
         let names = names.chain(self.virtual_servers.names());
         let suggestion = nearest(name, names).map(ToOwned::to_owned);
         let message = format!("no instance, sync group or virtual server \"{name}\"");
-        ErrorBody { error: ApiError { code: "unknown_name".to_owned(), message, did_you_mean: suggestion } }
+        ErrorBody::new("unknown_name", message, suggestion)
     }
 
     /// Builds the API form of an instance. Returns `None` until the VRRP process has reported its status.
     fn instance(&self, described: &InstanceDescription) -> Option<Instance> {
         let (status, contributions) = self.statuses.get(described.name.as_str())?;
         let is_master = status.state == State::Master;
-        let master = if is_master {
-            Some(Master { address: status.source, priority: status.priority.get(), is_self: true })
-        } else {
-            let followed = status.master.filter(|_| status.state == State::Backup);
-            followed.map(|(from, priority)| Master {
-                address: Some(from),
-                priority: priority.get(),
-                is_self: false,
-            })
+        let master = |address, priority: units::Priority| Master {
+            address,
+            priority: priority.get(),
+            is_self: is_master,
+        };
+        let master = match status.state {
+            State::Master => Some(master(status.source, status.priority)),
+            State::Backup => status.master.map(|(address, priority)| master(Some(address), priority)),
+            State::Init | State::Fault => None,
         };
         let master_down_interval =
             master_down(status.priority, status.master_interval, described.down_timer_adverts);
-        let maintenance = AdminStatus::of(status, AdminState::Maintenance);
+        let maintenance = admin_status(status, AdminState::Maintenance);
         let abstains = status.takeover.as_ref().is_some_and(|takeover| takeover.abstains);
         let may_take_over = status.state == State::Backup && maintenance.is_none() && !abstains;
         let address = |(address, interface): &(String, Option<String>)| Address {
@@ -336,6 +318,17 @@ impl StateCache {
         };
         let (since, reason) = self.entered(&described.name, status);
         let weight = |one: &Contribution| Weight { tracked: one.tracked.clone(), weight: one.weight };
+        let no_master = status.lacks.is_some() && !is_master && !status.is_preempting;
+        let no_lease = |since, detail| Box::new(NoLease { detail, since: self.clock.at(since), no_master });
+        let fence = |FenceProblem { since, node, detail }| {
+            Box::new(FenceStatus { node, detail, since: self.clock.at(since) })
+        };
+        let conflicts = status.conflicts.iter().map(|(since, conflict)| Conflict {
+            kind: conflict.code().to_owned(),
+            with: conflict.peer(),
+            since: self.clock.at(*since),
+            detail: conflict.to_string(),
+        });
         Some(Instance {
             name: described.name.clone(),
             state: state_name(status.state).to_owned(),
@@ -343,11 +336,7 @@ impl StateCache {
             reason: reason.to_owned(),
             interface: described.interface.clone(),
             vrid: described.vrid,
-            family: match described.family {
-                Family::V4 => "ipv4",
-                Family::V6 => "ipv6",
-            }
-            .to_owned(),
+            family: family_name(described.family).to_owned(),
             group: described.group.clone(),
             priority: status.priority.get(),
             configured_priority: described.priority,
@@ -358,60 +347,34 @@ impl StateCache {
             addresses: described.addresses.iter().map(address).collect(),
             faults: status.faults.iter().map(ToString::to_string).collect(),
             weights: contributions.iter().map(weight).collect(),
-            hold: AdminStatus::of(status, AdminState::Hold),
+            hold: admin_status(status, AdminState::Hold),
             maintenance,
-            conflicts: status.conflicts.iter().map(|(since, what)| self.conflict(*since, *what)).collect(),
+            conflicts: conflicts.collect(),
             waits_for: status.pending.as_ref().map(|pending| {
                 Box::new(PendingService {
                     service: pending.service.clone(),
                     task: pending.task.to_string(),
-                    since: self.timestamp(pending.since),
-                    until: self.timestamp(pending.until),
+                    since: self.clock.at(pending.since),
+                    until: self.clock.at(pending.until),
                 })
             }),
-            takeover: status.takeover.as_ref().map(|takeover| Box::new(self.takeover(takeover))),
+            takeover: status.takeover.as_ref().map(|takeover| Box::new(Takeover::of(takeover, self.clock))),
             needs_lease: status.needs_lease,
-            lacks_lease: status
-                .lacks
-                .as_ref()
-                .map(|(since, why)| self.no_lease(status, *since, why.to_string())),
-            store_fault: status
-                .store_fault
-                .as_ref()
-                .map(|(since, why)| self.no_lease(status, *since, why.clone())),
-            waits_for_fence: status.waits_for_fence.as_ref().map(|remark| self.fence_problem(remark)),
-            fence_fault: status.fence_fault.as_ref().map(|remark| self.fence_problem(remark)),
+            lacks_lease: status.lacks.as_ref().map(|(since, why)| no_lease(*since, why.to_string())),
+            store_fault: status.store_fault.clone().map(|(since, why)| no_lease(since, why)),
+            waits_for_fence: status.waits_for_fence.clone().map(fence),
+            fence_fault: status.fence_fault.clone().map(fence),
             has_hooks: status.has_hooks,
         })
-    }
-
-    /// Converts the status of a `vrrp_takeover` block to its API form, with wall-clock times.
-    pub(crate) fn takeover(&self, status: &TakeoverStatus) -> Takeover {
-        Takeover::of(status, |at| self.timestamp(at))
-    }
-
-    fn no_lease(&self, status: &InstanceStatus, since: units::Instant, detail: String) -> Box<NoLease> {
-        let no_master = status.lacks.is_some() && status.state != State::Master && !status.is_preempting;
-        Box::new(NoLease { detail, since: self.timestamp(since), no_master })
-    }
-
-    fn fence_problem(&self, FenceProblem { since, node, detail }: &FenceProblem) -> Box<FenceStatus> {
-        let (node, detail) = (node.clone(), detail.clone());
-        Box::new(FenceStatus { node, detail, since: self.timestamp(*since) })
-    }
-
-    fn conflict(&self, since: units::Instant, what: vrrp::Conflict) -> Conflict {
-        let (kind, detail) = (what.code().to_owned(), what.to_string());
-        Conflict { kind, with: what.peer(), since: self.timestamp(since), detail }
     }
 
     /// Returns when and why an instance entered its state. The history takes precedence, because a restarted
     /// VRRP process only knows its own start time.
     pub(crate) fn entered(&self, name: &str, status: &InstanceStatus) -> (Timestamp, &str) {
-        let is_the_same =
+        let is_resumed =
             |last: &&Change| status.reason == Reason::Start && last.to == state_name(status.state);
-        let before = self.last_change(name).filter(is_the_same);
-        before.map_or((self.timestamp(status.since), status.reason.code()), |last| (last.at, &last.reason))
+        let before = self.last_change(name).filter(is_resumed);
+        before.map_or((self.clock.at(status.since), status.reason.code()), |last| (last.at, &last.reason))
     }
 
     /// Iterates over the instances in configuration order, skipping those whose status has not been reported
@@ -437,14 +400,13 @@ impl StateCache {
         self.description.objects.as_ref()
     }
 
-    /// Takes the SNMP tables out of the cache, so that their rows can be sorted with data from the cache.
-    pub(crate) fn take_objects(&mut self) -> Option<Objects> {
-        self.description.objects.take()
-    }
-
-    /// Puts the SNMP tables back after sorting.
-    pub(crate) fn put_objects(&mut self, objects: Option<Objects>) {
-        self.description.objects = objects;
+    /// Sorts the SNMP rows that are indexed by ifIndex again if the host's interfaces have changed.
+    pub(crate) fn update_if_indexes(&mut self) {
+        if self.links.refresh()
+            && let Some(objects) = &mut self.description.objects
+        {
+            objects.update_if_indexes(|name| self.links.if_index(name));
+        }
     }
 
     /// Returns the VRRP state of the instance at this index. Unlike the polled status, the state is always
@@ -456,42 +418,14 @@ impl StateCache {
     /// Returns since when an instance has been BACKUP or MASTER without interruption, or `None` if it is
     /// neither.
     pub(crate) fn participating_since(&self, index: usize) -> Option<Timestamp> {
-        let takes_part =
-            |state: &str| state == state_name(State::Backup) || state == state_name(State::Master);
         let name = &self.description.instances.get(index)?.name;
         let changes = self.changes.get(name.as_str())?.iter().rev();
-        changes.take_while(|change| takes_part(&change.to)).last().map(|change| change.at)
-    }
-
-    /// Returns when the daemon loaded the current configuration.
-    pub(crate) fn configured_at(&self) -> DateTime<chrono::Utc> {
-        self.timestamp(self.daemon.configured).0
+        changes.take_while(|change| matches!(&*change.to, "backup" | "master")).last().map(|change| change.at)
     }
 
     /// Returns the OID subtrees to register with the SNMP master agent.
     pub(crate) fn subtrees(&self) -> Vec<Oid> {
         self.snmp_objects().map(Objects::subtrees).unwrap_or_default()
-    }
-
-    /// Whether SNMP traps are enabled.
-    pub(crate) fn has_traps(&self) -> bool {
-        self.description.traps
-    }
-
-    /// Returns the time that has passed since `at`.
-    pub(crate) fn age(&self, at: units::Instant) -> Duration {
-        let unix = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
-        unix.saturating_sub(self.unix(at))
-    }
-
-    /// Returns the status of all virtual servers, and the error if that status is unavailable.
-    pub(crate) fn virtual_server_statuses(&self) -> (Vec<VirtualServer>, Option<String>) {
-        (self.virtual_servers.to_api(None, |at| self.timestamp(at)), self.virtual_servers.error())
-    }
-
-    /// Returns the name of the node.
-    pub(crate) fn name(&self) -> &str {
-        &self.description.node
     }
 
     /// Returns the most recent state change of an instance.
@@ -507,7 +441,9 @@ impl StateCache {
     /// Returns an instance's VRRP state. Its last state change takes precedence, because that arrives before
     /// the polled status reflects it.
     fn reported_state(&self, name: &str) -> Option<State> {
-        let last = self.last_change(name).and_then(|last| state(&last.to));
+        let last = self
+            .last_change(name)
+            .and_then(|last| STATES.into_iter().find(|state| state_name(*state) == last.to));
         last.or_else(|| Some(self.statuses.get(name)?.0.state))
     }
 
@@ -520,10 +456,6 @@ impl StateCache {
         let mut all: Vec<&Change> = self.changes.values().flatten().collect();
         all.sort_by_key(|change| std::cmp::Reverse(change.at));
         all.into_iter().take(limit).cloned().collect()
-    }
-
-    pub(crate) fn metric_names(&self) -> &[MetricNames] {
-        &self.description.metric_names
     }
 
     pub(crate) fn daemon(&self) -> &DaemonStatus {
@@ -539,15 +471,8 @@ impl StateCache {
         self.transitions.iter().map(|((name, to, reason), count)| (&**name, *to, *reason, *count))
     }
 
-    /// Converts a monotonic time to the time since the Unix epoch.
-    pub(crate) fn unix(&self, at: units::Instant) -> Duration {
-        self.unix_at_zero + at.since(units::Instant::ZERO)
-    }
-
-    fn timestamp(&self, at: units::Instant) -> Timestamp {
-        let unix = self.unix(at);
-        let seconds = i64::try_from(unix.as_secs()).unwrap_or(i64::MAX);
-        Timestamp(DateTime::from_timestamp(seconds, unix.subsec_nanos()).unwrap_or_default())
+    pub(crate) fn clock(&self) -> WallClock {
+        self.clock
     }
 }
 
@@ -561,11 +486,28 @@ pub(crate) fn state_name(state: State) -> &'static str {
     }
 }
 
-/// Parses the JSON name of a VRRP state.
-pub(crate) fn state(text: &str) -> Option<State> {
-    [State::Init, State::Backup, State::Master, State::Fault]
-        .into_iter()
-        .find(|state| state_name(*state) == text)
+/// Returns keepalived's number for a VRRP state, as used in SNMP and by Prometheus exporters.
+pub(crate) fn state_number(state: State) -> i32 {
+    match state {
+        State::Init => 0,
+        State::Backup => 1,
+        State::Master => 2,
+        State::Fault => 3,
+    }
+}
+
+/// Returns the name of an address family in JSON and in metric labels.
+pub(crate) fn family_name(family: Family) -> &'static str {
+    if family == Family::V4 { "ipv4" } else { "ipv6" }
+}
+
+/// Returns the instance's administrative state if it is of the given kind: maintenance or switchover hold.
+fn admin_status(status: &InstanceStatus, kind: AdminState) -> Option<Box<AdminStatus>> {
+    let active = status.ordered.as_ref().filter(|active| active.duty == kind)?;
+    let mut admin = AdminStatus::from(&*active.remark);
+    // A switchover hold always ends with a reboot.
+    admin.until_boot |= kind == AdminState::Hold;
+    Some(Box::new(admin))
 }
 
 /// Whether a real server of `server` has a `BFD_CHECK` for `session`.

@@ -84,8 +84,9 @@ impl Description {
     /// Sets whether the node has virtual servers. Needed if the description was built from a configuration
     /// that omits them.
     #[must_use]
-    pub fn with_balancing(self, balances: bool) -> Self {
-        Self { has_virtual_servers: balances, ..self }
+    //=> with_virtual_servers
+    pub fn with_balancing(self, has_virtual_servers: bool) -> Self {
+        Self { has_virtual_servers, ..self }
     }
 
     /// Extracts the non-secret settings from the configuration `model`. `node` is the host name.
@@ -103,7 +104,7 @@ impl Description {
         });
         let node = model.global.router_id.as_deref().unwrap_or(node);
         let bus = &model.global.message_bus;
-        let on_bus = || BusSettings {
+        let bus_settings = || BusSettings {
             name: bus.service_name.clone(),
             root: dbus::root(&model.global.place),
             no_interface: bus.no_interface.clone(),
@@ -118,7 +119,7 @@ impl Description {
             traps: model.global.snmp.traps,
             instance_traps: model.global.snmp.traps && model.global.snmp.vrrp,
             is_always_needed: model.global.always_answers(),
-            message_bus: bus.enabled.then(on_bus),
+            message_bus: bus.enabled.then(bus_settings),
         }
     }
 }
@@ -150,6 +151,11 @@ impl InstanceDescription {
             advertises_on_own_interface: instance.own_interface.is_some(),
             bfd_sessions: instance.track_bfds.iter().map(|tracked| tracked.name.clone()).collect(),
         }
+    }
+
+    /// Whether `name` is the name of the instance or of its sync group.
+    pub(super) fn matches(&self, name: &str) -> bool {
+        self.name == name || self.group.as_deref() == Some(name)
     }
 
     /// Formats an interface name as in `keepalived.data`: `NAME@PARENT` for interfaces that the daemon

@@ -17,32 +17,26 @@ const MAX_BYTES: usize = 256 * 1024;
 const MIN_COMPACT_BYTES: usize = 64 * 1024;
 
 /// Recent state changes of all instances, encoded with postcard, which takes a third of their size in memory.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct History {
     /// The encoded changes, oldest first.
     packed: Vec<u8>,
     /// The number of dropped changes for each instance, state and reason, each stored with one such change as
     /// its key. This keeps the transition counters monotonic.
     dropped: Vec<u8>,
-    /// Length of `packed` that triggers the next compaction.
-    full: usize,
-}
-
-impl Default for History {
-    fn default() -> Self {
-        Self { packed: Vec::new(), dropped: Vec::new(), full: MIN_COMPACT_BYTES }
-    }
+    /// Length of the encoded changes, in bytes, that triggers the next compaction.
+    compact_at: usize,
 }
 
 impl History {
     /// Appends state changes. Returns whether that triggered a compaction, which briefly allocates a lot of
     /// memory.
     pub fn add(&mut self, changes: &[InstanceTransition]) -> bool {
-        changes.iter().for_each(|change| pack(change, &mut self.packed));
-        let is_full = self.packed.len() > self.full;
+        self.packed.extend(pack(changes));
+        let is_full = self.packed.len() > self.compact_at.max(MIN_COMPACT_BYTES);
         if is_full {
             self.compact();
-            self.full = (2 * self.packed.len()).clamp(MIN_COMPACT_BYTES, MAX_BYTES);
+            self.compact_at = (2 * self.packed.len()).min(MAX_BYTES);
         }
         is_full
     }
@@ -66,21 +60,11 @@ impl History {
             names.iter().map(|(identity, name)| (*name, *identity)).collect();
         let update = |change: InstanceTransition| {
             let identity = change.identity.or_else(|| identities.get(&*change.name).copied())?;
-            Some(InstanceTransition {
-                name: (*names.get(&identity)?).into(),
-                identity: Some(identity),
-                ..change
-            })
+            let name = (*names.get(&identity)?).into();
+            Some(InstanceTransition { name, identity: Some(identity), ..change })
         };
-        let (mut packed, mut forgotten) = (Vec::new(), Vec::new());
-        for change in self.changes().filter_map(update) {
-            pack(&change, &mut packed);
-        }
-        for counted in self.dropped().filter_map(|(change, count)| Some((update(change)?, count))) {
-            pack(&counted, &mut forgotten);
-        }
-        self.packed = packed;
-        self.dropped = forgotten;
+        self.packed = pack(self.changes().filter_map(update));
+        self.dropped = pack(self.dropped().filter_map(|(change, count)| Some((update(change)?, count))));
         self.compact();
     }
 
@@ -99,7 +83,9 @@ impl History {
             let key = (change.identity, change.name.clone(), change.state, change.reason.code());
             counts.entry(key).or_insert_with(|| (change.clone(), 0)).1 += more;
         };
-        self.dropped().for_each(|(change, more)| count(&change, more));
+        for (change, more) in self.dropped() {
+            count(&change, more);
+        }
         let (mut per_instance, mut bytes_left, mut kept) = (HashMap::new(), MAX_BYTES / 2, Vec::new());
         for (change, bytes) in changes.into_iter().rev() {
             let seen = per_instance.entry(&change.name).or_insert(0);
@@ -111,20 +97,15 @@ impl History {
                 count(change, 1);
             }
         }
-        let packed = kept.into_iter().rev().flatten().copied().collect();
-        let mut forgotten = Vec::new();
-        counts.values().for_each(|counted| pack(counted, &mut forgotten));
-        forgotten.shrink_to_fit();
-        self.packed = packed;
-        self.dropped = forgotten;
+        self.packed = kept.into_iter().rev().flatten().copied().collect();
+        self.dropped = pack(counts.values());
+        self.dropped.shrink_to_fit();
     }
 }
 
-fn pack(value: &impl Serialize, bytes: &mut Vec<u8>) {
+fn pack(values: impl IntoIterator<Item: Serialize>) -> Vec<u8> {
     // postcard values are self-delimiting, and encoding to memory cannot fail.
-    if let Ok(packed) = postcard::to_stdvec(value) {
-        bytes.extend(packed);
-    }
+    values.into_iter().flat_map(|value| postcard::to_stdvec(&value).unwrap_or_default()).collect()
 }
 
 /// Decodes consecutive values, and returns each with its encoded bytes.
@@ -169,13 +150,15 @@ mod tests {
     fn a_flapping_instance_does_not_evict_the_changes_of_others() {
         let mut history = History::default();
         history.add(&[change("quiet", 1)]);
-        (0..100_000).for_each(|at| _ = history.add(&[change("busy", at)]));
+        for at in 0..100_000 {
+            history.add(&[change("busy", at)]);
+        }
         assert_eq!(times(&history, "quiet"), [1]);
         let busy = times(&history, "busy");
         assert!(busy.len() >= MAX_CHANGES && busy.last() == Some(&99_999), "{busy:?}");
         assert!(busy.is_sorted());
-        let forgotten: u64 = history.dropped().map(|(_, count)| count).sum();
-        assert_eq!(forgotten + busy.len() as u64, 100_000);
+        let dropped: u64 = history.dropped().map(|(_, count)| count).sum();
+        assert_eq!(dropped + busy.len() as u64, 100_000);
         assert_eq!(history.dropped().count(), 2, "one for each state");
         assert!(history.packed.len() < 2 * MIN_COMPACT_BYTES);
     }

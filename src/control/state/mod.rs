@@ -7,12 +7,11 @@ mod identity;
 mod servers;
 mod updates;
 
-pub(crate) use cache::StateCache;
-pub(crate) use cache::state_name;
+pub(crate) use cache::{STATES, StateCache, family_name, state_name, state_number};
 pub use description::Description;
 pub(crate) use description::{BusSettings, InstanceDescription};
 pub use history::History;
 pub use identity::Identity;
-pub(crate) use servers::ServerCache;
 pub use servers::matches_server_name;
+pub(crate) use servers::{ServerCache, server_change};
 pub use updates::{AdvertDelays, CheckStatus, DaemonStatus, GlobalStatus, InstanceTransition, StatusBatch};

@@ -3,14 +3,13 @@
 use std::net::SocketAddr;
 
 use vrrpd_model::config::virtual_server::Forwarding;
-use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::{
     CheckStatus, RealStatus, ServerStatus, ServerTransition, Serving, StatusCursor, StatusItem, StatusPage,
 };
 
 use crate::api::{
     Change, CheckResult, Quorum, RealServer, SCHEMA, ServerExplanation, ServerOverride, SorryServer,
-    Timestamp, VirtualServer,
+    VirtualServer, WallClock,
 };
 
 /// The status of all virtual servers from the last complete poll, and the pages received so far of the next
@@ -39,29 +38,27 @@ struct CachedServer {
 impl ServerCache {
     /// Stores one page of the checker process's status report. Returns the cursor of the next page, or `None`
     /// if the report is complete.
-    pub fn add_part(&mut self, part: StatusPage) -> Option<StatusCursor> {
-        if part.is_first {
-            self.incoming = Poll { servers: Vec::new(), error: part.error };
+    //=> add_page
+    pub fn add_part(&mut self, page: StatusPage) -> Option<StatusCursor> {
+        if page.is_first {
+            self.incoming = Poll { servers: Vec::new(), error: page.error };
         }
-        for piece in part.items {
-            match (piece, self.incoming.servers.last_mut()) {
+        let servers = &mut self.incoming.servers;
+        for item in page.items {
+            match (item, servers.last_mut()) {
                 (StatusItem::Server(status), _) => {
-                    self.incoming.servers.push(CachedServer {
-                        status,
-                        reals: Vec::new(),
-                        changes: Vec::new(),
-                    });
+                    servers.push(CachedServer { status, reals: Vec::new(), changes: Vec::new() });
                 }
-                (StatusItem::Real(real), Some(pool)) => pool.reals.push(real),
-                (StatusItem::Transition(turn), Some(pool)) => pool.changes.push(turn),
+                (StatusItem::Real(real), Some(server)) => server.reals.push(real),
+                (StatusItem::Transition(transition), Some(server)) => server.changes.push(transition),
                 // The page with the virtual server was lost in a process restart.
                 (StatusItem::Real(_) | StatusItem::Transition(_), None) => {}
             }
         }
-        if part.next.is_none() {
+        if page.next.is_none() {
             self.current = std::mem::take(&mut self.incoming);
         }
-        part.next
+        page.next
     }
 
     /// Discards the status because the checker process did not report it.
@@ -76,56 +73,40 @@ impl ServerCache {
 
     /// Returns the virtual server at this index in the configuration, with its real servers.
     pub(crate) fn at(&self, index: usize) -> Option<(&ServerStatus, &[RealStatus])> {
-        self.current.servers.get(index).map(|pool| (&pool.status, &pool.reals[..]))
+        self.current.servers.get(index).map(|server| (&server.status, &server.reals[..]))
     }
 
-    /// Returns the index of the virtual server called `name`.
-    pub(crate) fn index_of(&self, name: &str) -> Option<usize> {
-        self.current.servers.iter().position(|pool| pool.status.name == name)
-    }
-
-    /// Returns the indexes of a virtual server and its real server. The IPv4 and IPv6 services of a fwmark
-    /// share one name.
-    pub(crate) fn index_of_real(&self, server: &str, real: &str) -> Option<(usize, usize)> {
-        let mut named =
-            self.current.servers.iter().enumerate().filter(|(_, pool)| pool.status.name == server);
-        named.find_map(|(index, pool)| Some((index, pool.reals.iter().position(|one| one.name == real)?)))
-    }
-
-    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
-        self.current.servers.iter().map(|pool| &*pool.status.name)
-    }
-
-    /// Returns the API form of all virtual servers, or of those that match `name`.
-    pub(crate) fn to_api(
-        &self,
-        name: Option<&str>,
-        time: impl Fn(Instant) -> Timestamp,
-    ) -> Vec<VirtualServer> {
-        self.matching(name).map(|pool| pool.to_api(&time)).collect()
-    }
-
-    /// Returns the status and recent changes of the first virtual server that matches `name`.
-    pub(crate) fn explain(
-        &self,
-        name: &str,
-        time: impl Fn(Instant) -> Timestamp,
-    ) -> Option<ServerExplanation> {
-        let pool = self.matching(Some(name)).next()?;
-        let changes = pool.changes.iter().rev().map(|turn| change(turn, &time)).collect();
-        Some(ServerExplanation {
-            schema: SCHEMA,
-            virtual_server: pool.to_api(&time),
-            changes,
-            bfd_problems: Vec::new(),
+    /// Returns the index of the virtual server that a state change concerns, and that of its real server, if any.
+    /// The IPv4 and IPv6 services of a fwmark share one name.
+    pub(crate) fn position(&self, transition: &ServerTransition) -> Option<(usize, Option<usize>)> {
+        let servers = self.current.servers.iter().enumerate();
+        servers.filter(|(_, server)| server.status.name == transition.server).find_map(|(index, server)| {
+            let Some(name) = &transition.real else { return Some((index, None)) };
+            Some((index, Some(server.reals.iter().position(|real| real.name == *name)?)))
         })
     }
 
-    fn matching<'p>(&'p self, name: Option<&'p str>) -> impl Iterator<Item = &'p CachedServer> {
-        self.current
-            .servers
-            .iter()
-            .filter(move |pool| name.is_none_or(|name| matches_server_name(&pool.status.name, name)))
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.current.servers.iter().map(|server| &*server.status.name)
+    }
+
+    /// Returns the API form of all virtual servers, or of those that match `name`.
+    pub(crate) fn to_api(&self, name: Option<&str>, clock: WallClock) -> Vec<VirtualServer> {
+        self.matching(name).map(|server| server.to_api(clock)).collect()
+    }
+
+    /// Returns the status and recent changes of the first virtual server that matches `name`.
+    pub(crate) fn explain(&self, name: &str, clock: WallClock) -> Option<ServerExplanation> {
+        let server = self.matching(Some(name)).next()?;
+        let changes =
+            server.changes.iter().rev().map(|transition| server_change(transition, clock)).collect();
+        let virtual_server = server.to_api(clock);
+        Some(ServerExplanation { schema: SCHEMA, virtual_server, changes, bfd_problems: Vec::new() })
+    }
+
+    fn matching<'s>(&'s self, name: Option<&'s str>) -> impl Iterator<Item = &'s CachedServer> {
+        let servers = self.current.servers.iter();
+        servers.filter(move |server| name.is_none_or(|name| matches_server_name(&server.status.name, name)))
     }
 }
 
@@ -136,45 +117,43 @@ pub fn matches_server_name(own: &str, name: &str) -> bool {
         let (address, protocol) = name.rsplit_once('/').unwrap_or((name, ""));
         Some((address.parse::<SocketAddr>().ok()?, protocol.to_ascii_lowercase()))
     };
-    let is_same = |(own, protocol), (name, given): (SocketAddr, String)| {
-        own == name && (given.is_empty() || given == protocol)
-    };
-    own == name || parts(own).zip(parts(name)).is_some_and(|(own, name)| is_same(own, name))
+    let Some((address, protocol)) = parts(name) else { return own == name };
+    parts(own).is_some_and(|own| own.0 == address && (protocol.is_empty() || own.1 == protocol))
 }
 
 /// Converts a state change of a real server or quorum to its API form.
-pub(crate) fn change(turn: &ServerTransition, time: impl Fn(Instant) -> Timestamp) -> Change {
+pub(crate) fn server_change(transition: &ServerTransition, clock: WallClock) -> Change {
     Change {
-        at: time(turn.at),
-        name: turn.server.clone(),
-        real_server: turn.real.clone(),
-        from: Some(turn.from.as_str().to_owned()),
-        to: turn.to.as_str().to_owned(),
-        reason: turn.cause.as_str().to_owned(),
-        detail: turn.detail.clone(),
+        at: clock.at(transition.at),
+        name: transition.server.clone(),
+        real_server: transition.real.clone(),
+        from: Some(transition.from.as_str().to_owned()),
+        to: transition.to.as_str().to_owned(),
+        reason: transition.cause.as_str().to_owned(),
+        detail: transition.detail.clone(),
     }
 }
 
 impl CachedServer {
-    fn to_api(&self, time: &impl Fn(Instant) -> Timestamp) -> VirtualServer {
+    fn to_api(&self, clock: WallClock) -> VirtualServer {
         let ServerStatus { has_quorum, weight, quorum, hysteresis, .. } = self.status;
         let sorry = self.status.sorry.clone();
         VirtualServer {
             name: self.status.name.clone(),
             state: if has_quorum && !self.status.is_missing { "up" } else { "down" }.to_owned(),
-            since: time(self.status.since),
+            since: clock.at(self.status.since),
             scheduler: self.status.scheduler.clone(),
             forwarding: forwarding_name(self.status.forwarding),
             quorum: Quorum { reached: has_quorum, weight, needed: quorum, hysteresis },
             suspended: self.status.is_suspended,
             sorry_server: sorry.map(|(address, used)| SorryServer { address, used }),
             ipvs_error: self.status.ipvs_error.clone(),
-            real_servers: self.reals.iter().map(|real| real_to_api(real, time)).collect(),
+            real_servers: self.reals.iter().map(|real| real_to_api(real, clock)).collect(),
         }
     }
 }
 
-fn real_to_api(real: &RealStatus, time: &impl Fn(Instant) -> Timestamp) -> RealServer {
+fn real_to_api(real: &RealStatus, clock: WallClock) -> RealServer {
     let has_failed = real.checks.iter().any(|check| !check.is_up && check.last.is_some());
     let state = match (real.serving, has_failed) {
         (Serving::Up | Serving::Drained, _) if real.is_missing => "missing",
@@ -188,22 +167,22 @@ fn real_to_api(real: &RealStatus, time: &impl Fn(Instant) -> Timestamp) -> RealS
         order: order.task.to_string(),
         by: order.by.clone(),
         reason: order.reason.clone(),
-        since: time(order.since),
-        until: order.until.map(time),
+        since: clock.at(order.since),
+        until: order.until.map(|at| clock.at(at)),
     });
     RealServer {
         address: real.name.clone(),
         state: state.to_owned(),
-        since: time(real.since),
+        since: clock.at(real.since),
         weight: real.weight,
         configured_weight: real.configured,
         forwarding: forwarding_name(real.forwarding),
         order,
-        checks: real.checks.iter().map(|check| check_to_api(check, time)).collect(),
+        checks: real.checks.iter().map(|check| check_to_api(check, clock)).collect(),
     }
 }
 
-fn check_to_api(check: &CheckStatus, time: &impl Fn(Instant) -> Timestamp) -> CheckResult {
+fn check_to_api(check: &CheckStatus, clock: WallClock) -> CheckResult {
     let last = check.last.as_ref();
     let result = match last.map(|last| last.passed) {
         None => "waiting",
@@ -217,7 +196,7 @@ fn check_to_api(check: &CheckStatus, time: &impl Fn(Instant) -> Timestamp) -> Ch
         up: check.is_up,
         unproven: check.is_unproven,
         result: result.to_owned(),
-        at: last.and_then(|last| last.at).map(time),
+        at: last.and_then(|last| last.at).map(|at| clock.at(at)),
         detail: last.map_or_else(String::new, |last| last.reason.clone()),
     }
 }

@@ -5,18 +5,14 @@ use vrrpd_proto::balancer::{Cause, LastResult, Serving};
 
 use super::*;
 use crate::api::Node;
+use crate::test_support::at;
 use crate::text::{self, virtual_servers};
 
-fn at(seconds: u64) -> Instant {
-    Instant::from_nanos(seconds * 1_000_000_000)
-}
+/// A clock whose monotonic time starts at the Unix epoch.
+const CLOCK: WallClock = WallClock(std::time::Duration::ZERO);
 
-fn time(at: Instant) -> Timestamp {
-    Timestamp(DateTime::from_timestamp_nanos(i64::try_from(at.as_nanos()).unwrap()))
-}
-
-fn real(name: &str, is_up: bool, words: &str) -> StatusItem {
-    let last = LastResult { at: Some(at(1000)), passed: Some(is_up), reason: words.to_owned() };
+fn real(name: &str, is_up: bool, reason: &str) -> StatusItem {
+    let last = LastResult { at: Some(at(1000)), passed: Some(is_up), reason: reason.to_owned() };
     let check = CheckStatus {
         keyword: "TCP_CHECK".to_owned(),
         target: name.to_owned(),
@@ -59,40 +55,40 @@ fn server(name: &str, has_quorum: bool) -> StatusItem {
     })
 }
 
-fn pools(pieces: Vec<StatusItem>) -> ServerCache {
-    let mut pools = ServerCache::default();
-    assert_eq!(pools.add_part(StatusPage { is_first: true, items: pieces, ..StatusPage::default() }), None);
-    pools
+fn servers(items: Vec<StatusItem>) -> ServerCache {
+    let mut servers = ServerCache::default();
+    assert_eq!(servers.add_part(StatusPage { is_first: true, items, ..StatusPage::default() }), None);
+    servers
 }
 
-fn node(pools: &ServerCache, name: Option<&str>) -> Node {
+fn node(servers: &ServerCache, name: Option<&str>) -> Node {
     Node {
         schema: SCHEMA,
         node: "node1".to_owned(),
         version: "0".to_owned(),
         reload: None,
         instances: Vec::new(),
-        virtual_servers: pools.to_api(name, time),
-        balancing_fault: pools.error(),
+        virtual_servers: servers.to_api(name, CLOCK),
+        balancing_fault: servers.error(),
     }
 }
 
 fn now() -> DateTime<Utc> {
-    time(at(1000)).0 + TimeDelta::seconds(3)
+    CLOCK.at(at(1000)).0 + TimeDelta::seconds(3)
 }
 
 const NAMES: [&str; 4] = ["10.0.0.100:80/tcp", "[fd00::1]:80/udp", "fwmark:3", "group:web"];
 
 #[test]
 fn the_table_shows_real_servers_and_check_results() {
-    let pools = pools(vec![
+    let servers = servers(vec![
         server("10.0.0.100:80/tcp", true),
         real("10.0.0.5:80", true, ""),
         real("10.0.0.6:80", false, "connection refused"),
         server("fwmark:3", false),
         real("10.0.0.7:0", false, "no answer \x1b[2J"),
     ]);
-    insta::assert_snapshot!(text::table(&node(&pools, None), now()), @r"
+    insta::assert_snapshot!(text::table(&node(&servers, None), now()), @r"
     VIRTUAL SERVER     STATE  SINCE     WEIGHT
     10.0.0.100:80/tcp  UP     00:08:23  1 of 1  rr nat, sorry server 10.0.0.9:80 not in use
       10.0.0.5:80      UP     00:01:43  1       TCP_CHECK 10.0.0.5:80: passed, 3 s ago
@@ -104,7 +100,7 @@ fn the_table_shows_real_servers_and_check_results() {
 
 #[test]
 fn names_match_in_any_notation() {
-    let pools = pools(NAMES.iter().map(|name| server(name, true)).collect());
+    let servers = servers(NAMES.iter().map(|name| server(name, true)).collect());
     for (query, found) in [
         ("10.0.0.100:80/tcp", Some(0)),
         ("10.0.0.100:80/TCP", Some(0)),
@@ -115,15 +111,15 @@ fn names_match_in_any_notation() {
         ("group:web", Some(3)),
         ("web", None),
     ] {
-        let shown = pools.to_api(Some(query), time);
+        let shown = servers.to_api(Some(query), CLOCK);
         let names: Vec<&str> = shown.iter().map(|server| &*server.name).collect();
-        assert_eq!(names, found.map(|place: usize| NAMES[place]).into_iter().collect::<Vec<_>>(), "{query}");
+        assert_eq!(names, found.map(|index: usize| NAMES[index]).into_iter().collect::<Vec<_>>(), "{query}");
     }
 }
 
 #[test]
 fn the_check_line_lists_lost_quorum_first_and_stays_short() {
-    let check = |pieces| text::check(&node(&pools(pieces), None), &[]);
+    let check = |items| text::check(&node(&servers(items), None), &[]);
     let fine = check(vec![server("fwmark:3", true), real("10.0.0.5:80", true, "")]);
     assert_eq!(
         fine,
@@ -142,7 +138,7 @@ fn the_check_line_lists_lost_quorum_first_and_stays_short() {
 
 #[test]
 fn why_explains_the_state_of_a_virtual_server() {
-    let turn = |real: Option<&str>, cause, detail: &str| {
+    let transition = |real: Option<&str>, cause, detail: &str| {
         StatusItem::Transition(ServerTransition {
             at: at(900),
             server: "fwmark:3".to_owned(),
@@ -153,18 +149,17 @@ fn why_explains_the_state_of_a_virtual_server() {
             detail: detail.to_owned(),
         })
     };
-    let pools = pools(vec![
+    let servers = servers(vec![
         server("fwmark:3", false),
         real("10.0.0.7:80", false, "connection refused"),
-        turn(Some("10.0.0.7:80"), Cause::Check, "TCP_CHECK 10.0.0.7:80: connection refused"),
-        turn(None, Cause::Quorum, "weight 0 is up, quorum 1"),
+        transition(Some("10.0.0.7:80"), Cause::Check, "TCP_CHECK 10.0.0.7:80: connection refused"),
+        transition(None, Cause::Quorum, "weight 0 is up, quorum 1"),
     ]);
-    let why = pools.explain("fwmark:3", time).unwrap();
+    let why = servers.explain("fwmark:3", CLOCK).unwrap();
     let shown = text::explained(&crate::api::Explanation::Server(why), now());
     // Mask the times, which depend on the local time zone.
-    let shown = [500, 900]
-        .iter()
-        .fold(shown, |shown, second| shown.replace(&text::local_time(&time(at(*second)).0), "X"));
+    let shown =
+        [500, 900].iter().fold(shown, |shown, second| shown.replace(&CLOCK.at(at(*second)).to_string(), "X"));
     insta::assert_snapshot!(shown, @r"
     fwmark:3 is DOWN since X: real servers with weight 0 are up, its quorum is 1.
     The sorry server 10.0.0.9:80 gets all of its traffic.
@@ -176,21 +171,21 @@ fn why_explains_the_state_of_a_virtual_server() {
 
 #[test]
 fn an_interrupted_poll_is_not_mixed_with_the_next() {
-    let mut pools = ServerCache::default();
+    let mut servers = ServerCache::default();
     let next = Some(StatusCursor::default());
-    let part = |is_first, pieces, next| StatusPage { is_first, items: pieces, next, ..StatusPage::default() };
-    pools.add_part(part(true, vec![server("fwmark:1", true)], next));
-    assert!(pools.to_api(None, time).is_empty(), "there is more to come");
-    pools.add_part(part(true, vec![server("fwmark:2", true)], next));
-    pools.add_part(part(false, vec![real("10.0.0.7:80", true, "")], None));
-    let [only] = &pools.to_api(None, time)[..] else { panic!("one virtual server") };
+    let page = |is_first, items, next| StatusPage { is_first, items, next, ..StatusPage::default() };
+    servers.add_part(page(true, vec![server("fwmark:1", true)], next));
+    assert!(servers.to_api(None, CLOCK).is_empty(), "there is more to come");
+    servers.add_part(page(true, vec![server("fwmark:2", true)], next));
+    servers.add_part(page(false, vec![real("10.0.0.7:80", true, "")], None));
+    let [only] = &servers.to_api(None, CLOCK)[..] else { panic!("one virtual server") };
     assert_eq!((&*only.name, only.real_servers.len()), ("fwmark:2", 1));
-    pools.set_error("no response");
-    assert_eq!(pools.error().as_deref(), Some("no response"));
+    servers.set_error("no response");
+    assert_eq!(servers.error().as_deref(), Some("no response"));
 }
 
 #[test]
-fn entries_that_the_kernel_lacks_are_warnings() {
+fn entries_missing_from_the_ipvs_table_are_warnings() {
     let (StatusItem::Server(up), StatusItem::Real(passing)) =
         (server("fwmark:3", true), real("10.0.0.5:80", true, ""))
     else {
@@ -198,15 +193,16 @@ fn entries_that_the_kernel_lacks_are_warnings() {
     };
     let rejected =
         ServerStatus { is_missing: true, ipvs_error: Some("no scheduler".to_owned()), ..up.clone() };
-    let without_service = node(&pools(vec![StatusItem::Server(rejected)]), None);
-    let check = virtual_servers::check(&without_service);
-    assert_eq!((check.worst, check.problems), (1, vec!["fwmark:3: no scheduler".to_owned()]));
+    let without_service = node(&servers(vec![StatusItem::Server(rejected)]), None);
+    assert_eq!(virtual_servers::problems(&without_service), [(1, "fwmark:3: no scheduler".to_owned())]);
     assert_eq!(without_service.virtual_servers[0].state, "down");
 
     let missing = RealStatus { is_missing: true, weight: None, ..passing };
-    let check =
-        virtual_servers::check(&node(&pools(vec![StatusItem::Server(up), StatusItem::Real(missing)]), None));
-    assert_eq!((check.worst, check.problems), (1, vec!["10.0.0.5:80 of fwmark:3 is missing".to_owned()]));
+    let problems = virtual_servers::problems(&node(
+        &servers(vec![StatusItem::Server(up), StatusItem::Real(missing)]),
+        None,
+    ));
+    assert_eq!(problems, [(1, "10.0.0.5:80 of fwmark:3 is missing".to_owned())]);
 }
 
 #[test]
@@ -216,16 +212,16 @@ fn why_shows_the_bfd_problems_of_sessions_that_a_real_server_checks() {
     };
     checked.checks[0].keyword = "BFD_CHECK".to_owned();
     checked.checks[0].target = "backend".to_owned();
-    let mut board = crate::state::StateCache::default();
-    board.virtual_servers = pools(vec![server("fwmark:3", false), StatusItem::Real(checked)]);
+    let mut cache = crate::state::StateCache::default();
+    cache.virtual_servers = servers(vec![server("fwmark:3", false), StatusItem::Real(checked)]);
     let problem = |session: &str| crate::BfdProblem {
         session: session.to_owned(),
         reason: "ttl".to_owned(),
         detail: "the TTL is too low".to_owned(),
         at: at(1000),
     };
-    board.set_bfd_problems(vec![problem("uplink"), problem("backend")]);
-    let why = board.explain("fwmark:3").unwrap();
+    cache.set_bfd_problems(vec![problem("uplink"), problem("backend")]);
+    let why = cache.explain("fwmark:3").unwrap();
     let text = text::explained(&why, now());
     assert!(text.contains("BFD session backend at ") && !text.contains("uplink"), "{text}");
     let expected = serde_json::json!([

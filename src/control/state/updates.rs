@@ -127,9 +127,9 @@ mod tests {
     #[test]
     fn a_delay_is_counted_in_the_first_bucket_that_fits() {
         let mut delays = AdvertDelays::default();
-        [0, 500, 501, 2_000, 900_000, 1_000_001]
-            .into_iter()
-            .for_each(|micros| delays.count(Duration::from_micros(micros), 1));
+        for micros in [0, 500, 501, 2_000, 900_000, 1_000_001] {
+            delays.count(Duration::from_micros(micros), 1);
+        }
         assert_eq!((delays.counts, delays.beyond), ([2, 2, 0, 0, 1], 1));
         assert_eq!(delays.sum, Duration::from_micros(1_903_002));
     }

@@ -1,24 +1,19 @@
 //! Formats administrative states: maintenance, the hold after a switchover, and unmanaged services.
 
-use chrono::{Local, Utc};
+use chrono::Utc;
 
 use super::format::escape;
 use crate::api::{AdminStatus, Instance, Timestamp};
 
 /// Formats an administrative state, such as "`what` since 12:00, by alice, until 13:00".
 pub(crate) fn describe(state: &AdminStatus, what: &str) -> String {
-    let mut text = format!("{what} since {}, by {}", clock(&state.since), escape(&state.by));
-    if let Some(until) = &state.until {
-        text.push_str(&format!(", until {}", clock(until)));
-    }
-    if !state.reason.is_empty() {
-        text.push_str(&format!(": {}", escape(&state.reason)));
-    }
-    text
+    let until = state.until.map_or(String::new(), |until| format!(", until {}", clock(until)));
+    let reason = if state.reason.is_empty() { String::new() } else { format!(": {}", escape(&state.reason)) };
+    format!("{what} since {}, by {}{until}{reason}", clock(state.since), escape(&state.by))
 }
 
-/// Returns short remarks on the maintenance and switchover hold of an instance.
-pub(crate) fn remarks(instance: &Instance) -> Vec<String> {
+/// Returns short notes on the maintenance and switchover hold of an instance.
+pub(crate) fn notes(instance: &Instance) -> Vec<String> {
     let maintenance = instance.maintenance.as_ref().map(|one| describe(one, "in maintenance"));
     let hold = instance.hold.as_ref().map(|one| describe(one, "held after a switchover"));
     maintenance.into_iter().chain(hold).collect()
@@ -48,8 +43,7 @@ pub(crate) fn sentences(instance: &Instance) -> String {
 }
 
 /// Formats a local time, with the date unless it is today.
-fn clock(at: &Timestamp) -> String {
-    let (at, today) = (at.0.with_timezone(&Local), Utc::now().with_timezone(&Local).date_naive());
-    let form = if at.date_naive() == today { "%H:%M" } else { "%Y-%m-%d %H:%M" };
-    at.format(form).to_string()
+fn clock(at: Timestamp) -> String {
+    let is_today = at.local("%F") == Timestamp(Utc::now()).local("%F");
+    at.local(if is_today { "%H:%M" } else { "%Y-%m-%d %H:%M" })
 }

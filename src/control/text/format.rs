@@ -1,23 +1,23 @@
 //! Formatting helpers shared by the text outputs.
 
-use std::fmt::Write;
-
-use chrono::{DateTime, Local, TimeDelta, Utc};
+use chrono::TimeDelta;
 
 use crate::api::{BfdProblem, Change, Timestamp};
 
-/// Aligns rows in columns, each as wide as its widest cell. Lines have no trailing spaces.
-pub(crate) fn columns<const N: usize>(rows: &[[String; N]]) -> String {
-    let widths: Vec<usize> =
-        (0..N).map(|column| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0)).collect();
-    let mut text = String::new();
-    for row in rows {
-        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}  "));
-        let line: String = cells.collect();
-        text.push_str(line.trim_end());
-        text.push('\n');
-    }
-    text
+/// Exit statuses of a monitoring plugin.
+pub(super) const WARNING: u8 = 1;
+pub(super) const CRITICAL: u8 = 2;
+
+/// Aligns a header and rows in columns, each as wide as its widest cell. Lines have no trailing spaces.
+pub(crate) fn columns<const N: usize>(header: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
+    let rows: Vec<_> = std::iter::once(header.map(str::to_owned)).chain(rows).collect();
+    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
+    let widths: Vec<usize> = (0..N).map(width).collect();
+    let line = |row: &[String; N]| {
+        let cells: String = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}  ")).collect();
+        format!("{}\n", cells.trim_end())
+    };
+    rows.iter().map(line).collect()
 }
 
 /// Formats a state change as one line.
@@ -25,24 +25,18 @@ pub fn change(change: &Change) -> String {
     let Change { at, name, real_server, from, to, reason, detail } = change;
     let real = real_server.as_ref().map_or(String::new(), |real| format!("  {}", escape(real)));
     let from = from.as_ref().map_or(String::new(), |from| format!("{} -> ", from.to_ascii_uppercase()));
-    let line = format!(
-        "{}  {}{real}  {from}{}  {reason}  {}",
-        local_time(&at.0),
-        escape(name),
-        to.to_ascii_uppercase(),
-        escape(detail)
-    );
-    line.trim_end().to_owned()
+    let (name, to, detail) = (escape(name), to.to_ascii_uppercase(), escape(detail));
+    format!("{at}  {name}{real}  {from}{to}  {reason}  {detail}").trim_end().to_owned()
 }
 
-/// Formats one line for each BFD problem.
-pub(crate) fn bfd_problems(problems: &[BfdProblem<Timestamp>]) -> String {
-    let mut text = String::new();
-    for BfdProblem { session, detail, at, .. } in problems {
-        let _ =
-            writeln!(text, "BFD session {} at {}: {}.", escape(session), local_time(&at.0), escape(detail));
-    }
-    text
+/// Formats one indented line for each state change.
+pub(super) fn history(changes: &[Change]) -> String {
+    changes.iter().map(|one| format!("  {}\n", change(one))).collect()
+}
+
+/// Formats a BFD problem as a line, including the newline.
+pub(super) fn bfd_problem(BfdProblem { session, detail, at, .. }: &BfdProblem<Timestamp>) -> String {
+    format!("BFD session {} at {at}: {}.\n", escape(session), escape(detail))
 }
 
 /// Escapes control characters, so that untrusted text cannot move the cursor or change the terminal's
@@ -52,11 +46,6 @@ pub fn escape(text: &str) -> String {
         if character.is_control() { character.escape_default().to_string() } else { character.to_string() }
     };
     text.chars().map(shown).collect()
-}
-
-/// Formats a time in the local time zone, to the millisecond.
-pub(crate) fn local_time(at: &DateTime<Utc>) -> String {
-    at.with_timezone(&Local).format("%Y-%m-%d %H:%M:%S%.3f").to_string()
 }
 
 /// Formats a duration as `3d 04:12` or `00:00:41`.

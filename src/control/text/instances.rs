@@ -1,31 +1,24 @@
 //! Formats instances for `vrrpd status`, `vrrpd why` and `vrrpd status --check`.
 
-use std::fmt::Write;
-
 use chrono::{DateTime, Utc};
 use vrrpd_proto::engine::Tracked;
 
-use super::format::{self, bfd_problems, columns, duration, escape, local_time};
+use super::format::{CRITICAL, WARNING, bfd_problem, columns, duration, escape, history};
 use super::{admin, services, virtual_servers};
 use crate::api::{
-    Conflict, Explanation, FenceStatus, Instance, InstanceExplanation, NoLease, Node, PendingService,
+    Conflict, Explanation, FenceStatus, Instance, InstanceExplanation, NoLease, Node, PendingService, Weight,
 };
 
 /// Formats the output of `vrrpd status`: the tables of instances, services and virtual servers.
 pub fn table(node: &Node, now: DateTime<Utc>) -> String {
-    let balancing = virtual_servers::table(node, now);
-    if node.instances.is_empty() && !balancing.is_empty() {
-        return balancing;
+    let servers = virtual_servers::table(node, now);
+    if node.instances.is_empty() && !servers.is_empty() {
+        return servers;
     }
-    let between = if balancing.is_empty() { "" } else { "\n" };
-    instances(node, now) + &services::table(&node.instances) + between + &balancing
-}
-
-fn instances(node: &Node, now: DateTime<Utc>) -> String {
-    const HEAD: [&str; 9] =
-        ["NAME", "STATE", "SINCE", "PRIORITY", "MASTER", "ADDRESS", "INTERFACE", "VRID", ""];
-    let rows = node.instances.iter().map(|instance| row(instance, now));
-    columns(&std::iter::once(HEAD.map(ToOwned::to_owned)).chain(rows).collect::<Vec<_>>())
+    let separator = if servers.is_empty() { "" } else { "\n" };
+    let header = ["NAME", "STATE", "SINCE", "PRIORITY", "MASTER", "ADDRESS", "INTERFACE", "VRID", ""];
+    let instances = columns(header, node.instances.iter().map(|instance| row(instance, now)));
+    instances + &services::table(&node.instances) + separator + &servers
 }
 
 fn row(instance: &Instance, now: DateTime<Utc>) -> [String; 9] {
@@ -48,7 +41,7 @@ fn row(instance: &Instance, now: DateTime<Utc>) -> [String; 9] {
         address,
         instance.interface.as_deref().map_or("-".to_owned(), escape),
         instance.vrid.to_string(),
-        remark(instance),
+        notes(instance),
     ]
 }
 
@@ -68,7 +61,7 @@ pub(crate) fn priority(instance: &Instance) -> String {
 
 /// Summarizes an instance's problems: faults, negative weights, administrative states, conflicts, and what it
 /// is waiting for.
-pub(crate) fn remark(instance: &Instance) -> String {
+pub(crate) fn notes(instance: &Instance) -> String {
     let lowered = instance.weights.iter().filter(|weight| weight.weight < 0);
     let lowered = lowered.map(|weight| format!("{}: {}", tracked(&weight.tracked), weight.weight));
     let faults = instance.faults.iter().map(|fault| escape(fault));
@@ -78,15 +71,15 @@ pub(crate) fn remark(instance: &Instance) -> String {
     let lease = instance.lacks_lease.as_ref();
     let phrase = if instance.state == "master" { "serves without" } else { "waits for" };
     let lease = lease.map(|one| format!("{phrase} its lease: {}", escape(&one.detail)));
-    let store = standby_etcd_error(instance).map(|one| format!("{STORE}: {}", escape(&one.detail)));
+    let etcd = standby_etcd_error(instance).map(|one| format!("{ETCD_UNREACHABLE}: {}", escape(&one.detail)));
     let fences = instance.waits_for_fence.iter().map(|one| format!("waits for {}", fence(one)));
     let fences = fences.chain(instance.fence_fault.iter().map(|one| format!("fence {}", fence(one))));
-    let lasting = admin::remarks(instance).into_iter().chain(fences).chain(service).chain(lease);
-    let lasting = lasting.chain(store).chain(conflicts).chain(services::remarks(instance));
-    faults.chain(lowered).chain(lasting).collect::<Vec<_>>().join(", ")
+    let others = admin::notes(instance).into_iter().chain(fences).chain(service).chain(lease);
+    let others = others.chain(etcd).chain(conflicts).chain(services::notes(instance));
+    faults.chain(lowered).chain(others).collect::<Vec<_>>().join(", ")
 }
 
-const STORE: &str = "the store of its lease does not answer";
+const ETCD_UNREACHABLE: &str = "the store of its lease does not answer";
 
 /// Returns the etcd error of an instance that is not yet trying to acquire its etcd lease.
 fn standby_etcd_error(instance: &Instance) -> Option<&NoLease> {
@@ -116,100 +109,72 @@ pub fn explained(explained: &Explanation, now: DateTime<Utc>) -> String {
 }
 
 /// Describes the state of an instance in sentences, followed by its recent state changes.
-pub(crate) fn why(why: &InstanceExplanation) -> String {
+fn why(why: &InstanceExplanation) -> String {
     let InstanceExplanation { instance, changes, .. } = why;
-    let mut text = format!(
-        "{} is {} since {}",
-        escape(&instance.name),
-        instance.state.to_ascii_uppercase(),
-        local_time(&instance.since.0)
-    );
-    let because = changes
+    let (name, state) = (escape(&instance.name), instance.state.to_ascii_uppercase());
+    let reason = changes
         .first()
-        .map_or_else(|| sentence(&instance.reason, ""), |last| sentence(&last.reason, &last.detail));
-    let _ = writeln!(text, "{because}.");
+        .map_or_else(|| reason_text(&instance.reason, ""), |last| reason_text(&last.reason, &last.detail));
+    let mut text = format!("{name} is {state} since {}: {reason}.\n", instance.since);
     if !instance.faults.is_empty() {
-        let _ = writeln!(text, "What keeps it from serving: {}.", remark(instance));
+        text += &format!("What keeps it from serving: {}.\n", notes(instance));
     }
-    text.push_str(&bfd_problems(&why.bfd_problems));
-    text.push_str(&admin::sentences(instance));
-    text.push_str(&services::sentences(instance));
-    if let Some(remark) = instance.waits_for_fence.as_deref() {
-        let _ =
-            writeln!(text, "Its services wait since {} for {}.", local_time(&remark.since.0), fence(remark));
+    text.extend(why.bfd_problems.iter().map(bfd_problem));
+    text += &admin::sentences(instance);
+    text += &services::sentences(instance);
+    if let Some(pending) = instance.waits_for_fence.as_deref() {
+        text += &format!("Its services wait since {} for {}.\n", pending.since, fence(pending));
     }
-    if let Some(remark) = instance.fence_fault.as_deref() {
-        let since = local_time(&remark.since.0);
-        let _ =
-            writeln!(text, "Others may not be able to fence this node, since {since}: {}.", fence(remark));
+    if let Some(error @ FenceStatus { since, .. }) = instance.fence_fault.as_deref() {
+        text += &format!("Others may not be able to fence this node, since {since}: {}.\n", fence(error));
     }
     if let Some(PendingService { service, task, since, until }) = instance.waits_for.as_deref() {
         let (service, task) = (escape(service), escape(task));
-        let (since, until) = (local_time(&since.0), local_time(&until.0));
-        let _ = writeln!(
-            text,
-            "It waits for service {service} to {task}, since {since}, until {until} at the latest."
+        text += &format!(
+            "It waits for service {service} to {task}, since {since}, until {until} at the latest.\n"
         );
     }
     if let Some(NoLease { detail, since, .. }) = instance.lacks_lease.as_deref() {
-        let (detail, since) = (escape(detail), local_time(&since.0));
-        let _ = if instance.state == "master" {
-            writeln!(text, "It serves without its lease since {since}: {detail}.")
-        } else {
-            writeln!(text, "It would serve, and waits for its lease since {since}: {detail}.")
-        };
+        let phrase = if instance.state == "master" { "serves without" } else { "would serve, and waits for" };
+        text += &format!("It {phrase} its lease since {since}: {}.\n", escape(detail));
     }
     if let Some(NoLease { detail, since, .. }) = standby_etcd_error(instance) {
-        let (detail, since) = (escape(detail), local_time(&since.0));
-        let _ = writeln!(text, "It could not get its lease: since {since} {STORE}: {detail}.");
+        text +=
+            &format!("It could not get its lease: since {since} {ETCD_UNREACHABLE}: {}.\n", escape(detail));
     }
     for Conflict { since, detail, .. } in &instance.conflicts {
-        let _ = writeln!(text, "Since {} {}.", local_time(&since.0), escape(detail));
+        text += &format!("Since {since} {}.\n", escape(detail));
     }
     if !instance.weights.is_empty() {
-        let parts: Vec<String> = instance
-            .weights
-            .iter()
-            .map(|weight| format!("{:+} by {}", weight.weight, tracked(&weight.tracked)))
-            .collect();
-        let _ = writeln!(
-            text,
-            "Its priority is {}: {} by the configuration, {}.",
-            instance.priority,
-            instance.configured_priority,
-            parts.join(", ")
-        );
+        let weight = |one: &Weight| format!("{:+} by {}", one.weight, tracked(&one.tracked));
+        let weights = instance.weights.iter().map(weight).collect::<Vec<_>>().join(", ");
+        let Instance { priority, configured_priority: configured, .. } = instance;
+        text += &format!("Its priority is {priority}: {configured} by the configuration, {weights}.\n");
     }
-    match (&instance.master, instance.takes_over_after) {
-        (Some(master), Some(seconds)) if !master.is_self => {
-            let _ = writeln!(
-                text,
-                "{} serves with priority {}; this node takes over when it is silent for {seconds:.3} s, or gives up.",
-                master_address(instance),
-                master.priority
-            );
-        }
-        (Some(master), None) if instance.needs_lease && !master.is_self => {
-            let _ = writeln!(
-                text,
-                "{} serves with priority {}; this node takes over when that one gives up, or its lease is over.",
-                master_address(instance),
-                master.priority
-            );
-        }
-        (None, Some(_)) if instance.waits_for.is_none() && instance.lacks_lease.is_none() => {
-            text.push_str("No master has been heard yet.\n")
-        }
-        _ => {}
-    }
-    changes.iter().for_each(|change| {
-        let _ = writeln!(text, "  {}", format::change(change));
-    });
-    text
+    text + &takeover_condition(instance).unwrap_or_default() + &history(changes)
 }
 
-/// Formats the reason for a state change as a clause that starts with a colon.
-pub(crate) fn sentence(reason: &str, detail: &str) -> String {
+/// Returns the line of `vrrpd why` that states when a backup will take over from the current master.
+fn takeover_condition(instance: &Instance) -> Option<String> {
+    let Some(master) = &instance.master else {
+        let is_waiting = instance.waits_for.is_some() || instance.lacks_lease.is_some();
+        return instance
+            .takes_over_after
+            .filter(|_| !is_waiting)
+            .map(|_| "No master has been heard yet.\n".into());
+    };
+    let condition = match instance.takes_over_after {
+        _ if master.is_self => return None,
+        Some(seconds) => format!("it is silent for {seconds:.3} s, or gives up"),
+        None if instance.needs_lease => "that one gives up, or its lease is over".to_owned(),
+        None => return None,
+    };
+    let (address, priority) = (master_address(instance), master.priority);
+    Some(format!("{address} serves with priority {priority}; this node takes over when {condition}.\n"))
+}
+
+/// Describes the reason code and detail of a state change as a clause.
+pub(crate) fn reason_text(reason: &str, detail: &str) -> String {
     let what = match reason {
         "start" => "the instance began",
         "silence" | "preempted" | "release" => "",
@@ -226,87 +191,72 @@ pub(crate) fn sentence(reason: &str, detail: &str) -> String {
         other => other,
     };
     match (what, detail) {
-        ("", detail) => format!(": {}", escape(detail)),
-        (what, "") => format!(": {what}"),
-        (what, detail) => format!(": {what} ({})", escape(detail)),
+        ("", detail) => escape(detail),
+        (what, "") => what.to_owned(),
+        (what, detail) => format!("{what} ({})", escape(detail)),
     }
 }
 
 /// Returns the output line and exit status of `vrrpd status --check`, in the format of a monitoring plugin.
 pub fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) {
-    const LEVELS: [&str; 3] = ["OK", "WARNING", "CRITICAL"];
-    let mut worst = 0;
-    let mut found = Vec::new();
-    for instance in &node.instances {
-        let wanted = expected.iter().find(|(name, _)| *name == instance.name).map(|(_, state)| state);
-        let name = escape(&instance.name);
-        if instance.state == "fault" {
-            worst = 2;
-            found.push(format!("{name} is in FAULT: {}", remark(instance)));
-        } else if let Some(remark) = &instance.waits_for_fence {
-            worst = 2;
-            found.push(format!("{name} waits for {}", fence(remark)));
-        } else if let Some(fault) = instance.store_fault.as_ref().filter(|fault| fault.no_master) {
-            worst = 2;
-            found.push(format!("{name} has no master and cannot get its lease: {}", escape(&fault.detail)));
-        } else if let Some(wanted) = wanted.filter(|wanted| **wanted != instance.state) {
-            worst = 2;
-            found.push(format!("{name} is {}, not {wanted}", instance.state));
-        } else if let [remark, ..] = &admin::remarks(instance)[..] {
-            worst = worst.max(1);
-            found.push(format!("{name} is {remark}"));
-        } else if let Some(remark) = &instance.fence_fault {
-            worst = worst.max(1);
-            found.push(format!("{name}: fence {}", fence(remark)));
-        } else if let Some(fault) = &instance.store_fault {
-            worst = worst.max(1);
-            found.push(format!("{name}: {STORE}: {}", escape(&fault.detail)));
-        } else if let Some(lease) = instance.lacks_lease.as_ref().filter(|lease| lease.no_master) {
-            worst = worst.max(1);
-            found.push(format!("{name} waits for its lease: {}", escape(&lease.detail)));
-        } else if let [conflict, ..] = &instance.conflicts[..] {
-            worst = worst.max(1);
-            found.push(format!("{name}: {}", escape(&conflict.detail)));
-        } else if instance.priority < instance.configured_priority {
-            worst = worst.max(1);
-            found.push(format!("{name} has priority {}", priority(instance)));
-        }
-    }
-    for (status, problem) in services::problems(&node.instances) {
-        worst = worst.max(status);
-        found.push(problem);
-    }
+    let mut problems: Vec<_> = node.instances.iter().filter_map(|one| worst_problem(one, expected)).collect();
+    problems.extend(services::problems(&node.instances));
     // An `--expect` for a renamed or removed instance must not pass silently.
-    let exists = |name: &str| node.instances.iter().any(|instance| instance.name == name);
-    for (name, _) in expected.iter().filter(|(name, _)| !exists(name)) {
-        worst = 2;
-        found.push(format!("there is no instance {}", escape(name)));
+    for (name, _) in expected.iter().filter(|(name, _)| node.instances.iter().all(|one| one.name != *name)) {
+        problems.push((CRITICAL, format!("there is no instance {}", escape(name))));
     }
     if node.reload.as_ref().is_some_and(|reload| !reload.applied) {
-        worst = worst.max(1);
-        found.push("the last reload was refused".to_owned());
+        problems.push((WARNING, "the last reload was refused".to_owned()));
     }
-    let balancing = virtual_servers::check(node);
-    worst = worst.max(balancing.worst);
-    found.extend(balancing.problems);
-    let count = |state| node.instances.iter().filter(|instance| instance.state == state).count();
-    let counts = ["master", "backup", "fault"].map(|state| (state, count(state)));
-    if found.is_empty() {
-        let held =
-            counts.iter().filter(|(_, count)| *count > 0).map(|(state, count)| format!("{count} {state}"));
-        found.push(held.chain(balancing.summary).collect::<Vec<_>>().join(", "));
+    problems.extend(virtual_servers::problems(node));
+    let (statuses, problems): (Vec<u8>, Vec<String>) = problems.into_iter().unzip();
+    let worst = statuses.into_iter().max().unwrap_or(0);
+
+    let (mut summary, mut performance_data) = (Vec::new(), String::new());
+    for state in ["master", "backup", "fault"] {
+        let count = node.instances.iter().filter(|instance| instance.state == state).count();
+        summary.extend((count > 0).then(|| format!("{count} {state}")));
+        performance_data += &format!(" {state}={count}");
     }
-    let performance_data = counts.map(|(state, count)| format!("{state}={count}")).join(" ");
+    if let count @ 1.. = node.virtual_servers.len() {
+        summary.push(format!("{count} virtual server{}", if count == 1 { "" } else { "s" }));
+        let reals = node.virtual_servers.iter().flat_map(|server| &server.real_servers);
+        let down = reals.clone().filter(|real| virtual_servers::is_down(real)).count();
+        performance_data += &format!(" real_up={} real_down={down}", reals.count() - down);
+    }
+    let text = if problems.is_empty() { summary.join(", ") } else { problems.join("; ") };
+    let level = ["OK", "WARNING", "CRITICAL"][usize::from(worst)];
     // An unescaped `|` would start the performance data.
-    let found = found.join("; ").replace('|', "\\x7c");
-    (
-        format!(
-            "{} - {found} | {performance_data}{}\n",
-            LEVELS[usize::from(worst)],
-            balancing.performance_data
-        ),
-        worst,
-    )
+    (format!("{level} - {} |{performance_data}\n", text.replace('|', "\\x7c")), worst)
+}
+
+/// Returns an instance's most serious problem for `status --check`, with the exit status that it causes.
+fn worst_problem(instance: &Instance, expected: &[(String, String)]) -> Option<(u8, String)> {
+    let wanted = expected.iter().find(|(name, _)| *name == instance.name).map(|(_, state)| state);
+    let name = escape(&instance.name);
+    Some(if instance.state == "fault" {
+        (CRITICAL, format!("{name} is in FAULT: {}", notes(instance)))
+    } else if let Some(pending) = &instance.waits_for_fence {
+        (CRITICAL, format!("{name} waits for {}", fence(pending)))
+    } else if let Some(error) = instance.store_fault.as_ref().filter(|error| error.no_master) {
+        (CRITICAL, format!("{name} has no master and cannot get its lease: {}", escape(&error.detail)))
+    } else if let Some(wanted) = wanted.filter(|wanted| **wanted != instance.state) {
+        (CRITICAL, format!("{name} is {}, not {wanted}", instance.state))
+    } else if let Some(note) = admin::notes(instance).first() {
+        (WARNING, format!("{name} is {note}"))
+    } else if let Some(error) = &instance.fence_fault {
+        (WARNING, format!("{name}: fence {}", fence(error)))
+    } else if let Some(error) = &instance.store_fault {
+        (WARNING, format!("{name}: {ETCD_UNREACHABLE}: {}", escape(&error.detail)))
+    } else if let Some(lease) = instance.lacks_lease.as_ref().filter(|lease| lease.no_master) {
+        (WARNING, format!("{name} waits for its lease: {}", escape(&lease.detail)))
+    } else if let Some(conflict) = instance.conflicts.first() {
+        (WARNING, format!("{name}: {}", escape(&conflict.detail)))
+    } else if instance.priority < instance.configured_priority {
+        (WARNING, format!("{name} has priority {}", priority(instance)))
+    } else {
+        return None;
+    })
 }
 
 #[cfg(test)]

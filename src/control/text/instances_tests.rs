@@ -3,7 +3,7 @@
 use chrono::{TimeZone, Utc};
 
 use super::*;
-use crate::api::{Address, Master, Timestamp, Weight};
+use crate::api::{Address, Master, Timestamp};
 
 fn instance(name: &str) -> Instance {
     Instance {
@@ -71,7 +71,7 @@ fn an_elected_node_without_its_lease_is_not_ok() {
 
 #[test]
 fn an_etcd_error_is_reported_before_the_lease_is_needed() {
-    assert_eq!(remark(&without_etcd()), "the store of its lease does not answer: TLS");
+    assert_eq!(notes(&without_etcd()), "the store of its lease does not answer: TLS");
     let why = why(&InstanceExplanation {
         schema: 1,
         instance: without_etcd(),

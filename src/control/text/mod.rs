@@ -6,9 +6,7 @@ mod instances;
 pub(crate) mod services;
 pub(crate) mod virtual_servers;
 
+pub(crate) use format::duration;
 pub use format::{change, escape};
-pub(crate) use format::{duration, local_time};
-#[cfg(test)]
-pub(crate) use instances::why;
 pub use instances::{check, explained, table};
-pub(crate) use instances::{master_address, priority, remark, sentence};
+pub(crate) use instances::{master_address, notes, priority, reason_text};

@@ -1,55 +1,50 @@
 //! Formats the services of `vrrp_takeover` blocks for `vrrpd status`, `vrrpd why` and `vrrpd status --check`.
 
-use std::fmt::Write;
-
-use chrono::Local;
 use vrrpd_proto::takeover::services::ServiceState;
 
 use super::admin;
-use super::format::{columns, escape};
+use super::format::{CRITICAL, WARNING, columns, escape};
 use crate::api::{GaveUp, Instance, Service, Takeover, Timestamp, takeovers};
-
-/// The exit statuses of a monitoring plugin.
-const WARNING: u8 = 1;
-const CRITICAL: u8 = 2;
 
 /// Formats an empty line and a table of all services, or nothing if there are no services.
 pub(crate) fn table(instances: &[Instance]) -> String {
-    const HEAD: [&str; 5] = ["SERVICE", "TAKEOVER", "STATE", "FAILURES", ""];
-    let mut rows = vec![HEAD.map(str::to_owned)];
+    let mut rows = Vec::new();
     for takeover in takeovers(instances) {
-        rows.extend(takeover.services.iter().map(|service| {
-            [
+        for service in &takeover.services {
+            let (state, failures) =
+                (escape(&service.state).to_ascii_uppercase(), service.failure_count.to_string());
+            rows.push([
                 escape(&service.name),
                 escape(&takeover.name),
-                escape(&service.state).to_ascii_uppercase(),
-                service.failure_count.to_string(),
+                state,
+                failures,
                 details(service).join("; "),
-            ]
-        }));
+            ]);
+        }
     }
-    if rows.len() == 1 { String::new() } else { format!("\n{}", columns(&rows)) }
+    let header = ["SERVICE", "TAKEOVER", "STATE", "FAILURES", ""];
+    if rows.is_empty() { String::new() } else { format!("\n{}", columns(header, rows.into_iter())) }
 }
 
 /// Describes whether a service is unmanaged, when it is retried, and how it last failed.
 pub(crate) fn details(service: &Service) -> Vec<String> {
-    let unmanaged = service.unmanaged.as_ref().map(|standing| admin::describe(standing, "unmanaged"));
+    let unmanaged = service.unmanaged.as_ref().map(|admin| admin::describe(admin, "unmanaged"));
     let retry = service.retry_at.as_ref().map(|at| format!("next attempt at {}", time(at)));
     let failure = service.last_failure.as_ref();
     let failure = failure.map(|one| format!("last failure at {}: {}", time(&one.at), escape(&one.detail)));
     [unmanaged, retry, failure].into_iter().flatten().collect()
 }
 
-/// Returns short remarks on how the services affect the instance.
-pub(crate) fn remarks(instance: &Instance) -> Vec<String> {
+/// Returns short notes on how its services affect an instance.
+pub(crate) fn notes(instance: &Instance) -> Vec<String> {
     let Some(takeover) = instance.takeover.as_deref() else { return Vec::new() };
-    let mut remarks: Vec<String> = takeover_problems(takeover).into_iter().map(|(_, text)| text).collect();
-    remarks.extend(stays_out(takeover).map(|name| format!("cannot take over: {name} is unmanaged")));
-    remarks
+    let mut notes: Vec<String> = takeover_problems(takeover).into_iter().map(|(_, text)| text).collect();
+    notes.extend(blocking_service(takeover).map(|name| format!("cannot take over: {name} is unmanaged")));
+    notes
 }
 
 /// Names the unmanaged service that keeps a backup out of the election, if there is one.
-fn stays_out(takeover: &Takeover) -> Option<String> {
+fn blocking_service(takeover: &Takeover) -> Option<String> {
     let unmanaged = takeover.services.iter().find(|service| service.unmanaged.is_some())?;
     takeover.abstains.then(|| format!("service {}", escape(&unmanaged.name)))
 }
@@ -59,23 +54,23 @@ pub(crate) fn sentences(instance: &Instance) -> String {
     let Some(takeover) = instance.takeover.as_deref() else { return String::new() };
     let mut text = String::new();
     if let Some(service) = &takeover.vip_blocked_by {
-        let _ = writeln!(text, "It won the election, but service {} keeps the VIP down.", escape(service));
+        text += &format!("It won the election, but service {} keeps the VIP down.\n", escape(service));
     }
     if let Some(gave_up) = &takeover.gave_up {
-        let _ = write!(text, "This node {}", cause(gave_up));
+        text += &format!("This node {}", penalty_cause(gave_up));
         if let Some(until) = &gave_up.until {
-            let _ = write!(text, ", and has the lowest priority until {}", time(until));
+            text += &format!(", and has the lowest priority until {}", time(until));
         }
         if let Some(until) = &gave_up.backoff_until {
-            let _ = write!(text, ". It stays out of the election until {}", time(until));
+            text += &format!(". It stays out of the election until {}", time(until));
         }
         text.push_str(".\n");
     }
-    if let Some(service) = stays_out(takeover) {
-        let _ = writeln!(text, "It cannot take over while {service} is unmanaged.");
+    if let Some(service) = blocking_service(takeover) {
+        text += &format!("It cannot take over while {service} is unmanaged.\n");
     }
     if takeover.removed_service_may_run {
-        let _ = writeln!(text, "Warning: {REMOVED}. The log names it.");
+        text += &format!("Warning: {REMOVED}. The log names it.\n");
     }
     for service in &takeover.services {
         let name = escape(&service.name);
@@ -84,12 +79,12 @@ pub(crate) fn sentences(instance: &Instance) -> String {
             parts.push(format!("failure count {}", service.failure_count));
         }
         parts.extend(details(service));
-        let _ = writeln!(text, "{}.", parts.join("; "));
+        text += &format!("{}.\n", parts.join("; "));
         if service.unmanaged.is_some() {
-            let _ = writeln!(text, "  `vrrpd service {name} manage` resumes its monitoring.");
+            text += &format!("  `vrrpd service {name} manage` resumes its monitoring.\n");
         }
         if service.failure_count > 0 {
-            let _ = writeln!(text, "  `vrrpd service {name} cleanup` clears its failures.");
+            text += &format!("  `vrrpd service {name} cleanup` clears its failures.\n");
         }
     }
     text
@@ -97,14 +92,13 @@ pub(crate) fn sentences(instance: &Instance) -> String {
 
 /// Returns the service problems for `status --check`, each with its exit status.
 pub(crate) fn problems(instances: &[Instance]) -> Vec<(u8, String)> {
-    let mut found = Vec::new();
+    let mut problems = Vec::new();
     for takeover in takeovers(instances) {
-        let all = takeover_problems(takeover)
-            .into_iter()
-            .chain(takeover.services.iter().flat_map(service_problems));
-        found.extend(all.map(|(status, text)| (status, format!("{}: {text}", escape(&takeover.name)))));
+        let services = takeover.services.iter().flat_map(service_problems);
+        let all = takeover_problems(takeover).into_iter().chain(services);
+        problems.extend(all.map(|(status, text)| (status, format!("{}: {text}", escape(&takeover.name)))));
     }
-    found
+    problems
 }
 
 const REMOVED: &str = "a service that a reload removed or changed failed to stop and may still run here";
@@ -114,7 +108,7 @@ fn takeover_problems(takeover: &Takeover) -> Vec<(u8, String)> {
     let blocked =
         blocked.map(|name| (CRITICAL, format!("the VIP is down because of service {}", escape(name))));
     let removed = takeover.removed_service_may_run.then(|| (CRITICAL, REMOVED.to_owned()));
-    let gave_up = takeover.gave_up.as_ref().map(|gave_up| (WARNING, cause(gave_up)));
+    let gave_up = takeover.gave_up.as_ref().map(|gave_up| (WARNING, penalty_cause(gave_up)));
     [blocked, removed, gave_up].into_iter().flatten().collect()
 }
 
@@ -146,7 +140,7 @@ fn condition(service: &Service) -> String {
     }
 }
 
-fn cause(gave_up: &GaveUp) -> String {
+fn penalty_cause(gave_up: &GaveUp) -> String {
     match &gave_up.service {
         Some(service) => format!("gave up because service {} failed", escape(service)),
         None => "gave up because a service failed".to_owned(),
@@ -155,5 +149,5 @@ fn cause(gave_up: &GaveUp) -> String {
 
 /// Formats a time in the local time zone, to the second.
 fn time(at: &Timestamp) -> String {
-    at.0.with_timezone(&Local).format("%Y-%m-%d %H:%M:%S").to_string()
+    at.local("%Y-%m-%d %H:%M:%S")
 }

@@ -8,8 +8,8 @@ use chrono::{DateTime, Utc};
 use sha2::{Digest, Sha256};
 
 use super::html::Html;
-use super::sections::{self, clock};
-use super::{services, virtual_servers};
+use super::sections::{self, TIME_FORMAT};
+use crate::api::Timestamp;
 use crate::state::StateCache;
 
 const STYLE: &str = include_str!("page.css");
@@ -34,21 +34,25 @@ pub(crate) static SECURITY_HEADERS: LazyLock<String> = LazyLock::new(|| {
 /// process does not respond.
 pub(crate) fn document(cache: &StateCache, is_responding: bool, now: DateTime<Utc>) -> String {
     let mut out = Html::default();
-    begin(&mut out, cache.name());
+    begin(&mut out, &cache.description().node);
     match cache.node(None) {
         Ok(node) if is_responding => {
             sections::summary(&mut out, &node, now);
             sections::instances(&mut out, cache, &node.instances, now);
-            services::services(&mut out, &node.instances);
+            sections::services(&mut out, &node.instances);
             sections::checks(&mut out, &cache.global().checks);
-            virtual_servers::virtual_servers(&mut out, &node, now);
+            sections::virtual_servers(&mut out, &node, now);
             sections::changes(&mut out, &cache.last_changes(sections::MAX_CHANGES));
         }
         _ => out.markup(
             "</header>\n<p class=\"alarm\">The VRRP process does not answer. The log of this node says why.</p>",
         ),
     }
-    end(&mut out, env!("CARGO_PKG_VERSION"), now);
+    out.element("\n<footer>vrrpd ", env!("CARGO_PKG_VERSION"), ", ");
+    out.text(&Timestamp(now).local(TIME_FORMAT));
+    out.markup("<span class=\"stale\">: no answer since then</span></footer>\n</main>\n<script>");
+    out.markup(SCRIPT);
+    out.markup("</script>\n</body>\n</html>\n");
     out.into_string()
 }
 
@@ -61,19 +65,7 @@ fn begin(out: &mut Html, node: &str) {
          <noscript><meta http-equiv=\"refresh\" content=\"10\"></noscript>\n<style>",
     );
     out.markup(STYLE);
-    out.markup("</style>\n</head>\n<body>\n<main>\n<header><h1>");
-    out.text(node);
-    out.markup("</h1>");
-}
-
-fn end(out: &mut Html, version: &str, now: DateTime<Utc>) {
-    out.markup("\n<footer>vrrpd ");
-    out.text(version);
-    out.markup(", ");
-    out.text(&clock(&now));
-    out.markup("<span class=\"stale\">: no answer since then</span></footer>\n</main>\n<script>");
-    out.markup(SCRIPT);
-    out.markup("</script>\n</body>\n</html>\n");
+    out.element("</style>\n</head>\n<body>\n<main>\n<header><h1>", node, "</h1>");
 }
 
 #[cfg(test)]

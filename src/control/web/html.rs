@@ -1,6 +1,6 @@
 //! An HTML builder that escapes all dynamic text. Markup can only come from string literals.
 
-use std::borrow::Cow;
+use std::fmt::Display;
 
 /// An HTML document under construction.
 #[derive(Debug, Default)]
@@ -28,14 +28,9 @@ impl Html {
     }
 
     /// Appends escaped text between the tags `begin` and `end`.
-    pub(super) fn element<'t>(
-        &mut self,
-        begin: &'static str,
-        text: impl Into<Cow<'t, str>>,
-        end: &'static str,
-    ) {
+    pub(super) fn element(&mut self, begin: &'static str, text: impl Display, end: &'static str) {
         self.markup(begin);
-        self.text(&text.into());
+        self.text(&text.to_string());
         self.markup(end);
     }
 

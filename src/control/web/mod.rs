@@ -5,7 +5,5 @@
 mod document;
 mod html;
 mod sections;
-mod services;
-mod virtual_servers;
 
 pub(crate) use document::{CONTENT_TYPE, SECURITY_HEADERS, document};

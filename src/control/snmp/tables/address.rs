@@ -3,9 +3,10 @@
 use vrrpd_model::config::{Model, VirtualAddress};
 use vrrpd_model::units::{Family, IfName};
 
-use super::columns::{installed, numbered, prefix, scope, vrrp};
-use crate::snmp::objects::{Table, Variable};
+use super::columns::{numbered, scope, vrrp};
+use crate::snmp::objects::Table;
 use crate::snmp::value::Value;
+use crate::snmp::variable::Variable;
 
 pub(super) fn table(model: &Model) -> Table {
     let mut table = vrrp(6);
@@ -14,8 +15,7 @@ pub(super) fn table(model: &Model) -> Table {
     }
     for (index, instance) in numbered(&model.instances) {
         for (position, address) in numbered(instance.all_addresses()) {
-            let is_advertised =
-                usize::try_from(position).is_ok_and(|position| position <= instance.addresses.len());
+            let is_advertised = position as usize <= instance.addresses.len();
             write(&mut table, [index, position], address, instance.device_of(address), is_advertised);
         }
     }
@@ -32,11 +32,13 @@ fn write(
     let broadcast =
         address.broadcast.map_or_else(|| Value::Octets(vec![0; 4]), |one| Value::address(one.into()));
     let device = device.map_or("", |name| name.as_str());
-    let row = prefix(table.row(&index), [2, 3, 5], address.prefix)
-        .optional(4, (address.prefix.family() == Family::V4).then_some(broadcast))
+    let row = table.row(&index).address(2, Some(address.prefix.address())).gauge(5, address.prefix.length());
+    row.optional(4, (address.prefix.family() == Family::V4).then_some(broadcast))
         .integer(6, scope(address.scope))
         .dynamic(7, Variable::Link(device.to_owned()))
         .text(8, device)
-        .optional(9, address.label.as_deref().map(Value::from));
-    installed(row, 10, index[0]).truth(11, is_advertised).optional(12, address.peer.map(Value::address));
+        .optional(9, address.label.as_deref().map(Value::from))
+        .installed(10, index[0])
+        .truth(11, is_advertised)
+        .optional(12, address.peer.map(Value::address));
 }

@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 use std::net::IpAddr;
 
-use vrrpd_model::config::{Command, Model, NotifyScripts, Prefix, SyncGroup, VrrpInstance};
+use vrrpd_model::config::{Command, Model, Prefix, SyncGroup};
 
-use crate::snmp::mibs::KEEPALIVED;
-use crate::snmp::objects::{RowBuilder, Table, Variable};
-use crate::snmp::value::Value;
+use crate::snmp::objects::{RowBuilder, Table};
+use crate::snmp::value::{Value, keepalived_oid};
+use crate::snmp::variable::Variable;
 
 /// Maps the name of each sync group member to its group.
 pub(super) fn groups(model: &Model) -> HashMap<&str, &SyncGroup> {
@@ -20,23 +20,12 @@ pub(super) fn groups(model: &Model) -> HashMap<&str, &SyncGroup> {
 
 /// Creates the table with this number in the `vrrp` group of KEEPALIVED-MIB.
 pub(super) fn vrrp(number: u32) -> Table {
-    Table::new(&[&KEEPALIVED[..], &[2, number, 1]].concat())
-}
-
-/// Converts an index to `u32`. It always fits, because a configuration has fewer than four billion lines.
-pub(super) fn number(position: usize) -> u32 {
-    u32::try_from(position).unwrap_or(u32::MAX)
-}
-
-/// Returns the instance's configured interface, and the interface on which it sends adverts.
-pub(super) fn interface_names(instance: &VrrpInstance) -> (&str, &str) {
-    let link = instance.interface.as_ref().map_or("", |name| name.as_str());
-    (link, instance.advert_interface().map_or(link, |name| name.as_str()))
+    Table::new(&keepalived_oid(&[2, number, 1]))
 }
 
 /// Like `enumerate`, but starts at 1, as SNMP row indexes do.
 pub(super) fn numbered<T>(all: impl IntoIterator<Item = T>) -> impl Iterator<Item = (u32, T)> {
-    all.into_iter().enumerate().map(|(position, one)| (number(position + 1), one))
+    (1..).zip(all)
 }
 
 /// Formats a command line with each argument in single quotes.
@@ -45,26 +34,9 @@ pub(super) fn command(command: &Command) -> Value {
     words.join(" ").as_str().into()
 }
 
-pub(super) fn script_value(hook: Option<&Command>) -> Option<Value> {
-    hook.map(command)
-}
-
-pub(super) fn has_notify_scripts(notify: &NotifyScripts) -> bool {
-    let NotifyScripts { master, backup, fault, stop, deleted, every, master_rx_lower_pri, .. } = notify;
-    [master, backup, fault, stop, deleted, every, master_rx_lower_pri].into_iter().any(Option::is_some)
-}
-
 /// Returns the `InetAddressType` of an address.
 pub(super) fn family(address: IpAddr) -> i32 {
     if address.is_ipv4() { 1 } else { 2 }
-}
-
-/// Adds the address type, address and prefix length in these three columns.
-pub(super) fn prefix(row: RowBuilder<'_>, columns: [u8; 3], prefix: Prefix) -> RowBuilder<'_> {
-    let address = prefix.address();
-    row.integer(columns[0], family(address))
-        .value(columns[1], Value::address(address))
-        .gauge(columns[2], prefix.length())
 }
 
 /// Converts a kernel address scope to `InetScopeType`.
@@ -77,11 +49,30 @@ pub(super) fn scope(kernel: u8) -> i32 {
     }
 }
 
-/// Adds a column that shows whether an address, route or rule is installed. `instance` is the row index of
-/// its instance, or 0 for a static entry, which is always installed.
-pub(super) fn installed(row: RowBuilder<'_>, column: u8, instance: u32) -> RowBuilder<'_> {
-    match instance.checked_sub(1) {
-        Some(position) => row.dynamic(column, Variable::Installed(position)),
-        None => row.truth(column, true),
+impl RowBuilder<'_> {
+    /// Adds the command line of a notify script to an SNMP table row, if the script is configured.
+    pub(super) fn script(self, column: u8, script: Option<&Command>) -> Self {
+        self.optional(column, script.map(command))
+    }
+
+    /// Adds an `InetAddressType` and, in the next column, the `InetAddress`, unless the address is `None`.
+    pub(super) fn address(self, column: u8, address: Option<IpAddr>) -> Self {
+        let Some(address) = address else { return self };
+        self.integer(column, family(address)).value(column + 1, Value::address(address))
+    }
+
+    /// Adds the address type, address and prefix length in three consecutive columns, unless the prefix is `None`.
+    pub(super) fn prefix(self, column: u8, prefix: Option<Prefix>) -> Self {
+        let Some(prefix) = prefix else { return self };
+        self.address(column, Some(prefix.address())).gauge(column + 2, prefix.length())
+    }
+
+    /// Adds a column that shows whether an address, route or rule is installed. `instance` is the row index of
+    /// its instance, or 0 for a static entry, which is always installed.
+    pub(super) fn installed(self, column: u8, instance: u32) -> Self {
+        match instance.checked_sub(1) {
+            Some(position) => self.dynamic(column, Variable::Installed(position)),
+            None => self.truth(column, true),
+        }
     }
 }

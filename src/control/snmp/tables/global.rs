@@ -2,13 +2,12 @@
 
 use vrrpd_model::config::{DynamicInterfaces, Model, TableAtStop};
 
-use super::columns::{family, numbered};
-use crate::snmp::mibs::KEEPALIVED;
+use super::columns::numbered;
 use crate::snmp::objects::Table;
-use crate::snmp::value::Value;
+use crate::snmp::value::{Value, keepalived_oid};
 
 pub(super) fn tables(model: &Model, node: &str) -> Vec<Table> {
-    let at = |rest: &[u32]| Table::new(&[&KEEPALIVED[..], rest].concat());
+    let at = |rest: &[u32]| Table::new(&keepalived_oid(rest));
     let global = &model.global;
     let mut daemon = at(&[1]);
     daemon.row(&[0]).text(1, concat!("vrrpd v", env!("CARGO_PKG_VERSION"))).text(2, node);
@@ -19,8 +18,7 @@ pub(super) fn tables(model: &Model, node: &str) -> Vec<Table> {
     let mut sender = at(&[1, 3]);
     sender
         .row(&[0])
-        .optional(1, host.map(|host| Value::Integer(family(host))))
-        .optional(2, host.map(Value::address))
+        .address(1, host)
         .gauge(3, mail.timeout.as_secs())
         .optional(4, mail.from.as_deref().map(Value::from));
     let mut recipients = at(&[1, 3, 5, 1]);

@@ -4,15 +4,44 @@
 
 mod address;
 mod columns;
-mod enabled;
 mod global;
 mod instance;
-mod rfc_v2;
-mod rfc_v3;
+mod rfc;
 mod route;
 mod rule;
-mod sync_group;
 mod tracked;
 mod virtual_server;
 
-pub(crate) use enabled::objects;
+use vrrpd_model::config::Model;
+
+use super::objects::Objects;
+
+/// Builds the tables that the configuration enables. Returns `None` if SNMP is disabled.
+pub(crate) fn objects(model: &Model, node: &str) -> Option<Objects> {
+    let snmp = &model.global.snmp;
+    if !snmp.is_on() {
+        return None;
+    }
+    let mut tables = Vec::new();
+    if snmp.vrrp || snmp.checkers {
+        tables.extend(global::tables(model, node));
+    }
+    if snmp.vrrp {
+        tables.extend(instance::sync_groups(model));
+        tables.push(instance::table(model));
+        tables.extend(tracked::tables(model));
+        tables.push(address::table(model));
+        tables.extend(route::tables(model));
+        tables.push(rule::table(model));
+    }
+    if snmp.checkers {
+        tables.extend(virtual_server::tables(model));
+    }
+    if snmp.rfc_v2 {
+        tables.extend(rfc::v2_tables(model));
+    }
+    if snmp.rfc_v3 {
+        tables.extend(rfc::v3_tables(model));
+    }
+    Some(Objects::new(tables))
+}

@@ -4,9 +4,10 @@
 use vrrpd_model::config::{Encap, Model, Realms, Route, RouteMetric, RouteTable};
 use vrrpd_model::units::IfName;
 
-use super::columns::{family, installed, numbered, prefix, scope, vrrp};
-use crate::snmp::objects::{RowBuilder, Table, Variable};
+use super::columns::{numbered, scope, vrrp};
+use crate::snmp::objects::{RowBuilder, Table};
 use crate::snmp::value::Value;
+use crate::snmp::variable::Variable;
 
 pub(super) fn tables(model: &Model) -> [Table; 2] {
     let (mut routes, mut hops) = (vrrp(7), vrrp(11));
@@ -33,18 +34,21 @@ fn add_route(table: &mut Table, index: [u32; 2], route: &Route) {
         6 => 3,
         other => other.into(),
     };
-    let row = prefix(table.row(&index), [2, 3, 4], route.destination)
+    let row = table
+        .row(&index)
+        .prefix(2, Some(route.destination))
         .optional(5, route.gateway.map(Value::address))
         .optional(7, route.source.map(Value::address))
         .gauge(8, route.metric.unwrap_or_default())
         .integer(9, scope(route.scope.unwrap_or_default()))
         .integer(10, kind);
-    let row = device(row, [11, 12], route.dev.as_ref());
+    let row = device(row, 11, route.dev.as_ref());
     let row = match route.table {
         RouteTable::Number(number) => row.gauge(13, number),
         RouteTable::Vrf(_) => row,
     };
-    let row = installed(row, 14, index[0])
+    let row = row
+        .installed(14, index[0])
         .optional(15, route.from.map(|from| Value::address(from.address())))
         .optional(16, route.from.map(|from| Value::gauge(from.length())))
         .optional(17, (route.tos != 0).then(|| Value::gauge(route.tos)))
@@ -67,19 +71,18 @@ fn preference(kernel: u8) -> i32 {
 
 fn add_next_hops(table: &mut Table, index: [u32; 2], route: &Route) {
     for (position, hop) in numbered(&route.next_hops) {
-        let row = table
-            .row(&[index[0], index[1], position])
-            .optional(2, hop.gateway.map(|gateway| Value::Integer(family(gateway))))
-            .optional(3, hop.gateway.map(Value::address));
-        let row =
-            device(row, [4, 5], hop.dev.as_ref()).gauge(6, u32::from(hop.weight) + 1).truth(7, hop.onlink);
+        let row = table.row(&[index[0], index[1], position]).address(2, hop.gateway);
+        let row = device(row, 4, hop.dev.as_ref()).gauge(6, u32::from(hop.weight) + 1).truth(7, hop.onlink);
         encapsulation(realms(row, [8, 9], hop.realms), 10, hop.encap.as_ref());
     }
 }
 
-fn device<'t>(row: RowBuilder<'t>, [number, name]: [u8; 2], device: Option<&IfName>) -> RowBuilder<'t> {
+/// Adds the ifIndex of an interface and, in the next column, its name.
+fn device<'t>(row: RowBuilder<'t>, column: u8, device: Option<&IfName>) -> RowBuilder<'t> {
     match device {
-        Some(device) => row.dynamic(number, Variable::Link(device.to_string())).text(name, device.as_str()),
+        Some(device) => {
+            row.dynamic(column, Variable::Link(device.to_string())).text(column + 1, device.as_str())
+        }
         None => row,
     }
 }
@@ -96,10 +99,7 @@ fn metrics<'t>(row: RowBuilder<'t>, route: &Route) -> RowBuilder<'t> {
     let mut row = row
         .truth(19, is_set(RouteMetric::Features, RouteMetric::ECN))
         .truth(20, is_set(RouteMetric::QuickAck, 1))
-        .optional(
-            21,
-            route.expires.map(|seconds| Value::Integer(i32::try_from(seconds).unwrap_or(i32::MAX))),
-        );
+        .optional(21, route.expires.map(Value::integer));
     // Each entry: column, metric, divisor from the kernel's unit to the MIB's, and the column of the lock
     // flag.
     for (column, metric, divisor, lock) in [

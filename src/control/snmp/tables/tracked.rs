@@ -7,86 +7,61 @@ use vrrpd_model::config::{
 };
 
 use super::columns::{command, groups, numbered, vrrp};
-use crate::snmp::objects::{Table, Variable};
-use crate::snmp::value::Value;
+use crate::snmp::objects::Table;
+use crate::snmp::variable::Variable;
 
-/// The objects that an instance tracks itself, excluding those inherited from its sync group.
-pub(super) struct OwnTrackers<'m> {
-    pub(super) interfaces: Vec<&'m TrackInterface>,
-    scripts: Vec<&'m TrackScript>,
-    files: Vec<&'m Tracked>,
-    processes: Vec<&'m Tracked>,
+/// The interfaces, scripts, files and processes that an instance or sync group tracks. Each entry has a name, a
+/// weight, and whether the weight is reversed.
+type Trackers<'m> = [Vec<(&'m str, i16, bool)>; 4];
+
+fn trackers<'m>(
+    interfaces: &'m [TrackInterface],
+    scripts: &'m [TrackScript],
+    files: &'m [Tracked],
+    processes: &'m [Tracked],
+) -> Trackers<'m> {
+    [
+        interfaces.iter().map(|one| (one.name.as_str(), one.weight.get(), one.reverse)).collect(),
+        scripts.iter().map(|one| (one.name.as_str(), one.weight.get(), one.reverse)).collect(),
+        files.iter().map(|one| (one.name.as_str(), one.weight.get(), one.reverse)).collect(),
+        processes.iter().map(|one| (one.name.as_str(), one.weight.get(), one.reverse)).collect(),
+    ]
 }
 
-/// Returns the tracked objects in an instance's list `all` that it does not inherit from its sync group's
-/// list `groups`.
-fn not_inherited<'m, T, N: PartialEq>(all: &'m [T], groups: &[T], name: impl Fn(&T) -> &N) -> Vec<&'m T> {
-    all.iter().filter(|one| !groups.iter().any(|other| name(one) == name(other))).collect()
+fn of_group(group: &SyncGroup) -> Trackers<'_> {
+    trackers(&group.track_interfaces, &group.track_scripts, &group.track_files, &group.track_processes)
 }
 
-impl<'m> OwnTrackers<'m> {
-    pub(super) fn of(instance: &'m VrrpInstance, group: Option<&SyncGroup>) -> Self {
-        let interfaces = group.map_or(&[][..], |group| &group.track_interfaces);
-        let scripts = group.map_or(&[][..], |group| &group.track_scripts);
-        let files = group.map_or(&[][..], |group| &group.track_files);
-        let processes = group.map_or(&[][..], |group| &group.track_processes);
-        Self {
-            interfaces: not_inherited(&instance.track_interfaces, interfaces, |one| &one.name),
-            scripts: not_inherited(&instance.track_scripts, scripts, |one| &one.name),
-            files: not_inherited(&instance.track_files, files, |one| &one.name),
-            processes: not_inherited(&instance.track_processes, processes, |one| &one.name),
+/// Adds one SNMP table row for each object that is tracked by the instance or sync group with row index `owner`.
+fn write(tables: &mut [Table; 4], owner: u32, trackers: Trackers<'_>) {
+    // The name is in column 1 of the interface table, and in column 2 of the others.
+    for ((table, entries), column) in tables.iter_mut().zip(trackers).zip([1, 2, 2, 2]) {
+        for (index, (name, weight, reverse)) in numbered(entries) {
+            let row = table.row(&[owner, index]);
+            row.text(column, name).integer(column + 1, weight).truth(column + 2, reverse);
         }
     }
 }
 
-/// A tracked object's name, its weight, and whether the weight is reversed.
-type Line<'m> = (&'m str, i16, bool);
-
-fn interface(one: &TrackInterface) -> Line<'_> {
-    (one.name.as_str(), one.weight.get(), one.reverse)
-}
-
-fn script(one: &TrackScript) -> Line<'_> {
-    (&one.name, one.weight.get(), one.reverse)
-}
-
-fn other(one: &Tracked) -> Line<'_> {
-    (&one.name, one.weight.get(), one.reverse)
-}
-
-/// Adds one row for each object that the instance or group `owner` tracks. `first` is the column of the name.
-fn write<'m>(table: &mut Table, owner: u32, first: u8, lines: impl Iterator<Item = Line<'m>>) {
-    for (index, (name, weight, reverse)) in numbered(lines) {
-        table
-            .row(&[owner, index])
-            .text(first, name)
-            .integer(first + 1, weight.into())
-            .truth(first + 2, reverse);
-    }
-}
-
-pub(super) fn tables(model: &Model) -> Vec<Table> {
-    let [mut interfaces, mut scripts, mut files, mut processes] = [4, 5, 12, 20].map(vrrp);
+pub(super) fn tables(model: &Model) -> impl Iterator<Item = Table> {
+    let (mut of_instances, mut of_groups) = ([4, 5, 12, 20].map(vrrp), [14, 15, 16, 22].map(vrrp));
     let groups = groups(model);
     for (index, instance) in numbered(&model.instances) {
-        let own = OwnTrackers::of(instance, groups.get(instance.name.as_str()).copied());
-        write(&mut interfaces, index, 1, own.interfaces.into_iter().map(interface));
-        write(&mut scripts, index, 2, own.scripts.into_iter().map(script));
-        write(&mut files, index, 2, own.files.into_iter().map(other));
-        write(&mut processes, index, 2, own.processes.into_iter().map(other));
+        let VrrpInstance { track_interfaces, track_scripts, track_files, track_processes, .. } = &**instance;
+        let mut own = trackers(track_interfaces, track_scripts, track_files, track_processes);
+        // What an instance inherits from its sync group is listed only for the group.
+        let inherited = groups.get(instance.name.as_str()).map(|group| of_group(group)).unwrap_or_default();
+        for (own, inherited) in own.iter_mut().zip(inherited) {
+            own.retain(|(name, ..)| inherited.iter().all(|(other, ..)| name != other));
+        }
+        write(&mut of_instances, index, own);
     }
-    let mut tables = vec![interfaces, scripts, files, processes];
-    let [mut interfaces, mut scripts, mut files, mut processes] = [14, 15, 16, 22].map(vrrp);
     for (index, group) in numbered(&model.sync_groups) {
-        write(&mut interfaces, index, 1, group.track_interfaces.iter().map(interface));
-        write(&mut scripts, index, 2, group.track_scripts.iter().map(script));
-        write(&mut files, index, 2, group.track_files.iter().map(other));
-        write(&mut processes, index, 2, group.track_processes.iter().map(other));
+        write(&mut of_groups, index, of_group(group));
     }
-    tables.extend([interfaces, scripts, files, processes]);
-    tables.extend([all_scripts(&model.scripts), all_files(&model.track_files)]);
-    tables.push(all_processes(&model.track_processes));
-    tables
+    let all =
+        [all_scripts(&model.scripts), all_files(&model.track_files), all_processes(&model.track_processes)];
+    of_instances.into_iter().chain(of_groups).chain(all)
 }
 
 fn all_scripts(scripts: &[VrrpScript]) -> Table {
@@ -100,8 +75,8 @@ fn all_scripts(scripts: &[VrrpScript]) -> Table {
             .row(&[index])
             .text(2, &script.name)
             .value(3, command_line)
-            .integer(4, i32::try_from(script.interval.as_secs()).unwrap_or(i32::MAX))
-            .integer(5, script.weight.get().into())
+            .integer(4, script.interval.as_secs())
+            .integer(5, script.weight.get())
             .dynamic(6, Variable::Script(index - 1))
             .gauge(7, script.rise.get())
             .gauge(8, script.fall.get())
@@ -121,7 +96,7 @@ fn all_files(files: &[TrackFile]) -> Table {
             .text(2, &file.name)
             .text(3, &file.path)
             .dynamic(4, Variable::File(index - 1))
-            .integer(5, file.weight.get().into())
+            .integer(5, file.weight.get())
             .truth(6, file.reverse);
     }
     table
@@ -136,17 +111,16 @@ fn all_processes(processes: &[TrackProcess]) -> Table {
             Some(ParameterMatch::Partial) => 2,
             Some(ParameterMatch::Initial) => 3,
         };
-        let maximum = process.quorum_max.map_or(-1, |maximum| i32::try_from(maximum).unwrap_or(i32::MAX));
         table
             .row(&[index])
             .text(2, &process.name)
             .text(3, &process.process)
-            .value(4, process.parameters.join(" ").as_str().into())
+            .text(4, &process.parameters.join(" "))
             .integer(5, matched)
-            .integer(6, process.weight.get().into())
+            .integer(6, process.weight.get())
             .truth(7, process.reverse)
-            .value(8, Value::Gauge(process.quorum))
-            .integer(9, maximum)
+            .gauge(8, process.quorum)
+            .integer(9, process.quorum_max.map_or(-1, i64::from))
             .gauge(10, process.fork_delay.as_micros())
             .gauge(11, process.terminate_delay.as_micros())
             .truth(12, process.full_command)

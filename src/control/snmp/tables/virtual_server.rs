@@ -1,7 +1,6 @@
 //! The `check` group of KEEPALIVED-MIB: virtual server groups, virtual servers, real servers and global IPVS
 //! settings.
 
-use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd_model::config::Model;
@@ -11,14 +10,10 @@ use vrrpd_model::config::virtual_server::{
 };
 use vrrpd_model::units::Family;
 
-use super::columns::{family, numbered, script_value};
-use crate::snmp::mibs::KEEPALIVED;
-use crate::snmp::objects::{RowBuilder, Table, Variable};
-use crate::snmp::server_values::{Form, ServerVariable};
-use crate::snmp::value::Value;
-
-/// The first column of each group of counters in `realServerTable`, in the order that [`statistics`] expects.
-const REAL_SERVER_STATISTICS: [u8; 7] = [14, 18, 20, 22, 27, 30, 58];
+use super::columns::{family, numbered};
+use crate::snmp::objects::{RowBuilder, Table};
+use crate::snmp::value::{KEEPALIVED, Value};
+use crate::snmp::variable::{Form, Server, ServerVariable, Variable};
 
 fn check(rest: &[u32]) -> Table {
     Table::new(&[&KEEPALIVED[..], &[3], rest].concat())
@@ -28,44 +23,31 @@ pub(super) fn tables(model: &Model) -> Vec<Table> {
     let (mut servers, mut reals) = (check(&[3, 1]), check(&[4, 1]));
     for (index, server) in numbered(&model.virtual_servers) {
         let row = service_columns(servers.row(&[index]), server, &model.virtual_server_groups);
-        let row = state(settings(row, server), index - 1);
-        let count = |which, form| Variable::Server(index - 1, None, ServerVariable::Count(which, form));
-        statistics(row, count, &[27, 28, 30, 32, 38, 41, 74]);
+        let variable = |of, variable| Variable::Server(index - 1, of, variable);
+        let row = settings(row, server)
+            .dynamic(11, variable(Server::Virtual, ServerVariable::IsAlive))
+            .dynamic(21, variable(Server::Virtual, ServerVariable::Up))
+            .dynamic(23, variable(Server::Virtual, ServerVariable::HasQuorum));
+        statistics(row, index - 1, Server::Virtual, [27, 28, 30, 32, 38, 41, 74]);
         // The sorry server comes first.
-        let sorry = u32::from(server.sorry_server.is_some());
         if let Some(sorry) = &server.sorry_server {
-            let row = reals.row(&[index, 1]).integer(2, 2).integer(3, family(sorry.address));
-            let method = sorry.forwarding.or(server.forwarding);
-            let fact = |what| Variable::Server(index - 1, None, what);
-            let row = row
-                .value(4, Value::address(sorry.address))
-                .gauge(5, sorry.port)
-                .dynamic(15, fact(ServerVariable::SorryConnections(0)))
-                .dynamic(16, fact(ServerVariable::SorryConnections(1)))
-                .dynamic(17, fact(ServerVariable::SorryConnections(2)))
-                .optional(40, method.map(|method| Value::Integer(kind(method))));
-            statistics(
-                row,
-                |which, form| fact(ServerVariable::SorryCount(which, form)),
-                &REAL_SERVER_STATISTICS,
-            );
+            let row = reals.row(&[index, 1]).integer(2, 2).address(3, Some(sorry.address));
+            let row = row.gauge(5, sorry.port).optional(40, sorry.forwarding.or(server.forwarding).map(kind));
+            real_server_statistics(row, index - 1, Server::Sorry);
         }
         for (position, real) in numbered(&server.real_servers) {
-            let row = real_server_columns(reals.row(&[index, position + sorry]), server, real);
-            let fact = |what| Variable::Server(index - 1, Some(position - 1), what);
-            let row = row
-                .dynamic(6, fact(ServerVariable::RealIsUp))
-                .dynamic(7, fact(ServerVariable::Weight))
-                .dynamic(13, fact(ServerVariable::Failed))
-                .dynamic(15, fact(ServerVariable::Connections(0)))
-                .dynamic(16, fact(ServerVariable::Connections(1)))
-                .dynamic(17, fact(ServerVariable::Connections(2)))
-                .dynamic(63, fact(ServerVariable::NotRun));
-            statistics(row, |which, form| fact(ServerVariable::Count(which, form)), &REAL_SERVER_STATISTICS);
+            let row = reals.row(&[index, position + u32::from(server.sorry_server.is_some())]);
+            let of = Server::Real(position - 1);
+            let row = real_server_columns(row, server, real)
+                .dynamic(6, variable(of, ServerVariable::RealIsUp))
+                .dynamic(7, variable(of, ServerVariable::Weight))
+                .dynamic(13, variable(of, ServerVariable::Failed))
+                .dynamic(63, variable(of, ServerVariable::NotRun));
+            real_server_statistics(row, index - 1, of);
         }
     }
     let mut tables = groups(&model.virtual_server_groups).to_vec();
-    tables.extend([servers, reals, synchronisation(model), timeouts(model)]);
+    tables.extend([servers, reals, sync_daemon(model), timeouts(model)]);
     tables
 }
 
@@ -76,12 +58,10 @@ fn groups(groups: &[VirtualServerGroup]) -> [Table; 2] {
         for (position, entry) in numbered(&group.entries) {
             let row = members.row(&[index, position]);
             match entry {
-                GroupEntry::Fwmark { mark, .. } => row.integer(2, 1).value(3, Value::Gauge(*mark)),
-                GroupEntry::Range { first, last, port } if first == last => row
-                    .integer(2, 2)
-                    .integer(4, family(*first))
-                    .value(5, Value::address(*first))
-                    .gauge(8, *port),
+                GroupEntry::Fwmark { mark, .. } => row.integer(2, 1).gauge(3, *mark),
+                GroupEntry::Range { first, last, port } if first == last => {
+                    row.integer(2, 2).address(4, Some(*first)).gauge(8, *port)
+                }
                 GroupEntry::Range { first, last, port } => row
                     .integer(2, 3)
                     .integer(4, family(*first))
@@ -103,15 +83,14 @@ fn service_columns<'t>(
         Service::Address { address, port } => {
             row.integer(2, 2).value(6, Value::address(*address)).gauge(7, *port)
         }
-        Service::Fwmark(mark) => row.integer(2, 1).value(4, Value::Gauge(*mark)),
+        Service::Fwmark(mark) => row.integer(2, 1).gauge(4, *mark),
         Service::Group(name) => row.integer(2, 3).text(3, name),
     };
-    let protocol = match server.protocol {
-        Some(Protocol::Tcp) => Some(1),
-        Some(Protocol::Udp) => Some(2),
-        Some(Protocol::Sctp) => Some(3),
-        None => None,
-    };
+    let protocol = server.protocol.map(|protocol| match protocol {
+        Protocol::Tcp => 1,
+        Protocol::Udp => 2,
+        Protocol::Sctp => 3,
+    });
     row.integer(5, if is_v6(server, groups) { 2 } else { 1 }).optional(8, protocol.map(Value::Integer))
 }
 
@@ -140,7 +119,7 @@ fn settings<'t>(row: RowBuilder<'t>, server: &VirtualServer) -> RowBuilder<'t> {
     let [first, second, third] = server.scheduler_flags;
     let row = row
         .integer(9, number)
-        .optional(10, server.forwarding.map(|method| Value::Integer(kind(method))))
+        .optional(10, server.forwarding.map(kind))
         .optional(12, own.virtualhost.as_deref().map(Value::from))
         .truth(13, server.persistence.is_some())
         .optional(14, server.persistence.map(|time| Value::gauge(time.as_secs())))
@@ -151,8 +130,8 @@ fn settings<'t>(row: RowBuilder<'t>, server: &VirtualServer) -> RowBuilder<'t> {
         .truth(19, server.omega)
         .gauge(20, server.real_servers.len())
         .gauge(22, server.quorum)
-        .optional(24, script_value(server.quorum_up.as_ref()))
-        .optional(25, script_value(server.quorum_down.as_ref()))
+        .script(24, server.quorum_up.as_ref())
+        .script(25, server.quorum_down.as_ref())
         .gauge(26, server.hysteresis)
         .truth(37, server.one_packet);
     let row = row.truth(52, false).truth(53, first).truth(54, second).truth(55, third).truth(62, first);
@@ -162,7 +141,7 @@ fn settings<'t>(row: RowBuilder<'t>, server: &VirtualServer) -> RowBuilder<'t> {
         .gauge(57, own.retry.unwrap_or_default())
         .gauge(58, pause.as_secs())
         .gauge(59, warmup.as_secs())
-        .integer(60, i32::try_from(server.weight).unwrap_or(i32::MAX))
+        .integer(60, server.weight)
         .truth(61, own.smtp_alert == Some(true))
         .gauge(64, delay.as_micros())
         .gauge(65, pause.as_micros())
@@ -172,32 +151,34 @@ fn settings<'t>(row: RowBuilder<'t>, server: &VirtualServer) -> RowBuilder<'t> {
     tunnel(row, [68, 69, 70], server.forwarding)
 }
 
-fn state(row: RowBuilder<'_>, position: u32) -> RowBuilder<'_> {
-    let fact = |what| Variable::Server(position, None, what);
-    row.dynamic(11, fact(ServerVariable::IsAlive))
-        .dynamic(21, fact(ServerVariable::Up))
-        .dynamic(23, fact(ServerVariable::HasQuorum))
+/// Adds the connection and traffic counters of a real or sorry server to its row in `realServerTable`.
+fn real_server_statistics(mut row: RowBuilder<'_>, position: u32, server: Server) {
+    for which in 0..3 {
+        row = row.dynamic(15 + which, Variable::Server(position, server, ServerVariable::Connections(which)));
+    }
+    statistics(row, position, server, [14, 18, 20, 22, 27, 30, 58]);
 }
 
 /// Adds the traffic counters to an SNMP table row. `first` lists the first column number of each group:
 /// connections, packets, bytes, rates, 64-bit counts, 32-bit halves of rates, and 64-bit rates.
-fn statistics(row: RowBuilder<'_>, fact: impl Fn(u8, Form) -> Variable, first: &[u8; 7]) {
-    let [connections, packets, bytes, rates, long, halves, long_rates] = *first;
+fn statistics(row: RowBuilder<'_>, position: u32, server: Server, first: [u8; 7]) {
+    let [connections, packets, bytes, rates, long, halves, long_rates] = first;
+    let count = |which, form| Variable::Server(position, server, ServerVariable::Count(which, form));
     let mut row = row
-        .dynamic(connections, fact(0, Form::Gauge))
-        .dynamic(packets, fact(1, Form::Counter))
-        .dynamic(packets + 1, fact(2, Form::Counter))
-        .dynamic(bytes, fact(3, Form::Long))
-        .dynamic(bytes + 1, fact(4, Form::Long));
+        .dynamic(connections, count(0, Form::Gauge))
+        .dynamic(packets, count(1, Form::Counter))
+        .dynamic(packets + 1, count(2, Form::Counter))
+        .dynamic(bytes, count(3, Form::Long))
+        .dynamic(bytes + 1, count(4, Form::Long));
     for which in 0..3 {
-        row = row.dynamic(long + which, fact(which, Form::Long));
+        row = row.dynamic(long + which, count(which, Form::Long));
     }
     for which in 0..5 {
         row = row
-            .dynamic(rates + which, fact(5 + which, Form::Gauge))
-            .dynamic(halves + 2 * which, fact(5 + which, Form::Low))
-            .dynamic(halves + 2 * which + 1, fact(5 + which, Form::High))
-            .dynamic(long_rates + which, fact(5 + which, Form::Long));
+            .dynamic(rates + which, count(5 + which, Form::Gauge))
+            .dynamic(halves + 2 * which, count(5 + which, Form::Low))
+            .dynamic(halves + 2 * which + 1, count(5 + which, Form::High))
+            .dynamic(long_rates + which, count(5 + which, Form::Long));
     }
 }
 
@@ -212,22 +193,20 @@ fn real_server_columns<'t>(row: RowBuilder<'t>, server: &VirtualServer, real: &R
     let is_set = |of: Option<bool>, inherited: Option<bool>| of.or(inherited) == Some(true);
     let row = row
         .integer(2, 1)
-        .integer(3, family(real.address))
-        .value(4, Value::address(real.address))
+        .address(3, Some(real.address))
         .gauge(5, port(server, real))
         .optional(8, limit(real.upper_threshold))
         .optional(9, limit(real.lower_threshold))
         .integer(10, if is_set(own.inhibit, inherited.inhibit) { 2 } else { 1 })
-        .optional(11, script_value(real.notify_up.as_ref()))
-        .optional(12, script_value(real.notify_down.as_ref()))
-        .optional(40, method.map(|method| Value::Integer(kind(method))))
+        .script(11, real.notify_up.as_ref())
+        .script(12, real.notify_down.as_ref())
+        .optional(40, method.map(kind))
         .optional(41, own.virtualhost.as_deref().map(Value::from))
         .truth(42, is_set(own.alpha, inherited.alpha))
         .gauge(43, own.retry.or(inherited.retry).unwrap_or_default())
         .gauge(44, pause.as_secs())
         .gauge(45, warmup.as_secs())
-        .gauge(46, delay.as_secs());
-    let row = row
+        .gauge(46, delay.as_secs())
         .truth(47, is_set(own.smtp_alert, inherited.smtp_alert))
         .gauge(48, pause.as_micros())
         .gauge(49, warmup.as_micros())
@@ -245,12 +224,12 @@ fn port(server: &VirtualServer, real: &RealServer) -> u16 {
     }
 }
 
-fn kind(method: Forwarding) -> i32 {
-    match method {
+fn kind(method: Forwarding) -> Value {
+    Value::Integer(match method {
         Forwarding::Nat => 1,
         Forwarding::Direct => 2,
         Forwarding::Tunnel(_) => 3,
-    }
+    })
 }
 
 fn tunnel<'t>(row: RowBuilder<'t>, columns: [u8; 3], method: Option<Forwarding>) -> RowBuilder<'t> {
@@ -270,28 +249,24 @@ fn tunnel<'t>(row: RowBuilder<'t>, columns: [u8; 3], method: Option<Forwarding>)
         .optional(columns[2], checksum.map(Value::Integer))
 }
 
-fn synchronisation(model: &Model) -> Table {
+fn sync_daemon(model: &Model) -> Table {
     let mut table = check(&[6]);
     let daemon = model.global.balancing.sync_daemon.as_ref();
     let row = table.row(&[0]).truth(1, daemon.is_some());
     let Some(daemon) = daemon else { return table };
-    let group: Option<IpAddr> = daemon.group;
     row.text(2, daemon.interface.as_str())
         .optional(3, daemon.instance.as_deref().map(Value::from))
-        .optional(4, daemon.id.map(|id| Value::Integer(id.into())))
-        .optional(5, daemon.max_length.map(|length| Value::Integer(length.into())))
-        .optional(6, daemon.port.map(|port| Value::Integer(port.into())))
-        .optional(7, daemon.ttl.map(|ttl| Value::Integer(ttl.into())))
-        .optional(8, group.map(|group| Value::Integer(family(group))))
-        .optional(9, group.map(Value::address));
+        .optional(4, daemon.id.map(Value::integer))
+        .optional(5, daemon.max_length.map(Value::integer))
+        .optional(6, daemon.port.map(Value::integer))
+        .optional(7, daemon.ttl.map(Value::integer))
+        .address(8, daemon.group);
     table
 }
 
 fn timeouts(model: &Model) -> Table {
     let timeouts = &model.global.balancing.timeouts;
-    let seconds = |time: Option<Duration>| {
-        time.map(|time| Value::Integer(i32::try_from(time.as_secs()).unwrap_or(i32::MAX)))
-    };
+    let seconds = |time: Option<Duration>| time.map(|time| Value::integer(time.as_secs()));
     let mut table = check(&[7]);
     table
         .row(&[0])

@@ -1,6 +1,51 @@
-//! The result of an operator command.
+//! The framing of JSON replies, error responses, and the results of operator commands.
+
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
+
+/// Version of the JSON schema.
+pub(crate) const SCHEMA: u8 = 1;
+
+/// Serializes a value as one line of JSON.
+pub fn json_line(value: &impl Serialize) -> String {
+    // The API types always serialize.
+    serde_json::to_string(value).unwrap_or_default() + "\n"
+}
+
+/// The JSON body of an error response.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ErrorBody {
+    pub error: ApiError,
+}
+
+impl ErrorBody {
+    pub(crate) fn new(code: &str, message: String, did_you_mean: Option<String>) -> Self {
+        Self { error: ApiError { code: code.to_owned(), message, did_you_mean } }
+    }
+}
+
+/// An error returned by the HTTP API.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiError {
+    /// A stable error code for programs.
+    pub code: String,
+    /// The explanation for the operator.
+    pub message: String,
+    /// A suggested correction, if the request contained an unknown name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub did_you_mean: Option<String>,
+}
+
+impl fmt::Display for ApiError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)?;
+        match &self.did_you_mean {
+            Some(name) => write!(f, "; did you mean \"{name}\"?"),
+            None => Ok(()),
+        }
+    }
+}
 
 /// The result of an operator command.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,0 +1,122 @@
+//! Metrics under the names of two Prometheus exporters for keepalived, so that existing dashboards keep working:
+//! github.com/mehdy/keepalived-exporter and github.com/gen2brain/keepalived_exporter.
+
+use vrrpd_proto::vrrp::Counters;
+
+use super::exposition::{Exposition, Family};
+use super::series::{InstanceView, Vip};
+use crate::state::{StateCache, state_number};
+
+type Getter = fn(&Counters) -> u64;
+
+/// Writes all metrics of mehdy's keepalived-exporter except `keepalived_up`.
+pub(super) fn mehdy(
+    out: &mut Exposition,
+    cache: &StateCache,
+    instances: &[InstanceView<'_>],
+    addresses: &[Vip<'_>],
+) {
+    states(out, instances, addresses);
+    let families: [(_, _, Getter); 14] = [
+        ("keepalived_advertisements_received_total", "Adverts received.", |c| c.received),
+        ("keepalived_advertisements_sent_total", "Adverts sent.", |c| c.sent),
+        ("keepalived_become_master_total", "How often it became master.", |c| c.became_master),
+        ("keepalived_release_master_total", "How often it was master no longer.", |c| c.released_master),
+        ("keepalived_priority_zero_received_total", "Adverts of priority 0 received.", |c| {
+            c.release_received
+        }),
+        ("keepalived_priority_zero_sent_total", "Adverts of priority 0 sent.", |c| c.release_sent),
+        ("keepalived_packet_length_errors_total", "Packets of a wrong length.", |c| c.length_errors),
+        ("keepalived_advertisements_interval_errors_total", "Packets of another interval.", |c| {
+            c.interval_errors
+        }),
+        ("keepalived_ip_ttl_errors_total", "Packets of a wrong TTL.", |c| c.hop_limit_errors),
+        ("keepalived_invalid_type_received_total", "Packets of a wrong type.", |c| c.type_errors),
+        ("keepalived_address_list_errors_total", "Packets with other addresses.", |c| c.address_list_errors),
+        ("keepalived_authentication_invalid_total", "Packets of an unknown authentication.", |c| {
+            c.auth_type_errors
+        }),
+        ("keepalived_authentication_mismatch_total", "Packets of another authentication.", |c| {
+            c.auth_mismatches
+        }),
+        ("keepalived_authentication_failure_total", "Packets of a wrong password.", |c| c.auth_failures),
+    ];
+    for (name, help, count) in families {
+        each(out.counter(name, help), instances, |(_, status)| count(&status.counters));
+    }
+    let help = "Configured delay of gratuitous ARP, in seconds.";
+    let delay = out.counter("keepalived_gratuitous_arp_delay_total", help);
+    each(delay, instances, |(described, _)| described.garp_delay);
+    let checks = &cache.global().checks;
+    let mut family = out.gauge("keepalived_script_status", "Whether a check is good (1) or bad (0).");
+    for check in checks {
+        family.sample(&[("name", &check.name)], u8::from(check.passes == Some(true)));
+    }
+    let help = "Whether a check is idle (0), runs (1) or is being ended (2, 3).";
+    let mut family = out.gauge("keepalived_script_state", help);
+    for check in checks {
+        family.sample(&[("name", &check.name)], check.kills.map_or(0, |kills| kills.min(2) + 1));
+    }
+}
+
+fn each(mut family: Family<'_>, instances: &[InstanceView<'_>], value: impl Fn(&InstanceView<'_>) -> u64) {
+    for instance @ (described, _) in instances {
+        let (interface, vrid) = (described.advert_interface(), described.vrid.to_string());
+        family.sample(&[("iname", &described.name), ("intf", interface), ("vrid", &vrid)], value(instance));
+    }
+}
+
+/// Formats an address as in `keepalived.data`, which omits the prefix lengths /32 and /128.
+fn as_dumped(address: &str) -> &str {
+    let host = if address.contains(':') { "/128" } else { "/32" };
+    address.strip_suffix(host).unwrap_or(address)
+}
+
+/// Writes one state sample for each VIP. An instance without VIPs gets one sample with an empty address.
+fn states(out: &mut Exposition, instances: &[InstanceView<'_>], addresses: &[Vip<'_>]) {
+    let help = "0 for INIT, 1 for BACKUP, 2 for MASTER, 3 for FAULT.";
+    for (name, excluded) in [("keepalived_vrrp_state", false), ("keepalived_vrrp_excluded_state", true)] {
+        let mut family = out.gauge(name, help);
+        let mut sample = |(described, status): InstanceView<'_>, interface: &str, address: &str| {
+            let (name, vrid) = (described.name.as_str(), described.vrid.to_string());
+            let labels = [("iname", name), ("intf", interface), ("vrid", &vrid), ("ip_address", address)];
+            family.sample(&labels, state_number(status.state));
+        };
+        for vip in addresses.iter().filter(|vip| vip.is_excluded == excluded) {
+            sample(vip.instance, &vip.instance.0.device(vip.interface), as_dumped(vip.address));
+        }
+        for instance in instances.iter().filter(|(one, _)| !excluded && one.advertised_addresses == 0) {
+            sample(*instance, instance.0.advert_interface(), "");
+        }
+    }
+}
+
+/// Writes all metrics of gen2brain's keepalived_exporter except `keepalived_up`.
+pub(super) fn gen2brain(out: &mut Exposition, instances: &[InstanceView<'_>]) {
+    let families: [(_, _, Getter); 14] = [
+        ("keepalived_vrrp_advert_rcvd", "Adverts received.", |c| c.received),
+        ("keepalived_vrrp_advert_sent", "Adverts sent.", |c| c.sent),
+        ("keepalived_vrrp_become_master", "How often it became master.", |c| c.became_master),
+        ("keepalived_vrrp_release_master", "How often it was master no longer.", |c| c.released_master),
+        ("keepalived_vrrp_packet_len_err", "Packets of a wrong length.", |c| c.length_errors),
+        ("keepalived_vrrp_advert_interval_err", "Packets of another interval.", |c| c.interval_errors),
+        ("keepalived_vrrp_ip_ttl_err", "Packets of a wrong TTL.", |c| c.hop_limit_errors),
+        ("keepalived_vrrp_invalid_type_rcvd", "Packets of a wrong type.", |c| c.type_errors),
+        ("keepalived_vrrp_addr_list_err", "Packets with other addresses.", |c| c.address_list_errors),
+        ("keepalived_vrrp_invalid_authtype", "Packets of an unknown authentication.", |c| c.auth_type_errors),
+        ("keepalived_vrrp_authtype_mismatch", "Packets of another authentication.", |c| c.auth_mismatches),
+        ("keepalived_vrrp_auth_failure", "Packets of a wrong password.", |c| c.auth_failures),
+        ("keepalived_vrrp_pri_zero_rcvd", "Adverts of priority 0 received.", |c| c.release_received),
+        ("keepalived_vrrp_pri_zero_sent", "Adverts of priority 0 sent.", |c| c.release_sent),
+    ];
+    for (name, help, count) in families {
+        let mut family = out.counter(name, help);
+        for (described, status) in instances {
+            let (vrid, state) = (described.vrid.to_string(), status.state.to_string());
+            let interface = described.advert_interface();
+            let labels =
+                [("name", &*described.name), ("intf", interface), ("vrid", &vrid), ("state", &state)];
+            family.sample(&labels, count(&status.counters));
+        }
+    }
+}
