@@ -4,16 +4,42 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
+use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{Route, Rule, Transport, VirtualAddress, VrrpInstance};
 use vrrpd_model::units::{IfIndex, IfName, Priority, Weight};
 
 use super::index::Index;
-use super::tracking::{Track, Tracking, Tracks};
+use super::tracking::{Tracking, Tracks};
 use crate::track::{Effect, Interfaces, Link, ScriptState, effect_of_file};
 use crate::vrrp::{
     AdminState, Announcement, Fault, HeldResources, InstanceConditions, InterfaceAddress, InterfaceRoute,
     Path, ReleasePath, Routing,
 };
+
+/// The amount that one tracked object adds to an instance's priority.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Contribution {
+    /// The tracked object.
+    pub tracked: Tracked,
+    /// The amount added to the priority; never 0.
+    pub weight: i64,
+}
+
+/// The kind and name of an object that an instance tracks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Tracked {
+    /// An entry of `track_interface`.
+    Interface(String),
+    /// An entry of `track_script`.
+    Script(String),
+    /// An entry of `track_file`.
+    File(String),
+    /// An entry of `track_process`.
+    Process(String),
+    /// An entry of `track_bfd`.
+    Bfd(String),
+}
 
 /// The state of the host that determines one instance's priority and faults.
 pub(super) struct HostView<'a> {
@@ -31,47 +57,21 @@ pub(super) struct HostView<'a> {
 pub(super) fn assess(
     settings: &VrrpInstance,
     has_socket_failed: bool,
-    facts: &HostView<'_>,
+    host: &HostView<'_>,
 ) -> InstanceConditions {
-    let mut assessment = Assessment { faults: Vec::new(), weights: 0, waiting: false };
-    let own = settings.interface.as_ref().map(|name| (name, facts.interfaces.by_name(name)));
+    let mut assessment = Assessment::default();
+    let own = settings.interface.as_ref().map(|name| (name, host.interfaces.by_name(name)));
     if let Some((name, link)) = own {
         assessment.own_interface(settings, name, link);
     }
     if let Some(own) = &settings.own_interface {
-        assessment.upper_interface(settings, &own.name, facts.interfaces.by_name(&own.name));
+        assessment.upper_interface(settings, &own.name, host.interfaces.by_name(&own.name));
     }
-    if let Some(vrf) = &settings.vrf {
-        assessment.require_interface(vrf, facts);
+    for name in settings.vrf.iter().chain(tracked_devices(settings)) {
+        assessment.require_interface(name, host);
     }
-    for name in tracked_devices(settings) {
-        assessment.require_interface(name, facts);
-    }
-    for tracked in &settings.track_interfaces {
-        let up = facts.interfaces.by_name(&tracked.name).is_some_and(|link| link.up);
-        let fault = || Fault::InterfaceDown(tracked.name.clone());
-        assessment.apply_weight(up, tracked.weight, tracked.reverse, fault);
-    }
-    for script in &facts.tracks.scripts {
-        assessment.script(script, facts.tracking.verdict(script.key));
-    }
-    for file in &facts.tracks.files {
-        match effect_of_file(facts.tracking.file_value(&file.key), file.weight, file.reverse) {
-            Effect::Fault => assessment.faults.push(Fault::File(file.name.clone())),
-            Effect::Adds(weight) => assessment.weights += weight,
-        }
-    }
-    for process in &facts.tracks.processes {
-        let met = facts.tracking.quorums()[process.key].is_met();
-        let fault = || Fault::Process(process.name.clone());
-        assessment.apply_weight(met, process.weight, process.reverse, fault);
-    }
-    for session in &settings.track_bfds {
-        let up = facts.tracking.is_session_up(&session.name);
-        let fault = || Fault::Bfd { name: session.name.clone(), up };
-        assessment.apply_weight(up, session.weight, session.reverse, fault);
-    }
-    let source = source(settings, own.and_then(|(_, link)| link), facts);
+    assessment.tracked_objects(settings, host);
+    let source = source(settings, own.and_then(|(_, link)| link), host);
     if source.is_none() {
         assessment.faults.push(Fault::NoSource);
     }
@@ -85,27 +85,34 @@ pub(super) fn assess(
         assessment.faults.push(Fault::Deaf);
     }
     InstanceConditions {
-        path: source.and_then(|source| path(settings, source, facts.interfaces)),
+        path: source.and_then(|source| path(settings, source, host.interfaces)),
         priority: assessment.priority(settings.priority),
         faults: assessment.faults,
         defers_fault: false,
         abstains: false,
         waiting: assessment.waiting,
         admin_state: AdminState::Ordinary,
-        release_path: release_path(settings, facts),
+        release_path: release_path(settings, host),
     }
+}
+
+/// Returns the adjustments that make an instance's effective priority differ from the configured one.
+pub(super) fn contributions(settings: &VrrpInstance, host: &HostView<'_>) -> Vec<Contribution> {
+    let mut assessment = Assessment::default();
+    assessment.tracked_objects(settings, host);
+    assessment.contributions
 }
 
 /// Returns the interface for a final priority 0 advert, whatever else has failed. The interface used so far
 /// is preferred, even if it was renamed; otherwise a configured interface is used. The parent of a deleted
 /// VMAC still works.
-fn release_path(settings: &VrrpInstance, facts: &HostView<'_>) -> Option<ReleasePath> {
+fn release_path(settings: &VrrpInstance, host: &HostView<'_>) -> Option<ReleasePath> {
     let named = [settings.advert_interface(), settings.interface.as_ref()];
     if named == [None, None] {
         return Some(ReleasePath { interface: None });
     }
-    let before = facts.last_interface.and_then(|index| facts.interfaces.by_index(index));
-    let named = named.into_iter().flatten().filter_map(|name| facts.interfaces.by_name(name));
+    let before = host.last_interface.and_then(|index| host.interfaces.by_index(index));
+    let named = named.into_iter().flatten().filter_map(|name| host.interfaces.by_name(name));
     let open = before.into_iter().chain(named).find(|link| link.up)?;
     Some(ReleasePath { interface: Some(open.index) })
 }
@@ -124,30 +131,28 @@ fn tracked_devices(settings: &VrrpInstance) -> impl Iterator<Item = &IfName> {
     devices.filter(move |dev| !is_own(dev))
 }
 
-/// Returns the priority adjustment of a tracked object. A positive weight applies while the object is healthy
-/// and a negative one while it has failed; `reverse` inverts the sign.
-pub(super) fn priority_adjustment(is_healthy: bool, weight: Weight, reverse: bool) -> i64 {
-    let weight = i64::from(weight.get());
-    let applies = if weight > 0 { is_healthy } else { !is_healthy };
-    match (applies, reverse) {
-        (false, _) => 0,
-        (true, false) => weight,
-        (true, true) => -weight,
+/// Returns the effect of a tracked object on an instance. A positive weight applies while the object is
+/// healthy and a negative one while it has failed; `reverse` inverts the sign. With weight 0 the object's
+/// failure is a fault, or its success if `reverse` is set.
+fn effect_of(is_healthy: bool, weight: Weight, reverse: bool) -> Effect {
+    if weight.is_fault() {
+        return if is_healthy == reverse { Effect::Fault } else { Effect::Adds(0) };
     }
+    let weight = i64::from(weight.get());
+    let applied = if (weight > 0) == is_healthy { weight } else { 0 };
+    Effect::Adds(if reverse { -applied } else { applied })
 }
 
+#[derive(Default)]
 struct Assessment {
     faults: Vec<Fault>,
-    weights: i64,
+    contributions: Vec<Contribution>,
     waiting: bool,
 }
 
 impl Assessment {
     fn own_interface(&mut self, settings: &VrrpInstance, name: &IfName, link: Option<&Link>) {
-        let Some(link) = link else {
-            self.faults.push(Fault::InterfaceMissing(name.clone()));
-            return;
-        };
+        let Some(link) = link else { return self.faults.push(Fault::InterfaceMissing(name.clone())) };
         if !link.up && !settings.dont_track_primary {
             self.faults.push(Fault::InterfaceDown(name.clone()));
         }
@@ -166,8 +171,8 @@ impl Assessment {
         }
     }
 
-    fn require_interface(&mut self, name: &IfName, facts: &HostView<'_>) {
-        let fault = match facts.interfaces.by_name(name) {
+    fn require_interface(&mut self, name: &IfName, host: &HostView<'_>) {
+        let fault = match host.interfaces.by_name(name) {
             None => Fault::InterfaceMissing(name.clone()),
             Some(link) if !link.up => Fault::InterfaceDown(name.clone()),
             Some(_) => return,
@@ -177,59 +182,79 @@ impl Assessment {
         }
     }
 
-    fn script(&mut self, script: &Track<usize>, verdict: ScriptState) {
-        let fault = || Fault::Script(script.name.clone());
-        match verdict {
-            ScriptState::Up => self.apply_weight(true, script.weight, script.reverse, fault),
-            ScriptState::Down => self.apply_weight(false, script.weight, script.reverse, fault),
-            ScriptState::Unknown => self.waiting |= script.weight.is_fault(),
-            ScriptState::Unproven => {}
+    fn tracked_objects(&mut self, settings: &VrrpInstance, host: &HostView<'_>) {
+        for tracked in &settings.track_interfaces {
+            let up = host.interfaces.by_name(&tracked.name).is_some_and(|link| link.up);
+            let (effect, name) = (effect_of(up, tracked.weight, tracked.reverse), &tracked.name);
+            self.apply(
+                effect,
+                || Fault::InterfaceDown(name.clone()),
+                || Tracked::Interface(name.to_string()),
+            );
+        }
+        for script in &host.tracks.scripts {
+            let state = host.tracking.script_state(script.key);
+            self.waiting |= state == ScriptState::Unknown && script.weight.is_fault();
+            let effect = match state {
+                ScriptState::Up => effect_of(true, script.weight, script.reverse),
+                ScriptState::Down => effect_of(false, script.weight, script.reverse),
+                ScriptState::Unknown | ScriptState::Unproven => continue,
+            };
+            self.apply(
+                effect,
+                || Fault::Script(script.name.clone()),
+                || Tracked::Script(script.name.clone()),
+            );
+        }
+        for file in &host.tracks.files {
+            let effect = effect_of_file(host.tracking.file_value(&file.key), file.weight, file.reverse);
+            self.apply(effect, || Fault::File(file.name.clone()), || Tracked::File(file.name.clone()));
+        }
+        for process in &host.tracks.processes {
+            let is_met = host.tracking.quorums()[process.key].is_met();
+            let (effect, name) = (effect_of(is_met, process.weight, process.reverse), &process.name);
+            self.apply(effect, || Fault::Process(name.clone()), || Tracked::Process(name.clone()));
+        }
+        for session in &settings.track_bfds {
+            let up = host.tracking.is_session_up(&session.name);
+            let (effect, name) = (effect_of(up, session.weight, session.reverse), &session.name);
+            self.apply(effect, || Fault::Bfd { name: name.clone(), up }, || Tracked::Bfd(name.clone()));
         }
     }
 
-    /// Applies the weight of a tracked object. With weight 0 its failure is a fault, or its success if
-    /// `reverse` is set.
-    fn apply_weight(&mut self, is_healthy: bool, weight: Weight, reverse: bool, fault: impl Fn() -> Fault) {
-        if weight.is_fault() {
-            if is_healthy == reverse {
-                self.faults.push(fault());
-            }
-        } else {
-            self.weights += priority_adjustment(is_healthy, weight, reverse);
+    fn apply(&mut self, effect: Effect, fault: impl Fn() -> Fault, tracked: impl Fn() -> Tracked) {
+        match effect {
+            Effect::Fault => self.faults.push(fault()),
+            Effect::Adds(0) => {}
+            Effect::Adds(weight) => self.contributions.push(Contribution { tracked: tracked(), weight }),
         }
     }
 
     /// Returns the effective priority. Tracked objects do not change the priority of an address owner.
     fn priority(&self, configured: Priority) -> Priority {
+        let weights: i64 = self.contributions.iter().map(|contribution| contribution.weight).sum();
         if configured.is_owner() {
             configured
         } else {
-            Priority::clamped(i64::from(configured.get()) + self.weights)
+            Priority::clamped(i64::from(configured.get()) + weights)
         }
     }
 }
 
-fn source(settings: &VrrpInstance, link: Option<&Link>, facts: &HostView<'_>) -> Option<IpAddr> {
+fn source(settings: &VrrpInstance, link: Option<&Link>, host: &HostView<'_>) -> Option<IpAddr> {
     match settings.source {
-        Some(source) if settings.track_source => facts.interfaces.holding(source).map(|_| source),
+        Some(source) if settings.track_source => host.interfaces.holding(source).map(|_| source),
         Some(source) => Some(source),
-        None => {
-            let is_virtual = |address: IpAddr| facts.index.is_vip(address);
-            facts.interfaces.source(link?.index, settings.family, is_virtual)
-        }
+        None => host.interfaces.source(link?.index, settings.family, |address| host.index.is_vip(address)),
     }
 }
 
 /// Returns the VIPs, routes and rules that an instance would hold on the existing interfaces.
 pub(super) fn resources(settings: &VrrpInstance, interfaces: &Interfaces) -> HeldResources {
-    let place = |(address, link): (&VirtualAddress, &Link)| InterfaceAddress {
-        interface: link.index,
-        address: address.clone(),
-    };
-    HeldResources {
-        addresses: on_links(settings, interfaces).map(place).collect(),
-        routing: routing(&settings.routes, &settings.rules, interfaces),
-    }
+    let addresses = on_links(settings, interfaces)
+        .map(|(address, link)| InterfaceAddress { interface: link.index, address: address.clone() });
+    let routing = routing(&settings.routes, &settings.rules, interfaces);
+    HeldResources { addresses: addresses.collect(), routing }
 }
 
 /// Returns the routes whose interfaces exist, followed by the rules, which may name missing interfaces.
@@ -239,28 +264,25 @@ pub(super) fn routing(routes: &[Route], rules: &[Rule], interfaces: &Interfaces)
         return Arc::default();
     }
     let rules = rules.iter().map(|rule| Routing::Rule(Box::new(rule.clone())));
-    routes.iter().filter_map(|route| placed_route(route, interfaces)).chain(rules).collect()
+    routes.iter().filter_map(|route| resolve_route(route, interfaces)).chain(rules).collect()
 }
 
-fn placed_route(route: &Route, interfaces: &Interfaces) -> Option<Routing> {
+fn resolve_route(route: &Route, interfaces: &Interfaces) -> Option<Routing> {
     // `Some(None)` if no interface is named, `None` if the named interface does not exist.
     let index = |dev: &Option<IfName>| match dev {
         Some(name) => interfaces.by_name(name).map(|link| Some(link.index)),
         None => Some(None),
     };
     let hops: Option<Vec<_>> = route.next_hops.iter().map(|hop| index(&hop.dev)).collect();
-    let placed = InterfaceRoute { interface: index(&route.dev)?, hops: hops?, route: route.clone() };
-    Some(Routing::Route(Box::new(placed)))
+    let resolved = InterfaceRoute { interface: index(&route.dev)?, hops: hops?, route: route.clone() };
+    Some(Routing::Route(Box::new(resolved)))
 }
 
 fn on_links<'a>(
     settings: &'a VrrpInstance,
     interfaces: &'a Interfaces,
 ) -> impl Iterator<Item = (&'a VirtualAddress, &'a Link)> {
-    settings.all_addresses().filter_map(move |address| {
-        let link = interfaces.by_name(settings.device_of(address)?)?;
-        Some((address, link))
-    })
+    settings.all_addresses().filter_map(|vip| Some((vip, interfaces.by_name(settings.device_of(vip)?)?)))
 }
 
 /// Resolves an instance's advert interface, VIPs and routes. Returns `None` while the advert interface does
@@ -307,19 +329,16 @@ fn extra_announcements(settings: &VrrpInstance, interfaces: &Interfaces) -> Arc<
     let advert_interface = settings.advert_interface();
     let is_vmac = |name: &IfName| settings.own_interfaces().any(|own| own.name == *name);
     let mut seen = FxHashSet::default();
-    let first_there = |address| {
+    let first_on_interface = |address| {
         let name = settings.device_of(address)?;
         let applies = advert_interface != Some(name) && (extra.all || is_vmac(name)) && seen.insert(name);
         let link = interfaces.by_name(name).filter(|_| applies)?;
         announcement(link, address.prefix.address())
     };
-    settings.all_addresses().filter_map(first_there).collect()
+    settings.all_addresses().filter_map(first_on_interface).collect()
 }
 
 /// Returns the announcement of `address` on `link`; `None` if the link has no ARP or no Ethernet address.
 fn announcement(link: &Link, address: IpAddr) -> Option<Announcement> {
-    if link.noarp {
-        return None;
-    }
-    Some(Announcement { interface: link.index, mac: link.mac?, address })
+    Some(Announcement { interface: link.index, mac: link.mac.filter(|_| !link.noarp)?, address })
 }

@@ -12,22 +12,21 @@ use vrrpd_model::config::{InstanceKey, Model, OwnInterface, Test};
 use vrrpd_model::units::{IfIndex, IfName, Instant, LogLimit, Priority};
 
 use super::action::{Action, Listen};
-use super::assess::{self, HostView};
+use super::assess::{self, Contribution, HostView, contributions};
 use super::check_queue::CheckQueue;
 use super::commands::{
     AdminOverride, AdminStates, CommandEffect, CommandView, Commands, OperatorAction, OperatorCommand,
     OperatorReply, ServiceCommands, TargetOutcome, Unmanaged,
 };
-use super::contribution::{Contribution, contributions};
 use super::event::{Event, IpvsStatus, Unserved};
 use super::foreign_routers::ForeignRouters;
 use super::group::SyncGroups;
 use super::index::Index;
+use super::instances::{Instances, Recipient, Removed};
 use super::own_interfaces::{OwnInterfaces, parent_announcement};
 use super::pacing::Pacing;
 use super::reload::{ReloadPlan, ReloadStep};
 use super::removals::Removals;
-use super::routers::{Recipient, Router, Routers};
 use super::snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 use super::statics::StaticResources;
 use super::takeover_status::TakeoverStatus;
@@ -43,8 +42,8 @@ use crate::takeover::lease::BlockedBy;
 use crate::takeover::services::Condition;
 use crate::track::{Interfaces, Link, LinkAddress, LinkDelays, ScriptMonitor};
 use crate::vrrp::{
-    self, AdminState, Announcement, Fault, Instance, InstanceConditions, InstanceId, InterfaceAddress,
-    NoticeKind, ResumeState, Routing, State, StepDown,
+    self, AdminState, Announcement, Conflict, Fault, Instance, InstanceConditions, InstanceId,
+    InterfaceAddress, NoticeKind, ResumeState, Routing, State, StepDown,
 };
 
 /// The smallest change of the wall clock that counts as a jump. A smaller change may be slewing, which moves
@@ -63,7 +62,7 @@ pub struct Engine {
     stage: Stage,
     reload: ReloadPlan,
 
-    routers: Routers,
+    instances: Instances,
     groups: SyncGroups,
     takeovers: Coordinator,
     commands: Commands,
@@ -114,7 +113,7 @@ impl Engine {
             index: Index::default(),
             stage: Stage::Gathering,
             reload: ReloadPlan::default(),
-            routers: Routers::default(),
+            instances: Instances::default(),
             groups: SyncGroups::default(),
             takeovers: Coordinator::default(),
             commands: Commands::default(),
@@ -140,8 +139,8 @@ impl Engine {
         };
         engine.own_interfaces.replace(&model);
         engine.configure(now, model, &mut Vec::new());
-        for slot in 0..engine.routers.len() {
-            engine.routers.clear_pending(slot);
+        for slot in 0..engine.instances.len() {
+            engine.instances.clear_pending(slot);
         }
         engine
     }
@@ -156,10 +155,7 @@ impl Engine {
     /// Returns when to call [`Self::handle`] with [`Event::Due`]; `None` means never.
     #[inline]
     pub fn deadline(&self) -> Option<Instant> {
-        match self.stage {
-            Stage::Gathering | Stage::Stopped => None,
-            Stage::Running => Instant::earliest(&[self.routers.deadline(), self.other_deadline]),
-        }
+        Instant::earliest(&[self.instances.deadline(), self.other_deadline]).filter(|_| self.is_running())
     }
 
     /// Whether the shutdown that [`Event::Stop`] began is complete.
@@ -179,12 +175,12 @@ impl Engine {
 
     /// Returns the instances in configuration order.
     pub fn instances(&self) -> impl Iterator<Item = &Instance> {
-        self.routers.instances()
+        self.instances.iter()
     }
 
     /// Returns the IDs of the instances in configuration order.
     pub fn ids(&self) -> impl Iterator<Item = InstanceId> {
-        self.routers.ids()
+        self.instances.ids()
     }
 
     /// Returns the ID, name and state of every instance in configuration order.
@@ -229,7 +225,7 @@ impl Engine {
     /// Returns the VIPs of all switchovers with services. The peer confirms such a switchover by announcing
     /// these VIPs.
     pub fn moving_vips(&self) -> impl Iterator<Item = &Announcement> {
-        self.commands.moving_vips(&self.routers)
+        self.commands.moving_vips(&self.instances)
     }
 
     /// Returns the names of the `vrrp_takeover` blocks that have an etcd lease configured.
@@ -261,13 +257,13 @@ impl Engine {
     /// [`Self::statuses`] returns.
     pub fn snapshot(&self) -> Snapshot {
         let instance = |slot| InstanceSnapshot {
-            settings: self.routers.instance(slot).settings().clone(),
+            settings: self.instances[slot].settings().clone(),
             status: self.basic_status(slot),
         };
         Snapshot {
             model: self.model.clone(),
             unix_at_zero: self.unix_at_zero,
-            instances: (0..self.routers.len()).map(instance).collect(),
+            instances: (0..self.instances.len()).map(instance).collect(),
             checks: self.checks().cloned().collect(),
             quorums: self.tracking.quorums().to_vec(),
             numbers: self.tracking.file_values().clone(),
@@ -279,28 +275,23 @@ impl Engine {
     /// Returns the name, status and priority adjustments of up to `limit` instances, beginning with slot `first`.
     pub fn statuses(&self, first: usize, limit: usize) -> Vec<(Arc<str>, InstanceStatus, Vec<Contribution>)> {
         let status = |slot| {
-            let instance = self.routers.instance(slot);
+            let instance = &self.instances[slot];
             let mut status = self.basic_status(slot);
             status.is_preempting = instance.preempted_master().is_some();
             if let Some(entry) = self.takeovers.of_member(slot) {
-                let is_elected = instance.state() == State::Master;
-                status.add_takeover(
-                    entry,
-                    TakeoverStatus::of(entry.services(), is_elected, &self.service_commands),
-                );
+                let services =
+                    TakeoverStatus::of(entry.services(), instance.is_master(), &self.service_commands);
+                status.add_takeover(entry, services);
             }
-            let adjustments = contributions(&self.model.instances[slot], &self.facts(slot));
+            let adjustments = contributions(&self.model.instances[slot], &self.host_view(slot));
             (instance.settings().name.as_str().into(), status, adjustments)
         };
-        (first..self.routers.len()).take(limit).map(status).collect()
+        (first..self.instances.len()).take(limit).map(status).collect()
     }
 
     fn basic_status(&self, slot: usize) -> InstanceStatus {
-        InstanceStatus::of(
-            self.routers.instance(slot),
-            self.routers.since(slot),
-            self.admin.get(self.routers.id(slot)),
-        )
+        let admin = self.admin.get(self.instances.id(slot));
+        InstanceStatus::of(&self.instances[slot], self.instances.since(slot), admin)
     }
 
     fn is_running(&self) -> bool {
@@ -308,7 +299,7 @@ impl Engine {
     }
 
     fn masters(&self) -> Vec<usize> {
-        (0..self.routers.len()).filter(|slot| self.routers.instance(*slot).state() == State::Master).collect()
+        (0..self.instances.len()).filter(|slot| self.instances[*slot].is_master()).collect()
     }
 }
 
@@ -317,7 +308,7 @@ impl Engine {
     /// Whether [`Self::take_proven`], [`Self::take_replies`], [`Self::take_admin_states`] or [`Self::take_unmanaged`] has
     /// anything to return.
     pub fn has_updates(&self) -> bool {
-        self.tracking.has_proven()
+        self.tracking.has_first_successes()
             || self.commands.has_replies()
             || self.admin.has_changed()
             || self.service_commands.has_changed()
@@ -326,7 +317,7 @@ impl Engine {
     /// Returns the tracked scripts that were ignored until their first success, and have succeeded since the
     /// last call.
     pub fn take_proven(&mut self) -> Vec<Test> {
-        self.tracking.take_proven()
+        self.tracking.take_first_successes()
     }
 
     /// Returns the replies to the operator commands that have ended since the last call, each with its
@@ -337,7 +328,7 @@ impl Engine {
 
     /// Returns the administrative states to save, if they have changed since the last call.
     pub fn take_admin_states(&mut self) -> Option<Vec<(InstanceKey, AdminOverride)>> {
-        self.admin.take_changed(&self.routers)
+        self.admin.take_changed(&self.instances)
     }
 
     /// Returns the unmanaged services, if they have changed since the last call. See [`Event::Unmanaged`].
@@ -372,8 +363,8 @@ impl Engine {
     /// Returns the state of the `vrrp_takeover` blocks to save for [`Event::Takeovers`]. Returns `None`
     /// before [`Event::Start`], while the state that the previous worker saved is still valid.
     pub fn saved_takeovers(&self) -> Option<Vec<SavedTakeover>> {
-        let (routers, admin, commands) = (&self.routers, &self.admin, &self.commands);
-        let view = TakeoverView { routers, admin, commands, unix_time: self.unix_at_zero };
+        let (instances, admin, commands) = (&self.instances, &self.admin, &self.commands);
+        let view = TakeoverView { instances, admin, commands, unix_time: self.unix_at_zero };
         (self.stage != Stage::Gathering).then(|| self.takeovers.save(&view))
     }
 
@@ -410,19 +401,19 @@ impl Engine {
         self.other_deadline.is_none_or(|at| at > now)
             && self.is_running()
             && !self.needs_every_event()
-            && self.routers.advertise_fast(now, out)
+            && self.instances.advertise_fast(now, out)
     }
 
     /// The fast path of a backup: accepts an advert that repeats the previous one. Returns `false` for any other packet.
     fn receive_fast(&mut self, now: Instant, listen: Listen, datagram: &Datagram<'_>) -> bool {
         let Ok(vrid) = vrid(datagram.payload) else { return false };
-        let recipient = self.routers.recipient(listen, vrid, datagram, &self.index, &self.interfaces);
+        let recipient = self.instances.recipient(listen, vrid, datagram, &self.index, &self.interfaces);
         let Recipient::Slot(slot) = recipient else { return false };
         let is_repeat = !self.needs_every_event()
-            && !self.groups.has_master(slot, &self.routers)
-            && self.routers.instance_mut(slot).receive_repeated(now, datagram);
+            && !self.groups.has_master(slot, &self.instances)
+            && self.instances[slot].receive_repeated(now, datagram);
         if is_repeat {
-            self.routers.reschedule(slot);
+            self.instances.reschedule(slot);
         }
         is_repeat
     }
@@ -440,7 +431,7 @@ impl Engine {
         self.is_timer_only = matches!(event, Event::Packet(..)) && !self.needs_every_event();
         match event {
             Event::Prepare(wanted) => self.prepare_interfaces(wanted, out),
-            Event::AdminStates(states) => self.admin.restore(&states, &self.routers),
+            Event::AdminStates(states) => self.admin.restore(&states, &self.instances),
             Event::Unmanaged(services) => self.service_commands.restore(services),
             Event::Services(conditions) => self.takeovers.inherit_conditions(conditions),
             Event::LeftRunning(services) => self.takeovers.inherit_left_running(&services),
@@ -461,7 +452,7 @@ impl Engine {
             Event::SecondaryGone(address) => self.on_secondary_deleted(now, &address, out),
             Event::Claimed(interface, received) => {
                 self.defend_vip(now, interface, &received.claim, out);
-                self.commands.record_announcement(interface, &received, &self.routers);
+                self.commands.record_announcement(interface, &received, &self.instances);
             }
             Event::RoutingGone(routing) => self.on_routing_deleted(now, &routing, out),
             Event::ScriptStarted(id) => self.tracking.record_script_start(now, id),
@@ -488,11 +479,11 @@ impl Engine {
             Event::Clock(unix_at_zero) => self.set_clock(now, unix_at_zero, out),
             Event::Balanced(status) => {
                 self.balancer = status;
-                self.reassess_all(now, 0..self.routers.len(), out);
+                self.reassess_all(now, 0..self.instances.len(), out);
             }
             Event::Reload(model) => self.begin_reload(now, *model, out),
             Event::Command(command) => self.accept_command(now, &command, out),
-            Event::ClearCounters => self.routers.instances_mut().for_each(Instance::clear_counters),
+            Event::ClearCounters => self.instances.iter_mut().for_each(Instance::clear_counters),
             Event::Stop if !self.model.global.process.keep_at_stop && self.takeovers.begin_shutdown() => {}
             Event::Stop => self.stop(now, out),
         }
@@ -535,25 +526,29 @@ impl Engine {
         if self.own_interfaces.deadline().is_some_and(|at| at <= now) {
             self.own_interfaces.ensure_all(now, &self.interfaces, out);
         }
-        while let Some(slot) = self.routers.due(now) {
-            if self.routers.socket_retry_at(slot).is_some_and(|at| at <= now) {
+        while let Some(slot) = self.instances.due(now) {
+            if self.instances.socket_retry_at(slot).is_some_and(|at| at <= now) {
                 // The instance stays in FAULT until `Event::Listening` confirms the new attempt.
-                self.routers.schedule_socket_retry(slot, now);
+                self.instances.schedule_socket_retry(slot, now);
                 out.extend(self.wanted_socket(slot).map(Action::Listen));
             }
             self.run_instance_timer(now, slot, out);
-            debug_assert!(self.routers.due(now) != Some(slot), "slot {slot} makes no progress");
+            debug_assert!(self.instances.due(now) != Some(slot), "slot {slot} makes no progress");
         }
         while let Some(affected) = self.tracking.run_next_quorum(now) {
             self.reassess_all(now, affected, out);
         }
         if self.link_delays.deadline().is_some_and(|at| at <= now) {
-            self.end_link_delays(now, out);
+            for name in self.link_delays.take_due(now) {
+                let Some(link) = self.interfaces.by_name(&name) else { continue };
+                self.interfaces.insert(Link { up: !link.up, ..link.clone() });
+                self.on_interface_change(now, &name, out);
+            }
         }
         // This follows the instance timers, so that a stalled master has noticed its stall and does not
         // announce.
         if self.pacing.deadline().is_some_and(|at| at <= now) {
-            let instance = |id| self.routers.ids().zip(self.routers.instances()).find(|(own, _)| *own == id);
+            let instance = |id| self.instances.ids().zip(self.instances.iter()).find(|(own, _)| *own == id);
             let may_announce = |id| instance(id).is_some_and(|(_, instance)| !instance.is_stalled(now));
             self.pacing.due(now, may_announce, out);
         }
@@ -561,7 +556,7 @@ impl Engine {
             let Some(affected) = self.tracking.run_next_check(now, out) else { break };
             self.reassess_all(now, affected, out);
         }
-        let expired = self.admin.expire(self.unix_time(now), &self.model, &self.routers);
+        let expired = self.admin.expire(self.unix_time(now), &self.model, &self.instances);
         self.apply_admin_states(now, &expired, out);
         self.service_commands.expire(now, self.unix_at_zero, &mut self.takeovers);
         self.continue_reload(now, out);
@@ -572,15 +567,15 @@ impl Engine {
 impl Engine {
     /// Applies `model` to the engine's components, and returns the instances that it no longer has. No
     /// instance changes state yet.
-    fn configure(&mut self, now: Instant, model: Model, out: &mut Vec<Action>) -> Vec<Router> {
+    fn configure(&mut self, now: Instant, model: Model, out: &mut Vec<Action>) -> Vec<Removed> {
         self.tracking.configure(now, &model, out);
-        let removed = self.routers.configure(now, &model.instances, |settings| {
+        let removed = self.instances.configure(now, &model.instances, |settings| {
             let mut instance = Instance::new(settings, self.quiet_until);
             instance.set_clock(self.unix_at_zero);
             instance
         });
-        self.groups.configure(&model, &mut self.routers);
-        self.takeovers.configure(&model, |slot| self.routers.instance(slot).state());
+        self.groups.configure(&model, &mut self.instances);
+        self.takeovers.configure(&model, |slot| self.instances[slot].state());
         self.statics.remove_unwanted(&model.statics, &mut self.interfaces, out);
         self.link_delays.set(&model.all_link_delays());
         self.pacing.set(now, &model.announce_limits, &self.interfaces, out);
@@ -619,7 +614,7 @@ impl Engine {
         });
         self.withhold_vips();
         self.service_commands.apply_unmanaged(&mut self.takeovers);
-        for slot in 0..self.routers.len() {
+        for slot in 0..self.instances.len() {
             if was_master(slot) || self.takeovers.is_resuming(slot) {
                 self.tracking.assume_no_faults(slot);
             }
@@ -629,13 +624,13 @@ impl Engine {
 
         let first = out.len();
         // Masters resume before the other instances remove the VIPs of an earlier run, which may be the same ones.
-        let mut slots: Vec<usize> = (0..self.routers.len()).collect();
+        let mut slots: Vec<usize> = (0..self.instances.len()).collect();
         slots.sort_by_key(|slot| !was_master(*slot));
         for slot in slots {
             self.start_instance(now, slot, previous[slot], out);
         }
         self.takeovers.finish_start();
-        self.groups.notify_start(first, &self.routers, out);
+        self.groups.notify_start(first, &self.instances, out);
     }
 
     fn start_instance(
@@ -646,14 +641,11 @@ impl Engine {
         out: &mut Vec<Action>,
     ) {
         let conditions = self.assess(slot);
-        let resources = assess::resources(self.routers.instance(slot).settings(), &self.interfaces);
-        self.routers.update_socket(slot, conditions.path.as_ref(), out);
+        let resources = assess::resources(self.instances[slot].settings(), &self.interfaces);
+        self.instances.update_socket(slot, conditions.path.as_ref(), out);
         let is_resuming = self.takeovers.is_resuming(slot);
-        self.run_instance(now, slot, out, |instance, actions| match previous {
-            Some(past) if is_resuming && past.state != State::Master => {
-                instance.start_withheld(now, conditions, resources, past, actions);
-            }
-            _ => instance.start(now, conditions, resources, previous, actions),
+        self.run_instance(now, slot, out, |instance, out| {
+            instance.start(now, conditions, resources, previous, is_resuming, out)
         });
     }
 
@@ -661,10 +653,9 @@ impl Engine {
     /// without them.
     fn withhold_vips(&mut self) {
         for slot in self.takeovers.withheld_members() {
-            let instance = self.routers.instance_mut(slot);
             // An instance that is not MASTER has no VIPs to remove, so there are no actions.
-            if instance.state() != State::Master {
-                instance.withhold_vips(&mut Vec::new());
+            if !self.instances[slot].is_master() {
+                self.instances[slot].withhold_vips(&mut Vec::new());
             }
         }
     }
@@ -678,7 +669,7 @@ impl Engine {
         self.withhold_vips();
         self.run_coordinator(now, out, |takeovers, view, effects| takeovers.reapply_leases(view, effects));
         self.assess_groups();
-        self.reload = ReloadPlan::new(&self.model, &self.routers, removed, removed_interfaces);
+        self.reload = ReloadPlan::new(&self.model, &self.instances, removed, removed_interfaces);
         self.continue_reload(now, out);
     }
 
@@ -697,7 +688,13 @@ impl Engine {
 
     fn run_reload_step(&mut self, now: Instant, step: ReloadStep, out: &mut Vec<Action>) {
         match step {
-            ReloadStep::Stop(router) => self.stop_removed(now, *router, out),
+            ReloadStep::Stop(removed) => {
+                let (id, mut instance, listen) = *removed;
+                instance.end(now, NoticeKind::Deleted, &mut self.instance_actions);
+                self.forward_actions(now, id, out);
+                self.admin.remove(id, &instance.settings().name);
+                self.instances.release_socket(listen, out);
+            }
             ReloadStep::EnsureInterfaces => self.own_interfaces.ensure_all(now, &self.interfaces, out),
             ReloadStep::Retire(slot) => self.retire(now, slot, out),
             ReloadStep::AddStatics => self.statics.reload(&self.model.statics, &self.interfaces, out),
@@ -705,30 +702,21 @@ impl Engine {
             ReloadStep::Reconfigure(slot) => {
                 // The instance may have become MASTER with its old settings since its `Retire` step.
                 self.retire(now, slot, out);
-                self.routers.clear_pending(slot);
+                self.instances.clear_pending(slot);
                 self.keep_instance(now, slot, out, Self::reconfigure_instance);
             }
             ReloadStep::Start(slot) => {
-                self.routers.clear_pending(slot);
+                self.instances.clear_pending(slot);
                 self.start_instance(now, slot, None, out);
             }
-            ReloadStep::NotifyGroups => self.groups.notify_all(&self.routers, out),
+            ReloadStep::NotifyGroups => self.groups.notify_all(&self.instances, out),
             ReloadStep::RemoveInterface(interface) => out.push(Action::RemoveInterface(interface)),
         }
     }
 
-    fn stop_removed(&mut self, now: Instant, mut router: Router, out: &mut Vec<Action>) {
-        let id = router.id();
-        let instance = router.instance_mut();
-        instance.end(now, NoticeKind::Deleted, &mut self.instance_actions);
-        self.forward_actions(now, id, out);
-        self.admin.remove(id, &instance.settings().name);
-        self.routers.dispose(router, out);
-    }
-
     fn retire(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
         let next = self.assess_own(slot);
-        self.run_instance(now, slot, out, |instance, actions| instance.retire(&next, actions));
+        self.run_instance(now, slot, out, |instance, out| instance.retire(&next, out));
     }
 
     /// Runs `update` for an instance that the reload keeps, restores its missing routes, and repeats an unchanged state to
@@ -742,18 +730,16 @@ impl Engine {
         out: &mut Vec<Action>,
         update: fn(&mut Self, Instant, usize, &mut Vec<Action>),
     ) {
-        let instance = self.routers.instance(slot);
+        let instance = &self.instances[slot];
         let before = instance.state();
         let routes: Vec<_> =
             instance.held_routing().iter().filter(|routing| routing.is_route()).cloned().collect();
         update(self, now, slot, out);
         if !routes.is_empty() {
             // After `update`: a new address may be what makes a gateway reachable.
-            self.run_instance(now, slot, out, |instance, actions| {
-                instance.restore_routes(&routes.into(), actions)
-            });
+            self.run_instance(now, slot, out, |instance, out| instance.restore_routes(&routes.into(), out));
         }
-        if self.model.global.fifo_states_on_reload && self.routers.instance(slot).state() == before {
+        if self.model.global.fifo_states_on_reload && self.instances[slot].state() == before {
             self.run_instance(now, slot, out, Instance::notify_kept_state);
         }
     }
@@ -762,23 +748,21 @@ impl Engine {
         let settings = self.model.instances[slot].clone();
         info!("({}) configuration changed", settings.name);
         let conditions = self.assess(slot);
-        self.routers.update_socket(slot, conditions.path.as_ref(), out);
-        let is_resized = settings.receive_buffer != self.routers.instance(slot).settings().receive_buffer;
-        self.run_instance(now, slot, out, |instance, actions| {
-            instance.reconfigure(now, settings, conditions, actions)
+        self.instances.update_socket(slot, conditions.path.as_ref(), out);
+        let is_resized = settings.receive_buffer != self.instances[slot].settings().receive_buffer;
+        self.run_instance(now, slot, out, |instance, out| {
+            instance.reconfigure(now, settings, conditions, out)
         });
         if is_resized {
-            self.routers.resize_receive_buffer(slot, out);
+            self.instances.resize_receive_buffer(slot, out);
         }
     }
 
     fn stop(&mut self, now: Instant, out: &mut Vec<Action>) {
         self.finish_reload(now, out);
         let first = out.len();
-        for slot in 0..self.routers.len() {
-            self.run_instance(now, slot, out, |instance, actions| {
-                instance.end(now, NoticeKind::Stopped, actions)
-            });
+        for slot in 0..self.instances.len() {
+            self.run_instance(now, slot, out, |instance, out| instance.end(now, NoticeKind::Stopped, out));
         }
         out[first..].sort_by_key(shutdown_order);
         self.groups.notify_stop(out);
@@ -800,45 +784,42 @@ impl Engine {
         out: &mut Vec<Action>,
         act: impl FnOnce(&mut Instance, &mut Vec<vrrp::Action>),
     ) {
-        let id = self.routers.id(slot);
-        let instance = self.routers.instance_mut(slot);
+        let id = self.instances.id(slot);
+        let instance = &mut self.instances[slot];
         let before = (instance.state(), instance.reported_state());
         act(instance, &mut self.instance_actions);
         let after = (instance.state(), instance.reported_state());
         self.is_timer_only &= self.instance_actions.is_empty() && after == before;
         if after != before {
-            self.routers.record_transition(slot, now);
+            self.instances.record_transition(slot, now);
             if after.0 == State::Master {
                 self.admin.end_hold(id);
             }
         }
         self.commands.touch(id);
         self.forward_actions(now, id, out);
-        self.routers.reschedule(slot);
+        self.instances.reschedule(slot);
     }
 
     /// Moves the buffered actions of the instance `id` to `out`. Announcements go through the rate limiter.
     fn forward_actions(&mut self, now: Instant, id: InstanceId, out: &mut Vec<Action>) {
         for action in self.instance_actions.drain(..) {
-            let mut link_local = None;
-            if let vrrp::Action::RemoveAddresses(removed) = &action {
-                // The kernel's notifications of our own removals are not passed to the engine.
-                self.interfaces
-                    .forget(removed.iter().map(|vip| (vip.interface, vip.address.prefix.address())));
-                self.pacing.forget(id, removed);
-                link_local = parent_announcement(removed, &self.interfaces);
-            }
             match action {
+                vrrp::Action::RemoveAddresses(removed) => {
+                    // The kernel's notifications of our own removals are not passed to the engine.
+                    self.interfaces.forget(removed.iter().map(InterfaceAddress::key));
+                    self.pacing.forget(id, &removed);
+                    let link_local = parent_announcement(&removed, &self.interfaces);
+                    out.push(Action::Vrrp(id, vrrp::Action::RemoveAddresses(removed)));
+                    if let Some(address) = link_local {
+                        let addresses = Arc::new([address]);
+                        out.push(Action::Vrrp(id, vrrp::Action::Announce { addresses, repeat: 1 }));
+                    }
+                }
                 vrrp::Action::Announce { addresses, repeat } => {
                     self.pacing.announce(now, id, addresses, repeat, &self.interfaces, out);
                 }
                 action => out.push(Action::Vrrp(id, action)),
-            }
-            if let Some(address) = link_local {
-                out.push(Action::Vrrp(
-                    id,
-                    vrrp::Action::Announce { addresses: Arc::new([address]), repeat: 1 },
-                ));
             }
         }
     }
@@ -853,28 +834,26 @@ impl Engine {
         out: &mut Vec<Action>,
         act: impl FnOnce(&mut Instance, &mut Vec<vrrp::Action>),
     ) {
-        let before = self.routers.instance(slot).state();
+        let was_master = self.instances[slot].is_master();
         let first = out.len();
         self.run_instance(now, slot, out, act);
         if !self.groups.is_member(slot) {
             return;
         }
-        let instance = self.routers.instance(slot);
-        let has_left = before == State::Master && instance.state() == State::Backup;
+        let instance = &self.instances[slot];
+        let has_left = was_master && instance.state() == State::Backup;
         // A member that a reload added runs its own election, and may find a master while its group is MASTER.
-        if has_left || (instance.follows_a_master() && self.groups.has_master(slot, &self.routers)) {
+        if has_left || (instance.follows_a_master() && self.groups.has_master(slot, &self.instances)) {
             for sibling in self.groups.siblings(slot) {
-                if self.routers.instance(sibling).state() == State::Master {
-                    self.run_instance(now, sibling, out, |instance, actions| {
-                        instance.step_down(now, how, actions)
-                    });
+                if self.instances[sibling].is_master() {
+                    self.run_instance(now, sibling, out, |instance, out| instance.step_down(now, how, out));
                 }
             }
-            self.groups.notify(slot, &self.routers, out);
+            self.groups.notify(slot, &self.instances, out);
         } else if out[first..].iter().any(is_lower_priority_notice) {
             for sibling in self.groups.siblings(slot) {
-                self.run_instance(now, sibling, out, |instance, actions| {
-                    instance.announce_after_lower_priority(now, actions)
+                self.run_instance(now, sibling, out, |instance, out| {
+                    instance.announce_after_lower_priority(now, out)
                 });
             }
         }
@@ -882,49 +861,43 @@ impl Engine {
 
     /// Handles the deadline of an instance. It becomes MASTER only when its whole group is ready and it has its lease.
     fn run_instance_timer(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
-        let instance = self.routers.instance(slot);
+        let instance = &self.instances[slot];
         // An instance that waits for a lease still has other timers.
         if !instance.is_due_to_claim(now) || instance.waits_for_lease() {
             // A master that finds that it was stalled may step down, and its group with it.
-            return self.run_member(now, slot, StepDown::Silent, out, |instance, actions| {
-                instance.due(now, actions)
-            });
+            return self.run_member(now, slot, StepDown::Silent, out, |instance, out| instance.due(now, out));
         }
         let siblings = self.groups.siblings(slot);
-        let is_ready = |sibling: &Instance| sibling.state() == State::Master || sibling.is_ready_to_claim();
-        if !siblings.iter().all(|sibling| is_ready(self.routers.instance(*sibling))) {
+        let is_ready = |sibling: &Instance| sibling.is_master() || sibling.is_ready_to_claim();
+        if !siblings.iter().all(|sibling| is_ready(&self.instances[*sibling])) {
             return self.run_instance(now, slot, out, |instance, _| instance.wait_for_group(now));
         }
         if instance.lacks_lease() {
             return self.run_instance(now, slot, out, |instance, _| instance.wait_for_lease(now));
         }
         for member in std::iter::once(slot).chain(siblings) {
-            self.run_instance(now, member, out, |instance, actions| instance.claim(now, actions));
+            self.run_instance(now, member, out, |instance, out| instance.claim(now, out));
         }
-        self.groups.notify(slot, &self.routers, out);
+        self.groups.notify(slot, &self.instances, out);
     }
 
     fn receive(&mut self, now: Instant, listen: Listen, datagram: &Datagram<'_>, out: &mut Vec<Action>) {
         let Ok(vrid) = vrid(datagram.payload) else { return };
-        match self.routers.recipient(listen, vrid, datagram, &self.index, &self.interfaces) {
-            Recipient::Slot(slot) => {
-                let how = StepDown::Silent;
-                self.run_member(now, slot, how, out, |instance, actions| {
-                    instance.receive(now, datagram, actions)
-                });
-            }
+        match self.instances.recipient(listen, vrid, datagram, &self.index, &self.interfaces) {
+            Recipient::Slot(slot) => self.run_member(now, slot, StepDown::Silent, out, |instance, out| {
+                instance.receive(now, datagram, out)
+            }),
             Recipient::OtherSocket => {}
             Recipient::None => {
                 if self.model.global.log_unknown_vrids && self.index.with_vrid(vrid).is_empty() {
                     self.foreign_routers.log_unknown_vrid(now, vrid, datagram.source);
                 }
-                if let Some((slot, vip)) =
-                    self.foreign_routers.inspect(now, vrid, datagram, &self.index, &self.routers)
-                {
-                    self.run_instance(now, slot, out, |instance, actions| {
-                        instance.record_foreign_router(now, datagram.source, vrid, vip, actions);
-                    });
-                }
+                let shared = self.foreign_routers.inspect(now, vrid, datagram, &self.index, &self.instances);
+                let Some((slot, vip)) = shared else { return };
+                let conflict = Conflict::ForeignRouter(datagram.source, vrid, vip);
+                self.run_instance(now, slot, out, |instance, out| {
+                    instance.record_router_conflict(now, conflict, out);
+                });
             }
         }
     }
@@ -937,9 +910,9 @@ impl Engine {
         }
         let Some(name) = self.interfaces.by_index(interface).map(|link| link.name.clone()) else { return };
         for slot in self.index.on_interface(&name).to_vec() {
-            if self.routers.instance(slot).is_contradicted_by(interface, claim) {
-                self.run_instance(now, slot, out, |instance, actions| {
-                    instance.handle_claim(now, &name, claim, actions)
+            if self.instances[slot].is_contradicted_by(interface, claim) {
+                self.run_instance(now, slot, out, |instance, out| {
+                    instance.handle_claim(now, &name, claim, out)
                 });
             }
         }
@@ -967,7 +940,7 @@ impl Engine {
             for sibling in self.groups.siblings(slot) {
                 self.apply_conditions(now, sibling, self.assess(sibling), out);
             }
-            self.groups.notify(slot, &self.routers, out);
+            self.groups.notify(slot, &self.instances, out);
         }
     }
 
@@ -978,17 +951,16 @@ impl Engine {
         conditions: InstanceConditions,
         out: &mut Vec<Action>,
     ) {
-        if self.routers.pending(slot).is_some() {
+        if self.instances.pending(slot).is_some() {
             return;
         }
-        self.routers.update_socket(slot, conditions.path.as_ref(), out);
-        if self.routers.instance(slot).has_conditions(&conditions) {
-            self.routers.reschedule(slot);
+        self.instances.update_socket(slot, conditions.path.as_ref(), out);
+        if self.instances[slot].has_conditions(&conditions) {
+            self.instances.reschedule(slot);
         } else {
             // A master that finds that it was stalled may step down, and its group with it.
-            let how = StepDown::Silent;
-            self.run_member(now, slot, how, out, |instance, actions| {
-                instance.update(now, conditions, actions)
+            self.run_member(now, slot, StepDown::Silent, out, |instance, out| {
+                instance.update(now, conditions, out)
             });
         }
     }
@@ -997,12 +969,12 @@ impl Engine {
     /// that the caller applies to all members, so that each member sends its own priority 0 advert.
     fn reassess_alone(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
         let conditions = self.assess(slot);
-        self.run_instance(now, slot, out, |instance, actions| instance.update(now, conditions, actions));
+        self.run_instance(now, slot, out, |instance, out| instance.update(now, conditions, out));
     }
 
     /// Records the health of every group member before any of them acts on a new configuration.
     fn assess_groups(&mut self) {
-        for slot in 0..self.routers.len() {
+        for slot in 0..self.instances.len() {
             if self.groups.is_member(slot) {
                 let own = self.assess_own(slot);
                 self.groups.record_health(slot, &own);
@@ -1019,8 +991,8 @@ impl Engine {
     /// the running configuration, which a reload may not have passed to the instance yet.
     fn assess_own(&self, slot: usize) -> InstanceConditions {
         let settings = &self.model.instances[slot];
-        let has_socket_failed = self.routers.socket_retry_at(slot).is_some();
-        let mut own = assess::assess(settings, has_socket_failed, &self.facts(slot));
+        let has_socket_failed = self.instances.socket_retry_at(slot).is_some();
+        let mut own = assess::assess(settings, has_socket_failed, &self.host_view(slot));
         match &self.balancer {
             // An address owner would become MASTER at once, and take the VIP from a node whose IPVS table is ready.
             IpvsStatus::NotYet => own.waiting |= self.index.is_balanced(settings),
@@ -1040,12 +1012,12 @@ impl Engine {
             // The most restrictive administrative state in a sync group applies to all its members.
             let members = self.groups.siblings(slot).into_iter().chain([slot]);
             conditions.admin_state =
-                members.map(|slot| self.admin.state(self.routers.id(slot))).max().unwrap_or_default();
+                members.map(|slot| self.admin.state(self.instances.id(slot))).max().unwrap_or_default();
             if conditions.admin_state == AdminState::Yielding {
                 conditions.priority = Priority::clamped(1);
             }
         }
-        self.takeovers.restrict(slot, self.routers.instance(slot), &mut conditions);
+        self.takeovers.restrict(slot, &self.instances[slot], &mut conditions);
         conditions
     }
 
@@ -1062,13 +1034,13 @@ impl Engine {
         balanced(slot).next().is_some() && group.all(|address| failed.contains(&address))
     }
 
-    fn facts(&self, slot: usize) -> HostView<'_> {
+    fn host_view(&self, slot: usize) -> HostView<'_> {
         HostView {
             interfaces: &self.interfaces,
             index: &self.index,
             tracking: &self.tracking,
             tracks: self.tracking.tracks(slot),
-            last_interface: self.routers.instance(slot).advert_interface(),
+            last_interface: self.instances[slot].advert_interface(),
         }
     }
 }
@@ -1077,20 +1049,16 @@ impl Engine {
 impl Engine {
     /// Records the state of a link. A change between up and down takes effect after its configured delay.
     fn update_link(&mut self, now: Instant, mut link: Link, out: &mut Vec<Action>) {
-        let known = self.interfaces.by_name(&link.name).filter(|known| known.index == link.index);
+        let old = self.interfaces.by_name(&link.name).filter(|old| old.index == link.index);
         // The kernel's previous state differs from the recorded one while a delay is running.
-        let was_up = known.is_some_and(|known| known.up != self.link_delays.is_pending(&link.name));
+        let was_up = old.is_some_and(|old| old.up != self.link_delays.is_pending(&link.name));
         let came_up = link.up && !was_up && self.is_running();
         let index = link.index;
         let is_monitored = self.is_running() && !self.own_interfaces.awaits(&link.name);
-        if is_monitored
-            && known.is_some()
-            && was_up != link.up
-            && !self.index.on_interface(&link.name).is_empty()
-        {
+        let effective = old.map(|old| old.up).filter(|_| is_monitored);
+        if effective.is_some() && was_up != link.up && !self.index.on_interface(&link.name).is_empty() {
             info!("Netlink reports {} {}", link.name, if link.up { "up" } else { "down" });
         }
-        let effective = known.map(|known| known.up).filter(|_| is_monitored);
         link.up = self.link_delays.update(now, &link.name, link.up, effective);
         for name in self.interfaces.insert(link).iter() {
             self.on_interface_change(now, name, out);
@@ -1098,10 +1066,8 @@ impl Engine {
         // The kernel drops the routes of a link that goes down, even if a delay hides the change from the instances.
         if came_up {
             self.statics.restore_on(index, out);
-            for slot in 0..self.routers.len() {
-                self.run_instance(now, slot, out, |instance, actions| {
-                    instance.restore_routing(index, actions)
-                });
+            for slot in 0..self.instances.len() {
+                self.run_instance(now, slot, out, |instance, out| instance.restore_routing(index, out));
             }
         }
     }
@@ -1113,16 +1079,6 @@ impl Engine {
             self.link_delays.forget(&name);
             info!("Interface {name} deleted");
             self.on_interface_change(now, &name, out);
-        }
-    }
-
-    fn end_link_delays(&mut self, now: Instant, out: &mut Vec<Action>) {
-        for name in self.link_delays.take_due(now) {
-            if let Some(link) = self.interfaces.by_name(&name) {
-                let link = Link { up: !link.up, ..link.clone() };
-                self.interfaces.insert(link);
-                self.on_interface_change(now, &name, out);
-            }
         }
     }
 
@@ -1156,24 +1112,20 @@ impl Engine {
         let Some(name) = self.interfaces.remove_address(deleted) else { return };
         let address = deleted.address;
         let interface = self.interfaces.by_name(&name).map(|link| link.index);
-        let is_deleted = |vip: &InterfaceAddress| {
-            !vip.address.no_track
-                && Some(vip.interface) == interface
-                && vip.address.prefix.address() == address
-        };
+        let key = interface.zip(Some(address));
+        let is_deleted = |vip: &InterfaceAddress| !vip.address.no_track && Some(vip.key()) == key;
         for slot in self.index.on_interface(&name).to_vec() {
-            if self.routers.instance(slot).held().iter().any(is_deleted) {
+            if self.instances[slot].held().iter().any(is_deleted) {
                 let keeps_advertising = self.must_keep_advertising(slot);
-                self.run_member(now, slot, StepDown::Resign, out, |instance, actions| {
+                self.run_member(now, slot, StepDown::Resign, out, |instance, out| {
                     if keeps_advertising {
-                        instance.reassign(now, &address, actions);
+                        instance.reassign(now, &address, out);
                     } else {
-                        instance.address_lost(now, actions);
+                        instance.address_lost(now, out);
                     }
                 });
-                out.extend(
-                    interface.filter(|index| self.removals.record(now, *index)).map(Action::ReportRemover),
-                );
+                let recurring = interface.filter(|index| self.removals.record(now, *index));
+                out.extend(recurring.map(Action::ReportRemover));
             }
         }
         self.statics.on_address_deleted(deleted, out);
@@ -1187,8 +1139,8 @@ impl Engine {
         let address = deleted.address;
         let mut is_restored = self.statics.restore_address(deleted, out);
         for slot in self.index.on_interface(&name).to_vec() {
-            self.run_instance(now, slot, out, |instance, actions| {
-                is_restored |= instance.restore_address(deleted.interface, address, actions);
+            self.run_instance(now, slot, out, |instance, out| {
+                is_restored |= instance.restore_address(deleted.interface, address, out);
             });
         }
         if is_restored && let Some(suppressed) = self.restore_log.admit(now, &name) {
@@ -1201,14 +1153,14 @@ impl Engine {
 
     /// Handles a route or rule that another program deleted. Its instance leaves MASTER; a static one is restored.
     fn on_routing_deleted(&mut self, now: Instant, deleted: &Routing, out: &mut Vec<Action>) {
-        for slot in 0..self.routers.len() {
-            if self.routers.instance(slot).held_routing().contains(deleted) {
+        for slot in 0..self.instances.len() {
+            if self.instances[slot].held_routing().contains(deleted) {
                 let keeps_advertising = self.must_keep_advertising(slot);
-                self.run_member(now, slot, StepDown::Resign, out, |instance, actions| {
+                self.run_member(now, slot, StepDown::Resign, out, |instance, out| {
                     if keeps_advertising {
-                        instance.reassign(now, deleted, actions);
+                        instance.reassign(now, deleted, out);
                     } else {
-                        instance.routing_lost(now, deleted, actions);
+                        instance.routing_lost(now, deleted, out);
                     }
                 });
             }
@@ -1217,29 +1169,29 @@ impl Engine {
     }
 
     fn on_socket_failed(&mut self, now: Instant, listen: Listen, out: &mut Vec<Action>) {
-        self.routers.record_failed_socket(listen);
-        for slot in 0..self.routers.len() {
-            if self.routers.socket(slot) == Some(listen) {
-                self.routers.schedule_socket_retry(slot, now);
+        self.instances.record_failed_socket(listen);
+        for slot in 0..self.instances.len() {
+            if self.instances.socket(slot) == Some(listen) {
+                self.instances.schedule_socket_retry(slot, now);
                 self.reassess(now, slot, out);
             }
         }
     }
 
     fn on_socket_opened(&mut self, now: Instant, listen: Listen, out: &mut Vec<Action>) {
-        self.routers.record_open_socket(listen);
-        for slot in 0..self.routers.len() {
-            if self.routers.socket_retry_at(slot).is_some() && self.wanted_socket(slot) == Some(listen) {
-                self.routers.cancel_socket_retry(slot);
+        self.instances.record_open_socket(listen);
+        for slot in 0..self.instances.len() {
+            if self.instances.socket_retry_at(slot).is_some() && self.wanted_socket(slot) == Some(listen) {
+                self.instances.cancel_socket_retry(slot);
                 self.reassess(now, slot, out);
             }
         }
-        self.routers.close_if_unused(listen, out);
+        self.instances.close_if_unused(listen, out);
     }
 
     /// Returns the receive socket that the instance would use if it could be opened.
     fn wanted_socket(&self, slot: usize) -> Option<Listen> {
-        Some(self.routers.socket_for(slot, &self.assess(slot).path?))
+        Some(self.instances.socket_for(slot, &self.assess(slot).path?))
     }
 
     fn on_bfd_update(&mut self, now: Instant, update: bfd::SessionUpdate, out: &mut Vec<Action>) {
@@ -1251,19 +1203,16 @@ impl Engine {
         let (state, latency) = (if up { "Up" } else { "Down" }, now.since(sent).as_micros());
         debug!("Received BFD event: instance {name} is in state {state} (delivered in {latency} usec)");
         for slot in affected {
-            let state = if up { "UP" } else { "DOWN" };
-            info!(
-                "VRRP_Instance({}) Tracked BFD instance {name} is {state}",
-                self.model.instances[slot].name
-            );
+            let (instance, state) = (&self.model.instances[slot].name, if up { "UP" } else { "DOWN" });
+            info!("VRRP_Instance({instance}) Tracked BFD instance {name} is {state}");
             self.reassess(now, slot, out);
         }
     }
 
     fn on_late_wakeup(&mut self, now: Instant, delay: Duration) {
-        for slot in 0..self.routers.len() {
-            if self.routers.instance_mut(slot).handle_late_wakeup(now, delay) {
-                self.routers.reschedule(slot);
+        for slot in 0..self.instances.len() {
+            if self.instances[slot].handle_late_wakeup(now, delay) {
+                self.instances.reschedule(slot);
             }
         }
     }
@@ -1280,9 +1229,8 @@ impl Engine {
         self.takeovers.record_suspend(duration);
         self.expire_leases(now, out);
         for slot in self.masters() {
-            let how = StepDown::Silent;
-            self.run_member(now, slot, how, out, |instance, actions| {
-                instance.handle_suspend(now, duration, actions)
+            self.run_member(now, slot, StepDown::Silent, out, |instance, out| {
+                instance.handle_suspend(now, duration, out)
             });
         }
     }
@@ -1293,7 +1241,7 @@ impl Engine {
     /// the same when an administrator sets the clock, so it must cost no more than a few announcements.
     fn set_clock(&mut self, now: Instant, unix_at_zero: Duration, out: &mut Vec<Action>) {
         let before = std::mem::replace(&mut self.unix_at_zero, unix_at_zero);
-        for instance in self.routers.instances_mut() {
+        for instance in self.instances.iter_mut() {
             instance.set_clock(unix_at_zero);
         }
         let jump = unix_at_zero.abs_diff(before);
@@ -1302,9 +1250,7 @@ impl Engine {
         }
         let first = out.len();
         for slot in self.masters() {
-            self.run_instance(now, slot, out, |instance, actions| {
-                instance.handle_clock_jump(now, jump, actions)
-            });
+            self.run_instance(now, slot, out, |instance, out| instance.handle_clock_jump(now, jump, out));
         }
         if out.len() > first
             && let Some(suppressed) = self.clock_log.admit(now, &())
@@ -1372,8 +1318,8 @@ impl Engine {
         out: &mut Vec<Action>,
         act: impl FnOnce(&mut Coordinator, &dyn InstanceView, &mut Vec<TakeoverEffect>) -> T,
     ) -> T {
-        let (routers, admin, commands) = (&self.routers, &self.admin, &self.commands);
-        let view = TakeoverView { routers, admin, commands, unix_time: self.unix_time(now) };
+        let (instances, admin, commands) = (&self.instances, &self.admin, &self.commands);
+        let view = TakeoverView { instances, admin, commands, unix_time: self.unix_time(now) };
         let mut effects = Vec::new();
         let result = act(&mut self.takeovers, &view, &mut effects);
         for effect in effects {
@@ -1390,34 +1336,34 @@ impl Engine {
             TakeoverEffect::Expire(id, at) => out.push(Action::Expire(id, at)),
             TakeoverEffect::AnnounceReady(vip) => out.push(Action::AnnounceReady(vip)),
             TakeoverEffect::SetLease { slot, is_valid, is_alone } => {
-                let instance = self.routers.instance_mut(slot);
+                let instance = &mut self.instances[slot];
                 instance.set_lease_valid(is_valid);
                 instance.set_store_lost(is_alone);
-                self.routers.reschedule(slot);
+                self.instances.reschedule(slot);
             }
             TakeoverEffect::ClearLease(slot) => {
-                self.routers.instance_mut(slot).clear_lease();
-                self.routers.reschedule(slot);
+                self.instances[slot].clear_lease();
+                self.instances.reschedule(slot);
             }
-            TakeoverEffect::ClearDoubt(slot) => self.routers.instance_mut(slot).clear_lease_doubt(),
+            TakeoverEffect::ClearDoubt(slot) => self.instances[slot].set_lease_doubted(false),
             TakeoverEffect::Member(slot, command) => {
-                self.run_instance(now, slot, out, |instance, actions| match command {
-                    MemberCommand::Claim => instance.claim(now, actions),
+                self.run_instance(now, slot, out, |instance, out| match command {
+                    MemberCommand::Claim => instance.claim(now, out),
                     MemberCommand::Refresh => {}
-                    MemberCommand::LoseLease => instance.leave_without_lease(now, actions),
+                    MemberCommand::LoseLease => instance.leave_without_lease(now, out),
                     MemberCommand::YieldTo(peer, priority) => {
-                        instance.yield_lease_to(now, (peer, priority), actions)
+                        instance.yield_lease_to(now, (peer, priority), out)
                     }
-                    MemberCommand::Resign => instance.resign_for_services(now, actions),
-                    MemberCommand::AllowVips => instance.allow_vips(now, actions),
-                    MemberCommand::WithholdVips => instance.withhold_vips(actions),
-                    MemberCommand::ReapplyVips => instance.reapply_vips(actions),
-                    MemberCommand::Alert { alert, is_over } => instance.notify_alert(alert, is_over, actions),
+                    MemberCommand::Resign => instance.resign_for_services(now, out),
+                    MemberCommand::AllowVips => instance.allow_vips(now, out),
+                    MemberCommand::WithholdVips => instance.withhold_vips(out),
+                    MemberCommand::ReapplyVips => instance.reapply_vips(out),
+                    MemberCommand::Alert { alert, is_over } => instance.notify_alert(alert, is_over, out),
                 });
             }
             TakeoverEffect::Reassess(slot) => self.reassess_alone(now, slot, out),
-            TakeoverEffect::NotifyGroup(slot) => self.groups.notify(slot, &self.routers, out),
-            TakeoverEffect::NotifyAllGroups => self.groups.notify_all(&self.routers, out),
+            TakeoverEffect::NotifyGroup(slot) => self.groups.notify(slot, &self.instances, out),
+            TakeoverEffect::NotifyAllGroups => self.groups.notify_all(&self.instances, out),
             TakeoverEffect::FenceConfirmed(number, results) => {
                 let outcomes = results
                     .into_iter()
@@ -1437,8 +1383,8 @@ impl Engine {
         self.finish_reload(now, out);
         if command.task == OperatorAction::ConfirmFenced {
             if !self.takeovers.confirm_fenced(now, command.number, &command.names) {
-                self.commands
-                    .reply(command.number, OperatorReply::Ended(vec![("".into(), TargetOutcome::NoFence)]));
+                let outcomes = vec![("".into(), TargetOutcome::NoFence)];
+                self.commands.reply(command.number, OperatorReply::Ended(outcomes));
             }
             return;
         }
@@ -1465,11 +1411,11 @@ impl Engine {
         };
         let mut outcomes = Vec::new();
         for target in targets {
-            let begun = self.run_commands(now, out, |commands, view, effects| {
-                commands.begin(now, command, &target, view, effects)
+            let progress = self.run_commands(now, out, |commands, view, out| {
+                commands.begin(now, command, &target, view, out)
             });
             let (commands, view) = self.commands_and_view();
-            outcomes.extend(commands.conclude(now, command, target, begun, view));
+            outcomes.extend(commands.conclude(now, command, target, progress, view));
         }
         self.commands.add_outcomes(command.number, outcomes);
     }
@@ -1488,14 +1434,13 @@ impl Engine {
         let mut next = 0;
         while let Some((index, mut switchover)) = self.commands.take_due(now, next) {
             let was_stopping = switchover.is_stopping();
-            self.run_commands(now, out, |_, view, effects| switchover.next_stage(now, view, effects));
-            let outcome =
-                self.run_commands(now, out, |_, view, effects| switchover.advance(now, view, effects));
+            self.run_commands(now, out, |_, view, out| switchover.next_stage(now, view, out));
+            let outcome = self.run_commands(now, out, |_, view, out| switchover.advance(now, view, out));
             has_changed |= was_stopping && !switchover.is_stopping();
             if let Some(mut outcome) = outcome {
-                self.run_commands(now, out, |commands, view, effects| {
-                    switchover.update_way_back(&mut outcome, view);
-                    commands.finish(switchover, outcome, effects);
+                self.run_commands(now, out, |commands, view, out| {
+                    switchover.update_failback(&mut outcome, view);
+                    commands.finish(switchover, outcome, out);
                 });
                 next = index;
             } else {
@@ -1507,8 +1452,8 @@ impl Engine {
     }
 
     fn commands_and_view(&mut self) -> (&mut Commands, CommandView<'_>) {
-        let Self { commands, model, routers, groups, admin, takeovers, .. } = self;
-        (commands, CommandView { model, routers, groups, admin, takeovers })
+        let Self { commands, model, instances, groups, admin, takeovers, .. } = self;
+        (commands, CommandView { model, instances, groups, admin, takeovers })
     }
 
     /// Calls `act` on the commands with a view of the engine, then applies the effects that it returned.
@@ -1529,37 +1474,28 @@ impl Engine {
 
     fn apply_command_effect(&mut self, now: Instant, effect: CommandEffect, out: &mut Vec<Action>) {
         match effect {
-            CommandEffect::SetState(slots, state) => self.set_admin_state(now, &slots, &state, out),
-            CommandEffect::HandOver(slots, state) => {
-                self.set_admin_state(now, &slots, &state, out);
+            CommandEffect::SetState(slots, state) => {
                 for slot in &slots {
-                    self.run_instance(now, *slot, out, |instance, actions| instance.hand_over(now, actions));
+                    self.admin.set(self.instances.id(*slot), &state);
+                }
+                self.apply_admin_states(now, &slots, out);
+            }
+            CommandEffect::HandOver(slots) => {
+                for slot in &slots {
+                    self.run_instance(now, *slot, out, |instance, out| instance.hand_over(now, out));
                 }
                 if let Some(slot) = slots.first() {
-                    self.groups.notify(*slot, &self.routers, out);
+                    self.groups.notify(*slot, &self.instances, out);
                 }
             }
             CommandEffect::Announce(slot) => {
-                self.run_instance(now, slot, out, |instance, actions| instance.announce_again(actions));
+                self.run_instance(now, slot, out, |instance, out| instance.announce_again(out));
             }
             CommandEffect::DeferToBackups(slot) => {
                 self.run_instance(now, slot, out, |instance, _| instance.defer_to_other_backups());
             }
             CommandEffect::RefreshClaimFilter => out.push(Action::RefreshClaimFilter),
         }
-    }
-
-    fn set_admin_state(
-        &mut self,
-        now: Instant,
-        slots: &[usize],
-        state: &AdminOverride,
-        out: &mut Vec<Action>,
-    ) {
-        for slot in slots {
-            self.admin.set(self.routers.id(*slot), state);
-        }
-        self.apply_admin_states(now, slots, out);
     }
 
     /// Makes the instances in `slots` and their sync groups act on changed administrative states.
@@ -1572,7 +1508,7 @@ impl Engine {
             self.reassess_alone(now, *slot, out);
         }
         for slot in affected {
-            self.groups.notify(slot, &self.routers, out);
+            self.groups.notify(slot, &self.instances, out);
         }
     }
 }
@@ -1580,7 +1516,7 @@ impl Engine {
 /// The engine's implementation of [`InstanceView`], which the coordinator of the `vrrp_takeover` blocks
 /// reads.
 struct TakeoverView<'a> {
-    routers: &'a Routers,
+    instances: &'a Instances,
     admin: &'a AdminStates,
     commands: &'a Commands,
     unix_time: Duration,
@@ -1588,15 +1524,15 @@ struct TakeoverView<'a> {
 
 impl InstanceView for TakeoverView<'_> {
     fn count(&self) -> usize {
-        self.routers.len()
+        self.instances.len()
     }
 
     fn instance(&self, slot: usize) -> &Instance {
-        self.routers.instance(slot)
+        &self.instances[slot]
     }
 
     fn id(&self, slot: usize) -> InstanceId {
-        self.routers.id(slot)
+        self.instances.id(slot)
     }
 
     fn is_in_maintenance(&self, slot: usize) -> bool {

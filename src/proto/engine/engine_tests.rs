@@ -277,7 +277,7 @@ fn an_address_that_moves_between_instances_is_given_up_once_and_first() {
 #[test]
 fn failed_socket_is_retried_until_it_opens() {
     let mut engine = started([multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101"])]);
-    let listen = engine.routers.socket(0).unwrap();
+    let listen = engine.instances.socket(0).unwrap();
     let actions = handle(&mut engine, 100, Event::ListenFailed(listen));
     assert_eq!(releases(&actions), 2);
     assert_eq!(states(&engine), [State::Fault, State::Fault]);
@@ -294,7 +294,7 @@ fn failed_socket_is_retried_until_it_opens() {
 #[test]
 fn socket_that_is_unused_when_it_opens_is_closed() {
     let mut engine = started([multicast(51, &["10.0.0.100"])]);
-    let listen = engine.routers.socket(0).unwrap();
+    let listen = engine.instances.socket(0).unwrap();
     handle(&mut engine, 100, Event::ListenFailed(listen));
     handle(&mut engine, 1_100, Event::Due);
     handle(&mut engine, 1_101, Event::LinkGone(listen.interface.unwrap()));

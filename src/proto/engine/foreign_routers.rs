@@ -9,7 +9,7 @@ use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{Instant, LogLimit, Vrid, WirePriority};
 
 use super::index::Index;
-use super::routers::Routers;
+use super::instances::Instances;
 use crate::packet::vrrp::glance;
 use crate::packet::{Datagram, in_words};
 
@@ -57,7 +57,7 @@ impl ForeignRouters {
         vrid: Vrid,
         datagram: &Datagram<'_>,
         index: &Index,
-        routers: &Routers,
+        instances: &Instances,
     ) -> Option<(usize, IpAddr)> {
         if !self.may_inspect(now) {
             return None;
@@ -65,7 +65,7 @@ impl ForeignRouters {
         let (WirePriority::Is(priority), listing) = glance(datagram)? else { return None };
         let (slot, vip) = listing.iter().find_map(|address| Some((index.with_vip(address)?, address)))?;
         let same_vrid = index.with_vrid(vrid);
-        let misaddressed = listening_instance(routers, same_vrid, vip);
+        let misaddressed = listening_instance(instances, same_vrid, vip);
         // An instance that cannot receive is in FAULT, so another router is expected to be MASTER.
         if !same_vrid.is_empty() && misaddressed.is_none() {
             return None;
@@ -97,12 +97,12 @@ impl ForeignRouters {
 
 /// Returns the settings and source address of the instance among `slots` that has `vip` and an open receive socket.
 fn listening_instance<'a>(
-    routers: &'a Routers,
+    instances: &'a Instances,
     slots: &[usize],
     vip: IpAddr,
 ) -> Option<(&'a VrrpInstance, IpAddr)> {
     let mut listening =
-        slots.iter().filter(|slot| routers.socket(**slot).is_some()).map(|slot| routers.instance(*slot));
+        slots.iter().filter(|slot| instances.socket(**slot).is_some()).map(|slot| &instances[*slot]);
     let instance = listening
         .find(|instance| instance.settings().all_addresses().any(|own| own.prefix.address() == vip))?;
     Some((instance.settings(), instance.source()?))

@@ -11,7 +11,7 @@ use tracing::info;
 use vrrpd_model::config::{Model, NotifyScripts};
 
 use super::action::Action;
-use super::routers::Routers;
+use super::instances::Instances;
 use crate::vrrp::{self, Fault, InstanceConditions, InstanceId, Notice, NoticeKind, Reason, State, Subject};
 
 /// All `vrrp_sync_group` blocks. A `slot` is the index of an instance.
@@ -63,29 +63,30 @@ impl SyncGroups {
     /// if it keeps its name.
     ///
     /// [`Self::record_health`] must follow for every member.
-    pub(super) fn configure(&mut self, model: &Model, routers: &mut Routers) {
+    pub(super) fn configure(&mut self, model: &Model, instances: &mut Instances) {
         let names = model.instances.iter().map(|instance| instance.name.as_str());
         let slots: HashMap<&str, usize> = names.zip(0..).collect();
         let mut before: HashMap<Arc<str>, Group> =
             self.groups.drain(..).map(|group| (group.name.clone(), group)).collect();
-        self.members = vec![Member::default(); if model.sync_groups.is_empty() { 0 } else { routers.len() }];
+        self.members =
+            vec![Member::default(); if model.sync_groups.is_empty() { 0 } else { instances.len() }];
         for settings in &model.sync_groups {
             let members: Vec<usize> =
                 settings.members.iter().filter_map(|name| slots.get(name.as_str()).copied()).collect();
             for slot in &members {
                 self.members[*slot].group = Some(self.groups.len());
             }
-            let known = before.remove(settings.name.as_str());
+            let previous = before.remove(settings.name.as_str());
             self.groups.push(Group {
-                id: known.as_ref().map_or_else(|| routers.new_id(), |group| group.id),
+                id: previous.as_ref().map_or_else(|| instances.new_id(), |group| group.id),
                 name: settings.name.as_str().into(),
                 members,
                 scripts: settings.notify.clone(),
-                notified: known.and_then(|group| group.notified),
+                notified: previous.and_then(|group| group.notified),
                 health: Health::default(),
             });
         }
-        for (slot, instance) in routers.instances_mut().enumerate() {
+        for (slot, instance) in instances.iter_mut().enumerate() {
             instance.set_grouped(self.is_member(slot));
         }
     }
@@ -111,8 +112,8 @@ impl SyncGroups {
 
     /// Whether the instance is in a group of which any member is MASTER.
     #[inline]
-    pub(super) fn has_master(&self, slot: usize, routers: &Routers) -> bool {
-        self.with_siblings(slot).iter().any(|slot| routers.instance(*slot).state() == State::Master)
+    pub(super) fn has_master(&self, slot: usize, instances: &Instances) -> bool {
+        self.with_siblings(slot).iter().any(|slot| instances[*slot].is_master())
     }
 
     /// Records a member's own faults. Returns whether the health of its sync group has changed.
@@ -149,25 +150,25 @@ impl SyncGroups {
 
     /// Emits a notification for the instance's sync group if all its members are in the same state, and that
     /// state has not been reported yet.
-    pub(super) fn notify(&mut self, slot: usize, routers: &Routers, out: &mut Vec<Action>) {
+    pub(super) fn notify(&mut self, slot: usize, instances: &Instances, out: &mut Vec<Action>) {
         if let Some(group) = self.index_of(slot) {
-            out.extend(self.groups[group].notify_change(routers));
+            out.extend(self.groups[group].notify_change(instances));
         }
     }
 
     /// Like [`Self::notify`], for every group.
-    pub(super) fn notify_all(&mut self, routers: &Routers, out: &mut Vec<Action>) {
-        out.extend(self.groups.iter_mut().filter_map(|group| group.notify_change(routers)));
+    pub(super) fn notify_all(&mut self, instances: &Instances, out: &mut Vec<Action>) {
+        out.extend(self.groups.iter_mut().filter_map(|group| group.notify_change(instances)));
     }
 
     /// Emits the initial notification of every sync group. Groups in BACKUP are reported before their
     /// members, whose actions begin at `out[first]`.
-    pub(super) fn notify_start(&mut self, first: usize, routers: &Routers, out: &mut Vec<Action>) {
+    pub(super) fn notify_start(&mut self, first: usize, instances: &Instances, out: &mut Vec<Action>) {
         let backups =
-            self.groups.iter_mut().filter(|group| group.common_state(routers) == Some(State::Backup));
-        let early: Vec<Action> = backups.filter_map(|group| group.notify_change(routers)).collect();
+            self.groups.iter_mut().filter(|group| group.common_state(instances) == Some(State::Backup));
+        let early: Vec<Action> = backups.filter_map(|group| group.notify_change(instances)).collect();
         out.splice(first..first, early);
-        self.notify_all(routers, out);
+        self.notify_all(instances, out);
     }
 
     pub(super) fn notify_stop(&self, out: &mut Vec<Action>) {
@@ -187,8 +188,8 @@ impl SyncGroups {
 }
 
 impl Group {
-    fn notify_change(&mut self, routers: &Routers) -> Option<Action> {
-        let state = self.common_state(routers).filter(|state| *state != State::Init)?;
+    fn notify_change(&mut self, instances: &Instances) -> Option<Action> {
+        let state = self.common_state(instances).filter(|state| *state != State::Init)?;
         let before = self.notified.replace(state);
         if before == Some(state) {
             return None;
@@ -199,8 +200,8 @@ impl Group {
         Some(self.notification(NoticeKind::Entered(state)))
     }
 
-    fn common_state(&self, routers: &Routers) -> Option<State> {
-        let mut states = self.members.iter().map(|slot| routers.instance(*slot).reported_state());
+    fn common_state(&self, instances: &Instances) -> Option<State> {
+        let mut states = self.members.iter().map(|slot| instances[*slot].reported_state());
         let first = states.next()?;
         states.all(|state| state == first).then_some(first)
     }

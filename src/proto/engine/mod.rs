@@ -7,18 +7,17 @@ mod action;
 mod assess;
 mod check_queue;
 mod commands;
-mod contribution;
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]
 mod engine;
 mod event;
 mod foreign_routers;
 mod group;
 mod index;
+mod instances;
 mod own_interfaces;
 mod pacing;
 mod reload;
 mod removals;
-mod routers;
 mod schedule;
 mod snapshot;
 mod statics;
@@ -26,11 +25,11 @@ mod takeover_status;
 mod tracking;
 
 pub use action::{Action, InterfaceRequest, Listen, ListenTo, ScriptId};
+pub use assess::{Contribution, Tracked};
 pub use commands::{
     Abort, AdminOverride, CommandInfo, CurrentMaster, OperatorAction, OperatorCommand, OperatorReply,
     ServiceAction, ServiceAnswer, ServiceOutcome, TargetOutcome, Unmanaged, WayBack,
 };
-pub use contribution::{Contribution, Tracked};
 pub use engine::Engine;
 pub use event::{Event, IpvsStatus, Unserved};
 pub use snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};

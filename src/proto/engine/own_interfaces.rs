@@ -74,10 +74,7 @@ impl OwnInterfaces {
 
     /// Requests the creation of every VMAC or ipvlan interface that is missing or misconfigured.
     pub(super) fn ensure_all(&mut self, now: Instant, interfaces: &Interfaces, out: &mut Vec<Action>) {
-        for index in 0..self.wanted.len() {
-            self.ensure_one(index, now, interfaces, out);
-        }
-        self.update_retry();
+        self.ensure_each(0..self.wanted.len(), now, interfaces, out);
     }
 
     /// Like [`Self::ensure_all`], for the interfaces that are called `name` or have it as their parent.
@@ -88,11 +85,9 @@ impl OwnInterfaces {
         interfaces: &Interfaces,
         out: &mut Vec<Action>,
     ) {
-        let Some(indexes) = self.by_name.get(name).cloned() else { return };
-        for index in indexes {
-            self.ensure_one(index, now, interfaces, out);
+        if let Some(indexes) = self.by_name.get(name).cloned() {
+            self.ensure_each(indexes, now, interfaces, out);
         }
-        self.update_retry();
     }
 
     /// Requests the creation of the next configuration's VMAC and ipvlan interfaces, except those whose name
@@ -103,24 +98,25 @@ impl OwnInterfaces {
         out.extend(new.filter_map(|own| missing(&own, interfaces, false)).map(Action::CreateInterface));
     }
 
-    fn ensure_one(&mut self, index: usize, now: Instant, interfaces: &Interfaces, out: &mut Vec<Action>) {
-        let Some(wanted) = self.wanted.get_mut(index) else { return };
-        let found = interfaces.by_name(&wanted.interface.name);
-        wanted.was_up = found.is_some_and(|link| link.up || wanted.was_up);
-        let Some(make) = missing(&wanted.interface, interfaces, wanted.was_up) else {
-            wanted.requested = None;
-            return;
-        };
-        let waits = |(before, at): &(InterfaceRequest, Instant)| *before == make && now < *at + RETRY;
-        if !wanted.requested.as_ref().is_some_and(waits) {
-            wanted.requested = Some((make.clone(), now));
-            out.push(Action::CreateInterface(make));
+    fn ensure_each(
+        &mut self,
+        indexes: impl IntoIterator<Item = usize>,
+        now: Instant,
+        interfaces: &Interfaces,
+        out: &mut Vec<Action>,
+    ) {
+        for index in indexes {
+            let wanted = &mut self.wanted[index];
+            let found = interfaces.by_name(&wanted.interface.name);
+            wanted.was_up = found.is_some_and(|link| link.up || wanted.was_up);
+            let request = missing(&wanted.interface, interfaces, wanted.was_up);
+            let is_pending = |(sent, at): &(_, Instant)| Some(sent) == request.as_ref() && now < *at + RETRY;
+            if !wanted.requested.as_ref().is_some_and(is_pending) {
+                wanted.requested = request.clone().map(|request| (request, now));
+                out.extend(request.map(Action::CreateInterface));
+            }
         }
-    }
-
-    fn update_retry(&mut self) {
-        let ordered = self.wanted.iter().filter_map(|wanted| wanted.requested.as_ref());
-        self.retry = ordered.map(|(_, at)| *at + RETRY).min();
+        self.retry = self.wanted.iter().filter_map(|wanted| Some(wanted.requested.as_ref()?.1 + RETRY)).min();
     }
 }
 
@@ -159,8 +155,8 @@ pub(super) fn parent_announcement(
     gone: &[InterfaceAddress],
     interfaces: &Interfaces,
 ) -> Option<Announcement> {
-    let placed = gone.iter().find(|placed| placed.address.prefix.family() == Family::V6)?;
-    let vmac = interfaces.by_index(placed.interface)?;
+    let vip = gone.iter().find(|vip| vip.address.prefix.family() == Family::V6)?;
+    let vmac = interfaces.by_index(vip.interface)?;
     let over = vmac.stacking.filter(|over| over.kind == StackingKind::PrivateMacvlan)?;
     let parent = interfaces.by_index(over.parent?)?;
     let address =

@@ -65,9 +65,9 @@ impl Pacing {
             return;
         }
         self.limits = limits.clone();
-        for row in std::mem::take(&mut self.queues).into_values() {
-            for address in &row.order {
-                if let Some(waiting) = row.waiting.get(address) {
+        for queue in std::mem::take(&mut self.queues).into_values() {
+            for address in &queue.order {
+                if let Some(waiting) = queue.waiting.get(address) {
                     let announcement = announcement(*address, *waiting);
                     self.announce(now, address.0, Arc::new([announcement]), waiting.rounds, interfaces, out);
                 }
@@ -77,7 +77,7 @@ impl Pacing {
 
     /// Returns when to call [`Self::due`]; `None` means never.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.queues.values().filter(|row| !row.order.is_empty()).map(|row| row.free_at).min()
+        self.queues.values().filter(|queue| !queue.order.is_empty()).map(|queue| queue.free_at).min()
     }
 
     /// Emits the announcements that the rate limit allows now, and queues the rest.
@@ -92,28 +92,28 @@ impl Pacing {
     ) {
         let action = |addresses, repeat| Action::Vrrp(id, vrrp::Action::Announce { addresses, repeat });
         if self.limits.are_none() {
-            out.push(action(addresses, repeat));
-            return;
+            return out.push(action(addresses, repeat));
         }
-        let mut bursts = Bursts::default();
+        // Addresses without a rate limit, and rate-limited ones whose first announcement may be sent now.
+        let (mut unlimited, mut first) = (Vec::new(), Vec::new());
         for announcement in addresses.iter() {
             match self.queue_for(now, announcement, interfaces) {
-                None => bursts.free.push(*announcement),
-                Some(row) if row.order.is_empty() && row.free_at <= now => {
-                    row.free_at = now + row.gap;
-                    bursts.first.push(*announcement);
+                None => unlimited.push(*announcement),
+                Some(queue) if queue.order.is_empty() && queue.free_at <= now => {
+                    queue.free_at = now + queue.gap;
+                    first.push(*announcement);
                 }
-                Some(row) => row.add(id, announcement, repeat),
+                Some(queue) => queue.add(id, announcement, repeat),
             }
         }
         // Queued last, so that every other address is announced once before this one is repeated.
-        for announcement in bursts.first.iter().filter(|_| repeat > 1) {
-            if let Some(row) = self.queue_for(now, announcement, interfaces) {
-                row.add(id, announcement, repeat - 1);
+        for announcement in first.iter().filter(|_| repeat > 1) {
+            if let Some(queue) = self.queue_for(now, announcement, interfaces) {
+                queue.add(id, announcement, repeat - 1);
             }
         }
-        out.extend((!bursts.first.is_empty()).then(|| action(bursts.first.into(), 1)));
-        out.extend((!bursts.free.is_empty()).then(|| action(bursts.free.into(), repeat)));
+        out.extend((!first.is_empty()).then(|| action(first.into(), 1)));
+        out.extend((!unlimited.is_empty()).then(|| action(unlimited.into(), repeat)));
     }
 
     /// Emits the queued announcements that are due. Those of a stalled instance are dropped, because it
@@ -124,15 +124,15 @@ impl Pacing {
         may_announce: impl Fn(InstanceId) -> bool,
         out: &mut Vec<Action>,
     ) {
-        for row in self.queues.values_mut().filter(|row| row.free_at <= now) {
-            row.forget(|(id, ..)| !may_announce(*id));
-            if let Some((address, waiting)) = row.next() {
-                row.free_at = now + row.gap;
+        for queue in self.queues.values_mut().filter(|queue| queue.free_at <= now) {
+            queue.forget(|(id, ..)| !may_announce(*id));
+            if let Some((address, waiting)) = queue.next() {
+                queue.free_at = now + queue.gap;
                 let addresses = Arc::new([announcement(address, waiting)]);
                 out.push(Action::Vrrp(address.0, vrrp::Action::Announce { addresses, repeat: 1 }));
             }
         }
-        self.queues.retain(|_, row| !row.order.is_empty() || row.free_at > now);
+        self.queues.retain(|_, queue| !queue.order.is_empty() || queue.free_at > now);
     }
 
     /// Drops the queued announcements for VIPs that the instance has removed.
@@ -140,14 +140,17 @@ impl Pacing {
         if self.queues.is_empty() {
             return;
         }
-        let gone: HashSet<Address> =
-            gone.iter().map(|placed| (id, placed.interface, placed.address.prefix.address())).collect();
-        self.queues.values_mut().for_each(|row| row.forget(|address| gone.contains(address)));
+        let gone: HashSet<_> = gone.iter().map(InterfaceAddress::key).collect();
+        for queue in self.queues.values_mut() {
+            queue.forget(|&(owner, interface, address)| owner == id && gone.contains(&(interface, address)));
+        }
     }
 
     /// Drops the queued announcements for a deleted interface.
     pub(super) fn forget_interface(&mut self, gone: IfIndex) {
-        self.queues.values_mut().for_each(|row| row.forget(|(_, interface, _)| *interface == gone));
+        for queue in self.queues.values_mut() {
+            queue.forget(|(_, interface, _)| *interface == gone);
+        }
     }
 
     /// Returns the queue for an announcement; `None` if it has no rate limit.
@@ -160,11 +163,10 @@ impl Pacing {
         let link = interfaces.by_index(announcement.interface);
         // Packets from a VMAC use its parent's link.
         let parent = link.and_then(|link| link.stacking?.parent);
-        let below = parent.and_then(|parent| interfaces.by_index(parent));
-        let in_it = |group: &GarpGroup| {
-            link.into_iter().chain(below).any(|link| group.interfaces.contains(&link.name))
-        };
-        let (shared, gaps) = match self.limits.groups.iter().position(in_it) {
+        let links = [link, parent.and_then(|parent| interfaces.by_index(parent))];
+        let is_listed =
+            |group: &GarpGroup| links.iter().flatten().any(|link| group.interfaces.contains(&link.name));
+        let (scope, gaps) = match self.limits.groups.iter().position(is_listed) {
             Some(group) => (Scope::Group(group), self.limits.groups[group].gaps),
             None => (Scope::Interface(parent.unwrap_or(announcement.interface)), self.limits.alone),
         };
@@ -173,17 +175,8 @@ impl Pacing {
             IpAddr::V6(_) => (Family::V6, gaps.na),
         };
 
-        (!gap.is_zero()).then(|| self.queues.entry((family, shared)).or_insert_with(|| Queue::new(gap, now)))
+        (!gap.is_zero()).then(|| self.queues.entry((family, scope)).or_insert_with(|| Queue::new(gap, now)))
     }
-}
-
-/// The addresses of an announcement burst that need not wait in a queue.
-#[derive(Default)]
-struct Bursts {
-    /// Rate-limited addresses whose first announcement may be sent now.
-    first: Vec<Announcement>,
-    /// Addresses without a rate limit.
-    free: Vec<Announcement>,
 }
 
 impl Queue {
@@ -196,13 +189,11 @@ impl Queue {
     fn add(&mut self, id: InstanceId, announcement: &Announcement, rounds: u32) {
         let Announcement { interface, mac, address } = *announcement;
         let address = (id, interface, address);
-        match self.waiting.get_mut(&address) {
-            Some(waiting) => *waiting = Waiting { mac, rounds: waiting.rounds.max(rounds) },
-            None => {
-                self.order.push_back(address);
-                self.waiting.insert(address, Waiting { mac, rounds });
-            }
-        }
+        let waiting = self.waiting.entry(address).or_insert_with(|| {
+            self.order.push_back(address);
+            Waiting { mac, rounds }
+        });
+        *waiting = Waiting { mac, rounds: waiting.rounds.max(rounds) };
     }
 
     /// Takes the first queued address, and moves it to the back if it must be announced again.

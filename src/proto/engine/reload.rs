@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use vrrpd_model::config::{Model, OwnInterface};
 
-use super::routers::{PendingChange, Router, Routers};
+use super::instances::{Instances, PendingChange, Removed};
 
 /// One step of a reload. A `usize` is the slot of an instance.
 #[derive(Debug)]
 pub(super) enum ReloadStep {
     /// Stop an instance that is no longer configured.
-    Stop(Box<Router>),
+    Stop(Box<Removed>),
     /// Create or repair the VMAC and ipvlan interfaces.
     EnsureInterfaces,
     /// Remove the VIPs, routes and rules that a changed instance no longer has.
@@ -39,28 +39,28 @@ impl ReloadPlan {
 
     pub(super) fn new(
         model: &Model,
-        routers: &Routers,
-        removed: Vec<Router>,
+        instances: &Instances,
+        removed: Vec<Removed>,
         removed_interfaces: Vec<Arc<OwnInterface>>,
     ) -> Self {
-        let slots = 0..routers.len();
-        let mut steps: VecDeque<_> =
-            removed.into_iter().map(|router| ReloadStep::Stop(Box::new(router))).collect();
+        let slots = 0..instances.len();
+        let mut steps: VecDeque<_> = removed.into_iter().map(Box::new).map(ReloadStep::Stop).collect();
         steps.push_back(ReloadStep::EnsureInterfaces);
-        let changed = slots.clone().filter(|slot| routers.pending(*slot) == Some(PendingChange::Reconfigure));
+        let changed =
+            slots.clone().filter(|slot| instances.pending(*slot) == Some(PendingChange::Reconfigure));
         steps.extend(changed.map(ReloadStep::Retire));
         steps.push_back(ReloadStep::AddStatics);
-        let step = |slot| match routers.pending(slot) {
+        let step = |slot| match instances.pending(slot) {
             Some(PendingChange::Start) => ReloadStep::Start(slot),
             Some(PendingChange::Reconfigure) => ReloadStep::Reconfigure(slot),
             None => ReloadStep::Keep(slot),
         };
-        let mut instances: Vec<ReloadStep> = slots.map(step).collect();
+        let mut updates: Vec<ReloadStep> = slots.map(step).collect();
         // Changes go first, because the operator waits for them. States written to a FIFO keep the configuration order.
         if !model.global.fifo_states_on_reload {
-            instances.sort_by_key(|step| matches!(step, ReloadStep::Keep(_)));
+            updates.sort_by_key(|step| matches!(step, ReloadStep::Keep(_)));
         }
-        steps.extend(instances);
+        steps.extend(updates);
         steps.push_back(ReloadStep::NotifyGroups);
         steps.extend(removed_interfaces.into_iter().map(ReloadStep::RemoveInterface));
         Self { steps }

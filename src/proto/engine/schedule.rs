@@ -19,10 +19,10 @@ impl Schedule {
     /// Creates a queue with one slot for each of `deadlines`; `None` means never.
     pub(super) fn new(deadlines: impl Iterator<Item = Option<Instant>>) -> Self {
         let deadlines: Vec<Instant> = deadlines.map(|at| at.unwrap_or(Instant::MAX)).collect();
-        let mut row = Vec::with_capacity(deadlines.len());
-        row.extend(deadlines.iter().copied().zip(0..).filter(|(at, _)| *at != Instant::MAX));
-        row.sort_unstable();
-        Self { queue: row.into(), deadlines }
+        let mut entries = Vec::with_capacity(deadlines.len());
+        entries.extend(deadlines.iter().copied().zip(0..).filter(|(at, _)| *at != Instant::MAX));
+        entries.sort_unstable();
+        Self { queue: entries.into(), deadlines }
     }
 
     /// Creates a queue with this many slots and no deadlines.

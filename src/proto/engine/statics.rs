@@ -28,65 +28,48 @@ impl StaticResources {
         interfaces: &mut Interfaces,
         out: &mut Vec<Action>,
     ) {
-        let wanted = resolve(statics, interfaces);
-        let (kept, gone) = split(&self.held, &wanted);
-        self.held = kept;
-        if is_empty(&gone) {
-            return;
-        }
+        let gone = self.held.without(&resolve(statics, interfaces));
+        self.held = self.held.without(&gone);
         // The kernel's notifications of our own removals are not passed to the engine.
-        interfaces
-            .forget(gone.addresses.iter().map(|placed| (placed.interface, placed.address.prefix.address())));
-        out.push(Action::RemoveStatics(gone));
+        interfaces.forget(gone.addresses.iter().map(InterfaceAddress::key));
+        push(Action::RemoveStatics, gone, out);
     }
 
     /// Adds the addresses, routes and rules in `statics` that have not been added yet.
     pub(super) fn add_missing(&mut self, statics: &Statics, interfaces: &Interfaces, out: &mut Vec<Action>) {
         let wanted = resolve(statics, interfaces);
-        let (_, new) = split(&wanted, &self.held);
+        push(Action::AddStatics, wanted.without(&self.held), out);
         self.held = wanted;
-        if !is_empty(&new) {
-            out.push(Action::AddStatics(new));
-        }
     }
 
     /// Adds the static addresses, routes and rules that a reload introduces, and restores missing routes,
     /// even with `no_track`.
     pub(super) fn reload(&mut self, statics: &Statics, interfaces: &Interfaces, out: &mut Vec<Action>) {
         let wanted = resolve(statics, interfaces);
-        let (_, mut to_add) = split(&wanted, &self.held);
+        let mut to_add = wanted.without(&self.held);
         let is_due = |routing: &&Routing| routing.is_route() || to_add.routing.contains(routing);
         to_add.routing = wanted.routing.iter().filter(is_due).cloned().collect();
         self.held = wanted;
-        if !is_empty(&to_add) {
-            out.push(Action::AddStatics(to_add));
-        }
+        push(Action::AddStatics, to_add, out);
     }
 
     pub(super) fn remove_all(&mut self, out: &mut Vec<Action>) {
-        let all = std::mem::take(&mut self.held);
-        if !is_empty(&all) {
-            out.push(Action::RemoveStatics(all));
-        }
+        push(Action::RemoveStatics, std::mem::take(&mut self.held), out);
     }
 
     /// Restores the tracked static addresses and routes of an interface that came up. The kernel dropped them
     /// when it went down, mostly without a notification.
     pub(super) fn restore_on(&self, interface: IfIndex, out: &mut Vec<Action>) {
-        let here = |placed: &&InterfaceAddress| placed.interface == interface && !placed.address.no_track;
+        let here = |held: &&InterfaceAddress| held.interface == interface && !held.address.no_track;
         let was_dropped = |routing: &&Routing| routing.may_depend_on(interface) && routing.is_tracked();
-        let lost = HeldResources {
-            addresses: self.held.addresses.iter().filter(here).cloned().collect(),
-            routing: self.held.routing.iter().filter(was_dropped).cloned().collect(),
-        };
-        if !is_empty(&lost) {
-            out.push(Action::AddStatics(lost));
-        }
+        let addresses = self.held.addresses.iter().filter(here).cloned().collect();
+        let routing = self.held.routing.iter().filter(was_dropped).cloned().collect();
+        push(Action::AddStatics, HeldResources { addresses, routing }, out);
     }
 
     /// Restores a static address that another program deleted, unless it has `no_track`.
     pub(super) fn on_address_deleted(&self, lost: &LinkAddress, out: &mut Vec<Action>) {
-        if self.static_address(lost).is_some_and(|placed| !placed.address.no_track) {
+        if self.static_address(lost).is_some_and(|held| !held.address.no_track) {
             info!("Restoring deleted static address {}/{}", lost.address, lost.prefix_len);
             self.restore_address(lost, out);
         }
@@ -95,34 +78,26 @@ impl StaticResources {
     /// Restores the static address `lost`, and the static routes, because the kernel removes a route with its
     /// source address. Returns whether `lost` is a static address.
     pub(super) fn restore_address(&self, lost: &LinkAddress, out: &mut Vec<Action>) -> bool {
-        let Some(placed) = self.static_address(lost) else { return false };
-        let addresses = Arc::new([placed.clone()]);
-        out.push(Action::AddStatics(HeldResources { addresses, routing: self.tracked_routing() }));
+        let Some(held) = self.static_address(lost) else { return false };
+        let routing = self.held.routing.iter().filter(|routing| routing.is_tracked()).cloned().collect();
+        out.push(Action::AddStatics(HeldResources { addresses: Arc::new([held.clone()]), routing }));
         true
     }
 
     fn static_address(&self, wanted: &LinkAddress) -> Option<&InterfaceAddress> {
-        self.held.addresses.iter().find(|placed| {
-            let prefix = placed.address.prefix;
-            placed.interface == wanted.interface
-                && (prefix.address(), prefix.length()) == (wanted.address, wanted.prefix_len)
+        self.held.addresses.iter().find(|held| {
+            held.key() == (wanted.interface, wanted.address)
+                && held.address.prefix.length() == wanted.prefix_len
         })
     }
 
     /// Restores a static route or rule that another program deleted.
     pub(super) fn on_routing_deleted(&self, lost: &Routing, out: &mut Vec<Action>) {
-        if !self.held.routing.contains(lost) {
-            return;
+        if self.held.routing.contains(lost) {
+            info!("Restoring deleted static {lost}");
+            let routing = Arc::new([lost.clone()]);
+            out.push(Action::AddStatics(HeldResources { addresses: Arc::default(), routing }));
         }
-        info!("Restoring deleted static {lost}");
-        out.push(Action::AddStatics(HeldResources {
-            addresses: Arc::new([]),
-            routing: Arc::new([lost.clone()]),
-        }));
-    }
-
-    fn tracked_routing(&self) -> Arc<[Routing]> {
-        self.held.routing.iter().filter(|routing| routing.is_tracked()).cloned().collect()
     }
 }
 
@@ -132,26 +107,15 @@ fn resolve(statics: &Statics, interfaces: &Interfaces) -> HeldResources {
         let link = interfaces.by_name(address.dev.as_ref()?)?;
         Some(InterfaceAddress { interface: link.index, address: address.clone() })
     });
-    HeldResources {
-        addresses: addresses.collect(),
-        routing: assess::routing(&statics.routes, &statics.rules, interfaces),
+    let routing = assess::routing(&statics.routes, &statics.rules, interfaces);
+    HeldResources { addresses: addresses.collect(), routing }
+}
+
+/// Emits `action` for `resources`, unless they are empty.
+fn push(action: fn(HeldResources) -> Action, resources: HeldResources, out: &mut Vec<Action>) {
+    if !resources.is_empty() {
+        out.push(action(resources));
     }
-}
-
-/// Splits `all` into the entries that `other` has too, and the rest.
-fn split(all: &HeldResources, other: &HeldResources) -> (HeldResources, HeldResources) {
-    let (kept, gone): (Vec<_>, Vec<_>) =
-        all.addresses.iter().cloned().partition(|address| other.addresses.contains(address));
-    let (kept_routing, gone_routing): (Vec<_>, Vec<_>) =
-        all.routing.iter().cloned().partition(|routing| other.routing.contains(routing));
-    (
-        HeldResources { addresses: kept.into(), routing: kept_routing.into() },
-        HeldResources { addresses: gone.into(), routing: gone_routing.into() },
-    )
-}
-
-fn is_empty(places: &HeldResources) -> bool {
-    places.addresses.is_empty() && places.routing.is_empty()
 }
 
 #[cfg(test)]

@@ -43,13 +43,13 @@ impl TakeoverStatus {
         let vip_blocked_by =
             services.iter().filter(|_| lacks_vip).find(blocks).map(|service| service.name.clone());
         let has_failed_stop = services.iter().any(|service| service.state == ServiceState::StopFailed);
-        let with_remark = |service: ServiceStatus| {
-            let remark = commands.unmanaged(&service.name).cloned();
-            (service, remark)
+        let with_command = |service: ServiceStatus| {
+            let command = commands.unmanaged(&service.name).cloned();
+            (service, command)
         };
         Some(Box::new(Self {
             name: takeover.settings().name.clone(),
-            services: services.into_iter().map(with_remark).collect(),
+            services: services.into_iter().map(with_command).collect(),
             gave_up: GaveUp::of(takeover),
             abstains: !is_elected && takeover.abstains(),
             vip_blocked_by,

@@ -46,7 +46,7 @@ pub(super) struct Tracking {
     check_queue: CheckQueue,
     next_script: u32,
     /// The scripts that were ignored until their first success, and now affect their instances.
-    proven: Vec<Test>,
+    first_successes: Vec<Test>,
     /// The `vrrp_track_process` blocks in configuration order.
     quorums: Vec<Quorum>,
     quorum_timers: Schedule,
@@ -56,8 +56,6 @@ pub(super) struct Tracking {
     file_values: FxHashMap<Box<str>, i32>,
     /// Whether each `bfd_instance` that has reported is up, by name.
     sessions: FxHashMap<String, bool>,
-    /// Reused buffer for the actions of a check.
-    script_actions: Vec<ScriptAction>,
 }
 
 /// The slots of the instances that track each object.
@@ -95,12 +93,7 @@ impl Tracking {
         }
         self.check_indexes = self.checks.iter().map(|(id, _)| *id).zip(0..).collect();
         for (id, mut check) in before.into_iter().flatten() {
-            check.end(&mut self.script_actions);
-            out.extend(
-                self.script_actions
-                    .drain(..)
-                    .map(|action| Action::Script(id, check.settings().clone(), action)),
-            );
+            end_check(id, &mut check, out);
         }
     }
 
@@ -109,7 +102,7 @@ impl Tracking {
     fn replace_quorums(&mut self, now: Instant, processes: &[TrackProcess]) {
         let mut before = std::mem::take(&mut self.quorums);
         for settings in processes {
-            if let Some(index) = before.iter().position(|known| **known.settings() == *settings) {
+            if let Some(index) = before.iter().position(|quorum| **quorum.settings() == *settings) {
                 self.quorums.push(before.swap_remove(index));
                 continue;
             }
@@ -132,7 +125,7 @@ impl Tracking {
         self.checks.iter().map(|(_, check)| check)
     }
 
-    pub(super) fn verdict(&self, check: usize) -> ScriptState {
+    pub(super) fn script_state(&self, check: usize) -> ScriptState {
         self.checks[check].1.state()
     }
 
@@ -158,12 +151,12 @@ impl Tracking {
         self.sessions.get(name).copied().unwrap_or(false)
     }
 
-    pub(super) fn has_proven(&self) -> bool {
-        !self.proven.is_empty()
+    pub(super) fn has_first_successes(&self) -> bool {
+        !self.first_successes.is_empty()
     }
 
-    pub(super) fn take_proven(&mut self) -> Vec<Test> {
-        std::mem::take(&mut self.proven)
+    pub(super) fn take_first_successes(&mut self) -> Vec<Test> {
+        std::mem::take(&mut self.first_successes)
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
@@ -174,11 +167,8 @@ impl Tracking {
     pub(super) fn assume_no_faults(&mut self, slot: usize) {
         for script in &self.tracks[slot].scripts {
             let is_fault_when_up = script.weight.is_fault() && script.reverse;
-            self.checks[script.key].1.assume(if is_fault_when_up {
-                ScriptState::Down
-            } else {
-                ScriptState::Up
-            });
+            let state = if is_fault_when_up { ScriptState::Down } else { ScriptState::Up };
+            self.checks[script.key].1.assume(state);
         }
     }
 
@@ -190,16 +180,15 @@ impl Tracking {
             self.check_queue.warn_if_late(now, check);
         }
         let spread = (was_delayed && check.is_new()).then(|| self.check_queue.next_spread());
-        let has_changed = check.handle_timeout(now, &mut self.script_actions);
+        let mut actions = Vec::new();
+        let has_changed = check.handle_timeout(now, &mut actions);
         if let Some(fraction) = spread {
             check.spread(now, fraction);
         }
-        if self.script_actions.iter().any(|action| matches!(action, ScriptAction::Run { .. })) {
+        if actions.iter().any(|action| matches!(action, ScriptAction::Run { .. })) {
             self.check_queue.record_spawn(now, *id);
         }
-        out.extend(
-            self.script_actions.drain(..).map(|action| Action::Script(*id, check.settings().clone(), action)),
-        );
+        out.extend(actions.into_iter().map(|action| Action::Script(*id, check.settings().clone(), action)));
         self.reschedule_check(index);
         Some(if has_changed { self.trackers.by_check[index].clone() } else { Vec::new() })
     }
@@ -228,7 +217,7 @@ impl Tracking {
         let was_unproven = check.state() == ScriptState::Unproven;
         let has_changed = check.handle_exit(outcome);
         if has_changed && was_unproven {
-            self.proven.push(check.settings().test.clone());
+            self.first_successes.push(check.settings().test.clone());
         }
         self.reschedule_check(index);
         if has_changed { self.trackers.by_check[index].clone() } else { Vec::new() }
@@ -237,12 +226,7 @@ impl Tracking {
     /// Terminates the scripts that are running.
     pub(super) fn stop(&mut self, out: &mut Vec<Action>) {
         for (id, check) in &mut self.checks {
-            check.end(&mut self.script_actions);
-            out.extend(
-                self.script_actions
-                    .drain(..)
-                    .map(|action| Action::Script(*id, check.settings().clone(), action)),
-            );
+            end_check(*id, check, out);
         }
     }
 
@@ -296,6 +280,13 @@ impl Tracking {
     }
 }
 
+/// Terminates the script of a check, if it is running.
+fn end_check(id: ScriptId, check: &mut ScriptMonitor, out: &mut Vec<Action>) {
+    let mut actions = Vec::new();
+    check.end(&mut actions);
+    out.extend(actions.into_iter().map(|action| Action::Script(id, check.settings().clone(), action)));
+}
+
 impl Trackers {
     fn new(model: &Model, tracks: &[Tracks]) -> Self {
         let mut trackers = Self {
@@ -324,14 +315,6 @@ impl Trackers {
 /// Resolves the names of the objects that each instance tracks. If several scripts share a name, the first is
 /// used.
 fn resolve_tracks(model: &Model) -> Vec<Tracks> {
-    fn resolve<T: Clone>(
-        keys: &HashMap<&str, T>,
-        name: &str,
-        weight: Weight,
-        reverse: bool,
-    ) -> Option<Track<T>> {
-        Some(Track { key: keys.get(name)?.clone(), name: name.to_owned(), weight, reverse })
-    }
     let scripts = model.scripts.iter().map(|script| script.name.as_str());
     let scripts: HashMap<&str, usize> =
         scripts.enumerate().rev().map(|(index, name)| (name, index)).collect();
@@ -339,15 +322,23 @@ fn resolve_tracks(model: &Model) -> Vec<Tracks> {
         model.track_files.iter().map(|file| (file.name.as_str(), file.path.as_str().into())).collect();
     let processes = model.track_processes.iter().map(|process| process.name.as_str()).zip(0..).collect();
     let tracks = model.instances.iter().map(|settings| Tracks {
-        scripts: (settings.track_scripts.iter())
-            .filter_map(|track| resolve(&scripts, &track.name, track.weight, track.reverse))
-            .collect(),
-        files: (settings.track_files.iter())
-            .filter_map(|track| resolve(&files, &track.name, track.weight, track.reverse))
-            .collect(),
-        processes: (settings.track_processes.iter())
-            .filter_map(|track| resolve(&processes, &track.name, track.weight, track.reverse))
-            .collect(),
+        scripts: resolve(&scripts, settings.track_scripts.iter().map(|t| (&t.name, t.weight, t.reverse))),
+        files: resolve(&files, settings.track_files.iter().map(|t| (&t.name, t.weight, t.reverse))),
+        processes: resolve(
+            &processes,
+            settings.track_processes.iter().map(|t| (&t.name, t.weight, t.reverse)),
+        ),
     });
     tracks.collect()
+}
+
+/// Looks up each (name, weight, reverse) entry in `keys`, and skips the names that are not found.
+fn resolve<'a, T: Clone>(
+    keys: &HashMap<&str, T>,
+    entries: impl Iterator<Item = (&'a String, Weight, bool)>,
+) -> Box<[Track<T>]> {
+    let track = |(name, weight, reverse): (&String, _, _)| {
+        Some(Track { key: keys.get(name.as_str())?.clone(), name: name.clone(), weight, reverse })
+    };
+    entries.filter_map(track).collect()
 }

@@ -4,10 +4,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_model::config::{NotifyScripts, VirtualAddress};
+use vrrpd_model::config::NotifyScripts;
 use vrrpd_model::units::{IfIndex, MacAddr, Priority};
 
-use super::{Conflict, Reason, Rejection, Routing, State, TakeoverAlert};
+use super::{Conflict, InterfaceAddress, Reason, Rejection, Routing, State, TakeoverAlert};
 use crate::packet::{Advert, Authentication, ChecksumForm};
 
 /// An action of one instance. Actions must be performed in order.
@@ -63,15 +63,6 @@ pub struct Transmission {
     /// The IPv4 identification field. It counts adverts from 1 and skips 0; the copies for several peers
     /// share it.
     pub id: u16,
-}
-
-/// A VIP or static address, with the interface to which it is assigned.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InterfaceAddress {
-    /// Index of the interface.
-    pub interface: IfIndex,
-    /// The address with its options.
-    pub address: VirtualAddress,
 }
 
 /// One address to announce by gratuitous ARP or neighbour advertisement on one link.

@@ -32,8 +32,8 @@ impl Bursts {
             refresh: refreshes.then(|| now + schedule.delay + schedule.refresh),
             after_lower: None,
             extra: schedule.extra.map(|extra| now + schedule.delay + extra.every),
-            defence: Defence::new(),
-            claims: Defence::new(),
+            defence: Defence::default(),
+            claims: Defence::default(),
         }
     }
 
@@ -68,14 +68,11 @@ impl Bursts {
 
     /// Returns how many times the VIPs must be announced now, and advances the schedule.
     pub(super) fn take_due_rounds(&mut self, now: Instant, schedule: &AnnounceSchedule) -> u32 {
-        let is_due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
         let mut rounds = self.defence.due(now);
-        if is_due(self.second) {
-            self.second = None;
+        if self.second.take_if(|at| *at <= now).is_some() {
             rounds = rounds.saturating_add(schedule.repeat.get());
         }
-        if is_due(self.after_lower) {
-            self.after_lower = None;
+        if self.after_lower.take_if(|at| *at <= now).is_some() {
             rounds = rounds.saturating_add(schedule.lower_prio_repeat);
         }
         if let Some(at) = self.refresh.filter(|&at| at <= now) {

@@ -89,27 +89,29 @@ impl Authenticator {
     }
 
     /// Restores the state that a previous worker saved.
-    pub(super) fn restore(&mut self, memory: &ReplayState) {
+    pub(super) fn restore(&mut self, replay: &ReplayState) {
         match &mut self.kind {
             Kind::Plain(_) => {}
             Kind::Header(header) => {
-                header.skip_to = memory.sent_at_most;
-                header.is_fresh &= memory.sent_at_most == 0;
-                header.seal.sequence = memory.last_at_least;
+                header.skip_to = replay.sent_at_most;
+                header.is_fresh &= replay.sent_at_most == 0;
+                header.seal.sequence = replay.last_at_least;
             }
             Kind::Trailer(trailer) => {
-                trailer.sent = memory.sent;
-                memory.marks.iter().for_each(|(from, stamp)| trailer.last_stamps.set(*from, *stamp));
+                trailer.sent = replay.sent;
+                for (from, stamp) in &replay.marks {
+                    trailer.last_stamps.set(*from, *stamp);
+                }
             }
         }
-        self.saved = (memory.sent_at_most, memory.last_at_least);
+        self.saved = (replay.sent_at_most, replay.last_at_least);
     }
 
     /// Applies new settings and keeps the replay state.
     pub(super) fn reconfigure(&mut self, settings: &VrrpInstance) {
-        let memory = self.replay_state();
+        let replay = self.replay_state();
         let before = std::mem::replace(&mut self.kind, Kind::new(settings));
-        self.restore(&memory);
+        self.restore(&replay);
         if let (Kind::Header(header), Kind::Header(before)) = (&mut self.kind, before) {
             // The process is the same, so no sequence numbers need to be skipped.
             header.skip_to = before.skip_to;
@@ -161,11 +163,8 @@ impl Authenticator {
         match &mut self.kind {
             Kind::Plain(authentication) => authentication.clone(),
             Kind::Header(header) => {
-                let last = header
-                    .seal
-                    .sequence
-                    .max(header.skip_to)
-                    .max(header.initial_sequence(unix(), !unix_at_zero.is_zero()));
+                let initial = header.initial_sequence(unix(), !unix_at_zero.is_zero());
+                let last = header.seal.sequence.max(header.skip_to).max(initial);
                 header.seal.sequence = last.saturating_add(1);
                 header.is_fresh = false;
                 Authentication::Header(header.seal)

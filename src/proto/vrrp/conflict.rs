@@ -151,24 +151,24 @@ impl Conflicts {
     /// pause of that length.
     pub(super) fn record(&mut self, now: Instant, what: Conflict, threshold: Duration) -> Confirmation {
         let all = &mut self.entries;
-        let matches = |seen: &&mut Entry| seen.what.code() == what.code();
-        let Some(seen) = all.iter_mut().find(matches) else {
-            let is_certain = threshold.is_zero();
+        let matches = |entry: &&mut Entry| entry.what.code() == what.code();
+        let Some(entry) = all.iter_mut().find(matches) else {
+            let is_confirmed = threshold.is_zero();
             // The timeout must cover the sender's advert interval, which may exceed ten seconds.
-            let quiet = what.timeout().max(threshold);
-            all.push(Entry { what, since: now, last: now, timeout: quiet, is_confirmed: is_certain });
-            return if is_certain { Confirmation::New } else { Confirmation::Pending };
+            let timeout = what.timeout().max(threshold);
+            all.push(Entry { what, since: now, last: now, timeout, is_confirmed });
+            return if is_confirmed { Confirmation::New } else { Confirmation::Pending };
         };
-        let pause = now.since(std::mem::replace(&mut seen.last, now));
-        if seen.is_confirmed {
+        let pause = now.since(std::mem::replace(&mut entry.last, now));
+        if entry.is_confirmed {
             return Confirmation::Known;
         }
         if pause > threshold.max(MIN_DURATION) {
-            seen.since = now;
+            entry.since = now;
         }
-        seen.what = what;
-        seen.is_confirmed = now.since(seen.since) >= threshold;
-        if seen.is_confirmed { Confirmation::New } else { Confirmation::Pending }
+        entry.what = what;
+        entry.is_confirmed = now.since(entry.since) >= threshold;
+        if entry.is_confirmed { Confirmation::New } else { Confirmation::Pending }
     }
 
     pub(super) fn has(&self, matches: impl Fn(Conflict) -> bool) -> bool {
@@ -177,22 +177,20 @@ impl Conflicts {
 
     /// Returns the confirmed conflicts with their start times.
     pub(super) fn confirmed(&self) -> impl Iterator<Item = (Instant, Conflict)> {
-        self.entries.iter().filter(|seen| seen.is_confirmed).map(|seen| (seen.since, seen.what))
+        self.entries.iter().filter(|entry| entry.is_confirmed).map(|entry| (entry.since, entry.what))
     }
 
     /// Returns when the first confirmed conflict ends if no further packet arrives.
     #[inline]
     pub(super) fn ends_at(&self) -> Option<Instant> {
-        self.entries.iter().filter(|seen| seen.is_confirmed).map(|seen| seen.last + seen.timeout).min()
+        self.entries.iter().filter(|entry| entry.is_confirmed).map(|entry| entry.last + entry.timeout).min()
     }
 
     /// Removes and returns one confirmed conflict for which `is_over` holds, given the conflict and its expiry time.
     pub(super) fn take(&mut self, is_over: impl Fn(Conflict, Instant) -> bool) -> Option<Conflict> {
-        let at = self
-            .entries
-            .iter()
-            .position(|seen| seen.is_confirmed && is_over(seen.what, seen.last + seen.timeout))?;
-        Some(self.entries.swap_remove(at).what)
+        let has_ended = |entry: &Entry| entry.is_confirmed && is_over(entry.what, entry.last + entry.timeout);
+        let index = self.entries.iter().position(has_ended)?;
+        Some(self.entries.swap_remove(index).what)
     }
 }
 
@@ -213,7 +211,7 @@ mod tests {
     }
 
     /// Returns the times at which a conflict is confirmed, given conflicting packets at `times`.
-    fn certain(times: impl IntoIterator<Item = u64>) -> Vec<u64> {
+    fn confirmed_at(times: impl IntoIterator<Item = u64>) -> Vec<u64> {
         let mut conflicts = Conflicts::default();
         let mut saw =
             |time: &u64| conflicts.record(at(*time), second_master(), THRESHOLD) == Confirmation::New;
@@ -222,20 +220,20 @@ mod tests {
 
     #[test]
     fn only_a_lasting_conflict_is_confirmed_and_only_once() {
-        assert_eq!(certain([0, 10, 20, 500]), [0_u64; 0]);
-        assert_eq!(certain((0..60_000).step_by(100)), [3_000]);
-        assert_eq!(certain((0..600_000).step_by(5_000)), [0_u64; 0], "with pauses");
+        assert_eq!(confirmed_at([0, 10, 20, 500]), [0_u64; 0]);
+        assert_eq!(confirmed_at((0..60_000).step_by(100)), [3_000]);
+        assert_eq!(confirmed_at((0..600_000).step_by(5_000)), [0_u64; 0], "with pauses");
     }
 
     #[test]
     fn timeout_of_a_conflict_exceeds_the_senders_interval() {
-        for (pause, threshold, quiet) in [(1, 3, 10), (60, 120, 120)] {
+        for (pause, threshold, timeout) in [(1, 3, 10), (60, 120, 120)] {
             let mut conflicts = Conflicts::default();
             for second in (0..=threshold).step_by(pause) {
                 assert_eq!(conflicts.ends_at(), None);
                 conflicts.record(at(second * 1_000), second_master(), Duration::from_secs(threshold));
             }
-            assert_eq!(conflicts.ends_at(), Some(at((threshold + quiet) * 1_000)));
+            assert_eq!(conflicts.ends_at(), Some(at((threshold + timeout) * 1_000)));
         }
     }
 }

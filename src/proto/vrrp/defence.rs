@@ -15,7 +15,7 @@ const MIN_GAP: Duration = Duration::from_millis(100);
 const MAX_GAP: Duration = Duration::from_secs(10);
 
 /// The backoff for the announcements with which a master defends its VIPs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Defence {
     /// The earliest time for the next defensive announcement; `None` before the first.
     free_at: Option<Instant>,
@@ -26,10 +26,6 @@ pub(super) struct Defence {
 }
 
 impl Defence {
-    pub(super) const fn new() -> Self {
-        Self { free_at: None, gap: Duration::ZERO, waiting: 0 }
-    }
-
     /// Requests `rounds` announcements of each VIP. Returns how many may be sent now; the rest are postponed.
     pub(super) fn request(&mut self, now: Instant, rounds: u32) -> u32 {
         if rounds == 0 {
@@ -54,13 +50,11 @@ impl Defence {
 
     /// Returns the number of postponed announcements that may be sent now, or 0.
     pub(super) fn due(&mut self, now: Instant) -> u32 {
-        match self.deadline() {
-            Some(at) if at <= now => {
-                let rounds = std::mem::take(&mut self.waiting);
-                self.back_off(now, rounds)
-            }
-            Some(_) | None => 0,
+        if self.deadline().is_none_or(|at| at > now) {
+            return 0;
         }
+        let rounds = std::mem::take(&mut self.waiting);
+        self.back_off(now, rounds)
     }
 
     /// Whether the conflict has lasted long enough for the backoff to reach its maximum.
@@ -86,7 +80,7 @@ mod tests {
     /// Returns when the VIPs are defended, in milliseconds, given conflicting announcements at the given
     /// times.
     fn defended(provocations: impl IntoIterator<Item = u64>) -> Vec<u64> {
-        let (mut defence, mut times) = (Defence::new(), Vec::new());
+        let (mut defence, mut times) = (Defence::default(), Vec::new());
         let mut until = |defence: &mut Defence, now: u64| {
             while let Some(due) = defence.deadline().filter(|due| *due <= at(now)) {
                 assert_eq!(defence.due(due), 1);
@@ -123,7 +117,7 @@ mod tests {
 
     #[test]
     fn backoff_resets_after_a_quiet_period() {
-        let mut defence = Defence::new();
+        let mut defence = Defence::default();
         for second in 0..30 {
             defence.request(at(second * 1_000), 1);
             defence.due(at(second * 1_000));

@@ -8,26 +8,23 @@ use std::time::Duration;
 use tracing::{debug, info, warn};
 use vrrpd_model::config::{InitialState, OldChecksum, Preemption, Transport, VrrpInstance};
 use vrrpd_model::units::{
-    AdvertInterval, IfIndex, IfName, Instant, Priority, Version, Vrid, WirePriority, master_down, skew,
+    AdvertInterval, IfIndex, IfName, Instant, Priority, Version, WirePriority, master_down, skew,
 };
 
-use super::action::{Action, Announcement, InterfaceAddress, Notice, NoticeKind, Subject, Transmission};
-use super::admin_state::AdminState;
+use super::action::{Action, Announcement, Notice, NoticeKind, Subject, Transmission};
 use super::advert_cache::AdvertCache;
 use super::alert::TakeoverAlert;
 use super::announce::Bursts;
 use super::authenticator::{Authenticator, ReplayState};
-use super::conditions::{Fault, InstanceConditions, ReleasePath};
+use super::conditions::{Fault, InstanceConditions, Path, ReleasePath};
 use super::conflict::{Confirmation, Conflict, Conflicts, Difference, MIN_DURATION};
 use super::counters::{CompactCounters, Counters};
 use super::log_limiter::{PacketLogLimiter, PacketMessage};
 use super::phase::{Backup, LeaseStatus, Master, Phase, Wait};
 use super::reason::Reason;
 use super::rejected::{RejectReason, Rejected, Rejection};
-use super::resources::HeldResources;
-use super::resume::ResumeState;
-use super::routing::Routing;
-use super::state::State;
+use super::resources::{HeldResources, InterfaceAddress, Routing, without};
+use super::state::{AdminState, ResumeState, State};
 use crate::packet::vrrp::{Heard, decode};
 use crate::packet::{Addresses, Advert, ChecksumForm, Claim, Datagram, Demands, Freshness, in_words};
 
@@ -49,6 +46,9 @@ const LEASELESS_MASTER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time that a peer may need to acquire the lease, in addition to the time for the election.
 const LEASE_ACQUIRE_TIME: Duration = Duration::from_secs(1);
 
+/// The source address and priority of another VRRP router.
+type Peer = (IpAddr, Priority);
+
 /// The VRRP state machine of one `vrrp_instance`.
 #[derive(Debug)]
 pub struct Instance {
@@ -61,7 +61,7 @@ pub struct Instance {
     reason: Reason,
     /// The advert interval of the last master (VRRPv3 adopts it), or the instance's own if there was none.
     master_interval: AdvertInterval,
-    master: Option<(IpAddr, Priority)>,
+    master: Option<Peer>,
     advert_cache: AdvertCache,
     /// The priority of the last master, however long ago it advertised.
     last_master: Option<Priority>,
@@ -103,7 +103,6 @@ impl Instance {
     ///
     /// Until `quiet_until`, received adverts are ignored and no timer starts.
     pub fn new(settings: Arc<VrrpInstance>, quiet_until: Instant) -> Self {
-        let priority = settings.priority;
         Self {
             name: settings.name.as_str().into(),
             advertised_addresses: addresses_to_advertise(&settings),
@@ -113,7 +112,7 @@ impl Instance {
                 defers_fault: false,
                 abstains: false,
                 waiting: false,
-                priority,
+                priority: settings.priority,
                 admin_state: AdminState::Ordinary,
                 release_path: None,
             },
@@ -124,7 +123,7 @@ impl Instance {
             advert_cache: AdvertCache::default(),
             last_master: None,
             counters: CompactCounters::default(),
-            log_limiter: PacketLogLimiter::new(),
+            log_limiter: PacketLogLimiter::default(),
             conflicts: Conflicts::default(),
             alerts: Vec::new(),
             authenticator: Authenticator::new(&settings),
@@ -152,6 +151,11 @@ impl Instance {
             Phase::Backup(_) => State::Backup,
             Phase::Master(_) => State::Master,
         }
+    }
+
+    /// Whether the instance is MASTER, even if its VIPs are withheld.
+    pub fn is_master(&self) -> bool {
+        matches!(self.phase, Phase::Master(_))
     }
 
     /// Returns the reason for the last state change.
@@ -186,7 +190,7 @@ impl Instance {
     }
 
     /// Returns the address and priority of the master that the instance currently accepts.
-    pub fn master(&self) -> Option<(IpAddr, Priority)> {
+    pub fn master(&self) -> Option<Peer> {
         self.master.filter(|_| !self.waits_for_lease())
     }
 
@@ -228,10 +232,7 @@ impl Instance {
 
     /// Returns when the instance last advertised; `None` if it is not MASTER.
     pub fn last_advert(&self) -> Option<Instant> {
-        match self.phase {
-            Phase::Master(master) => Some(master.last_advert),
-            Phase::Init | Phase::Fault | Phase::Backup(_) => None,
-        }
+        if let Phase::Master(master) = self.phase { Some(master.last_advert) } else { None }
     }
 
     /// Returns when to call [`Self::due`]; `None` means never.
@@ -269,13 +270,22 @@ impl Instance {
         let (faulty, waiting) = (!self.conditions.faults.is_empty(), self.conditions.waiting);
         match self.phase {
             Phase::Init | Phase::Backup(_) if faulty => self.enter_fault(out),
-            Phase::Master(_) if faulty => self.fail(now, before, out),
+            Phase::Master(_) if faulty => {
+                self.release_under(now, before, out);
+                self.enter_fault(out);
+            }
             Phase::Init if !waiting => self.leave_init(now, out),
             Phase::Fault if !faulty && !waiting => self.leave_fault(now, out),
-            Phase::Master(_) if !self.may_be_master() => self.leave_for_maintenance(now, before, out),
+            Phase::Master(_) if !self.may_be_master() => {
+                self.release_under(now, before, out);
+                self.enter_backup(now, Wait::MasterDown, Reason::Maintenance, out);
+            }
             Phase::Master(_) => self.follow_path(now, &before, out),
             Phase::Backup(_) if !before.may_be_master() && self.may_be_master() => {
-                self.rejoin_election(now, before.admin_state)
+                if before.admin_state == AdminState::Maintenance {
+                    info!(instance = %self.name, "the maintenance is over");
+                }
+                self.phase = Phase::Backup(Backup::waiting(now.max(self.quiet_until), Wait::MasterDown));
             }
             Phase::Init | Phase::Fault | Phase::Backup(_) => {}
         }
@@ -284,7 +294,7 @@ impl Instance {
     /// Runs the timers that have expired. Calling it before the deadline does nothing.
     pub fn due(&mut self, now: Instant, out: &mut Vec<Action>) {
         self.give_up_if_stalled(now, out);
-        self.end_old_conflicts(now, out);
+        self.end_conflicts(|_, expires_at| now >= expires_at, out);
         match self.phase {
             Phase::Init | Phase::Fault => {}
             Phase::Backup(_) if self.preempted_master().is_some() => self.expire_lower_master(now),
@@ -300,20 +310,18 @@ impl Instance {
 
     /// Resigns as MASTER and rejoins the election, because another program removed a VIP.
     pub fn address_lost(&mut self, now: Instant, out: &mut Vec<Action>) {
-        if !matches!(self.phase, Phase::Master(_)) {
-            return;
+        if self.is_master() {
+            warn!(instance = %self.name, "a virtual address was removed by someone else; returning to BACKUP");
+            self.resign(now, Wait::Skew, Reason::AddressRemoved, out);
         }
-        warn!(instance = %self.name, "a virtual address was removed by someone else; returning to BACKUP");
-        self.resign(now, Reason::AddressRemoved, out);
     }
 
     /// Resigns as MASTER and rejoins the election, because another program removed a virtual route or rule.
     pub fn routing_lost(&mut self, now: Instant, lost: &Routing, out: &mut Vec<Action>) {
-        if !matches!(self.phase, Phase::Master(_)) {
-            return;
+        if self.is_master() {
+            warn!(instance = %self.name, "virtual {lost} was removed by someone else; returning to BACKUP");
+            self.resign(now, Wait::Skew, Reason::AddressRemoved, out);
         }
-        warn!(instance = %self.name, "virtual {lost} was removed by someone else; returning to BACKUP");
-        self.resign(now, Reason::AddressRemoved, out);
     }
 
     /// Applies new settings for the same virtual router, and keeps the state.
@@ -330,7 +338,9 @@ impl Instance {
         let listening = self.detect_stall(now);
         self.name = settings.name.as_str().into();
         self.advertised_addresses = addresses_to_advertise(&settings);
-        if !self.has_learnt(settings.version()) {
+        // Only VRRPv3 learns the interval from a master.
+        let stays_v3 = settings.version() == Version::V3 && self.settings.version() == Version::V3;
+        if !(stays_v3 && matches!(self.phase, Phase::Backup(_)) && self.master.is_some()) {
             self.master_interval = settings.advert_interval;
         }
         if settings.authentication != self.settings.authentication
@@ -338,29 +348,27 @@ impl Instance {
         {
             self.authenticator.reconfigure(&settings);
         }
-        self.change_accept_mode(&settings, out);
+        if !self.held().is_empty() && settings.blocks_packets() != self.settings.blocks_packets() {
+            let change =
+                if settings.blocks_packets() { Action::BlockPackets } else { Action::UnblockPackets };
+            out.push(change(self.held().into()));
+        }
         self.settings = settings;
         self.apply_conditions(now, conditions, out);
-        if let Phase::Master(master) = self.phase
-            && !listening
-        {
-            let bursts = master.bursts.rescheduled(now, &self.settings.announce);
-            self.phase = Phase::Master(Master { bursts, ..master });
+        if !listening && let Phase::Master(master) = &mut self.phase {
+            master.bursts = master.bursts.rescheduled(now, &self.settings.announce);
             self.advertise(now, out);
         }
-    }
-
-    /// Whether `master_interval` was learnt from a master and stays valid. Only VRRPv3 learns the interval.
-    fn has_learnt(&self, version: Version) -> bool {
-        let follows = matches!(self.phase, Phase::Backup(_)) && self.master.is_some();
-        follows && version == Version::V3 && self.settings.version() == Version::V3
     }
 
     /// Shuts the instance down (RFC 9568 §6.4.3). A master sends priority 0 first.
     pub fn end(&mut self, now: Instant, why: NoticeKind, out: &mut Vec<Action>) {
         self.end_all_conflicts(out);
-        self.clear_alerts(out);
-        if let Phase::Master(_) = self.phase {
+        // An alert would otherwise stay raised after the instance has stopped.
+        for alert in std::mem::take(&mut self.alerts) {
+            self.notify_alert(alert, true, out);
+        }
+        if self.is_master() {
             self.send(now, WirePriority::Release, out);
             self.withdraw(out);
         }
@@ -391,14 +399,11 @@ impl Instance {
     fn leave_init(&mut self, now: Instant, out: &mut Vec<Action>) {
         let is_new = matches!(self.notified, None | Some(State::Init));
         let is_owner = self.settings.priority.is_owner();
-        let is_ordinary = self.conditions.admin_state == AdminState::Ordinary
-            && self.may_be_master()
-            && !self.lacks_lease();
+        let is_ordinary = self.conditions.admin_state == AdminState::Ordinary && self.may_claim();
         if !(is_new && is_owner && is_ordinary && self.settings.initial_state == InitialState::Master) {
             self.enter_backup(now, Wait::MasterDown, Reason::Start, out);
         } else if self.is_quiet(now) {
-            let since = self.quiet_until;
-            self.phase = Phase::Backup(Backup::waiting(since, Wait::OwnInterval));
+            self.phase = Phase::Backup(Backup::waiting(self.quiet_until, Wait::OwnInterval));
         } else if self.grouped {
             self.enter_backup(now, Wait::OwnInterval, Reason::Start, out);
         } else {
@@ -407,13 +412,11 @@ impl Instance {
     }
 
     fn leave_fault(&mut self, now: Instant, out: &mut Vec<Action>) {
-        let reintroduce = match (&self.settings.transport, &self.conditions.path) {
-            (Transport::Unicast(_), Some(path)) => path.own_announcement,
-            _ => None,
-        };
+        let own = self.conditions.path.as_ref().and_then(|path| path.own_announcement);
+        let own = own.filter(|_| matches!(self.settings.transport, Transport::Unicast(_)));
         // A peer whose neighbour entry for this node expired during the fault could not send its adverts
         // here.
-        out.extend(reintroduce.map(|own| Action::Announce { addresses: Arc::new([own]), repeat: 1 }));
+        out.extend(own.map(|own| Action::Announce { addresses: Arc::new([own]), repeat: 1 }));
         self.master_interval = self.settings.advert_interval;
         self.enter_backup(now, Wait::MasterDown, Reason::Recovered, out);
     }
@@ -427,25 +430,23 @@ impl Instance {
         self.enter_master_phase(now, now);
         self.counters.became_master += 1;
         self.send(now, WirePriority::Is(self.conditions.priority), out);
-        self.log_mastership(&why);
+        if self.is_withheld {
+            info!(instance = %self.name, reason = %why, "taking over; its services come first");
+        } else {
+            info!(instance = %self.name, reason = %why, "Entering MASTER STATE");
+        }
         self.add_resources(out);
         self.notify(NoticeKind::Entered(State::Master), out);
     }
 
     /// Returns the reason for becoming MASTER as text for the log.
     fn describe_claim(&self) -> String {
-        match (self.phase, self.master) {
-            (Phase::Backup(Backup { wait: Wait::Skew, .. }), Some((from, _))) => {
-                format!("{from} stepped down")
-            }
-            (Phase::Backup(Backup { wait: Wait::Handover | Wait::Deferred | Wait::Challenger, .. }), _) => {
-                "nobody else took over".to_owned()
-            }
-            (Phase::Backup(_), Some((from, _))) => {
-                format!("no higher-priority master is heard; the last was {from}")
-            }
-            (Phase::Backup(_), None) => "no higher-priority master is heard".to_owned(),
-            (Phase::Init | Phase::Fault | Phase::Master(_), _) => "address owner".to_owned(),
+        let Phase::Backup(backup) = self.phase else { return "address owner".to_owned() };
+        match (backup.wait, self.master) {
+            (Wait::Skew, Some((from, _))) => format!("{from} stepped down"),
+            (Wait::Handover | Wait::Deferred | Wait::Challenger, _) => "nobody else took over".to_owned(),
+            (_, Some((from, _))) => format!("no higher-priority master is heard; the last was {from}"),
+            (_, None) => "no higher-priority master is heard".to_owned(),
         }
     }
 
@@ -457,15 +458,11 @@ impl Instance {
             // The timer of another member of the sync group has expired.
             return Reason::Group;
         }
-        match (backup.wait, last) {
-            (Wait::Skew, Some(from)) => Reason::Release(from),
-            (Wait::OwnInterval, _) => Reason::Start,
-            (Wait::Skew | Wait::Handover | Wait::Deferred | Wait::Challenger | Wait::MasterDown, _) => {
-                match backup.lower_master {
-                    Some((from, priority)) => Reason::Preempted(from, priority),
-                    None => Reason::Silence(now.since(backup.since), last),
-                }
-            }
+        match (backup.wait, last, backup.lower_master) {
+            (Wait::Skew, Some(from), _) => Reason::Release(from),
+            (Wait::OwnInterval, ..) => Reason::Start,
+            (.., Some((from, priority))) => Reason::Preempted(from, priority),
+            (.., None) => Reason::Silence(now.since(backup.since), last),
         }
     }
 
@@ -486,13 +483,8 @@ impl Instance {
         });
     }
 
-    /// Moves a master to FAULT. It sends priority 0 if any interface can still carry it, whatever the fault.
-    fn fail(&mut self, now: Instant, before: InstanceConditions, out: &mut Vec<Action>) {
-        self.release_under(now, before, out);
-        self.enter_fault(out);
-    }
-
-    /// Sends a priority 0 advert and removes the VIPs, routes and rules listed in `before`.
+    /// Removes the VIPs, routes and rules listed in `before`. First sends a priority 0 advert if any
+    /// interface can still carry it, whatever the fault.
     fn release_under(&mut self, now: Instant, before: InstanceConditions, out: &mut Vec<Action>) {
         let conditions = std::mem::replace(&mut self.conditions, before);
         self.send_release(now, conditions.release_path, out);
@@ -514,57 +506,36 @@ impl Instance {
     fn enter_backup(&mut self, now: Instant, wait: Wait, why: Reason, out: &mut Vec<Action>) {
         self.reason = why;
         let first = self.phase == Phase::Init;
-        let since = now.max(self.quiet_until);
-        self.phase = Phase::Backup(Backup::waiting(since, wait));
+        self.phase = Phase::Backup(Backup::waiting(now.max(self.quiet_until), wait));
         self.log_limiter.reset();
         info!(instance = %self.name, "Entering BACKUP STATE{}", if first { " (init)" } else { "" });
         self.notify(NoticeKind::Entered(State::Backup), out);
-        self.end_conflicts_of_master(out);
+        self.end_conflicts(|conflict, _| conflict.needs_master(), out);
     }
 }
 
 /// Starting, and resuming after a restart of the worker.
 impl Instance {
     /// Starts the instance: removes the VIPs, routes and rules that an earlier run left, or resumes from
-    /// `past`, its state in a worker that has just died.
+    /// `past`, its state in a VRRP process that has just died.
     ///
     /// `resources` is what the instance would hold on the existing interfaces, whether or not it can
-    /// advertise.
+    /// advertise. `was_elected` is set if it advertised as MASTER, even if `past` has another state because
+    /// its VIPs waited for services.
     pub fn start(
         &mut self,
         now: Instant,
         conditions: InstanceConditions,
         resources: HeldResources,
         past: Option<&ResumeState>,
+        was_elected: bool,
         out: &mut Vec<Action>,
     ) {
-        let was_master = past.is_some_and(|past| past.state == State::Master);
-        self.start_as(now, conditions, resources, past, was_master, out);
-    }
-
-    /// Like [`Self::start`], for an instance that advertised as MASTER while its VIPs waited for services.
-    pub fn start_withheld(
-        &mut self,
-        now: Instant,
-        conditions: InstanceConditions,
-        resources: HeldResources,
-        past: &ResumeState,
-        out: &mut Vec<Action>,
-    ) {
-        // The previous worker may have died while it was removing the VIPs.
-        remove_resources(&resources.routing, &resources.addresses, out);
-        self.start_as(now, conditions, resources, Some(past), true, out);
-    }
-
-    fn start_as(
-        &mut self,
-        now: Instant,
-        conditions: InstanceConditions,
-        resources: HeldResources,
-        past: Option<&ResumeState>,
-        was_master: bool,
-        out: &mut Vec<Action>,
-    ) {
+        let was_master = past.is_some_and(|past| was_elected || past.state == State::Master);
+        if was_elected && past.is_some_and(|past| past.state != State::Master) {
+            // The previous VRRP process may have died while it was removing the VIPs.
+            remove_resources(&resources.routing, &resources.addresses, out);
+        }
         if let Some(past) = past {
             // `vrrp_startup_delay` applies to the start of the daemon, not to the restart of a worker.
             self.quiet_until = now;
@@ -572,27 +543,18 @@ impl Instance {
         }
         self.notified = past.map(|past| past.state);
         self.must_renotify = past.is_some_and(|past| past.hooks_wait);
-        match past {
-            Some(past)
-                if was_master
-                    && conditions.faults.is_empty()
-                    && !self.lacks_lease()
-                    && conditions.admin_state != AdminState::Maintenance =>
-            {
-                self.conditions = conditions;
-                self.resume(now, past.last_advert, out);
-            }
-            _ => {
-                if was_master {
-                    // The instance cannot continue as MASTER, and the previous worker did not send priority
-                    // 0.
-                    self.conditions.path = conditions.path.clone();
-                    self.send_release(now, conditions.release_path, out);
-                }
-                remove_resources(&resources.routing, &resources.addresses, out);
-                self.update(now, conditions, out);
-            }
+        let is_eligible = conditions.faults.is_empty() && conditions.admin_state != AdminState::Maintenance;
+        if let Some(past) = past.filter(|_| was_master && is_eligible && !self.lacks_lease()) {
+            self.conditions = conditions;
+            return self.resume(now, past.last_advert, out);
         }
+        if was_master {
+            // The instance cannot continue as MASTER, and the previous process did not send priority 0.
+            self.conditions.path = conditions.path.clone();
+            self.send_release(now, conditions.release_path, out);
+        }
+        remove_resources(&resources.routing, &resources.addresses, out);
+        self.update(now, conditions, out);
     }
 
     /// Continues as MASTER after a restart of the worker.
@@ -622,41 +584,29 @@ impl Instance {
         if self.is_quiet(now) || matches!(self.phase, Phase::Init | Phase::Fault) {
             return;
         }
-        match decode(datagram, &self.expectations(now, datagram.source)) {
+        let from = datagram.source;
+        let expected = Demands {
+            family: self.settings.family,
+            interval: self.settings.advert_interval,
+            proof: self.authenticator.proof(now, from, self.source()),
+            multicast: matches!(self.settings.transport, Transport::Multicast { .. }),
+            old_group: old_group(&self.settings),
+        };
+        match decode(datagram, &expected) {
             Ok(advert) => self.handle_advert(now, datagram, &advert, out),
             Err(error) => {
                 self.counters.rare().count(error);
                 if self.log_limiter.admit(now, PacketMessage::Dropped(error)) {
-                    let rejected =
-                        Rejected { from: datagram.source, why: error, ours: self.settings.version() };
+                    let rejected = Rejected { from, why: error, ours: self.settings.version() };
                     warn!(instance = %self.name, "{rejected}");
-                    let mistake = RejectReason::of(error).into_iter();
-                    let from = datagram.source;
-                    out.extend(
-                        mistake.map(|mistake| {
-                            Action::Reject(Rejection { name: self.name.clone(), from, mistake })
-                        }),
-                    );
+                    if let Some(mistake) = RejectReason::of(error) {
+                        out.push(Action::Reject(Rejection { name: self.name.clone(), from, mistake }));
+                    }
                 }
                 if let Some(difference) = Difference::of(error) {
-                    self.record_router_conflict(
-                        now,
-                        Conflict::Disagreement(datagram.source, difference),
-                        out,
-                    );
+                    self.record_router_conflict(now, Conflict::Disagreement(from, difference), out);
                 }
             }
-        }
-    }
-
-    fn expectations(&self, now: Instant, from: IpAddr) -> Demands<'_> {
-        let own = self.conditions.path.as_ref().map(|path| path.source);
-        Demands {
-            family: self.settings.family,
-            interval: self.settings.advert_interval,
-            proof: self.authenticator.proof(now, from, own),
-            multicast: matches!(self.settings.transport, Transport::Multicast { .. }),
-            old_group: old_group(&self.settings),
         }
     }
 
@@ -688,16 +638,15 @@ impl Instance {
         self.give_up_if_stalled(now, out);
         match self.phase {
             Phase::Init | Phase::Fault => {}
-            Phase::Backup(backup) => {
-                let arrived = arrival_time(now, datagram.waited, advert.interval);
-                let is_master = self.receive_in_backup(now, arrived, backup, from, advert);
-                if is_master && is_consistent && self.authenticator.is_stateless() {
+            Phase::Backup(_) => {
+                let is_accepted = self.receive_in_backup(now, datagram, advert);
+                if is_accepted && is_consistent && self.authenticator.is_stateless() {
                     self.advert_cache.store(datagram, self.master, self.master_interval);
                 }
             }
             Phase::Master(_) => {
                 if self.detect_stall(now) {
-                    self.receive_while_listening(now, from, advert, out);
+                    self.receive_in_stall(now, from, advert, out);
                 } else {
                     self.receive_in_master(now, from, advert, out);
                 }
@@ -724,16 +673,12 @@ impl Instance {
     /// Checks `check_unicast_src` and the peer's TTL range. The sender of a signed unicast advert must always
     /// be a peer.
     fn check_peer(&mut self, now: Instant, datagram: &Datagram<'_>, freshness: Freshness) -> bool {
-        let peers = match &self.settings.transport {
-            Transport::Unicast(unicast)
-                if unicast.check_source || matches!(freshness, Freshness::Stamp(_)) =>
-            {
-                &unicast.peers
-            }
-            Transport::Unicast(_) | Transport::Multicast { .. } => return true,
-        };
+        let Transport::Unicast(unicast) = &self.settings.transport else { return true };
+        if !unicast.check_source && !matches!(freshness, Freshness::Stamp(_)) {
+            return true;
+        }
         let from = datagram.source;
-        let Some(peer) = peers.iter().find(|peer| peer.address == from) else {
+        let Some(peer) = unicast.peers.iter().find(|peer| peer.address == from) else {
             self.counters.rare().source_errors += 1;
             if self.log_limiter.admit(now, PacketMessage::UnknownSource) {
                 warn!(instance = %self.name, "unicast source address {from} not a unicast peer");
@@ -741,16 +686,12 @@ impl Instance {
             return false;
         };
         let (min, max) = (peer.min_ttl, peer.max_ttl);
-        match datagram.hop_limit {
-            Some(hops) if !(min..=max).contains(&hops) => {
-                self.counters.rare().hop_limit_errors += 1;
-                if self.log_limiter.admit(now, PacketMessage::PeerHops) {
-                    warn!(instance = %self.name, "TTL/HL {hops} from {from} not in range [{min}, {max}]");
-                }
-                false
-            }
-            Some(_) | None => true,
+        let Some(hops) = datagram.hop_limit.filter(|hops| !(min..=max).contains(hops)) else { return true };
+        self.counters.rare().hop_limit_errors += 1;
+        if self.log_limiter.admit(now, PacketMessage::PeerHops) {
+            warn!(instance = %self.name, "TTL/HL {hops} from {from} not in range [{min}, {max}]");
         }
+        false
     }
 
     /// Logs the mismatches between an advert and the configuration that are tolerated, so that a cluster can
@@ -776,10 +717,10 @@ impl Instance {
         if !same_form && self.log_limiter.admit(now, PacketMessage::ChecksumForm) {
             info!(instance = %self.name, %from, theirs = ?advert.form, "accepting the other VRRPv3 checksum form");
         }
-        let known_master =
+        let is_from_master =
             matches!(self.phase, Phase::Backup(_)) && self.master.is_some_and(|(master, _)| master == from);
-        let skips_set = self.settings.skip_check_adv_addr && known_master;
-        let same_addresses = self.lists_our_addresses(advert, skips_set);
+        let count_only = self.settings.skip_check_adv_addr && is_from_master;
+        let same_addresses = self.lists_our_addresses(advert, count_only);
         if !same_addresses {
             self.counters.rare().address_list_errors += 1;
             if self.log_limiter.admit(now, PacketMessage::AddressList) {
@@ -819,97 +760,63 @@ impl Instance {
         }
     }
 
-    /// Handles an advert in BACKUP; timers count from `arrived`. Returns whether the sender is accepted as
-    /// master for as long as it repeats this advert.
-    fn receive_in_backup(
-        &mut self,
-        now: Instant,
-        arrived: Instant,
-        backup: Backup,
-        from: IpAddr,
-        advert: &Heard<'_>,
-    ) -> bool {
-        let priority = match advert.priority {
-            WirePriority::Release => {
-                debug!(instance = %self.name, %from, "Backup received priority 0 advertisement");
-                let wishes = backup.is_ready && self.preempted_master().is_none();
-                let left = Backup {
-                    since: arrived,
-                    wait: Wait::Skew,
-                    is_ready: wishes,
-                    lower_master_until: None,
-                    ..backup
-                };
-                self.phase = Phase::Backup(left);
-                return false;
-            }
-            WirePriority::Is(priority) => priority,
+    /// Handles an advert in BACKUP. Returns whether the sender is accepted as master for as long as it
+    /// repeats this advert.
+    fn receive_in_backup(&mut self, now: Instant, datagram: &Datagram<'_>, advert: &Heard<'_>) -> bool {
+        let Phase::Backup(mut backup) = self.phase else { return false };
+        let (from, since) = (datagram.source, arrival_time(now, datagram.waited, advert.interval));
+        let WirePriority::Is(priority) = advert.priority else {
+            debug!(instance = %self.name, %from, "Backup received priority 0 advertisement");
+            backup.is_ready &= self.preempted_master().is_none();
+            self.phase =
+                Phase::Backup(Backup { since, wait: Wait::Skew, lower_master_until: None, ..backup });
+            return false;
         };
         let is_offered = self.is_offered(from, priority);
-        if self.accepts_master(priority) && !is_offered {
-            self.follow(arrived, None, from, priority, advert);
-            return true;
-        }
-        let patience_ends = match self.settings.preemption {
-            Preemption::Delayed(delay) if !is_offered => Some(backup.preempt_at.unwrap_or(now + delay)),
+        let is_accepted = self.accepts_master(priority) && !is_offered;
+        let preempt_at = match self.settings.preemption {
+            Preemption::Delayed(delay) if !is_accepted && !is_offered => {
+                backup.preempt_at.or(Some(now + delay))
+            }
             Preemption::Delayed(_) | Preemption::Immediate | Preemption::Never => None,
         };
-        if patience_ends.is_some_and(|ends| now < ends) {
-            self.follow(arrived, patience_ends, from, priority, advert);
-            return false;
+        if is_accepted || preempt_at.is_some_and(|at| now < at) {
+            if self.master.is_none_or(|(master, _)| master != from) {
+                self.log_limiter.reset();
+                debug!(instance = %self.name, %priority, "master set to {from}");
+            }
+            self.set_master((from, priority), advert.interval);
+            self.phase = Phase::Backup(Backup { preempt_at, ..Backup::waiting(since, Wait::MasterDown) });
+            return is_accepted;
         }
-        let ours = self.conditions.priority;
-        let silence = master_down(ours, advert.interval, self.settings.down_timer_adverts);
-        let (loser, loser_ends) = (Some((from, priority)), Some(arrived + silence));
+        let timeout = master_down(self.priority(), advert.interval, self.settings.down_timer_adverts);
+        backup.lower_master = Some((from, priority));
+        backup.lower_master_until = Some(since + timeout);
         // A backup that waits for this master's lease may extend its timer again after each advert.
-        let is_excused = backup.is_extended && self.preempted_master().is_none();
-        self.phase = Phase::Backup(Backup {
-            lower_master: loser,
-            lower_master_until: loser_ends,
-            is_extended: is_excused,
-            ..backup
-        });
+        backup.is_extended &= self.preempted_master().is_none();
+        self.phase = Phase::Backup(backup);
         if self.log_limiter.admit(now, PacketMessage::Discarded) {
             info!(instance = %self.name, "received lower priority ({priority}) advert from {from} - discarding");
         }
         false
     }
 
-    /// Accepts `from` as master: adopts its advert interval and restarts the master-down timer.
-    fn follow(
-        &mut self,
-        arrived: Instant,
-        patience_ends: Option<Instant>,
-        from: IpAddr,
-        priority: Priority,
-        advert: &Heard<'_>,
-    ) {
-        if self.master.is_none_or(|(master, _)| master != from) {
-            self.log_limiter.reset();
-            debug!(instance = %self.name, %priority, "master set to {from}");
-        }
+    /// Accepts a peer as master, and adopts its advert interval.
+    fn set_master(&mut self, (from, priority): Peer, interval: AdvertInterval) {
         self.master = Some((from, priority));
         self.last_master = Some(priority);
-        self.master_interval = advert.interval;
-        self.phase =
-            Phase::Backup(Backup { preempt_at: patience_ends, ..Backup::waiting(arrived, Wait::MasterDown) });
+        self.master_interval = interval;
     }
 
     /// Handles an advert while a stalled master listens for a peer that may have replaced it. The advert is
     /// not answered.
-    fn receive_while_listening(
-        &mut self,
-        now: Instant,
-        from: IpAddr,
-        advert: &Heard<'_>,
-        out: &mut Vec<Action>,
-    ) {
+    fn receive_in_stall(&mut self, now: Instant, from: IpAddr, advert: &Heard<'_>, out: &mut Vec<Action>) {
         let WirePriority::Is(priority) = advert.priority else { return };
-        self.doubt_lease();
+        self.set_lease_doubted(true);
         let loses = self.settings.preemption == Preemption::Never || self.peer_wins(priority, from);
-        if loses && !self.stays_by_lease(now, from, priority, out) {
+        if loses && !self.stays_by_lease(now, (from, priority), out) {
             info!(instance = %self.name, %from, %priority, "another master took over while we were not running");
-            self.yield_to(now, from, priority, advert, out);
+            self.yield_to(now, (from, priority), advert.interval, out);
         }
     }
 
@@ -924,9 +831,9 @@ impl Instance {
             }
             return;
         };
-        self.doubt_lease();
+        self.set_lease_doubted(true);
         let ours = self.conditions.priority;
-        if priority == ours && self.conditions.path.as_ref().is_some_and(|path| path.source == from) {
+        if priority == ours && self.source() == Some(from) {
             if self.log_limiter.admit(now, PacketMessage::OwnAddress) {
                 warn!(
                     instance = %self.name, %from,
@@ -943,7 +850,7 @@ impl Instance {
             );
         }
         let loses = self.peer_wins(priority, from);
-        if loses && self.stays_by_lease(now, from, priority, out) {
+        if loses && self.stays_by_lease(now, (from, priority), out) {
             // The advert makes the other master check its lease. The rate limit keeps two such masters from
             // answering each other forever.
             if self.take_answer_slot(now, self.settings.advert_interval.duration(), true) {
@@ -959,9 +866,9 @@ impl Instance {
             if self.settings.higher_prio_send_advert {
                 self.advertise(now, out);
             }
-            self.yield_to(now, from, priority, advert, out);
+            self.yield_to(now, (from, priority), advert.interval, out);
         } else {
-            self.answer_lower_priority(now, from, priority, out);
+            self.answer_lower_priority(now, (from, priority), out);
         }
     }
 
@@ -974,35 +881,20 @@ impl Instance {
 
     /// Leaves MASTER for a higher-priority master. No priority 0 advert is needed, because the peer is MASTER
     /// already.
-    fn yield_to(
-        &mut self,
-        now: Instant,
-        from: IpAddr,
-        priority: Priority,
-        advert: &Heard<'_>,
-        out: &mut Vec<Action>,
-    ) {
+    fn yield_to(&mut self, now: Instant, peer: Peer, interval: AdvertInterval, out: &mut Vec<Action>) {
         self.withdraw(out);
-        self.master = Some((from, priority));
-        self.last_master = Some(priority);
-        self.master_interval = advert.interval;
+        self.set_master(peer, interval);
         let why = if self.conditions.admin_state == AdminState::Yielding {
-            Reason::Switchover(Some((from, priority)))
+            Reason::Switchover(Some(peer))
         } else {
-            Reason::BetterMaster(from, priority)
+            Reason::BetterMaster(peer.0, peer.1)
         };
         self.enter_backup(now, Wait::MasterDown, why, out);
     }
 
     /// Answers a lower-priority master at once (RFC 9568 §6.4.3), so that it yields and switches relearn this
     /// node's port.
-    fn answer_lower_priority(
-        &mut self,
-        now: Instant,
-        from: IpAddr,
-        priority: Priority,
-        out: &mut Vec<Action>,
-    ) {
+    fn answer_lower_priority(&mut self, now: Instant, (from, priority): Peer, out: &mut Vec<Action>) {
         let ours = self.conditions.priority;
         if self.log_limiter.admit(now, PacketMessage::Discarded) {
             let relation = if priority == ours { "same" } else { "lower" };
@@ -1011,7 +903,16 @@ impl Instance {
                 "Received advert from {from} with {relation} priority {priority}, ours {ours}, forcing new election"
             );
         }
-        self.detect_split_brain(now, from, priority, out);
+        // A lower-priority master that receives this node's adverts yields before the conflict is confirmed.
+        let is_split_brain = self.record_router_conflict(now, Conflict::SecondMaster(from, priority), out);
+        if is_split_brain && self.log_limiter.admit(now, PacketMessage::SecondMaster) {
+            warn!(
+                instance = %self.name,
+                "{from} stays MASTER with priority {priority} although ours is {ours}: it does not hear our adverts, or \
+                 rejects them; is the link one-way, does a firewall or a switch drop them, does its authentication \
+                 differ?"
+            );
+        }
         let advertises = !self.settings.lower_prio_no_advert;
         let answers = self.take_answer_slot(now, ANSWER_GAP, advertises);
         if answers && advertises {
@@ -1046,21 +947,6 @@ impl Instance {
         }
     }
 
-    /// Warns of a split brain: a lower-priority master that receives this node's adverts would have yielded
-    /// by now.
-    fn detect_split_brain(&mut self, now: Instant, from: IpAddr, priority: Priority, out: &mut Vec<Action>) {
-        let is_split_brain = self.record_router_conflict(now, Conflict::SecondMaster(from, priority), out);
-        if is_split_brain && self.log_limiter.admit(now, PacketMessage::SecondMaster) {
-            warn!(
-                instance = %self.name,
-                "{from} stays MASTER with priority {priority} although ours is {}: it does not hear our adverts, or \
-                 rejects them; is the link one-way, does a firewall or a switch drop them, does its authentication \
-                 differ?",
-                self.conditions.priority
-            );
-        }
-    }
-
     /// The fast path of a backup: handles an advert that equals the previous advert. Returns `false`, and
     /// does nothing, for any other packet.
     #[inline]
@@ -1071,8 +957,8 @@ impl Instance {
             return false;
         }
         self.counters.received += 1;
-        let came = arrival_time(now, datagram.waited, self.master_interval);
-        self.phase = Phase::Backup(Backup::waiting(came, Wait::MasterDown));
+        let arrived = arrival_time(now, datagram.waited, self.master_interval);
+        self.phase = Phase::Backup(Backup::waiting(arrived, Wait::MasterDown));
         true
     }
 }
@@ -1114,9 +1000,8 @@ impl Instance {
         } else {
             let interval = self.settings.advert_interval.duration();
             let next = master.next_advert + interval;
-            self.advertise_until(now, if next > now { next } else { now + interval }, |action| {
-                out.push(action)
-            });
+            let next = if next > now { next } else { now + interval };
+            self.advertise_until(now, next, |action| out.push(action));
         }
     }
 
@@ -1141,11 +1026,11 @@ impl Instance {
         }
     }
 
-    /// Sends a priority 0 advert over the interface in `way`, if there is one, even during
+    /// Sends a priority 0 advert over the interface in `release_path`, if there is one, even during
     /// `vrrp_startup_delay`.
-    fn send_release(&mut self, now: Instant, way: Option<ReleasePath>, out: &mut Vec<Action>) {
-        if let (Some(way), Some(path)) = (way, &mut self.conditions.path) {
-            path.interface = way.interface;
+    fn send_release(&mut self, now: Instant, release_path: Option<ReleasePath>, out: &mut Vec<Action>) {
+        if let (Some(release_path), Some(path)) = (release_path, &mut self.conditions.path) {
+            path.interface = release_path.interface;
             self.transmit(now, WirePriority::Release, |action| out.push(action));
         }
     }
@@ -1249,33 +1134,25 @@ impl Instance {
         self.alerts.extend((!is_over).then_some(what));
         self.notify(NoticeKind::Trouble { what, state: self.reported_state(), is_over }, out);
     }
-
-    /// Clears all alerts, which would otherwise stay raised after the instance has stopped.
-    fn clear_alerts(&mut self, out: &mut Vec<Action>) {
-        for what in std::mem::take(&mut self.alerts) {
-            self.notify_alert(what, true, out);
-        }
-    }
 }
 
 /// The VIPs, routes and rules of a master.
 impl Instance {
+    /// Returns the resolved interfaces and resources of a master, or `None` while its VIPs are withheld.
+    fn held_path(&self) -> Option<&Path> {
+        self.conditions.path.as_ref().filter(|_| self.is_master() && !self.is_withheld)
+    }
+
     /// Returns the VIPs that the instance holds: all of them in MASTER unless they are withheld, otherwise
     /// none.
     pub fn held(&self) -> &[InterfaceAddress] {
-        match (&self.phase, &self.conditions.path) {
-            (Phase::Master(_), Some(path)) if !self.is_withheld => &path.addresses,
-            _ => &[],
-        }
+        self.held_path().map_or(&[], |path| &path.addresses)
     }
 
     /// Returns the routes and rules that the instance holds: all of them in MASTER unless they are withheld,
     /// otherwise none.
     pub fn held_routing(&self) -> &[Routing] {
-        match (&self.phase, &self.conditions.path) {
-            (Phase::Master(_), Some(path)) if !self.is_withheld => &path.routing,
-            _ => &[],
-        }
+        self.held_path().map_or(&[], |path| &path.routing)
     }
 
     /// Adds the routes of an interface that came up. The kernel dropped them when it went down, mostly
@@ -1295,9 +1172,7 @@ impl Instance {
     /// Restores a VIP that the kernel removed together with another address. Returns whether the instance
     /// holds it.
     pub fn restore_address(&self, interface: IfIndex, address: IpAddr, out: &mut Vec<Action>) -> bool {
-        let lost = |held: &&InterfaceAddress| {
-            (held.interface, held.address.prefix.address()) == (interface, address)
-        };
+        let lost = |held: &&InterfaceAddress| held.key() == (interface, address);
         let lost: Arc<[_]> = self.held().iter().filter(lost).cloned().collect();
         let is_held = !lost.is_empty();
         out.extend(is_held.then_some(Action::AddAddresses(lost)));
@@ -1306,37 +1181,29 @@ impl Instance {
 
     /// Adds the VIPs that the instance holds to their interfaces again.
     pub fn reapply_vips(&self, out: &mut Vec<Action>) {
-        if !self.held().is_empty() {
-            out.extend(
-                self.conditions.path.as_ref().map(|path| Action::AddAddresses(path.addresses.clone())),
-            );
+        if let Some(path) = self.held_path().filter(|path| !path.addresses.is_empty()) {
+            out.push(Action::AddAddresses(path.addresses.clone()));
         }
     }
 
     /// First step of [`Self::reconfigure`]: removes the VIPs, routes and rules that are not in `later`.
     pub fn retire(&mut self, later: &InstanceConditions, out: &mut Vec<Action>) {
-        if self.is_withheld {
-            return;
-        }
+        let Some(path) = self.held_path() else { return };
         let later = later.path.as_ref();
-        let stays = |held: &InterfaceAddress| later.is_some_and(|path| path.addresses.contains(held));
-        let (kept, gone): (Vec<_>, Vec<_>) = self.held().iter().cloned().partition(stays);
-        let stays = |held: &Routing| later.is_some_and(|path| path.routing.contains(held));
-        let (kept_routing, gone_routing): (Vec<_>, Vec<_>) =
-            self.held_routing().iter().cloned().partition(stays);
-        let gone = gone.into();
-        remove_resources(&gone_routing.into(), &gone, out);
-        self.unblock(&gone, out);
-        if let (Phase::Master(_), Some(path)) = (self.phase, &mut self.conditions.path) {
-            path.addresses = kept.into();
-            path.routing = kept_routing.into();
+        let addresses = without(&path.addresses, later.map_or(&[], |later| &later.addresses));
+        let routing = without(&path.routing, later.map_or(&[], |later| &later.routing));
+        remove_resources(&routing, &addresses, out);
+        self.unblock(&addresses, out);
+        if let Some(path) = &mut self.conditions.path {
+            path.addresses = without(&path.addresses, &addresses);
+            path.routing = without(&path.routing, &routing);
         }
     }
 
     /// Adds the VIPs, routes and rules of a master and sends the first announcement burst, unless the VIPs
     /// are withheld.
     fn add_resources(&self, out: &mut Vec<Action>) {
-        let Some(path) = self.conditions.path.as_ref().filter(|_| !self.is_withheld) else { return };
+        let Some(path) = self.held_path() else { return };
         debug!(instance = %self.name, "setting VIPs.");
         self.add_vips(&path.addresses, out);
         add_routing(&path.routing, out);
@@ -1369,11 +1236,8 @@ impl Instance {
         add_routing(&without(&new.routing, &old.routing), out);
         // A stalled master announces nothing while it listens for another master, and announces all VIPs
         // afterwards.
-        if let (true, Phase::Master(master)) = (moved, self.phase)
-            && !master.listening
-        {
-            self.announce(self.settings.announce.repeat.get(), out);
-            self.phase = Phase::Master(self.with_restarted_bursts(now, master));
+        if moved && self.restart_bursts(now) {
+            self.announce_again(out);
         }
     }
 
@@ -1399,18 +1263,6 @@ impl Instance {
         }
     }
 
-    /// Blocks or unblocks the held VIPs if the `next` settings change Accept_Mode.
-    fn change_accept_mode(&self, next: &VrrpInstance, out: &mut Vec<Action>) {
-        if self.held().is_empty() {
-            return;
-        }
-        match (self.settings.blocks_packets(), next.blocks_packets()) {
-            (false, true) => out.push(Action::BlockPackets(self.held().into())),
-            (true, false) => out.push(Action::UnblockPackets(self.held().into())),
-            (true, true) | (false, false) => {}
-        }
-    }
-
     /// Returns the state that notify scripts and status output show: a master whose VIPs are withheld appears
     /// as BACKUP.
     pub fn reported_state(&self) -> State {
@@ -1420,20 +1272,12 @@ impl Instance {
         }
     }
 
-    fn log_mastership(&self, why: &str) {
-        if self.is_withheld {
-            info!(instance = %self.name, reason = %why, "taking over; its services come first");
-        } else {
-            info!(instance = %self.name, reason = %why, "Entering MASTER STATE");
-        }
-    }
-
     /// Withholds the VIPs until [`Self::allow_vips`]: a master removes them but keeps advertising.
     pub fn withhold_vips(&mut self, out: &mut Vec<Action>) {
         if self.is_withheld {
             return;
         }
-        if matches!(self.phase, Phase::Master(_)) {
+        if self.is_master() {
             self.withdraw(out);
             self.is_withheld = true;
             info!(instance = %self.name, "its addresses wait for services");
@@ -1447,9 +1291,8 @@ impl Instance {
         if !std::mem::take(&mut self.is_withheld) {
             return;
         }
-        if let Phase::Master(master) = self.phase {
-            if !master.listening {
-                self.phase = Phase::Master(self.with_restarted_bursts(now, master));
+        if self.is_master() {
+            if self.restart_bursts(now) {
                 self.add_resources(out);
             }
             info!(instance = %self.name, "Entering MASTER STATE");
@@ -1459,12 +1302,8 @@ impl Instance {
 
     /// Assigns the VIPs, routes and rules again after another program removed `lost`, without leaving MASTER.
     pub fn reassign(&mut self, now: Instant, lost: &dyn Display, out: &mut Vec<Action>) {
-        if let Phase::Master(master) = self.phase
-            && !master.listening
-            && !self.is_withheld
-        {
+        if !self.is_withheld && self.restart_bursts(now) {
             warn!(instance = %self.name, "{lost} was removed by another program; restoring it, because services run here");
-            self.phase = Phase::Master(self.with_restarted_bursts(now, master));
             self.add_resources(out);
         }
     }
@@ -1472,11 +1311,7 @@ impl Instance {
     /// Leaves MASTER because the services cannot run on this node. If no peer takes over, the instance
     /// becomes MASTER again after the master-down interval.
     pub fn resign_for_services(&mut self, now: Instant, out: &mut Vec<Action>) {
-        if matches!(self.phase, Phase::Master(_)) {
-            self.send(now, WirePriority::Release, out);
-            self.withdraw(out);
-            self.enter_backup(now, Wait::MasterDown, Reason::Services, out);
-        }
+        self.resign(now, Wait::MasterDown, Reason::Services, out);
     }
 }
 
@@ -1484,9 +1319,8 @@ impl Instance {
 impl Instance {
     /// Announces all VIPs `repeat` times, unless they are withheld.
     fn announce(&self, repeat: u32, out: &mut Vec<Action>) {
-        let Some(path) = self.conditions.path.as_ref().filter(|_| !self.is_withheld) else { return };
-        if repeat > 0 && !path.announcements.is_empty() {
-            out.push(Action::Announce { addresses: path.announcements.clone(), repeat });
+        if let Some(path) = self.held_path() {
+            push_announcements(&path.announcements, repeat, out);
         }
     }
 
@@ -1495,39 +1329,29 @@ impl Instance {
         self.announce(self.settings.announce.repeat.get(), out);
     }
 
-    /// Returns `master` with an announcement schedule whose first burst is sent at `now`.
-    fn with_restarted_bursts(&self, now: Instant, master: Master) -> Master {
-        Master { bursts: Bursts::after_first(now, &self.settings.announce), ..master }
+    /// Schedules the announcements that follow a first burst at `now`. Returns `false`, and does nothing,
+    /// unless the instance is a master that is not listening after a stall.
+    fn restart_bursts(&mut self, now: Instant) -> bool {
+        let Phase::Master(master @ Master { listening: false, .. }) = &mut self.phase else { return false };
+        master.bursts = Bursts::after_first(now, &self.settings.announce);
+        true
     }
 
     fn announce_if_due(&mut self, now: Instant, out: &mut Vec<Action>) {
-        let schedule = self.settings.announce;
-        let Phase::Master(master) = &mut self.phase else { return };
-        if !master.listening {
-            let (rounds, extra) =
-                (master.bursts.take_due_rounds(now, &schedule), master.bursts.take_extra_due(now, &schedule));
-            let defence_rounds = master.bursts.claims.due(now);
-            self.announce(rounds, out);
-            self.defend(defence_rounds, out);
-            if extra {
-                self.announce_extra(out);
-            }
-        }
-    }
-
-    fn announce_extra(&self, out: &mut Vec<Action>) {
-        let Some(path) = self.conditions.path.as_ref().filter(|_| !self.is_withheld) else { return };
-        if !path.extra_announcements.is_empty() {
-            out.push(Action::Announce { addresses: path.extra_announcements.clone(), repeat: 1 });
+        let Phase::Master(Master { listening: false, bursts, .. }) = &mut self.phase else { return };
+        let rounds = bursts.take_due_rounds(now, &self.settings.announce);
+        let is_extra_due = bursts.take_extra_due(now, &self.settings.announce);
+        let defence_rounds = bursts.claims.due(now);
+        if let Some(path) = self.held_path() {
+            push_announcements(&path.announcements, rounds, out);
+            push_announcements(&path.defended, defence_rounds, out);
+            push_announcements(&path.extra_announcements, is_extra_due.into(), out);
         }
     }
 
     /// Returns the VIPs that the instance announces: all of them while it holds them, otherwise none.
     pub fn announced(&self) -> &[Announcement] {
-        match (&self.phase, &self.conditions.path) {
-            (Phase::Master(_), Some(path)) if !self.is_withheld => &path.announcements,
-            _ => &[],
-        }
+        self.held_path().map_or(&[], |path| &path.announcements)
     }
 
     /// Returns the VIPs that the instance announces when it holds them, whatever its current state.
@@ -1540,10 +1364,7 @@ impl Instance {
     /// Addresses with `no_track` are never defended: an external manager such as OpenStack Neutron moves them
     /// between hosts before it updates the configuration.
     pub fn defended(&self) -> &[Announcement] {
-        match (&self.phase, &self.conditions.path) {
-            (Phase::Master(_), Some(path)) if !self.is_withheld => &path.defended,
-            _ => &[],
-        }
+        self.held_path().map_or(&[], |path| &path.defended)
     }
 
     /// Whether another host's ARP or neighbour advertisement `claim` maps a defended VIP on `interface` to a
@@ -1561,25 +1382,25 @@ impl Instance {
         }
         let Phase::Master(master) = &mut self.phase else { return };
         let rounds = master.bursts.claims.request(now, 1);
-        let is_a_fight = master.bursts.claims.is_persistent();
+        let is_persistent = master.bursts.claims.is_persistent();
         let Claim { address, mac } = claim;
-        if is_a_fight && self.log_limiter.admit(now, PacketMessage::Contested) {
+        if is_persistent && self.log_limiter.admit(now, PacketMessage::Contested) {
             warn!(
                 instance = %self.name,
                 "{mac} on {interface} goes on to claim {address}, which we serve: another host has that address, or \
                  another router serves it and does not hear our adverts"
             );
-        } else if !is_a_fight && self.log_limiter.admit(now, PacketMessage::Claimed) {
+        } else if !is_persistent && self.log_limiter.admit(now, PacketMessage::Claimed) {
             info!(instance = %self.name, "{mac} on {interface} claims {address} as well; announcing our addresses again");
         }
-        self.defend(rounds, out);
-        self.record_claim_conflict(now, Conflict::Claimed(*address, *mac), is_a_fight, out);
-    }
-
-    /// Announces each VIP without `no_track` `repeat` times.
-    fn defend(&self, repeat: u32, out: &mut Vec<Action>) {
-        if repeat > 0 && !self.defended().is_empty() {
-            out.push(Action::Announce { addresses: self.defended().into(), repeat });
+        if let Some(path) = self.held_path() {
+            push_announcements(&path.defended, rounds, out);
+        }
+        // No new conflict is reported while a split brain is already known.
+        let is_reported = self.conflicts.has(|conflict| matches!(conflict, Conflict::Claimed(..)));
+        let is_split_brain = self.conflicts.has(|conflict| matches!(conflict, Conflict::SecondMaster(..)));
+        if is_reported || (is_persistent && !is_split_brain) {
+            self.record_conflict(now, Conflict::Claimed(*address, *mac), Duration::ZERO, out);
         }
     }
 }
@@ -1600,32 +1421,9 @@ impl Instance {
 
     /// Records a conflicting advert from another router. Returns whether the conflict has lasted long enough
     /// to be reported.
-    fn record_router_conflict(&mut self, now: Instant, what: Conflict, out: &mut Vec<Action>) -> bool {
+    pub fn record_router_conflict(&mut self, now: Instant, what: Conflict, out: &mut Vec<Action>) -> bool {
         let threshold = self.min_peer_timeout().max(MIN_DURATION);
         self.record_conflict(now, what, threshold, out)
-    }
-
-    /// Records that another host announced a VIP. `persists` is set if it has done so for a long time. No new
-    /// conflict is reported while a split brain is already known.
-    fn record_claim_conflict(&mut self, now: Instant, what: Conflict, persists: bool, out: &mut Vec<Action>) {
-        let is_known = self.conflicts.has(|known| known.code() == what.code());
-        let has_second_master = self.conflicts.has(|known| matches!(known, Conflict::SecondMaster(..)));
-        if is_known || (persists && !has_second_master) {
-            self.record_conflict(now, what, Duration::ZERO, out);
-        }
-    }
-
-    /// Records that the router `from` advertises one of the instance's VIPs with another VRID, or on the
-    /// wrong socket.
-    pub fn record_foreign_router(
-        &mut self,
-        now: Instant,
-        from: IpAddr,
-        vrid: Vrid,
-        address: IpAddr,
-        out: &mut Vec<Action>,
-    ) {
-        self.record_router_conflict(now, Conflict::ForeignRouter(from, vrid, address), out);
     }
 
     fn record_conflict(
@@ -1639,21 +1437,11 @@ impl Instance {
             // In these states another router is expected to be MASTER.
             return false;
         }
-        let certainty = self.conflicts.record(now, what, threshold);
-        if certainty == Confirmation::New {
+        let confirmation = self.conflicts.record(now, what, threshold);
+        if confirmation == Confirmation::New {
             self.notify(NoticeKind::Conflict { what, state: self.reported_state(), is_over: false }, out);
         }
-        certainty != Confirmation::Pending
-    }
-
-    /// Ends the conflicts for which no conflicting packet has arrived within their timeout.
-    fn end_old_conflicts(&mut self, now: Instant, out: &mut Vec<Action>) {
-        self.end_conflicts(|_, expires_at| now >= expires_at, out);
-    }
-
-    /// Ends the conflicts that exist only while the instance is MASTER.
-    fn end_conflicts_of_master(&mut self, out: &mut Vec<Action>) {
-        self.end_conflicts(|conflict, _| conflict.needs_master(), out);
+        confirmation != Confirmation::Pending
     }
 
     fn end_all_conflicts(&mut self, out: &mut Vec<Action>) {
@@ -1705,11 +1493,8 @@ impl Instance {
             }
             return is_near;
         }
-        if backup.wait != Wait::MasterDown {
-            return false;
-        }
         let ends = backup.since + self.wait(backup.wait);
-        if ends >= until {
+        if backup.wait != Wait::MasterDown || ends >= until {
             return false;
         }
         let since = backup.since + until.since(ends);
@@ -1828,7 +1613,7 @@ impl Instance {
 
     /// Becomes MASTER, unless the instance is not in BACKUP, may not be MASTER, or lacks its lease.
     pub fn claim(&mut self, now: Instant, out: &mut Vec<Action>) {
-        if self.may_be_master() && !self.lacks_lease() && matches!(self.phase, Phase::Backup(_)) {
+        if self.may_claim() && matches!(self.phase, Phase::Backup(_)) {
             debug!(instance = %self.name, "Receive advertisement timeout");
             self.become_master(now, out);
         }
@@ -1836,37 +1621,31 @@ impl Instance {
 
     /// Leaves MASTER because another member of its sync group has left it.
     pub fn step_down(&mut self, now: Instant, how: StepDown, out: &mut Vec<Action>) {
-        if !matches!(self.phase, Phase::Master(_)) {
-            return;
-        }
-        match how {
-            StepDown::Resign => self.resign(now, Reason::Group, out),
-            StepDown::Silent => {
-                self.withdraw(out);
-                self.enter_backup(now, Wait::MasterDown, Reason::Group, out);
-            }
+        if how == StepDown::Resign {
+            self.resign(now, Wait::Skew, Reason::Group, out);
+        } else if self.is_master() {
+            self.withdraw(out);
+            self.enter_backup(now, Wait::MasterDown, Reason::Group, out);
         }
     }
 
     /// Announces the VIPs after this instance or another member of its sync group received a lower-priority
     /// advert.
     pub fn announce_after_lower_priority(&mut self, now: Instant, out: &mut Vec<Action>) {
-        let schedule = self.settings.announce;
-        let rounds = match &mut self.phase {
-            Phase::Master(master) if !master.listening => {
-                master.bursts.after_lower(now, &schedule);
-                master.bursts.defence.request(now, schedule.lower_prio_repeat)
-            }
-            Phase::Init | Phase::Fault | Phase::Backup(_) | Phase::Master(_) => return,
-        };
+        let Phase::Master(Master { listening: false, bursts, .. }) = &mut self.phase else { return };
+        bursts.after_lower(now, &self.settings.announce);
+        let rounds = bursts.defence.request(now, self.settings.announce.lower_prio_repeat);
         self.announce(rounds, out);
     }
 
-    /// Sends priority 0, releases the VIPs, and becomes MASTER again after the skew time unless a peer does.
-    fn resign(&mut self, now: Instant, why: Reason, out: &mut Vec<Action>) {
-        self.send(now, WirePriority::Release, out);
-        self.withdraw(out);
-        self.enter_backup(now, Wait::Skew, why, out);
+    /// Makes a master send priority 0, release its VIPs and enter BACKUP. It becomes MASTER again after `wait`
+    /// unless a peer does.
+    fn resign(&mut self, now: Instant, wait: Wait, why: Reason, out: &mut Vec<Action>) {
+        if self.is_master() {
+            self.send(now, WirePriority::Release, out);
+            self.withdraw(out);
+            self.enter_backup(now, wait, why, out);
+        }
     }
 }
 
@@ -1875,21 +1654,13 @@ impl Instance {
     /// Releases the VIPs for a peer, and takes them back if no peer does. The administrative state must be
     /// [`AdminState::Hold`].
     pub fn hand_over(&mut self, now: Instant, out: &mut Vec<Action>) {
-        if matches!(self.phase, Phase::Master(_)) {
-            self.send(now, WirePriority::Release, out);
-            self.withdraw(out);
-            self.enter_backup(now, Wait::Handover, Reason::Switchover(None), out);
-        }
+        self.resign(now, Wait::Handover, Reason::Switchover(None), out);
     }
 
     /// Returns the peer that currently advertises as master, unless it has sent priority 0.
-    pub fn active_master(&self) -> Option<(IpAddr, Priority)> {
-        match self.phase {
-            Phase::Backup(Backup { wait: Wait::MasterDown, .. }) => {
-                self.master().or_else(|| self.preempted_master())
-            }
-            Phase::Init | Phase::Fault | Phase::Backup(_) | Phase::Master(_) => None,
-        }
+    pub fn active_master(&self) -> Option<Peer> {
+        let Phase::Backup(Backup { wait: Wait::MasterDown, .. }) = self.phase else { return None };
+        self.master().or_else(|| self.preempted_master())
     }
 
     /// After the master has sent priority 0, lengthens this backup's wait so that other healthy backups
@@ -1923,17 +1694,17 @@ impl Instance {
         self.conditions.may_be_master()
     }
 
+    /// Whether the instance may become MASTER, and has its etcd lease if it needs one.
+    fn may_claim(&self) -> bool {
+        self.may_be_master() && !self.lacks_lease()
+    }
+
     /// Whether a backup accepts a master with `priority` instead of preempting it.
     fn accepts_master(&self, priority: Priority) -> bool {
         priority >= self.conditions.priority
             || self.settings.preemption == Preemption::Never
-            || self.accepts_any_master()
-    }
-
-    /// Whether a backup never preempts, because of its administrative state or because it cannot run its
-    /// services.
-    fn accepts_any_master(&self) -> bool {
-        self.conditions.admin_state == AdminState::Hold || !self.may_be_master()
+            || self.conditions.admin_state == AdminState::Hold
+            || !self.may_be_master()
     }
 
     /// Whether the master has dropped to the lowest priority to hand the VIPs back to this instance, which is
@@ -1944,22 +1715,6 @@ impl Instance {
             && priority == lowest
             && self.conditions.priority > lowest
             && self.master.is_some_and(|(master, before)| master == from && before > lowest)
-    }
-
-    /// Leaves MASTER for maintenance mode. `before` lists the VIPs, routes and rules that were added.
-    fn leave_for_maintenance(&mut self, now: Instant, before: InstanceConditions, out: &mut Vec<Action>) {
-        self.release_under(now, before, out);
-        self.enter_backup(now, Wait::MasterDown, Reason::Maintenance, out);
-    }
-
-    /// Lets a backup take part in the election again, and restarts its master-down timer. `before` is its
-    /// previous administrative state.
-    fn rejoin_election(&mut self, now: Instant, before: AdminState) {
-        if before == AdminState::Maintenance {
-            info!(instance = %self.name, "the maintenance is over");
-        }
-        let since = now.max(self.quiet_until);
-        self.phase = Phase::Backup(Backup::waiting(since, Wait::MasterDown));
     }
 
     /// Clears the record of a master that has timed out, in a backup that may not become MASTER itself.
@@ -1977,10 +1732,10 @@ impl Instance {
 impl Instance {
     /// Sets whether the instance's etcd lease is valid. A master without a valid lease must then call
     /// [`Self::leave_without_lease`].
-    pub fn set_lease_valid(&mut self, is_permitted: bool) {
+    pub fn set_lease_valid(&mut self, is_valid: bool) {
         self.lease = match self.lease {
-            LeaseStatus::Valid { .. } if is_permitted => return,
-            _ if is_permitted => LeaseStatus::Valid { is_doubted: false, is_alone: false },
+            LeaseStatus::Valid { .. } if is_valid => return,
+            _ if is_valid => LeaseStatus::Valid { is_doubted: false, is_alone: false },
             _ => LeaseStatus::Lacking,
         };
     }
@@ -2024,15 +1779,9 @@ impl Instance {
 
     /// Returns the lower-priority master whose etcd lease this instance is waiting for. That master stops its
     /// services before it releases the lease.
-    pub fn preempted_master(&self) -> Option<(IpAddr, Priority)> {
-        match self.phase {
-            Phase::Backup(Backup { lower_master: loser, lower_master_until: Some(_), .. })
-                if self.waits_for_lease() =>
-            {
-                loser
-            }
-            _ => None,
-        }
+    pub fn preempted_master(&self) -> Option<Peer> {
+        let Phase::Backup(backup) = self.phase else { return None };
+        backup.lower_master.filter(|_| backup.lower_master_until.is_some() && self.waits_for_lease())
     }
 
     /// Clears the record of a lower-priority master that has timed out. The lease is then requested as after
@@ -2045,44 +1794,26 @@ impl Instance {
 
     /// Releases the VIPs for the higher-priority node that requested the lease, and takes them back if it
     /// does not take over.
-    pub fn yield_lease_to(&mut self, now: Instant, challenger: (IpAddr, Priority), out: &mut Vec<Action>) {
-        if matches!(self.phase, Phase::Master(_)) {
-            self.send(now, WirePriority::Release, out);
-            self.withdraw(out);
-            self.enter_backup(now, Wait::Challenger, Reason::BetterMaster(challenger.0, challenger.1), out);
-        }
+    pub fn yield_lease_to(&mut self, now: Instant, (address, priority): Peer, out: &mut Vec<Action>) {
+        self.resign(now, Wait::Challenger, Reason::BetterMaster(address, priority), out);
     }
 
-    /// Whether another master has advertised since [`Self::clear_lease_doubt`], so that the lease must be
-    /// verified in etcd.
+    /// Whether another master has advertised since the lease was last verified in etcd.
     pub fn doubts_lease(&self) -> bool {
         matches!(self.lease, LeaseStatus::Valid { is_doubted: true, .. })
     }
 
-    /// Clears the flag that [`Self::doubts_lease`] returns.
-    pub fn clear_lease_doubt(&mut self) {
+    /// Sets whether the etcd lease must be verified. It must after an advert from another master, since only
+    /// one of the two masters can have a valid lease.
+    pub fn set_lease_doubted(&mut self, doubted: bool) {
         if let LeaseStatus::Valid { is_doubted, .. } = &mut self.lease {
-            *is_doubted = false;
-        }
-    }
-
-    /// Marks the etcd lease for verification after an advert from another master, since only one of the two
-    /// can have a valid lease.
-    fn doubt_lease(&mut self) {
-        if let LeaseStatus::Valid { is_doubted, .. } = &mut self.lease {
-            *is_doubted = true;
+            *is_doubted = doubted;
         }
     }
 
     /// Returns whether this master stays MASTER despite a higher-priority advert, because it holds the etcd
     /// lease. The sender may have been paused, and may not have checked its own lease yet.
-    fn stays_by_lease(
-        &mut self,
-        now: Instant,
-        from: IpAddr,
-        priority: Priority,
-        out: &mut Vec<Action>,
-    ) -> bool {
+    fn stays_by_lease(&mut self, now: Instant, (from, priority): Peer, out: &mut Vec<Action>) -> bool {
         if !matches!(self.lease, LeaseStatus::Valid { is_alone: false, .. })
             || self.conditions.admin_state == AdminState::Yielding
         {
@@ -2105,7 +1836,7 @@ impl Instance {
     /// Leaves MASTER and removes the VIPs at once, because the etcd lease has ended. The node that acquires
     /// it next will advertise shortly.
     pub fn leave_without_lease(&mut self, now: Instant, out: &mut Vec<Action>) {
-        if !matches!(self.phase, Phase::Master(_)) {
+        if !self.is_master() {
             return;
         }
         if !self.is_stalled(now) {
@@ -2160,12 +1891,16 @@ fn checksum_form(settings: &VrrpInstance) -> ChecksumForm {
 
 /// Returns the multicast group that a unicast advert's checksum may cover with `old_unicast_checksum`.
 fn old_group(settings: &VrrpInstance) -> Option<Ipv4Addr> {
-    match &settings.transport {
-        Transport::Unicast(unicast) => match unicast.old_checksum {
-            OldChecksum::Accepted(group) | OldChecksum::Sent(group) => Some(group),
-            OldChecksum::Never => None,
-        },
-        Transport::Multicast { .. } => None,
+    let Transport::Unicast(unicast) = &settings.transport else { return None };
+    match unicast.old_checksum {
+        OldChecksum::Accepted(group) | OldChecksum::Sent(group) => Some(group),
+        OldChecksum::Never => None,
+    }
+}
+
+fn push_announcements(addresses: &Arc<[Announcement]>, repeat: u32, out: &mut Vec<Action>) {
+    if repeat > 0 && !addresses.is_empty() {
+        out.push(Action::Announce { addresses: addresses.clone(), repeat });
     }
 }
 
@@ -2183,11 +1918,6 @@ fn remove_resources(routing: &Arc<[Routing]>, addresses: &Arc<[InterfaceAddress]
     if !addresses.is_empty() {
         out.push(Action::RemoveAddresses(addresses.clone()));
     }
-}
-
-/// Returns the elements of `all` that are not in `others`.
-fn without<T: Clone + PartialEq>(all: &[T], others: &[T]) -> Arc<[T]> {
-    all.iter().filter(|item| !others.contains(item)).cloned().collect()
 }
 
 #[cfg(test)]

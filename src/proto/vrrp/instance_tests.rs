@@ -374,7 +374,7 @@ fn resumed_master_that_must_listen_first_blocks_packets_at_once() {
     };
     let mut instance = Instance::new(Arc::new(closed.clone()), at(0));
     let mut out = Vec::new();
-    instance.start(at(0), healthy(&closed), resources(), Some(&past), &mut out);
+    instance.start(at(0), healthy(&closed), resources(), Some(&past), false, &mut out);
     assert_eq!(out.iter().map(describe).collect::<Vec<_>>(), ["block"]);
 }
 
@@ -442,7 +442,7 @@ fn routes_and_rules_are_taken_after_the_addresses_and_given_up_before_them() {
     let mut instance = Instance::new(owner, at(0));
     let mut out = Vec::new();
     let done = |out: &mut Vec<Action>| out.drain(..).map(|action| describe(&action)).collect::<Vec<_>>();
-    instance.start(at(0), conditions, HeldResources::default(), None, &mut out);
+    instance.start(at(0), conditions, HeldResources::default(), None, false, &mut out);
     assert_eq!(done(&mut out), ["advert 255", "add", "route", "announce 5", "MASTER"]);
     instance.routing_lost(at(1), &rule, &mut out);
     assert_eq!(done(&mut out), ["advert 0", "unroute", "remove", "BACKUP"]);

@@ -22,31 +22,22 @@ impl LastStamps {
         Self::for_peers(MULTICAST_SENDERS)
     }
 
-    /// Returns a timestamp table sized for `most` unicast peers.
-    pub(super) fn for_peers(most: usize) -> Self {
-        let most = most.max(1);
-        Self { entries: Vec::with_capacity(most), capacity: most }
+    /// Returns a timestamp table sized for the given number of unicast peers.
+    pub(super) fn for_peers(peers: usize) -> Self {
+        let capacity = peers.max(1);
+        Self { entries: Vec::with_capacity(capacity), capacity }
     }
 
     /// Returns the last timestamp of `sender`.
     pub(super) fn get(&self, sender: IpAddr) -> Option<Stamp> {
-        self.entries.iter().find(|(known, _)| *known == sender).map(|(_, stamp)| *stamp)
+        self.entries.iter().find(|(other, _)| *other == sender).map(|(_, stamp)| *stamp)
     }
 
     /// Records the timestamp of `sender` without allocating.
     pub(super) fn set(&mut self, sender: IpAddr, stamp: Stamp) {
-        let known = self.entries.iter().position(|(known, _)| *known == sender);
-        let index = known.unwrap_or_else(|| {
-            if self.entries.len() == self.capacity {
-                self.entries.pop();
-            }
-            self.entries.push((sender, stamp));
-            self.entries.len() - 1
-        });
-        if let Some(front) = self.entries.get_mut(..=index) {
-            front.rotate_right(1);
-            front[0] = (sender, stamp);
-        }
+        self.entries.retain(|(other, _)| *other != sender);
+        self.entries.truncate(self.capacity - 1);
+        self.entries.insert(0, (sender, stamp));
     }
 
     /// Returns all entries, least recent first, so that setting them in this order restores the table.
@@ -71,20 +62,20 @@ mod tests {
 
     #[test]
     fn least_recent_sender_is_evicted() {
-        let mut marks = LastStamps::for_multicast();
-        (1..=4).for_each(|n| marks.set(sender(n), stamp(n.into())));
-        marks.set(sender(1), stamp(10));
-        marks.set(sender(5), stamp(11));
-        let known: Vec<_> = (1..=5).map(|n| marks.get(sender(n))).collect();
-        assert_eq!(known, [Some(stamp(10)), None, Some(stamp(3)), Some(stamp(4)), Some(stamp(11))]);
-        let order: Vec<_> = marks.iter().map(|(from, _)| from).collect();
+        let mut stamps = LastStamps::for_multicast();
+        (1..=4).for_each(|n| stamps.set(sender(n), stamp(n.into())));
+        stamps.set(sender(1), stamp(10));
+        stamps.set(sender(5), stamp(11));
+        let found: Vec<_> = (1..=5).map(|n| stamps.get(sender(n))).collect();
+        assert_eq!(found, [Some(stamp(10)), None, Some(stamp(3)), Some(stamp(4)), Some(stamp(11))]);
+        let order: Vec<_> = stamps.iter().map(|(from, _)| from).collect();
         assert_eq!(order, [sender(3), sender(4), sender(1), sender(5)]);
     }
 
     #[test]
     fn without_peers_there_is_still_a_bound() {
-        let mut marks = LastStamps::for_peers(0);
-        (1..=9).for_each(|n| marks.set(sender(n), stamp(1)));
-        assert_eq!(marks.iter().collect::<Vec<_>>(), [(sender(9), stamp(1))]);
+        let mut stamps = LastStamps::for_peers(0);
+        (1..=9).for_each(|n| stamps.set(sender(n), stamp(1)));
+        assert_eq!(stamps.iter().collect::<Vec<_>>(), [(sender(9), stamp(1))]);
     }
 }

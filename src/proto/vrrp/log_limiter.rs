@@ -58,16 +58,16 @@ struct Kind(
 );
 
 impl Kind {
-    fn of(remark: PacketMessage) -> Self {
-        let error = if let PacketMessage::Dropped(error) = &remark { Some(error) } else { None };
+    fn of(message: PacketMessage) -> Self {
+        let error = if let PacketMessage::Dropped(error) = &message { Some(error) } else { None };
         let trailer = if let Some(DecodeError::Trailer(error)) = error { Some(error) } else { None };
-        Self(discriminant(&remark), error.map(discriminant), trailer.map(discriminant))
+        Self(discriminant(&message), error.map(discriminant), trailer.map(discriminant))
     }
 }
 
 /// Rate-limits an instance's log messages about received packets. It remembers those logged within the last
 /// hour, until the state or the master changes.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct PacketLogLimiter {
     /// The limiter's state. Allocated on first use, because most instances never log a message about a
     /// packet.
@@ -75,17 +75,11 @@ pub(super) struct PacketLogLimiter {
 }
 
 impl PacketLogLimiter {
-    pub(super) const fn new() -> Self {
-        Self { limit: None }
-    }
-
     /// Returns whether to log the message, and records it if so. Each kind is logged once until it is reset
     /// or an hour has passed, and the total per [`WINDOW`] is limited.
-    pub(super) fn admit(&mut self, now: Instant, remark: PacketMessage) -> bool {
-        let made = self
-            .limit
-            .get_or_insert_with(|| Box::new(LogLimit::new(REPEAT_INTERVAL).at_most(MAX_MESSAGES, WINDOW)));
-        made.admit(now, &Kind::of(remark)).is_some()
+    pub(super) fn admit(&mut self, now: Instant, message: PacketMessage) -> bool {
+        let new_limit = || Box::new(LogLimit::new(REPEAT_INTERVAL).at_most(MAX_MESSAGES, WINDOW));
+        self.limit.get_or_insert_with(new_limit).admit(now, &Kind::of(message)).is_some()
     }
 
     /// Lets each kind of message be logged again, after a change of state or of master.
@@ -102,37 +96,37 @@ mod tests {
 
     #[test]
     fn message_is_logged_once_until_reset() {
-        let mut remarks = PacketLogLimiter::new();
-        assert!(remarks.admit(Instant::ZERO, PacketMessage::Interval));
-        assert!(!remarks.admit(Instant::ZERO, PacketMessage::Interval));
-        assert!(remarks.admit(Instant::ZERO, PacketMessage::Dropped(DecodeError::Password)));
-        assert!(remarks.admit(Instant::ZERO, PacketMessage::Dropped(DecodeError::HopLimit(9))));
+        let mut limiter = PacketLogLimiter::default();
+        assert!(limiter.admit(Instant::ZERO, PacketMessage::Interval));
+        assert!(!limiter.admit(Instant::ZERO, PacketMessage::Interval));
+        assert!(limiter.admit(Instant::ZERO, PacketMessage::Dropped(DecodeError::Password)));
+        assert!(limiter.admit(Instant::ZERO, PacketMessage::Dropped(DecodeError::HopLimit(9))));
         assert!(
-            !remarks.admit(Instant::ZERO, PacketMessage::Dropped(DecodeError::HopLimit(8))),
+            !limiter.admit(Instant::ZERO, PacketMessage::Dropped(DecodeError::HopLimit(8))),
             "of one kind"
         );
-        remarks.reset();
-        assert!(remarks.admit(Instant::ZERO, PacketMessage::Interval));
+        limiter.reset();
+        assert!(limiter.admit(Instant::ZERO, PacketMessage::Interval));
     }
 
     #[test]
     fn lasting_problem_is_logged_every_hour() {
-        let mut remarks = PacketLogLimiter::new();
+        let mut limiter = PacketLogLimiter::default();
         let logged = (0..=180).filter(|minute| {
-            remarks.admit(Instant::ZERO + Duration::from_secs(minute * 60), PacketMessage::SecondMaster)
+            limiter.admit(Instant::ZERO + Duration::from_secs(minute * 60), PacketMessage::SecondMaster)
         });
         assert_eq!(logged.collect::<Vec<_>>(), [0, 60, 120, 180]);
     }
 
     #[test]
     fn frequent_resets_do_not_lift_the_rate_limit() {
-        let mut remarks = PacketLogLimiter::new();
-        let made = (0..1_000).filter(|_| {
-            remarks.reset();
-            remarks.admit(Instant::ZERO, PacketMessage::Interval)
+        let mut limiter = PacketLogLimiter::default();
+        let admitted = (0..1_000).filter(|_| {
+            limiter.reset();
+            limiter.admit(Instant::ZERO, PacketMessage::Interval)
         });
-        assert_eq!(made.count(), MAX_MESSAGES as usize);
-        remarks.reset();
-        assert!(remarks.admit(Instant::ZERO + WINDOW, PacketMessage::Interval));
+        assert_eq!(admitted.count(), MAX_MESSAGES as usize);
+        limiter.reset();
+        assert!(limiter.admit(Instant::ZERO + WINDOW, PacketMessage::Interval));
     }
 }

@@ -5,7 +5,6 @@
 //! decides when a sync group may become MASTER.
 
 mod action;
-mod admin_state;
 mod advert_cache;
 mod alert;
 mod announce;
@@ -21,12 +20,9 @@ mod phase;
 mod reason;
 mod rejected;
 mod resources;
-mod resume;
-mod routing;
 mod state;
 
-pub use action::{Action, Announcement, InterfaceAddress, Notice, NoticeKind, Subject, Transmission};
-pub use admin_state::AdminState;
+pub use action::{Action, Announcement, Notice, NoticeKind, Subject, Transmission};
 pub use alert::TakeoverAlert;
 pub use authenticator::ReplayState;
 pub use conditions::{Fault, InstanceConditions, Path, ReleasePath};
@@ -35,7 +31,5 @@ pub use counters::Counters;
 pub use instance::{Instance, StepDown};
 pub use reason::Reason;
 pub use rejected::{RejectReason, Rejection};
-pub use resources::HeldResources;
-pub use resume::ResumeState;
-pub use routing::{InterfaceRoute, Routing};
-pub use state::{InstanceId, State};
+pub use resources::{HeldResources, InterfaceAddress, InterfaceRoute, Routing};
+pub use state::{AdminState, InstanceId, ResumeState, State};

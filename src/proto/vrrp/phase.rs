@@ -37,15 +37,14 @@ pub(super) struct Backup {
 
 impl Backup {
     pub(super) fn waiting(since: Instant, wait: Wait) -> Self {
-        let (patience_ends, loser, loser_ends) = (None, None, None);
         Self {
             since,
             wait,
-            preempt_at: patience_ends,
+            preempt_at: None,
             is_ready: false,
             is_extended: false,
-            lower_master: loser,
-            lower_master_until: loser_ends,
+            lower_master: None,
+            lower_master_until: None,
         }
     }
 }

@@ -23,7 +23,7 @@ fn saved_state_decides_how_an_instance_starts() {
     for (past, expected, next_state) in cases {
         let mut instance = Instance::new(Arc::new(settings()), at(60_000));
         let mut out = Vec::new();
-        instance.start(at(0), healthy(&settings()), resources(), past.as_ref(), &mut out);
+        instance.start(at(0), healthy(&settings()), resources(), past.as_ref(), false, &mut out);
         assert_eq!(out.iter().map(describe).collect::<Vec<_>>(), expected, "{past:?}");
         assert_eq!(instance.state(), next_state, "{past:?}");
     }
@@ -44,7 +44,7 @@ fn pending_notify_scripts_run_once_after_a_restart() {
         };
         let mut instance = Instance::new(Arc::new(settings()), at(0));
         let mut out = Vec::new();
-        instance.start(at(0), healthy(&settings()), resources(), Some(&past), &mut out);
+        instance.start(at(0), healthy(&settings()), resources(), Some(&past), false, &mut out);
         assert_eq!(out.iter().map(describe).collect::<Vec<_>>(), expected);
         assert!(!instance.must_renotify);
     }
@@ -63,7 +63,7 @@ fn leftover_vips_are_removed_even_without_a_source_address() {
         let mut instance = Instance::new(Arc::new(settings()), at(0));
         let mut out = Vec::new();
         let nowhere = InstanceConditions { path: None, ..faulty(&settings(), Fault::NoSource) };
-        instance.start(at(0), nowhere, resources(), past, &mut out);
+        instance.start(at(0), nowhere, resources(), past, false, &mut out);
         assert_eq!(out.iter().map(describe).collect::<Vec<_>>(), ["remove", "FAULT"]);
     }
 }
@@ -85,7 +85,7 @@ fn resumed_master_with_a_fault_sends_priority_0() {
         let mut instance = Instance::new(Arc::new(settings()), at(0));
         let mut out = Vec::new();
         let conditions = InstanceConditions { release_path: way_out, ..faulty(&settings(), fault.clone()) };
-        instance.start(at(0), conditions, resources(), Some(&past), &mut out);
+        instance.start(at(0), conditions, resources(), Some(&past), false, &mut out);
         assert_eq!(out.iter().map(describe).collect::<Vec<_>>(), expected, "{way_out:?}");
     }
 }

@@ -1,8 +1,13 @@
-//! The identity and the public state of a VRRP instance.
+//! The identity, VRRP state and administrative state of an instance, and the state that it saves for a
+//! restarted VRRP process.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::config::InstanceKey;
+use vrrpd_model::units::Instant;
+
+use super::authenticator::ReplayState;
 
 /// Identifies an instance or a sync group. An ID is not reused after a reload has removed its instance or
 /// group.
@@ -32,4 +37,47 @@ impl fmt::Display for State {
             Self::Fault => "FAULT",
         })
     }
+}
+
+/// The administrative state of an instance, from least to most restrictive. In a sync group, the most
+/// restrictive state of any member applies to all.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum AdminState {
+    /// The instance takes part in the election as configured.
+    #[default]
+    Ordinary,
+    /// After a switchover: the instance does not preempt, as with `nopreempt`, until the master fails or
+    /// resigns.
+    Hold,
+    /// During a switchover: the instance stays MASTER with the lowest priority until a peer preempts it.
+    Yielding,
+    /// Maintenance mode: the instance never becomes MASTER.
+    Maintenance,
+}
+
+impl fmt::Display for AdminState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Ordinary => "nothing",
+            Self::Hold => "to leave its addresses to another node",
+            Self::Yielding => "to let another node take over",
+            Self::Maintenance => "maintenance",
+        })
+    }
+}
+
+/// The last state of an instance in the previous VRRP worker, from which a restarted worker resumes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ResumeState {
+    /// Identifies the instance.
+    pub key: InstanceKey,
+    /// The state that was last reported to the notify scripts.
+    pub state: State,
+    /// A lower bound for the time of the last advert.
+    pub last_advert: Instant,
+    /// Whether the notify scripts for `state` had not been started yet.
+    pub hooks_wait: bool,
+    /// The replay-protection state.
+    pub memory: ReplayState,
 }

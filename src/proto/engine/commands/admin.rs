@@ -9,7 +9,7 @@ use vrrpd_model::config::{InstanceKey, Model};
 use vrrpd_model::units::Instant;
 
 use super::message::AdminOverride;
-use crate::engine::routers::Routers;
+use crate::engine::instances::Instances;
 use crate::vrrp::{AdminState, InstanceId};
 
 /// The administrative states that operators have set.
@@ -24,29 +24,29 @@ pub(in crate::engine) struct AdminStates {
 }
 
 impl AdminStates {
-    pub(in crate::engine) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }
 
-    pub(in crate::engine) fn get(&self, id: InstanceId) -> Option<&AdminOverride> {
+    pub(crate) fn get(&self, id: InstanceId) -> Option<&AdminOverride> {
         self.by_id.get(&id)
     }
 
-    pub(in crate::engine) fn state(&self, id: InstanceId) -> AdminState {
+    pub(crate) fn state(&self, id: InstanceId) -> AdminState {
         self.get(id).map_or(AdminState::Ordinary, |entry| entry.duty)
     }
 
-    pub(in crate::engine) fn has_changed(&self) -> bool {
+    pub(crate) fn has_changed(&self) -> bool {
         self.has_changed
     }
 
     /// Returns when the first administrative state expires. `unix_at_zero` is the wall clock at
     /// [`Instant::ZERO`].
-    pub(in crate::engine) fn deadline(&self, unix_at_zero: Duration) -> Option<Instant> {
+    pub(crate) fn deadline(&self, unix_at_zero: Duration) -> Option<Instant> {
         self.first_expiry.map(|expiry| Instant::ZERO + expiry.saturating_sub(unix_at_zero))
     }
 
-    pub(in crate::engine) fn set(&mut self, id: InstanceId, state: &AdminOverride) {
+    pub(crate) fn set(&mut self, id: InstanceId, state: &AdminOverride) {
         if *state == AdminOverride::default() {
             self.by_id.remove(&id);
         } else {
@@ -58,14 +58,14 @@ impl AdminStates {
     }
 
     /// Clears [`AdminState::Hold`] for an instance that has become MASTER, which means that its peer is gone.
-    pub(in crate::engine) fn end_hold(&mut self, id: InstanceId) {
+    pub(crate) fn end_hold(&mut self, id: InstanceId) {
         if self.state(id) == AdminState::Hold {
             self.set(id, &AdminOverride::default());
         }
     }
 
     /// Drops the administrative state of an instance that a reload has removed.
-    pub(in crate::engine) fn remove(&mut self, id: InstanceId, name: &str) {
+    pub(crate) fn remove(&mut self, id: InstanceId, name: &str) {
         if let Some(state) = self.by_id.remove(&id) {
             self.discard(name, &state);
         }
@@ -73,34 +73,29 @@ impl AdminStates {
 
     /// Resets the administrative states whose time limit has passed, and returns the slots of their
     /// instances.
-    pub(in crate::engine) fn expire(
-        &mut self,
-        unix_time: Duration,
-        model: &Model,
-        routers: &Routers,
-    ) -> Vec<usize> {
+    pub(crate) fn expire(&mut self, unix_time: Duration, model: &Model, instances: &Instances) -> Vec<usize> {
         let mut expired = Vec::new();
         if self.first_expiry.is_none_or(|expiry| expiry > unix_time) {
             return expired;
         }
-        for (slot, id) in routers.ids().enumerate() {
-            if let Some(AdminOverride { duty, remark }) = self.get(id)
-                && remark.until.is_some_and(|until| Duration::from_secs(until) <= unix_time)
+        for (slot, id) in instances.ids().enumerate() {
+            if let Some(AdminOverride { duty: state, remark: info }) = self.get(id)
+                && info.until.is_some_and(|until| Duration::from_secs(until) <= unix_time)
             {
-                info!("({}) the time is over for which it was ordered: {duty}", model.instances[slot].name);
+                info!("({}) the time is over for which it was ordered: {state}", model.instances[slot].name);
                 self.by_id.remove(&id);
                 expired.push(slot);
             }
         }
         self.has_changed = true;
-        self.update_first_expiry(routers);
+        self.update_first_expiry(instances);
         expired
     }
 
     /// Applies the administrative states that the previous worker saved.
-    pub(in crate::engine) fn restore(&mut self, saved: &[(InstanceKey, AdminOverride)], routers: &Routers) {
+    pub(crate) fn restore(&mut self, saved: &[(InstanceKey, AdminOverride)], instances: &Instances) {
         let mut saved: HashMap<_, _> = saved.iter().map(|(key, state)| (key, state)).collect();
-        for (id, instance) in routers.ids().zip(routers.instances()) {
+        for (id, instance) in instances.ids().zip(instances.iter()) {
             if let Some(state) = saved.remove(&instance.settings().key()) {
                 self.set(id, state);
             }
@@ -109,20 +104,20 @@ impl AdminStates {
             self.discard("an instance", state);
         }
         self.has_changed = true;
-        self.update_first_expiry(routers);
+        self.update_first_expiry(instances);
     }
 
     /// Returns the administrative states to save across worker restarts, if any has changed since the last
     /// call.
-    pub(in crate::engine) fn take_changed(
+    pub(crate) fn take_changed(
         &mut self,
-        routers: &Routers,
+        instances: &Instances,
     ) -> Option<Vec<(InstanceKey, AdminOverride)>> {
         if !std::mem::take(&mut self.has_changed) {
             return None;
         }
-        self.update_first_expiry(routers);
-        let saved = routers.ids().zip(routers.instances()).filter_map(|(id, instance)| {
+        self.update_first_expiry(instances);
+        let saved = instances.ids().zip(instances.iter()).filter_map(|(id, instance)| {
             let state = self
                 .get(id)
                 .filter(|state| matches!(state.duty, AdminState::Maintenance | AdminState::Hold))?;
@@ -138,8 +133,8 @@ impl AdminStates {
         }
     }
 
-    fn update_first_expiry(&mut self, routers: &Routers) {
-        let expiries = routers.ids().filter_map(|id| self.get(id)?.remark.until);
+    fn update_first_expiry(&mut self, instances: &Instances) {
+        let expiries = instances.ids().filter_map(|id| self.get(id)?.remark.until);
         self.first_expiry = expiries.min().map(Duration::from_secs);
     }
 }

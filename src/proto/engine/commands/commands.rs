@@ -10,9 +10,9 @@ use vrrpd_model::units::{IfIndex, Instant};
 use super::message::{AdminOverride, OperatorAction, OperatorCommand, OperatorReply, TargetOutcome};
 use super::switchover::{Switchover, SwitchoverOptions};
 use super::view::{CommandEffect, CommandView, Unit};
-use crate::engine::routers::Routers;
+use crate::engine::instances::Instances;
 use crate::packet::ReceivedClaim;
-use crate::vrrp::{AdminState, Announcement, InstanceId, State};
+use crate::vrrp::{AdminState, Announcement, InstanceId};
 
 /// Minimum time between two `announce` commands for one instance.
 const ANNOUNCE_GAP: Duration = Duration::from_secs(1);
@@ -37,7 +37,7 @@ pub(in crate::engine) struct Target {
 
 /// The result of [`Commands::begin`]. Some outcomes can be determined only after the effects have been applied.
 #[derive(Debug)]
-pub(in crate::engine) enum Begun {
+pub(in crate::engine) enum Progress {
     /// The target is left out of the reply, or added to it when its switchover ends.
     NoOutcome,
     Ended(TargetOutcome),
@@ -49,28 +49,28 @@ pub(in crate::engine) enum Begun {
 impl Commands {
     /// Whether a switchover or maintenance command is in progress.
     #[inline]
-    pub(in crate::engine) fn is_active(&self) -> bool {
+    pub(crate) fn is_active(&self) -> bool {
         !self.switchovers.is_empty() || !self.deferred.is_empty()
     }
 
-    pub(in crate::engine) fn deadline(&self) -> Option<Instant> {
+    pub(crate) fn deadline(&self) -> Option<Instant> {
         self.switchovers.iter().map(Switchover::deadline).min()
     }
 
-    pub(in crate::engine) fn has_replies(&self) -> bool {
+    pub(crate) fn has_replies(&self) -> bool {
         !self.replies.is_empty()
     }
 
-    pub(in crate::engine) fn take_replies(&mut self) -> Vec<(u32, OperatorReply)> {
+    pub(crate) fn take_replies(&mut self) -> Vec<(u32, OperatorReply)> {
         std::mem::take(&mut self.replies)
     }
 
-    pub(in crate::engine) fn reply(&mut self, number: u32, reply: OperatorReply) {
+    pub(crate) fn reply(&mut self, number: u32, reply: OperatorReply) {
         self.replies.push((number, reply));
     }
 
     /// Adds outcomes to the reply for command `number`. The reply is sent when all switchovers of the command have ended.
-    pub(in crate::engine) fn add_outcomes(&mut self, number: u32, outcomes: Vec<(Arc<str>, TargetOutcome)>) {
+    pub(crate) fn add_outcomes(&mut self, number: u32, outcomes: Vec<(Arc<str>, TargetOutcome)>) {
         match self.switchovers.iter_mut().find(|switchover| switchover.number() == number) {
             Some(switchover) => switchover.add_outcomes(outcomes),
             None => self.reply(number, OperatorReply::Ended(outcomes)),
@@ -78,13 +78,13 @@ impl Commands {
     }
 
     /// Returns the switchovers that include the instance `id`.
-    pub(in crate::engine) fn switchovers_of(&self, id: InstanceId) -> impl Iterator<Item = &Switchover> {
+    pub(crate) fn switchovers_of(&self, id: InstanceId) -> impl Iterator<Item = &Switchover> {
         self.switchovers.iter().filter(move |switchover| switchover.includes(id))
     }
 
     /// Marks the switchover of the instance `id` to be checked again, because the instance may have changed
     /// state.
-    pub(in crate::engine) fn touch(&mut self, id: InstanceId) {
+    pub(crate) fn touch(&mut self, id: InstanceId) {
         for switchover in &mut self.switchovers {
             switchover.touch(id);
         }
@@ -92,36 +92,29 @@ impl Commands {
 
     /// Returns the VIPs of all switchovers with services. The peer confirms such a switchover by announcing
     /// these VIPs.
-    pub(in crate::engine) fn moving_vips<'a>(
-        &self,
-        routers: &'a Routers,
-    ) -> impl Iterator<Item = &'a Announcement> {
+    pub(crate) fn moving_vips<'a>(&self, instances: &'a Instances) -> impl Iterator<Item = &'a Announcement> {
         let moves = self.switchovers.iter().filter(|switchover| switchover.has_services());
         moves
-            .flat_map(|switchover| switchover.slots(routers))
-            .flat_map(|slot| routers.instance(slot).announceable())
+            .flat_map(|switchover| switchover.slots(instances))
+            .flat_map(|slot| instances[slot].announceable())
     }
 
     /// Passes another host's VIP announcement to the switchovers that are waiting for a peer.
-    pub(in crate::engine) fn record_announcement(
+    pub(crate) fn record_announcement(
         &mut self,
         interface: IfIndex,
         received: &ReceivedClaim,
-        routers: &Routers,
+        instances: &Instances,
     ) {
         for switchover in &mut self.switchovers {
-            switchover.record_announcement(interface, received, routers);
+            switchover.record_announcement(interface, received, instances);
         }
     }
 
     /// Defers `command` if it would give up a lease, and returns the slots whose leases must be probed first.
     ///
     /// A command with an unknown name or a busy instance is not deferred, so that it is rejected at once.
-    pub(in crate::engine) fn defer(
-        &mut self,
-        command: &OperatorCommand,
-        view: CommandView<'_>,
-    ) -> Option<Vec<usize>> {
+    pub(crate) fn defer(&mut self, command: &OperatorCommand, view: CommandView<'_>) -> Option<Vec<usize>> {
         let needs_peer = matches!(
             command.task,
             OperatorAction::SwitchOver { .. }
@@ -139,14 +132,14 @@ impl Commands {
     }
 
     /// Removes and returns a deferred command whose probes have all ended.
-    pub(in crate::engine) fn take_probed(&mut self, view: CommandView<'_>) -> Option<OperatorCommand> {
-        let is_probed = |ids: &[InstanceId]| view.takeovers.select(&view.routers.slots_of(ids)).is_probed();
+    pub(crate) fn take_probed(&mut self, view: CommandView<'_>) -> Option<OperatorCommand> {
+        let is_probed = |ids: &[InstanceId]| view.takeovers.select(&view.instances.slots_of(ids)).is_probed();
         let index = self.deferred.iter().position(|(_, ids)| is_probed(ids))?;
         Some(self.deferred.remove(index).0)
     }
 
     /// Returns the targets of `command`, or the reply that rejects it.
-    pub(in crate::engine) fn targets(
+    pub(crate) fn targets(
         &self,
         command: &OperatorCommand,
         view: CommandView<'_>,
@@ -154,10 +147,8 @@ impl Commands {
         let slots = named_slots(&command.names, view)?;
         let instance_name = |slot: usize| Arc::from(view.model.instances[slot].name.as_str());
         if command.task == OperatorAction::Announce {
-            return Ok(slots
-                .into_iter()
-                .map(|slot| Target { name: instance_name(slot), slots: vec![slot] })
-                .collect());
+            let target = |slot| Target { name: instance_name(slot), slots: vec![slot] };
+            return Ok(slots.into_iter().map(target).collect());
         }
         let mut targets = Vec::new();
         let mut seen = HashSet::new();
@@ -169,7 +160,7 @@ impl Commands {
             // The only member of a sync group is reported under its own name.
             let name =
                 view.groups.name(slot).filter(|_| slots.len() > 1).unwrap_or_else(|| instance_name(slot));
-            if slots.iter().any(|slot| self.is_busy(view.routers.id(*slot), cancels_wait(command))) {
+            if slots.iter().any(|slot| self.is_busy(view.instances.id(*slot), cancels_wait(command))) {
                 return Err(OperatorReply::Busy(name));
             }
             seen.extend(slots.iter().copied());
@@ -186,14 +177,14 @@ impl Commands {
     }
 
     /// Begins `command` for one target. [`Self::conclude`] must follow when the effects have been applied.
-    pub(in crate::engine) fn begin(
+    pub(crate) fn begin(
         &mut self,
         now: Instant,
         command: &OperatorCommand,
         target: &Target,
         view: CommandView<'_>,
         out: &mut Vec<CommandEffect>,
-    ) -> Begun {
+    ) -> Progress {
         let unit = Unit::new(view, &target.slots);
         if cancels_wait(command) {
             self.cancel(unit, out);
@@ -202,29 +193,29 @@ impl Commands {
         // A command without names skips the targets to which it does not apply.
         let is_for_all = command.names.is_empty();
         let options = match command.task {
-            OperatorAction::ConfirmFenced | OperatorAction::Service(_) => return Begun::NoOutcome,
+            OperatorAction::ConfirmFenced | OperatorAction::Service(_) => return Progress::NoOutcome,
             OperatorAction::Announce => {
-                return self.announce(now, unit, out).map_or(Begun::NoOutcome, Begun::Ended);
+                return self.announce(now, unit, out).map_or(Progress::NoOutcome, Progress::Ended);
             }
-            OperatorAction::Return if is_master => return Begun::MayReturn,
+            OperatorAction::Return if is_master => return Progress::MayReturn,
             OperatorAction::Return if unit.admin_state() == AdminState::Hold => {
                 out.push(unit.set_state(AdminOverride::default()));
-                return Begun::MayReturn;
+                return Progress::MayReturn;
             }
-            OperatorAction::Return if is_for_all => return Begun::NoOutcome,
-            OperatorAction::Return => return Begun::Ended(unit.stays_backup()),
+            OperatorAction::Return if is_for_all => return Progress::NoOutcome,
+            OperatorAction::Return => return Progress::Ended(unit.stays_backup()),
             OperatorAction::LeaveMaintenance => {
                 if unit.admin_state() != AdminState::Ordinary {
                     out.push(unit.set_state(AdminOverride::default()));
                 }
-                return Begun::LeftMaintenance;
+                return Progress::LeftMaintenance;
             }
             OperatorAction::EnterMaintenance { .. } if !is_master => {
                 out.push(unit.set_state(command.with(AdminState::Maintenance)));
-                return Begun::EnteredMaintenance;
+                return Progress::EnteredMaintenance;
             }
             OperatorAction::SwitchOver { .. } | OperatorAction::ForceSwitchOver { .. } if !is_master => {
-                return if is_for_all { Begun::NoOutcome } else { Begun::Ended(unit.not_master()) };
+                return if is_for_all { Progress::NoOutcome } else { Progress::Ended(unit.not_master()) };
             }
             OperatorAction::SwitchOver { release } => {
                 SwitchoverOptions { release, force: false, state: AdminState::Hold }
@@ -236,42 +227,44 @@ impl Commands {
                 SwitchoverOptions { release, force, state: AdminState::Maintenance }
             }
         };
-        let begun = Switchover::away(now, command, &target.name, unit, options, out);
-        self.track(begun).map_or(Begun::NoOutcome, Begun::Ended)
+        let started = Switchover::new(now, command, target.name.clone(), unit).away(unit, options, out);
+        self.track(started).map_or(Progress::NoOutcome, Progress::Ended)
     }
 
     /// Returns a command's outcome for `target`; `None` if there is none, or if a switchover will report it
     /// later.
-    pub(in crate::engine) fn conclude(
+    pub(crate) fn conclude(
         &mut self,
         now: Instant,
         command: &OperatorCommand,
         target: Target,
-        begun: Begun,
+        progress: Progress,
         view: CommandView<'_>,
     ) -> Option<(Arc<str>, TargetOutcome)> {
         let unit = Unit::new(view, &target.slots);
-        let outcome = match begun {
-            Begun::NoOutcome => return None,
-            Begun::Ended(outcome) => outcome,
-            Begun::EnteredMaintenance => match unit.current_master() {
+        let outcome = match progress {
+            Progress::NoOutcome => return None,
+            Progress::Ended(outcome) => outcome,
+            Progress::EnteredMaintenance => match unit.current_master() {
                 Some((peer, _)) if unit.takeovers().has_services() => {
                     TargetOutcome::InMaintenanceUnverified(peer)
                 }
                 master => TargetOutcome::InMaintenance(master),
             },
-            Begun::LeftMaintenance if unit.is_fully_up() => TargetOutcome::IsMaster,
-            Begun::LeftMaintenance => {
+            Progress::LeftMaintenance if unit.is_fully_up() => TargetOutcome::IsMaster,
+            Progress::LeftMaintenance => {
                 TargetOutcome::Rejoined(unit.priority(), unit.preempts(), unit.current_master())
             }
-            Begun::MayReturn => self.track(Switchover::back(now, command, &target.name, unit))?,
+            Progress::MayReturn => {
+                self.track(Switchover::new(now, command, target.name.clone(), unit).back(unit))?
+            }
         };
         Some((target.name, outcome))
     }
 
-    /// Stores a switchover that has begun, or returns its outcome if it ended at once.
-    fn track(&mut self, begun: Result<Switchover, TargetOutcome>) -> Option<TargetOutcome> {
-        begun.map(|switchover| self.switchovers.push(switchover)).err()
+    /// Stores a switchover that has started, or returns its outcome if it ended at once.
+    fn track(&mut self, started: Result<Switchover, TargetOutcome>) -> Option<TargetOutcome> {
+        started.map(|switchover| self.switchovers.push(switchover)).err()
     }
 
     fn announce(
@@ -283,9 +276,9 @@ impl Commands {
         let (&slot, instance) = unit.slots().iter().zip(unit.instances()).next()?;
         let id = unit.id(slot);
         self.announced.retain(|(_, at)| now.since(*at) < ANNOUNCE_GAP);
-        Some(if instance.state() != State::Master || instance.is_stalled(now) {
+        Some(if !instance.is_master() || instance.is_stalled(now) {
             TargetOutcome::NotMaster(instance.state(), instance.master())
-        } else if self.announced.iter().any(|(known, _)| *known == id) {
+        } else if self.announced.iter().any(|(other, _)| *other == id) {
             TargetOutcome::TooSoon
         } else {
             self.announced.push((id, now));
@@ -309,17 +302,17 @@ impl Commands {
     ///
     /// The caller passes it to [`Self::put_back`] or [`Self::finish`]. While it is out of the list, its own
     /// effects cannot mark it as due again.
-    pub(in crate::engine) fn take_due(&mut self, now: Instant, start: usize) -> Option<(usize, Switchover)> {
+    pub(crate) fn take_due(&mut self, now: Instant, start: usize) -> Option<(usize, Switchover)> {
         let index = (start..self.switchovers.len()).find(|index| self.switchovers[*index].take_due(now))?;
         Some((index, self.switchovers.remove(index)))
     }
 
-    pub(in crate::engine) fn put_back(&mut self, index: usize, switchover: Switchover) {
+    pub(crate) fn put_back(&mut self, index: usize, switchover: Switchover) {
         self.switchovers.insert(index, switchover);
     }
 
     /// Reports the outcome of a switchover that is no longer in the list of those in progress.
-    pub(in crate::engine) fn finish(
+    pub(crate) fn finish(
         &mut self,
         switchover: Switchover,
         outcome: TargetOutcome,
@@ -341,7 +334,7 @@ fn cancels_wait(command: &OperatorCommand) -> bool {
 /// Returns the sorted slots of the named instances and sync groups, or of all instances if there are no names.
 fn named_slots(names: &[String], view: CommandView<'_>) -> Result<Vec<usize>, OperatorReply> {
     if names.is_empty() {
-        return Ok((0..view.routers.len()).collect());
+        return Ok((0..view.instances.len()).collect());
     }
     let instances = || view.model.instances.iter().map(|instance| instance.name.as_str());
     let mut slots = Vec::new();

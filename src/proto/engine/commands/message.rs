@@ -28,9 +28,9 @@ pub struct OperatorCommand {
 }
 
 impl OperatorCommand {
-    /// Returns the administrative state `duty` with this command's author, reason and time limit.
-    pub(super) fn with(&self, duty: AdminState) -> AdminOverride {
-        AdminOverride { duty, remark: self.remark.clone() }
+    /// Returns the administrative state `state` with this command's author, reason and time limit.
+    pub(super) fn with(&self, state: AdminState) -> AdminOverride {
+        AdminOverride { duty: state, remark: self.remark.clone() }
     }
 }
 
@@ -203,6 +203,13 @@ pub struct AdminOverride {
     pub duty: AdminState,
     /// The author, reason and time limit of the command.
     pub remark: Arc<CommandInfo>,
+}
+
+impl AdminOverride {
+    /// Returns another administrative state with the same author, reason and time limit.
+    pub(super) fn with(&self, state: AdminState) -> Self {
+        Self { duty: state, remark: self.remark.clone() }
+    }
 }
 
 /// The unmanaged services by name, each with the details of its `unmanage` command.

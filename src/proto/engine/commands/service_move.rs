@@ -49,13 +49,8 @@ impl ServiceMove {
     /// Begins to wait for the services of `unit`, which is MASTER, to start.
     pub(super) fn starting(now: Instant, unit: Unit<'_>) -> Self {
         let until = now + unit.takeovers().time_to_restart() + unit.takeovers().time_to_fence();
-        Self {
-            phase: Phase::Starting(None),
-            since: now,
-            until,
-            final_state: AdminOverride::default(),
-            force: false,
-        }
+        let final_state = AdminOverride::default();
+        Self { phase: Phase::Starting(None), since: now, until, final_state, force: false }
     }
 
     pub(super) fn deadline(&self) -> Instant {
@@ -73,10 +68,7 @@ impl ServiceMove {
 
     /// Returns the tracker of the peers that take over; `None` unless the switchover is waiting for a peer.
     pub(super) fn watch(&mut self) -> Option<&mut PeerWatch> {
-        match &mut self.phase {
-            Phase::AwaitingPeer(watch) => Some(watch),
-            Phase::Stopping | Phase::Starting(_) => None,
-        }
+        if let Phase::AwaitingPeer(watch) = &mut self.phase { Some(watch) } else { None }
     }
 
     pub(super) fn awaits_peer(&self) -> bool {
@@ -134,8 +126,8 @@ impl ServiceMove {
             }
         }
         // With `Hold` this node takes the VIP back if no peer keeps it.
-        let duty = if self.is_final() { AdminState::Maintenance } else { AdminState::Hold };
-        out.push(unit.hand_over(AdminOverride { duty, remark: self.final_state.remark.clone() }));
+        let state = if self.is_final() { AdminState::Maintenance } else { AdminState::Hold };
+        out.extend(unit.hand_over(self.final_state.with(state)));
         self.phase = Phase::AwaitingPeer(PeerWatch::default());
         self.until = now + time_to_elect(unit);
     }

@@ -42,27 +42,27 @@ struct Waiting {
 
 impl ServiceCommands {
     /// Returns the details of the `unmanage` command for `service`; `None` if the service is managed.
-    pub(in crate::engine) fn unmanaged(&self, service: &str) -> Option<&Arc<CommandInfo>> {
+    pub(crate) fn unmanaged(&self, service: &str) -> Option<&Arc<CommandInfo>> {
         self.unmanaged.get(service)
     }
 
-    pub(in crate::engine) fn has_changed(&self) -> bool {
+    pub(crate) fn has_changed(&self) -> bool {
         self.has_changed
     }
 
     /// Returns the unmanaged services if they have changed since the last call.
-    pub(in crate::engine) fn take_changed(&mut self) -> Option<Unmanaged> {
+    pub(crate) fn take_changed(&mut self) -> Option<Unmanaged> {
         std::mem::take(&mut self.has_changed).then(|| self.unmanaged.clone())
     }
 
     /// Restores the unmanaged services of an earlier worker. [`Self::apply_unmanaged`] must follow.
-    pub(in crate::engine) fn restore(&mut self, unmanaged: Unmanaged) {
+    pub(crate) fn restore(&mut self, unmanaged: Unmanaged) {
         self.unmanaged = unmanaged;
     }
 
     /// Marks the unmanaged services as such after a start or a reload, and drops those that are no longer
     /// configured.
-    pub(in crate::engine) fn apply_unmanaged(&mut self, takeovers: &mut Coordinator) {
+    pub(crate) fn apply_unmanaged(&mut self, takeovers: &mut Coordinator) {
         self.unmanaged.retain(|service, _| {
             let exists = takeovers.set_managed(service, false);
             if !exists {
@@ -75,20 +75,15 @@ impl ServiceCommands {
 
     /// Returns when the first `unmanage --for` or command in progress expires. `unix_at_zero` is the wall
     /// clock at [`Instant::ZERO`].
-    pub(in crate::engine) fn deadline(&self, unix_at_zero: Duration) -> Option<Instant> {
-        let expiries = self.unmanaged.values().filter_map(|remark| expiry(remark, unix_at_zero));
+    pub(crate) fn deadline(&self, unix_at_zero: Duration) -> Option<Instant> {
+        let expiries = self.unmanaged.values().filter_map(|info| expiry(info, unix_at_zero));
         expiries.chain(self.waiting.iter().map(Waiting::deadline)).min()
     }
 
     /// Resumes the monitoring of services whose `unmanage --for` has expired.
-    pub(in crate::engine) fn expire(
-        &mut self,
-        now: Instant,
-        unix_at_zero: Duration,
-        takeovers: &mut Coordinator,
-    ) {
-        self.unmanaged.retain(|service, remark| {
-            let has_expired = expiry(remark, unix_at_zero).is_some_and(|at| at <= now);
+    pub(crate) fn expire(&mut self, now: Instant, unix_at_zero: Duration, takeovers: &mut Coordinator) {
+        self.unmanaged.retain(|service, info| {
+            let has_expired = expiry(info, unix_at_zero).is_some_and(|at| at <= now);
             if has_expired {
                 info!("service {service} is managed again: `unmanage --for` has expired");
                 takeovers.set_managed(service, true);
@@ -100,7 +95,7 @@ impl ServiceCommands {
 
     /// Begins a `vrrpd service` command. Returns its reply, or `None` if [`Self::take_replies`] will return
     /// it later.
-    pub(in crate::engine) fn begin(
+    pub(crate) fn begin(
         &mut self,
         now: Instant,
         command: &OperatorCommand,
@@ -155,7 +150,7 @@ impl ServiceCommands {
 
     /// Returns the replies to the commands that have ended, each with its command's ID. Must run after the
     /// coordinator has processed the current event.
-    pub(in crate::engine) fn take_replies(
+    pub(crate) fn take_replies(
         &mut self,
         now: Instant,
         takeovers: &Coordinator,
@@ -181,14 +176,12 @@ impl Waiting {
         let Some(takeover) = takeovers.of_service(&self.service) else {
             return Some(ServiceOutcome::Removed);
         };
-        let outcome = if let Some(failed) = self.new_failure(takeover, |name| self.affects(name)) {
-            Some(failed)
-        } else if self.action == ServiceAction::Restart {
-            self.restart_outcome(takeover)
-        } else {
-            self.cleanup_outcome(takeover)
-        };
-        outcome.or_else(|| (self.deadline() <= now).then_some(ServiceOutcome::TimedOut(self.time_limit)))
+        self.new_failure(takeover, |name| self.affects(name))
+            .or_else(|| match self.action {
+                ServiceAction::Restart => self.restart_outcome(takeover),
+                _ => self.cleanup_outcome(takeover),
+            })
+            .or_else(|| (self.deadline() <= now).then_some(ServiceOutcome::TimedOut(self.time_limit)))
     }
 
     fn affects(&self, service: &str) -> bool {
@@ -250,7 +243,7 @@ fn restart(now: Instant, takeover: &mut Takeover, name: &str) -> Result<Vec<Stri
         return Err(ServiceOutcome::BlockedByFailedStop(service.name.clone()));
     }
     let affected: Vec<String> = affected.into_iter().map(|service| service.name).collect();
-    let affects = |name: &str| affected.iter().any(|known| known == name);
+    let affects = |name: &str| affected.iter().any(|other| other == name);
     if let Some(outcome) = takeover.statuses().find_map(|service| blocks_restart(service, affects)) {
         return Err(outcome);
     }
@@ -278,6 +271,6 @@ fn failures(takeover: &Takeover) -> impl Iterator<Item = (String, Failure)> {
     takeover.statuses().filter_map(|service| Some((service.name, service.last_failure?)))
 }
 
-fn expiry(remark: &CommandInfo, unix_at_zero: Duration) -> Option<Instant> {
-    remark.until.map(|until| Instant::ZERO + Duration::from_secs(until).saturating_sub(unix_at_zero))
+fn expiry(info: &CommandInfo, unix_at_zero: Duration) -> Option<Instant> {
+    info.until.map(|until| Instant::ZERO + Duration::from_secs(until).saturating_sub(unix_at_zero))
 }

@@ -9,7 +9,7 @@ use vrrpd_model::units::{IfIndex, Instant};
 use super::message::{AdminOverride, OperatorCommand, TargetOutcome};
 use super::service_move::ServiceMove;
 use super::view::{CommandEffect, CommandView, Unit};
-use crate::engine::routers::Routers;
+use crate::engine::instances::Instances;
 use crate::packet::ReceivedClaim;
 use crate::vrrp::{AdminState, Announcement, Instance, InstanceId, State};
 
@@ -64,95 +64,79 @@ enum Stage {
 }
 
 impl Switchover {
+    /// Creates the switchover of `unit` for `command`. Either [`Self::away`] or [`Self::back`] must follow.
+    pub(super) fn new(now: Instant, command: &OperatorCommand, name: Arc<str>, unit: Unit<'_>) -> Self {
+        Self {
+            number: command.number,
+            name,
+            members: unit.ids().collect(),
+            stage: Stage::Returning,
+            since: now,
+            until: now + unit.election_timeout(),
+            final_state: command.with(AdminState::Ordinary),
+            is_final: false,
+            is_touched: true,
+            outcomes: Vec::new(),
+        }
+    }
+
     /// Begins to move the VIPs of `unit`, which is MASTER, to a peer. Returns the outcome if the command ends at once.
     pub(super) fn away(
-        now: Instant,
-        command: &OperatorCommand,
-        name: &Arc<str>,
+        mut self,
         unit: Unit<'_>,
         SwitchoverOptions { release, force, state }: SwitchoverOptions,
         out: &mut Vec<CommandEffect>,
     ) -> Result<Self, TargetOutcome> {
         let takeovers = unit.takeovers();
-        let is_final = force && state == AdminState::Maintenance;
-        if !is_final && takeovers.is_pinned() {
+        self.final_state.duty = state;
+        self.is_final = force && state == AdminState::Maintenance;
+        if !self.is_final && takeovers.is_pinned() {
             return Err(TargetOutcome::NoStore);
         }
         if !force && let Some(service) = takeovers.unmanaged_service() {
             return Err(TargetOutcome::Unmanaged(service));
         }
-        if !is_final && let Some(error) = takeovers.grant_error() {
+        if !self.is_final
+            && let Some(error) = takeovers.grant_error()
+        {
             return Err(TargetOutcome::NoGrant(error));
         }
-        if release && is_final && !takeovers.has_services() {
-            out.push(unit.set_state(command.with(state)));
+        if release && self.is_final && !takeovers.has_services() {
+            out.push(unit.set_state(self.final_state.clone()));
             return Err(TargetOutcome::InMaintenance(None));
         }
-        info!("({name}) another node is to take over");
-        let mut timeout = unit.election_timeout();
-        let stage = if takeovers.has_services() {
+        info!("({}) another node is to take over", self.name);
+        self.stage = if takeovers.has_services() {
             out.push(CommandEffect::RefreshClaimFilter);
-            Stage::Services(ServiceMove::away(now, unit, command.with(state), force))
+            Stage::Services(ServiceMove::away(self.since, unit, self.final_state.clone(), force))
         } else if !takeovers.is_empty() {
-            timeout += takeovers.time_to_stop();
+            self.until = self.until + takeovers.time_to_stop();
             Stage::Stopping
         } else if release || !unit.preempts() || unit.has_owner() {
             // Peers with `nopreempt` ignore a lowered priority, and an address owner cannot lower its priority.
-            out.push(unit.hand_over(command.with(AdminState::Hold)));
+            out.extend(unit.hand_over(self.final_state.with(AdminState::Hold)));
             Stage::Released
         } else {
-            out.push(unit.set_state(command.with(AdminState::Yielding)));
+            out.push(unit.set_state(self.final_state.with(AdminState::Yielding)));
             Stage::Yielding
         };
-        Ok(Self {
-            final_state: command.with(state),
-            is_final,
-            ..Self::new(now, command, name, unit, stage, timeout)
-        })
+        Ok(self)
     }
 
     /// Begins to wait for `unit` to become MASTER after `switchover --back`. Returns the outcome if the
     /// command ends at once.
-    pub(super) fn back(
-        now: Instant,
-        command: &OperatorCommand,
-        name: &Arc<str>,
-        unit: Unit<'_>,
-    ) -> Result<Self, TargetOutcome> {
+    pub(super) fn back(mut self, unit: Unit<'_>) -> Result<Self, TargetOutcome> {
         if unit.is_fully_up() {
             return Err(TargetOutcome::IsMaster);
         }
         if !unit.is_master() && !unit.preempts() {
             return Err(unit.stays_backup());
         }
-        let mut timeout = unit.election_timeout();
         if unit.lease_needs().any(|needs_lease| needs_lease) {
             // The peer reads the request from etcd, finishes a running start and stops its services.
-            timeout += unit.takeovers().time_to_stop() + PREEMPTION_NOTICE_TIME;
+            self.until = self.until + unit.takeovers().time_to_stop() + PREEMPTION_NOTICE_TIME;
         }
-        Ok(Self::new(now, command, name, unit, Stage::Returning, timeout))
-    }
-
-    fn new(
-        now: Instant,
-        command: &OperatorCommand,
-        name: &Arc<str>,
-        unit: Unit<'_>,
-        stage: Stage,
-        timeout: Duration,
-    ) -> Self {
-        Self {
-            number: command.number,
-            name: name.clone(),
-            members: unit.ids().collect(),
-            stage,
-            since: now,
-            until: now + timeout,
-            final_state: AdminOverride::default(),
-            is_final: false,
-            is_touched: true,
-            outcomes: Vec::new(),
-        }
+        Ok(self)
     }
 
     pub(super) fn number(&self) -> u32 {
@@ -164,8 +148,8 @@ impl Switchover {
     }
 
     /// Returns the slots of the switchover's instances that are still configured.
-    pub(super) fn slots(&self, routers: &Routers) -> Vec<usize> {
-        routers.slots_of(&self.members)
+    pub(super) fn slots(&self, instances: &Instances) -> Vec<usize> {
+        instances.slots_of(&self.members)
     }
 
     pub(super) fn deadline(&self) -> Instant {
@@ -182,25 +166,22 @@ impl Switchover {
     }
 
     /// Whether the instances' `vrrp_takeover` blocks must stop their services, so that a peer can take over.
-    pub(in crate::engine) fn is_stopping(&self) -> bool {
+    pub(crate) fn is_stopping(&self) -> bool {
         matches!(self.stage, Stage::Stopping) || self.service_move().is_some_and(ServiceMove::is_stopping)
     }
 
     /// Whether a command with `--force` is stopping the instances' services.
-    pub(in crate::engine) fn is_forcing_stop(&self) -> bool {
+    pub(crate) fn is_forcing_stop(&self) -> bool {
         self.service_move().is_some_and(|services| services.is_stopping() && services.is_forced())
     }
 
     /// Whether the command waits for the instances to become MASTER again.
-    pub(in crate::engine) fn is_returning(&self) -> bool {
+    pub(crate) fn is_returning(&self) -> bool {
         matches!(self.stage, Stage::Returning)
     }
 
     fn service_move(&self) -> Option<&ServiceMove> {
-        match &self.stage {
-            Stage::Services(services) => Some(services),
-            Stage::Stopping | Stage::Yielding | Stage::Released | Stage::Returning => None,
-        }
+        if let Stage::Services(services) = &self.stage { Some(services) } else { None }
     }
 
     pub(super) fn touch(&mut self, id: InstanceId) {
@@ -217,39 +198,31 @@ impl Switchover {
         &mut self,
         interface: IfIndex,
         received: &ReceivedClaim,
-        routers: &Routers,
+        instances: &Instances,
     ) {
         let Stage::Services(services) = &mut self.stage else { return };
         let Some(watch) = services.watch() else { return };
         // The MAC address is not compared: with `use_vmac` all nodes have the same one.
         let matches =
             |vip: &Announcement| vip.interface == interface && vip.address == received.claim.address;
-        for slot in routers.slots_of(&self.members) {
-            if routers.instance(slot).announceable().iter().any(matches) {
-                watch.record(routers.id(slot), received.kind);
+        for slot in instances.slots_of(&self.members) {
+            if instances[slot].announceable().iter().any(matches) {
+                watch.record(instances.id(slot), received.kind);
             }
         }
     }
 
     /// Enters the switchover's next stage if the current stage is complete. The effects must be applied
     /// before [`Self::advance`] is called.
-    pub(in crate::engine) fn next_stage(
-        &mut self,
-        now: Instant,
-        view: CommandView<'_>,
-        out: &mut Vec<CommandEffect>,
-    ) {
-        let slots = self.slots(view.routers);
+    pub(crate) fn next_stage(&mut self, now: Instant, view: CommandView<'_>, out: &mut Vec<CommandEffect>) {
+        let slots = self.slots(view.instances);
         let unit = Unit::new(view, &slots);
         match self.stage {
             Stage::Stopping if unit.is_master() && unit.takeovers().is_stopped() => {
                 self.stage = Stage::Released;
                 self.since = now;
                 self.until = now + unit.election_timeout();
-                out.push(unit.hand_over(AdminOverride {
-                    duty: AdminState::Hold,
-                    remark: self.final_state.remark.clone(),
-                }));
+                out.extend(unit.hand_over(self.final_state.with(AdminState::Hold)));
             }
             Stage::Returning if unit.is_master() && unit.takeovers().has_services() => {
                 self.stage = Stage::Services(ServiceMove::starting(now, unit));
@@ -259,13 +232,13 @@ impl Switchover {
     }
 
     /// Advances the switchover, and returns its outcome when it is over.
-    pub(in crate::engine) fn advance(
+    pub(crate) fn advance(
         &mut self,
         now: Instant,
         view: CommandView<'_>,
         out: &mut Vec<CommandEffect>,
     ) -> Option<TargetOutcome> {
-        let slots = self.slots(view.routers);
+        let slots = self.slots(view.instances);
         if slots.is_empty() {
             return Some(TargetOutcome::Gone);
         }
@@ -327,10 +300,10 @@ impl Switchover {
 
     /// Recomputes the command that `outcome` suggests for moving the VIPs back. Must follow the final
     /// administrative state, because only that restores the priority of a node that was yielding.
-    pub(in crate::engine) fn update_way_back(&self, outcome: &mut TargetOutcome, view: CommandView<'_>) {
+    pub(crate) fn update_failback(&self, outcome: &mut TargetOutcome, view: CommandView<'_>) {
         if let TargetOutcome::HandedOver(.., way_back) | TargetOutcome::Unconfirmed { way_back, .. } = outcome
         {
-            *way_back = Unit::new(view, &self.slots(view.routers)).way_back(self.final_state.duty);
+            *way_back = Unit::new(view, &self.slots(view.instances)).way_back(self.final_state.duty);
         }
     }
 

@@ -8,7 +8,7 @@ use vrrpd_model::units::Priority;
 use super::admin::AdminStates;
 use super::message::{AdminOverride, CurrentMaster, TargetOutcome, WayBack};
 use crate::engine::group::SyncGroups;
-use crate::engine::routers::Routers;
+use crate::engine::instances::Instances;
 use crate::takeover::coordinator::{Coordinator, Selection, TakeoverEntry};
 use crate::vrrp::{AdminState, Instance, InstanceId, State};
 
@@ -17,8 +17,8 @@ use crate::vrrp::{AdminState, Instance, InstanceId, State};
 pub(in crate::engine) enum CommandEffect {
     /// Set the administrative state of the instances.
     SetState(Vec<usize>, AdminOverride),
-    /// Set the administrative state of the instances, then release their VIPs for a peer.
-    HandOver(Vec<usize>, AdminOverride),
+    /// Release the VIPs of the instances for a peer. Must follow the `SetState` that stops them from preempting.
+    HandOver(Vec<usize>),
     /// Announce the instance's VIPs again.
     Announce(usize),
     /// Let other backups become MASTER before the instance does.
@@ -31,7 +31,7 @@ pub(in crate::engine) enum CommandEffect {
 #[derive(Clone, Copy)]
 pub(in crate::engine) struct CommandView<'a> {
     pub(in crate::engine) model: &'a Model,
-    pub(in crate::engine) routers: &'a Routers,
+    pub(in crate::engine) instances: &'a Instances,
     pub(in crate::engine) groups: &'a SyncGroups,
     pub(in crate::engine) admin: &'a AdminStates,
     pub(in crate::engine) takeovers: &'a Coordinator,
@@ -58,11 +58,11 @@ impl<'a> Unit<'a> {
     }
 
     pub(super) fn id(self, slot: usize) -> InstanceId {
-        self.view.routers.id(slot)
+        self.view.instances.id(slot)
     }
 
     pub(super) fn instances(self) -> impl Iterator<Item = &'a Instance> {
-        self.slots.iter().map(move |slot| self.view.routers.instance(*slot))
+        self.slots.iter().map(move |slot| &self.view.instances[*slot])
     }
 
     pub(super) fn takeovers(self) -> Selection<'a> {
@@ -74,15 +74,14 @@ impl<'a> Unit<'a> {
         CommandEffect::SetState(self.slots.to_vec(), state)
     }
 
-    /// Returns the effect that releases the VIPs of all members and sets their administrative state to
-    /// `state`.
-    pub(super) fn hand_over(self, state: AdminOverride) -> CommandEffect {
-        CommandEffect::HandOver(self.slots.to_vec(), state)
+    /// Returns the effects that set the administrative state of all members and then release their VIPs.
+    pub(super) fn hand_over(self, state: AdminOverride) -> [CommandEffect; 2] {
+        [self.set_state(state), CommandEffect::HandOver(self.slots.to_vec())]
     }
 
     /// Whether any member is MASTER.
     pub(super) fn is_master(self) -> bool {
-        self.instances().any(|member| member.state() == State::Master)
+        self.instances().any(|member| member.is_master())
     }
 
     /// Whether the members hold their VIPs and all their services have started.

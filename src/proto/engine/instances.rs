@@ -3,6 +3,7 @@
 //! A slot is the index of an instance in the running configuration. A reload may change it; the [`InstanceId`] stays.
 
 use std::cmp::Reverse;
+use std::ops;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,8 +28,8 @@ const LISTEN_RETRY: Duration = Duration::from_secs(1);
 
 /// All instances, by slot.
 #[derive(Debug, Default)]
-pub(super) struct Routers {
-    list: Vec<Router>,
+pub(super) struct Instances {
+    list: Vec<Entry>,
     timers: Schedule,
     /// The number of instances that use each open receive socket.
     listeners: FxHashMap<Listen, usize>,
@@ -37,7 +38,7 @@ pub(super) struct Routers {
 
 /// An instance and the engine's bookkeeping for it.
 #[derive(Debug)]
-pub(super) struct Router {
+struct Entry {
     id: InstanceId,
     instance: Instance,
     /// When the instance entered its state.
@@ -79,22 +80,17 @@ enum Match {
     PeerToSource,
 }
 
-impl Router {
-    pub(super) fn id(&self) -> InstanceId {
-        self.id
-    }
+/// An instance that a reload has removed, with the receive socket that it still uses.
+pub(super) type Removed = (InstanceId, Instance, Option<Listen>);
 
-    pub(super) fn instance_mut(&mut self) -> &mut Instance {
-        &mut self.instance
-    }
-
+impl Entry {
     #[inline]
     fn deadline(&self) -> Option<Instant> {
         Instant::earliest(&[self.instance.deadline(), self.instance.conflicts_end_at(), self.listen_retry_at])
     }
 }
 
-impl Routers {
+impl Instances {
     pub(super) fn len(&self) -> usize {
         self.list.len()
     }
@@ -104,7 +100,7 @@ impl Routers {
     }
 
     pub(super) fn ids(&self) -> impl Iterator<Item = InstanceId> {
-        self.list.iter().map(Router::id)
+        self.list.iter().map(|entry| entry.id)
     }
 
     /// Returns the sorted slots of those `ids` that are still configured.
@@ -112,23 +108,12 @@ impl Routers {
         (0..self.len()).filter(|slot| ids.contains(&self.id(*slot))).collect()
     }
 
-    #[inline]
-    pub(super) fn instance(&self, slot: usize) -> &Instance {
-        &self.list[slot].instance
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Instance> {
+        self.list.iter().map(|entry| &entry.instance)
     }
 
-    /// Returns an instance for modification. The caller must [`Self::reschedule`] it if its deadline may have changed.
-    #[inline]
-    pub(super) fn instance_mut(&mut self, slot: usize) -> &mut Instance {
-        &mut self.list[slot].instance
-    }
-
-    pub(super) fn instances(&self) -> impl Iterator<Item = &Instance> {
-        self.list.iter().map(|router| &router.instance)
-    }
-
-    pub(super) fn instances_mut(&mut self) -> impl Iterator<Item = &mut Instance> {
-        self.list.iter_mut().map(Router::instance_mut)
+    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Instance> {
+        self.list.iter_mut().map(|entry| &mut entry.instance)
     }
 
     /// Returns when the instance entered its state.
@@ -163,16 +148,16 @@ impl Routers {
         now: Instant,
         wanted: &[Arc<VrrpInstance>],
         create: impl Fn(Arc<VrrpInstance>) -> Instance,
-    ) -> Vec<Router> {
-        let has_same_key = |(router, settings): &(&Router, &Arc<VrrpInstance>)| {
-            let before = router.instance.settings();
+    ) -> Vec<Removed> {
+        let has_same_key = |(entry, settings): &(&Entry, &Arc<VrrpInstance>)| {
+            let before = entry.instance.settings();
             Arc::ptr_eq(before, settings) || before.key() == settings.key()
         };
         let unmoved = self.list.iter().zip(wanted).take_while(has_same_key).count();
         // Reversed, so that `pop` returns the first of several instances with one key.
         let mut by_key: FxHashMap<InstanceKey, Vec<usize>> = FxHashMap::default();
-        for (index, router) in self.list.iter().enumerate().skip(unmoved).rev() {
-            by_key.entry(router.instance.settings().key()).or_default().push(index);
+        for (index, entry) in self.list.iter().enumerate().skip(unmoved).rev() {
+            by_key.entry(entry.instance.settings().key()).or_default().push(index);
         }
         self.list.reserve_exact(wanted.len().saturating_sub(self.list.len()));
         let mut slots = FxHashMap::default();
@@ -180,7 +165,7 @@ impl Routers {
             let index = by_key.get_mut(&settings.key()).and_then(Vec::pop).unwrap_or_else(|| {
                 let (id, instance) = (self.new_id(), create(settings.clone()));
                 let pending = Some(PendingChange::Start);
-                self.list.push(Router {
+                self.list.push(Entry {
                     id,
                     instance,
                     since: now,
@@ -192,18 +177,17 @@ impl Routers {
             });
             slots.insert(self.list[index].id, slot);
         }
-        self.list[unmoved..]
-            .sort_by_cached_key(|router| slots.get(&router.id).copied().unwrap_or(usize::MAX));
+        self.list[unmoved..].sort_by_cached_key(|entry| slots.get(&entry.id).copied().unwrap_or(usize::MAX));
         let removed = self.list.split_off(wanted.len());
         self.list.shrink_to_fit();
-        for (router, settings) in self.list.iter_mut().zip(wanted) {
-            let before = router.instance.settings();
+        for (entry, settings) in self.list.iter_mut().zip(wanted) {
+            let before = entry.instance.settings();
             if !Arc::ptr_eq(before, settings) && before != settings {
-                router.pending = Some(PendingChange::Reconfigure);
+                entry.pending = Some(PendingChange::Reconfigure);
             }
         }
-        self.timers = Schedule::new(self.list.iter().map(Router::deadline));
-        removed
+        self.timers = Schedule::new(self.list.iter().map(Entry::deadline));
+        removed.into_iter().map(|entry| (entry.id, entry.instance, entry.listen)).collect()
     }
 
     /// Returns the earliest deadline of any instance.
@@ -226,7 +210,7 @@ impl Routers {
     #[inline]
     pub(super) fn advertise_fast(&mut self, now: Instant, out: &mut Vec<Action>) -> bool {
         while let Some(slot) = self.timers.due(now) {
-            let Router { id, instance, listen_retry_at: None, .. } = &mut self.list[slot] else {
+            let Entry { id, instance, listen_retry_at: None, .. } = &mut self.list[slot] else {
                 return false;
             };
             let batches = self.timers.batches_behind_first(ADVERT_BATCH);
@@ -259,7 +243,7 @@ impl Routers {
         let is_similar = |other: Listen| Listen { interface: listen.interface, ..other } == listen;
         let candidates = slots.filter(|slot| self.list[*slot].listen.is_some_and(is_similar));
         let matches = candidates.filter_map(|slot| {
-            let quality = unicast_match(self.instance(slot), datagram, index, interfaces)?;
+            let quality = unicast_match(&self[slot], datagram, index, interfaces)?;
             Some((quality, uses_socket(&slot), Reverse(slot)))
         });
         match matches.max() {
@@ -276,7 +260,7 @@ impl Routers {
 
     /// Returns the receive socket that the instance needs for `path`.
     pub(super) fn socket_for(&self, slot: usize, path: &Path) -> Listen {
-        let settings = self.instance(slot).settings();
+        let settings = self[slot].settings();
         let to = match settings.transport {
             Transport::Multicast { group } => ListenTo::Group(group),
             Transport::Unicast(_) => ListenTo::Unicast,
@@ -331,19 +315,15 @@ impl Routers {
     /// Sets the buffer size of the instance's receive socket to the sum of the sizes configured by the
     /// instances that share it.
     pub(super) fn resize_receive_buffer(&self, slot: usize, out: &mut Vec<Action>) {
-        let size = |router: &Router| router.instance.settings().receive_buffer;
+        let size = |entry: &Entry| entry.instance.settings().receive_buffer;
         if let (Some(listen), Some(_)) = (self.socket(slot), size(&self.list[slot])) {
-            let users = self.list.iter().filter(|router| router.listen == Some(listen));
+            let users = self.list.iter().filter(|entry| entry.listen == Some(listen));
             out.push(Action::ReceiveBuffer(listen, users.filter_map(size).fold(0, u32::saturating_add)));
         }
     }
 
-    /// Releases the receive socket of an instance that [`Self::configure`] has removed.
-    pub(super) fn dispose(&mut self, router: Router, out: &mut Vec<Action>) {
-        self.release_socket(router.listen, out);
-    }
-
-    fn release_socket(&mut self, listen: Option<Listen>, out: &mut Vec<Action>) {
+    /// Gives up one instance's use of a receive socket, and closes the socket if no other instance uses it.
+    pub(super) fn release_socket(&mut self, listen: Option<Listen>, out: &mut Vec<Action>) {
         if let Some(listen) = listen
             && let Some(users) = self.listeners.get_mut(&listen)
         {
@@ -357,6 +337,23 @@ impl Routers {
             self.listeners.remove(&listen);
             out.push(Action::Unlisten(listen));
         }
+    }
+}
+
+impl ops::Index<usize> for Instances {
+    type Output = Instance;
+
+    #[inline]
+    fn index(&self, slot: usize) -> &Instance {
+        &self.list[slot].instance
+    }
+}
+
+/// After modifying an instance, the caller must [`Instances::reschedule`] it if its deadline may have changed.
+impl ops::IndexMut<usize> for Instances {
+    #[inline]
+    fn index_mut(&mut self, slot: usize) -> &mut Instance {
+        &mut self.list[slot].instance
     }
 }
 
