@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use vrrpd_model::units::{Instant, WirePriority};
 use vrrpd_proto::engine::Action;
-use vrrpd_proto::vrrp::{self, NoticeKind};
+use vrrpd_proto::vrrp::{self, InterfaceAddress, NoticeKind};
 
 use super::{Cause, Observer, Step};
 
@@ -74,38 +74,25 @@ impl History {
         }
         self.entries.push_back(HistoryEntry { at: step.at, host: step.host, what });
     }
+}
 
-    fn push_action(&mut self, step: &Step<'_>, order: &vrrp::Action) {
-        match order {
-            vrrp::Action::Send(sent) => {
-                self.push(
-                    step,
-                    HostEvent::SentAdvert { to: sent.destination, priority: sent.advert.priority },
-                );
-            }
-            vrrp::Action::AddAddresses(list) => {
-                let addresses = list.iter().map(|one| one.address.prefix.address());
-                let new = addresses.filter(|address| step.added.contains(address));
-                new.for_each(|address| self.push(step, HostEvent::AddedAddress(address)));
-            }
-            vrrp::Action::RemoveAddresses(list) => {
-                let addresses = list.iter().map(|one| one.address.prefix.address());
-                let gone = addresses.filter(|address| step.removed.contains(address));
-                gone.for_each(|address| self.push(step, HostEvent::RemovedAddress(address)));
-            }
-            vrrp::Action::Announce { addresses, .. } => {
-                addresses.iter().for_each(|one| self.push(step, HostEvent::Announced(one.address)));
-            }
-            vrrp::Action::Notify(notice) => {
-                self.push(step, HostEvent::Notified(notice.name.clone(), notice.kind))
-            }
-            vrrp::Action::AddRouting(_)
-            | vrrp::Action::RemoveRouting(_)
-            | vrrp::Action::BlockPackets(_)
-            | vrrp::Action::UnblockPackets(_)
-            | vrrp::Action::SaveReplayState(..)
-            | vrrp::Action::Reject(_) => {}
+/// Returns the externally visible events that `action` caused in `step`.
+fn events_of(action: &vrrp::Action, step: &Step<'_>) -> Vec<HostEvent> {
+    let changed = |list: &[InterfaceAddress], changed: &[IpAddr], event: fn(IpAddr) -> HostEvent| {
+        let addresses = list.iter().map(|vip| vip.address.prefix.address());
+        addresses.filter(|address| changed.contains(address)).map(event).collect()
+    };
+    match action {
+        vrrp::Action::Send(sent) => {
+            vec![HostEvent::SentAdvert { to: sent.destination, priority: sent.advert.priority }]
         }
+        vrrp::Action::AddAddresses(list) => changed(list, step.added, HostEvent::AddedAddress),
+        vrrp::Action::RemoveAddresses(list) => changed(list, step.removed, HostEvent::RemovedAddress),
+        vrrp::Action::Announce { addresses, .. } => {
+            addresses.iter().map(|vip| HostEvent::Announced(vip.address)).collect()
+        }
+        vrrp::Action::Notify(notice) => vec![HostEvent::Notified(notice.name.clone(), notice.kind)],
+        _ => Vec::new(),
     }
 }
 
@@ -119,8 +106,9 @@ impl Observer for History {
             _ => {}
         }
         for action in step.actions {
-            if let Action::Vrrp(_, order) = action {
-                self.push_action(step, order);
+            let Action::Vrrp(_, action) = action else { continue };
+            for event in events_of(action, step) {
+                self.push(step, event);
             }
         }
         if matches!(step.cause, Cause::Stop) {

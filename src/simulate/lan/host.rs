@@ -17,7 +17,7 @@ use vrrpd_proto::packet::ReceivedClaim;
 use vrrpd_proto::takeover::fence;
 use vrrpd_proto::takeover::lease::QueryReply;
 use vrrpd_proto::takeover::services::{CallId, CallResult, Task};
-use vrrpd_proto::track::{Link, LinkAddress, Outcome, Stacking, StackingKind};
+use vrrpd_proto::track::{Link, LinkAddress, Stacking, StackingKind};
 use vrrpd_proto::vrrp::{ResumeState, Routing};
 
 use super::bfd::BfdPacket;
@@ -67,19 +67,16 @@ pub(super) enum Input {
     RoutingGone(Box<Routing>),
     /// Another host sent a gratuitous ARP or neighbour advertisement, which arrived on this interface.
     Claimed(IfIndex, ReceivedClaim),
-    /// A resource agent has exited. Holds the generation of the VRRP process that waits for it, the call ID and
+    /// A resource agent or fence agent has exited. Holds the generation of the VRRP process that waits for it, the call ID and
     /// the result.
-    ServiceEnded(u32, CallId, CallResult),
+    AgentEnded(u32, CallId, CallResult),
     /// The path and the new value of a tracked file.
     File(String, i32),
     /// A track script has exited. Holds the generation of the VRRP process that started it, the script, and
     /// whether it succeeded.
     CheckEnded(u32, ScriptId, Arc<VrrpScript>, bool),
     /// An etcd response for the VRRP process with this generation number.
-    StoreAnswered(u32, QueryReply),
-    /// A fence agent has exited. Holds the generation of the VRRP process that waits for it, the call ID and
-    /// the result.
-    FenceEnded(u32, CallId, Outcome),
+    EtcdResponse(u32, QueryReply),
 }
 
 /// A VIP or static address in the simulated kernel.
@@ -102,7 +99,7 @@ pub(super) struct FenceCall {
 }
 
 /// A simulated host.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Host {
     pub(super) model: Model,
     pub(super) state: HostState,
@@ -118,11 +115,11 @@ pub struct Host {
     /// The instance states from which a restarted VRRP process resumes.
     pub(super) resume_states: Vec<ResumeState>,
     /// Switchovers and maintenance in effect, as the supervisor stores them.
-    pub(super) duties: Vec<(InstanceKey, AdminOverride)>,
+    pub(super) admin_states: Vec<(InstanceKey, AdminOverride)>,
     /// The unmanaged services, which the supervisor keeps on disk.
     pub(super) unmanaged: Unmanaged,
     /// Replies to operator commands, each with the ID of its command.
-    pub(super) answers: Vec<(u32, OperatorReply)>,
+    pub(super) replies: Vec<(u32, OperatorReply)>,
     /// The engine's deadline, and the slightly later time at which the daemon will wake for it.
     pub(super) wake: Option<(Instant, Instant)>,
     /// Names of the track scripts that fail.
@@ -133,7 +130,7 @@ pub struct Host {
     pub(super) saved: SavedServices,
     pub(super) fence_calls: Vec<FenceCall>,
     /// For each instance with an etcd lease, the time by which the kernel must have removed its VIPs.
-    pub(super) expiries: Vec<(InstanceId, Instant)>,
+    pub(super) expiries: BTreeMap<InstanceId, Instant>,
     /// The etcd leases that a restarted VRRP process inherits.
     pub(super) leases: Vec<SavedLease>,
     /// The daemon is shutting down, and exits when its services have stopped.
@@ -142,7 +139,7 @@ pub struct Host {
     pub(super) restart_pending: bool,
     /// When the etcd client process was last restarted, by the host's clock. Requests sent earlier get no
     /// response.
-    pub(super) store_process_since: Instant,
+    pub(super) etcd_client_since: Option<Instant>,
     /// The BFD sessions with other simulated hosts, or `None` while no BFD process runs.
     pub(super) sessions: Option<Sessions>,
     /// BFD packets that arrived while the daemon was paused.
@@ -153,7 +150,7 @@ pub struct Host {
     pub(super) worker: u32,
     /// Total time spent suspended, by which the host's monotonic clock lags the simulation clock.
     pub(super) clock_lag: Duration,
-    pub(super) suspended_at: Instant,
+    pub(super) suspended_at: Option<Instant>,
 }
 
 impl Host {
@@ -170,44 +167,7 @@ impl Host {
             let mac = Some(MacAddr([2, 0, host_high, host_low, high, low]));
             ports.push(Port { link: Link { mac, ..Link::plain(index, name) }, segment, addresses });
         }
-        Ok(Self::off(machine.model, ports))
-    }
-
-    /// Returns a powered-off host with these interfaces.
-    pub(super) fn off(model: Model, ports: Vec<Port>) -> Self {
-        Self {
-            model,
-            state: HostState::Off,
-            engine: None,
-            ports,
-            held: BTreeMap::new(),
-            routing: Vec::new(),
-            blocked: BTreeSet::new(),
-            listens: Vec::new(),
-            packets: VecDeque::new(),
-            queued_inputs: VecDeque::new(),
-            resume_states: Vec::new(),
-            duties: Vec::new(),
-            unmanaged: Unmanaged::new(),
-            answers: Vec::new(),
-            wake: None,
-            failing: BTreeSet::new(),
-            files: BTreeMap::new(),
-            services: Services::default(),
-            saved: SavedServices::default(),
-            fence_calls: Vec::new(),
-            expiries: Vec::new(),
-            leases: Vec::new(),
-            is_stopping: false,
-            restart_pending: false,
-            store_process_since: Instant::ZERO,
-            sessions: None,
-            session_packets: Vec::new(),
-            broken_sessions: BTreeSet::new(),
-            worker: 0,
-            clock_lag: Duration::ZERO,
-            suspended_at: Instant::ZERO,
-        }
+        Ok(Self { model: machine.model, ports, ..Self::default() })
     }
 
     /// Returns the configuration that the host runs, or will run when started.
@@ -217,13 +177,13 @@ impl Host {
 
     /// Returns the switchovers and maintenance in effect.
     pub fn duties(&self) -> &[(InstanceKey, AdminOverride)] {
-        &self.duties
+        &self.admin_states
     }
 
     /// Returns the replies to operator commands that [`Lan::answers`](super::Lan::answers) has not removed
     /// yet, each with the ID of its command.
     pub fn answers(&self) -> &[(u32, OperatorReply)] {
-        &self.answers
+        &self.replies
     }
 
     /// Returns the run state of the host.
@@ -309,21 +269,25 @@ impl Host {
         self.ports.iter().find(|port| port.link.index == index)
     }
 
-    /// Returns the links and addresses that the VRRP process reads from the kernel at startup.
-    pub(super) fn initial_inputs(&self) -> Vec<Input> {
-        let links = self.ports.iter().map(|port| Input::Link(port.link.clone()));
-        let own = self.ports.iter().flat_map(Port::link_addresses);
-        let held =
-            self.held.iter().map(|((address, interface), held)| held.to_link_address(*address, *interface));
-        links.chain(own.chain(held).map(Input::Address)).collect()
+    /// Returns the addresses that the VRRP process reads from the kernel at startup.
+    pub(super) fn link_addresses(&self) -> Vec<LinkAddress> {
+        let held = self.held.iter().map(|(key, held)| held.to_link_address(*key));
+        self.ports.iter().flat_map(Port::link_addresses).chain(held).collect()
+    }
+
+    /// Ends a suspend at `now`, and returns its duration.
+    pub(super) fn end_suspend(&mut self, now: Instant) -> Duration {
+        let duration = self.suspended_at.take().map_or(Duration::ZERO, |at| now.since(at));
+        self.clock_lag += duration;
+        duration
     }
 
     /// Returns the interface on the network segment `segment` that receives packets for `destination`.
     pub(super) fn interface_for(&self, segment: usize, destination: IpAddr) -> Option<IfIndex> {
-        let mut there =
+        let mut ports =
             self.ports.iter().filter(|port| port.segment == segment && port.link.stacking.is_none());
-        let meant = |port: &&Port| destination.is_multicast() || port.has(destination);
-        there.find(meant).map(|port| port.link.index)
+        let is_addressed = |port: &&Port| destination.is_multicast() || port.has(destination);
+        ports.find(is_addressed).map(|port| port.link.index)
     }
 
     /// Returns the interface on the network segment `segment` where this host waits for a peer to announce
@@ -339,17 +303,18 @@ impl Host {
 
     /// Whether the socket `listen` receives a packet that arrived on `interface`.
     pub(super) fn socket_receives(&self, listen: Listen, interface: IfIndex, packet: &Packet) -> bool {
-        let is_over = |index| {
-            let over = self.port(index).and_then(|port| port.link.stacking);
-            over.is_some_and(|over| over.parent == Some(interface))
-        };
-        let by = listen.interface.is_none_or(|index| index == interface || is_over(index));
-        let to = match listen.to {
+        let parent = |index| self.port(index)?.link.stacking?.parent;
+        let is_on_interface =
+            listen.interface.is_none_or(|index| index == interface || parent(index) == Some(interface));
+        let is_addressed = match listen.to {
             ListenTo::Group(group) => group == packet.destination,
             ListenTo::Unicast => !packet.destination.is_multicast(),
         };
         let family = if packet.destination.is_ipv4() { Family::V4 } else { Family::V6 };
-        by && to && listen.family == family && listen.sealed == packet.headers.is_some()
+        is_on_interface
+            && is_addressed
+            && listen.family == family
+            && listen.sealed == packet.headers.is_some()
     }
 
     pub(super) fn add_routing(&mut self, list: &[Routing]) {
@@ -362,9 +327,9 @@ impl Host {
     }
 
     /// Creates a VMAC or an ipvlan. Its link state is that of its parent.
-    pub(super) fn create_interface(&mut self, make: &InterfaceRequest, notifications: &mut Vec<Input>) {
-        let Some(parent) = self.port(make.parent) else { return };
-        let own = &make.interface;
+    pub(super) fn create_interface(&mut self, request: &InterfaceRequest, notifications: &mut Vec<Input>) {
+        let Some(parent) = self.port(request.parent) else { return };
+        let own = &request.interface;
         let (mac, kind, address) = match own.kind {
             OwnKind::Vmac(mac) => (Some(mac), StackingKind::PrivateMacvlan, None),
             OwnKind::Ipvlan { address, .. } => (parent.link.mac, StackingKind::IpvlanL2, address),
@@ -375,11 +340,11 @@ impl Host {
             up: parent.link.up,
             mac,
             mtu: parent.link.mtu,
-            stacking: Some(Stacking { parent: Some(make.parent), kind }),
-            vrf: make.vrf,
+            stacking: Some(Stacking { parent: Some(request.parent), kind }),
+            vrf: request.vrf,
             ..Link::plain(index, own.name.clone())
         };
-        let link_local = make.link_local.and_then(|address| Prefix::new(address.into(), 64));
+        let link_local = request.link_local.and_then(|address| Prefix::new(address.into(), 64));
         let addresses = link_local.into_iter().chain(address).collect();
         let port = Port { link, segment: parent.segment, addresses };
         notifications.push(Input::Link(port.link.clone()));
@@ -389,16 +354,16 @@ impl Host {
     }
 
     pub(super) fn remove_interface(&mut self, own: &OwnInterface, notifications: &mut Vec<Input>) {
-        let Some(place) = self.ports.iter().position(|port| port.link.name == own.name) else { return };
-        let index = self.ports.remove(place).link.index;
+        let Some(position) = self.ports.iter().position(|port| port.link.name == own.name) else { return };
+        let index = self.ports.remove(position).link.index;
         self.held.retain(|(_, interface), _| *interface != index);
         notifications.push(Input::LinkGone(index));
     }
 
     /// Returns the next BFD deadline on the simulation clock, or `None` while the BFD process does not run.
     pub(super) fn session_deadline(&self) -> Option<Instant> {
-        let speaks = matches!(self.state, HostState::Running | HostState::WorkerDead);
-        let deadline = self.sessions.as_ref().filter(|_| speaks)?.deadline();
+        let runs_bfd = matches!(self.state, HostState::Running | HostState::WorkerDead);
+        let deadline = self.sessions.as_ref().filter(|_| runs_bfd)?.deadline();
         (deadline != Instant::MAX).then(|| deadline + self.clock_lag)
     }
 }
@@ -409,14 +374,12 @@ impl Port {
     }
 
     pub(super) fn link_addresses(&self) -> impl Iterator<Item = LinkAddress> {
-        let interface = self.link.index;
-        let told = move |own: &Prefix| link_address(interface, own.address(), own.length());
-        self.addresses.iter().map(told)
+        self.addresses.iter().map(|own| link_address(self.link.index, own.address(), own.length()))
     }
 }
 
 impl HeldAddress {
-    pub(super) fn to_link_address(self, address: IpAddr, interface: IfIndex) -> LinkAddress {
+    pub(super) fn to_link_address(self, (address, interface): (IpAddr, IfIndex)) -> LinkAddress {
         link_address(interface, address, self.prefix_len)
     }
 }

@@ -1,9 +1,10 @@
 //! The run state of a simulated host.
 
 /// The run state of a simulated host and its daemon.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum HostState {
     /// The host is powered off and holds no addresses.
+    #[default]
     Off,
     /// The daemon runs normally.
     Running,

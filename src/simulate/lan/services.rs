@@ -89,12 +89,8 @@ impl Services {
     /// Returns the state after a power loss: no service runs. Agents keep permanent traits such as `Slow`,
     /// and lose injected faults such as `Hangs`.
     pub(super) fn after_power_loss(mut self) -> Self {
-        self.behaviors.retain(|_, habit| {
-            matches!(
-                habit,
-                AgentBehavior::Slow(_) | AgentBehavior::Delegates(_) | AgentBehavior::FailsIfStopped
-            )
-        });
+        use AgentBehavior::{Delegates, FailsIfStopped, Slow};
+        self.behaviors.retain(|_, behavior| matches!(behavior, Slow(_) | Delegates(_) | FailsIfStopped));
         Self { behaviors: self.behaviors, next_job: self.next_job, ..Self::default() }
     }
 
@@ -140,25 +136,20 @@ impl Services {
         service: &str,
         task: Task,
     ) -> (u64, Option<Duration>) {
-        let habit = self.behaviors.get(&(service.to_owned(), task)).copied().unwrap_or_default();
-        if task == Task::Start && !matches!(habit, AgentBehavior::Delegates(_)) {
+        let behavior = self.behaviors.get(&(service.to_owned(), task)).copied().unwrap_or_default();
+        if task == Task::Start && !matches!(behavior, AgentBehavior::Delegates(_)) {
             self.active.entry(service.to_owned()).or_insert(Activity::Partial);
         }
         self.next_job += 1;
-        let job = Job {
-            service: service.to_owned(),
-            task,
-            behavior: habit,
-            caller: Some(caller),
-            is_status_lost: false,
-        };
+        let job =
+            Job { service: service.to_owned(), task, behavior, caller: Some(caller), is_status_lost: false };
         self.jobs.insert(self.next_job, job);
-        (self.next_job, habit.duration())
+        (self.next_job, behavior.duration())
     }
 
     /// Sends a signal to a running resource agent. Returns whether the signal terminates the agent.
     pub(super) fn signal(&mut self, caller: (u32, CallId), how: AgentSignal) -> bool {
-        let Some((&number, job)) = self.jobs.iter().find(|(_, job)| job.caller == Some(caller)) else {
+        let Some((&number, job)) = self.jobs.iter_mut().find(|(_, job)| job.caller == Some(caller)) else {
             return false;
         };
         let terminates = job.behavior != AgentBehavior::Hangs || how == AgentSignal::Kill;
@@ -166,22 +157,22 @@ impl Services {
             if job.task == Task::Stop {
                 *self.failed_stops.entry(job.service.clone()).or_default() += 1;
             }
-            self.kill(number);
+            if matches!(job.behavior, AgentBehavior::Delegates(_)) {
+                job.caller = None;
+            } else {
+                self.jobs.remove(&number);
+            }
         }
         terminates
     }
 
-    pub(super) fn set_behavior(&mut self, service: &str, task: Task, habit: AgentBehavior) {
-        self.behaviors.insert((service.to_owned(), task), habit);
+    pub(super) fn set_behavior(&mut self, service: &str, task: Task, behavior: AgentBehavior) {
+        self.behaviors.insert((service.to_owned(), task), behavior);
     }
 
-    /// Starts or stops a service without its agent.
-    pub(super) fn set_running(&mut self, service: &str, is_running: bool) {
-        if is_running {
-            self.active.insert(service.to_owned(), Activity::Running);
-        } else {
-            self.active.remove(service);
-        }
+    /// Stops a service without its agent.
+    pub(super) fn end(&mut self, service: &str) {
+        self.active.remove(service);
     }
 
     /// Completes a resource agent call. Returns the generation of the VRRP process that waits for it, the
@@ -196,37 +187,23 @@ impl Services {
         Some((worker, id, if job.is_status_lost { CallResult::Unknown } else { outcome.into() }))
     }
 
-    fn kill(&mut self, number: u64) {
-        let job = self.jobs.remove(&number).filter(|job| matches!(job.behavior, AgentBehavior::Delegates(_)));
-        if let Some(job) = job {
-            self.jobs.insert(number, Job { caller: None, ..job });
-        }
-    }
-
     /// Applies the effect of a finished resource agent call to its service, and returns the agent's exit
     /// status.
     fn apply(&mut self, job: &Job) -> i32 {
         let activity = self.active.get(&job.service).copied();
-        match job.behavior {
-            AgentBehavior::FalseSuccess => return 0,
-            AgentBehavior::Fails | AgentBehavior::Hangs => return FAILED,
-            AgentBehavior::FailsIfStopped if activity.is_none() => return FAILED,
-            AgentBehavior::Works
-            | AgentBehavior::Sluggish
-            | AgentBehavior::Slow(_)
-            | AgentBehavior::Delegates(_)
-            | AgentBehavior::FailsIfStopped => {}
-        }
-        match job.task {
-            Task::Start => {
+        match (job.behavior, job.task) {
+            (AgentBehavior::FalseSuccess, _) => 0,
+            (AgentBehavior::Fails | AgentBehavior::Hangs, _) => FAILED,
+            (AgentBehavior::FailsIfStopped, _) if activity.is_none() => FAILED,
+            (_, Task::Start) => {
                 self.active.insert(job.service.clone(), Activity::Running);
                 0
             }
-            Task::Stop => {
-                self.active.remove(&job.service);
+            (_, Task::Stop) => {
+                self.end(&job.service);
                 0
             }
-            Task::Monitor | Task::Probe => match activity {
+            (_, Task::Monitor | Task::Probe) => match activity {
                 Some(Activity::Running) => 0,
                 Some(Activity::Partial) => FAILED,
                 None => NOT_RUNNING,

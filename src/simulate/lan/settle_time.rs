@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use vrrpd_model::config::{BfdInstance, Model, Preemption, VrrpInstance, VrrpScript};
-use vrrpd_model::units::Priority;
-use vrrpd_model::units::master_down;
+use vrrpd_model::units::{Priority, master_down};
 
 /// Returns a time longer than any chain of waits in `model`: startup delay, master down interval, preempt
 /// delay, track scripts, link and process delays, BFD detection and lease TTL.

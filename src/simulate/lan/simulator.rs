@@ -26,7 +26,7 @@ use super::{
 /// Initial value of the simulation clock. It is not zero, so that times in the past can be represented.
 const START_TIME: Duration = Duration::from_secs(1_000);
 /// Number of packets that a socket queues before the kernel drops more.
-const SOCKET: usize = 256;
+const SOCKET_QUEUE: usize = 256;
 /// TTL of a BFD packet that has crossed no router.
 const SINGLE_HOP_TTL: u8 = 255;
 
@@ -82,7 +82,7 @@ impl<W: Observer> Lan<W> {
     /// # Errors
     /// [`Error::TooManyHosts`], or [`Error::DuplicateInterface`] if two interfaces of a host have the same
     /// name.
-    pub fn new(machines: Vec<Machine>, seed: u64, witness: W) -> Result<Self, Error> {
+    pub fn new(machines: Vec<Machine>, seed: u64, observer: W) -> Result<Self, Error> {
         if machines.len() > MAX_HOSTS {
             return Err(Error::TooManyHosts(MAX_HOSTS));
         }
@@ -94,7 +94,7 @@ impl<W: Observer> Lan<W> {
             random: Random::new(seed),
             bfd_peers: pair_sessions(&hosts.iter().map(Host::model).collect::<Vec<_>>(), &[]),
             lateness: Duration::ZERO,
-            observer: witness,
+            observer,
             store: Store::default(),
             fence_agents: AgentBehavior::default(),
             fence_count: 0,
@@ -128,9 +128,8 @@ impl<W: Observer> Lan<W> {
     pub fn run_until(&mut self, end: Instant) {
         loop {
             let timer = self.first_timer();
-            let coming = self.queue.next_time();
             // An event that arrives at the same instant as a timer is handled first.
-            match (coming, timer) {
+            match (self.queue.next_time(), timer) {
                 (Some(at), _) if at <= end && timer.is_none_or(|(due, _)| at <= due) => {
                     self.handle_next_scheduled()
                 }
@@ -138,7 +137,9 @@ impl<W: Observer> Lan<W> {
                     self.now = self.now.max(due);
                     match timer {
                         Timer::Engine(host) => self.dispatch(host, Cause::Due, Event::Due),
-                        Timer::Sessions(host) => self.sessions_due(host),
+                        Timer::Sessions(host) => self.run_sessions(host, |sessions, now, out| {
+                            sessions.handle_timeout(now, out);
+                        }),
                     }
                 }
                 _ => break,
@@ -185,10 +186,10 @@ impl<W: Observer> Lan<W> {
         self.now = self.now.max(at);
         match event {
             Scheduled::Packet(interface, packet) => self.arrive(host, interface, &packet),
-            Scheduled::Session(carried) => self.session_arrives(host, carried),
-            Scheduled::Input(fact) => self.deliver(host, fact),
-            Scheduled::StoreRequest(asked, worker, sent) => {
-                self.handle_store_request(host, &asked, worker, sent)
+            Scheduled::Session(packet) => self.session_arrives(host, packet),
+            Scheduled::Input(input) => self.deliver(host, input),
+            Scheduled::EtcdRequest(query, worker, sent) => {
+                self.handle_etcd_request(host, query, worker, sent)
             }
             Scheduled::Expiry(address, interface) => self.address_expires(host, address, interface),
             Scheduled::Fence(worker, id) => self.finish_fence_call(host, worker, id),
@@ -202,22 +203,22 @@ impl<W: Observer> Lan<W> {
         if !self.hosts[host].port(interface).is_some_and(|port| port.link.up) {
             return;
         }
-        let mut place = 0;
-        while let Some(&listen) = self.hosts[host].listens.get(place) {
+        let mut index = 0;
+        while let Some(&listen) = self.hosts[host].listens.get(index) {
             if self.hosts[host].socket_receives(listen, interface, packet) {
                 self.receive(host, listen, packet);
             }
-            place += 1;
+            index += 1;
         }
     }
 
     /// Delivers a packet to one socket, or queues it while the daemon is paused.
     fn receive(&mut self, host: usize, listen: Listen, packet: &Rc<Packet>) {
-        let Host { state: life, packets, .. } = &mut self.hosts[host];
-        match life {
+        let Host { state, packets, .. } = &mut self.hosts[host];
+        match state {
             HostState::Paused => {
-                let there = packets.iter().filter(|(_, of, _)| *of == listen).count();
-                if there < SOCKET {
+                let queued = packets.iter().filter(|(_, of, _)| *of == listen).count();
+                if queued < SOCKET_QUEUE {
                     packets.push_back((self.now, listen, packet.clone()));
                 }
             }
@@ -229,10 +230,10 @@ impl<W: Observer> Lan<W> {
     }
 
     /// Delivers an input to the VRRP process, or queues it while the daemon is paused.
-    fn deliver(&mut self, host: usize, fact: Input) {
+    fn deliver(&mut self, host: usize, input: Input) {
         match self.hosts[host].state {
-            HostState::Paused => self.hosts[host].queued_inputs.push_back(fact),
-            HostState::Running | HostState::Stopped => self.dispatch_input(host, fact),
+            HostState::Paused => self.hosts[host].queued_inputs.push_back(input),
+            HostState::Running | HostState::Stopped => self.dispatch_input(host, input),
             HostState::Suspended | HostState::Off | HostState::WorkerDead => {}
         }
     }
@@ -242,8 +243,8 @@ impl<W: Observer> Lan<W> {
         self.dispatch(host, cause, Event::Packet(listen, packet.datagram(waited)));
     }
 
-    fn dispatch_input(&mut self, host: usize, fact: Input) {
-        match fact {
+    fn dispatch_input(&mut self, host: usize, input: Input) {
+        match input {
             Input::Link(link) => self.dispatch(host, Cause::Link(&link), Event::Link(link.clone())),
             Input::LinkGone(index) => self.dispatch(host, Cause::LinkGone, Event::LinkGone(index)),
             Input::Address(address) => {
@@ -256,44 +257,36 @@ impl<W: Observer> Lan<W> {
             Input::Claimed(interface, claim) => {
                 self.dispatch(host, Cause::Announcement, Event::Claimed(interface, claim))
             }
-            Input::CheckEnded(worker, id, script, passed) if worker == self.hosts[host].worker => {
-                let outcome = Outcome::Exited(i32::from(!passed));
-                let cause = Cause::Check { name: &script.name, passed };
-                self.dispatch(host, cause, Event::ScriptEnded(id, outcome));
-            }
-            Input::CheckEnded(..) => {}
             Input::File(path, value) => self.dispatch(host, Cause::File, Event::File { path, value }),
-            Input::ServiceEnded(worker, id, result) if worker == self.hosts[host].worker => {
-                self.dispatch(host, Cause::Service, Event::AgentFinished(id, result));
+            // Results for an earlier VRRP process are discarded.
+            Input::CheckEnded(worker, ..)
+            | Input::AgentEnded(worker, ..)
+            | Input::EtcdResponse(worker, _)
+                if worker != self.hosts[host].worker => {}
+            Input::CheckEnded(_, id, script, passed) => {
+                let cause = Cause::Check { name: &script.name, passed };
+                self.dispatch(host, cause, Event::ScriptEnded(id, Outcome::Exited(i32::from(!passed))));
             }
-            Input::ServiceEnded(..) => {}
-            Input::StoreAnswered(worker, answer) if worker == self.hosts[host].worker => {
-                self.dispatch(host, Cause::Store, Event::EtcdResponse(answer));
+            Input::AgentEnded(_, id, result) => {
+                self.dispatch(host, Cause::Service, Event::AgentFinished(id, result))
             }
-            Input::StoreAnswered(..) => {}
-            Input::FenceEnded(worker, id, outcome) if worker == self.hosts[host].worker => {
-                self.dispatch(host, Cause::Service, Event::AgentFinished(id, outcome.into()));
-            }
-            Input::FenceEnded(..) => {}
+            Input::EtcdResponse(_, reply) => self.dispatch(host, Cause::Store, Event::EtcdResponse(reply)),
         }
     }
 
     /// Passes one event to a host's engine, executes the resulting actions, and calls the observer.
     fn dispatch(&mut self, host: usize, cause: Cause<'_>, event: Event<'_>) {
-        let Host { engine: Some(engine), clock_lag: asleep, answers, duties, unmanaged, saved, .. } =
-            &mut self.hosts[host]
-        else {
-            return;
-        };
+        let node = &mut self.hosts[host];
+        let Some(engine) = &mut node.engine else { return };
         let mut actions = std::mem::take(&mut self.actions);
-        engine.handle(self.now - *asleep, event, &mut actions);
-        saved.update(engine);
-        answers.extend(engine.take_replies());
-        if let Some(kept) = engine.take_admin_states() {
-            *duties = kept;
+        engine.handle(self.now - node.clock_lag, event, &mut actions);
+        node.saved.update(engine);
+        node.replies.extend(engine.take_replies());
+        if let Some(states) = engine.take_admin_states() {
+            node.admin_states = states;
         }
         if let Some(services) = engine.take_unmanaged() {
-            *unmanaged = services;
+            node.unmanaged = services;
         }
         self.added.clear();
         self.removed.clear();
@@ -318,14 +311,15 @@ impl<W: Observer> Lan<W> {
             self.finish_stop(host);
         }
         // Deliver the kernel's notifications about those actions.
-        notifications.into_iter().for_each(|fact| self.dispatch_input(host, fact));
+        for input in notifications {
+            self.dispatch_input(host, input);
+        }
     }
 
     /// Schedules the host's next wake-up, with a random delay as on a busy machine.
     fn schedule_wake(&mut self, host: usize) {
         let host = &mut self.hosts[host];
-        let deadline =
-            host.engine.as_ref().and_then(Engine::deadline).map(|deadline| deadline + host.clock_lag);
+        let deadline = host.deadline();
         if host.wake.map(|(deadline, _)| deadline) != deadline {
             let mut late = || self.random.up_to(self.lateness);
             host.wake = deadline.map(|deadline| (deadline, deadline.max(self.now) + late()));
@@ -343,20 +337,14 @@ impl<W: Observer> Lan<W> {
         }
         self.hosts[host].sessions.get_or_insert_default();
         self.run_sessions(host, |sessions, now, out| sessions.end_removed(now, &blocks, out));
-        let (speaker, random) = (&mut self.hosts[host], &mut self.random);
-        let now = self.now - speaker.clock_lag;
-        if let Some(sessions) = &mut speaker.sessions {
+        let (node, random) = (&mut self.hosts[host], &mut self.random);
+        let now = self.now - node.clock_lag;
+        if let Some(sessions) = &mut node.sessions {
             sessions.reload(now, blocks, Vec::new(), || random.draw());
             for index in 0..sessions.all().len() {
                 sessions.set_scope(index, Some(scope_of(index)));
             }
         }
-    }
-
-    /// Stops the BFD process of a host, which notifies its neighbors.
-    fn stop_bfd(&mut self, host: usize) {
-        self.run_sessions(host, |sessions, now, out| sessions.end_removed(now, &[], out));
-        self.hosts[host].sessions = None;
     }
 
     /// Pairs the BFD sessions again after a reload.
@@ -372,26 +360,22 @@ impl<W: Observer> Lan<W> {
 
     /// Sends the state of every BFD session to the VRRP process, as after its start.
     fn report_sessions(&mut self, host: usize) {
-        let speaker = &self.hosts[host];
-        let all = speaker.sessions.iter().flat_map(|sessions| sessions.all());
+        let node = &self.hosts[host];
+        let all = node.sessions.iter().flat_map(|sessions| sessions.all());
         let states: BTreeMap<_, _> =
             all.map(|session| (session.config().name.as_str(), session.is_reported_up())).collect();
-        let is_up = |name: &str| states.get(name).copied().unwrap_or(!speaker.broken_sessions.contains(name));
-        let names = speaker.model.bfd_instances.iter().map(|session| &session.name);
-        let news: Vec<(String, bool)> = names.map(|name| (name.clone(), is_up(name))).collect();
-        news.into_iter().for_each(|(name, up)| self.report_session(host, name, up));
+        let is_up = |name: &str| states.get(name).copied().unwrap_or(!node.broken_sessions.contains(name));
+        let names = node.model.bfd_instances.iter().map(|session| &session.name);
+        let updates: Vec<(String, bool)> = names.map(|name| (name.clone(), is_up(name))).collect();
+        for (name, up) in updates {
+            self.report_session(host, name, up);
+        }
     }
 
     fn report_session(&mut self, host: usize, name: String, up: bool) {
         let sent = self.now - self.hosts[host].clock_lag;
-        let news = SessionUpdate { name: name.clone(), up, sent };
-        self.dispatch(host, Cause::Session { name: &name, up }, Event::Bfd(news));
-    }
-
-    fn sessions_due(&mut self, host: usize) {
-        self.run_sessions(host, |sessions, now, out| {
-            sessions.handle_timeout(now, out);
-        });
+        let update = SessionUpdate { name: name.clone(), up, sent };
+        self.dispatch(host, Cause::Session { name: &name, up }, Event::Bfd(update));
     }
 
     fn run_sessions(
@@ -399,14 +383,14 @@ impl<W: Observer> Lan<W> {
         host: usize,
         act: impl FnOnce(&mut Sessions, Instant, &mut Vec<SessionAction>),
     ) {
-        let speaker = &mut self.hosts[host];
-        let Some(sessions) = &mut speaker.sessions else { return };
-        let mut orders = Vec::new();
-        act(sessions, self.now - speaker.clock_lag, &mut orders);
-        let name = |place: usize| sessions.all()[place].config().name.clone();
-        let orders: Vec<_> = orders.into_iter().map(|(place, order)| (name(place), order)).collect();
-        for (name, order) in orders {
-            match order {
+        let node = &mut self.hosts[host];
+        let Some(sessions) = &mut node.sessions else { return };
+        let mut actions = Vec::new();
+        act(sessions, self.now - node.clock_lag, &mut actions);
+        let name = |index: usize| sessions.all()[index].config().name.clone();
+        let actions: Vec<_> = actions.into_iter().map(|(index, action)| (name(index), action)).collect();
+        for (name, action) in actions {
+            match action {
                 bfd::Action::Send(packet) => self.send_bfd(host, &name, &packet),
                 bfd::Action::Report(up) => self.report_session(host, name, up),
             }
@@ -420,9 +404,15 @@ impl<W: Observer> Lan<W> {
         if is_cut || !self.is_connected(from, to) {
             return;
         }
-        for journey in self.network.transit_times(&mut self.random).into_iter().flatten() {
-            let carried = BfdPacket { session: session.clone(), bytes: packet.encode() };
-            self.queue.push(self.now + journey, to, Scheduled::Session(carried));
+        self.transmit(to, || {
+            Scheduled::Session(BfdPacket { session: session.clone(), bytes: packet.encode() })
+        });
+    }
+
+    /// Schedules the arrival of a packet at the host `to`. The network may lose or duplicate the packet.
+    fn transmit(&mut self, to: usize, arrival: impl Fn() -> Scheduled) {
+        for delay in self.network.transit_times(&mut self.random).into_iter().flatten() {
+            self.queue.push(self.now + delay, to, arrival());
         }
     }
 
@@ -431,29 +421,29 @@ impl<W: Observer> Lan<W> {
     fn is_connected(&self, from: usize, to: usize) -> bool {
         let ports = |host: usize| self.hosts[host].ports.iter();
         let shared = ports(from).flat_map(|port| {
-            ports(to).filter(|there| there.segment == port.segment).map(move |there| (port, there))
+            ports(to).filter(|remote| remote.segment == port.segment).map(move |remote| (port, remote))
         });
         let mut shared = shared.peekable();
         shared.peek().is_none()
-            || shared.any(|(port, there)| {
-                port.link.up && there.link.up && self.network.reaches(port.segment, from, to)
+            || shared.any(|(port, remote)| {
+                port.link.up && remote.link.up && self.network.reaches(port.segment, from, to)
             })
     }
 
     /// Delivers a BFD packet, or queues it while the daemon is paused.
-    fn session_arrives(&mut self, host: usize, carried: BfdPacket) {
-        let Host { state: life, session_packets, .. } = &mut self.hosts[host];
-        match life {
-            HostState::Paused if session_packets.len() < SOCKET => session_packets.push(carried),
-            HostState::Running | HostState::WorkerDead => self.receive_bfd(host, &carried),
+    fn session_arrives(&mut self, host: usize, packet: BfdPacket) {
+        let Host { state, session_packets, .. } = &mut self.hosts[host];
+        match state {
+            HostState::Paused if session_packets.len() < SOCKET_QUEUE => session_packets.push(packet),
+            HostState::Running | HostState::WorkerDead => self.receive_bfd(host, &packet),
             HostState::Paused | HostState::Suspended | HostState::Off | HostState::Stopped => {}
         }
     }
 
-    fn receive_bfd(&mut self, host: usize, carried: &BfdPacket) {
+    fn receive_bfd(&mut self, host: usize, packet: &BfdPacket) {
         let sessions = self.hosts[host].sessions.iter().flat_map(|sessions| sessions.all());
         let mut blocks = sessions.map(|session| session.config()).enumerate();
-        let Some((index, session)) = blocks.find(|(_, session)| session.name == carried.session) else {
+        let Some((index, session)) = blocks.find(|(_, session)| session.name == packet.session) else {
             return;
         };
         let arrival = Arrival {
@@ -464,7 +454,7 @@ impl<W: Observer> Lan<W> {
             scope: scope_of(index),
         };
         self.run_sessions(host, |sessions, now, out| {
-            sessions.handle_packet(now, &arrival, &carried.bytes, out)
+            sessions.handle_packet(now, &arrival, &packet.bytes, out)
         });
     }
 }

@@ -31,9 +31,9 @@ pub struct Store {
     /// The etcd keys that record which node holds each lease, as (`vrrp_takeover` name, lease ID, node).
     holders: Vec<(String, LeaseId, String)>,
     /// The fencing records of nodes that may still run services, by `vrrp_takeover` name.
-    marks: Vec<(String, FencingRecord)>,
+    records: Vec<(String, FencingRecord)>,
     /// Requests to take over a lease, as (`vrrp_takeover` name, requesting node, expiry time).
-    requests: Vec<(String, Challenger, Instant)>,
+    challenges: Vec<(String, Challenger, Instant)>,
     /// Whether the node that holds a lease ignores requests to take it over, as older versions of vrrpd do.
     pub ignores_requests: bool,
 }
@@ -60,87 +60,92 @@ impl Store {
     }
 
     /// Executes one etcd request at the simulation time `now`.
-    pub(super) fn answer(&mut self, now: Instant, asked: &EtcdQuery) -> Response {
+    pub(super) fn execute(&mut self, now: Instant, query: &EtcdQuery) -> Response {
         self.leases.retain(|(_, ends, _)| *ends > now);
-        self.holders.retain(|(_, lease, _)| self.leases.iter().any(|(known, ..)| known == lease));
-        self.requests.retain(|(.., ends)| *ends > now);
-        let holder = self.holders.iter().find(|(takeover, ..)| *takeover == asked.takeover);
-        match asked.question {
+        self.holders.retain(|(_, lease, _)| self.leases.iter().any(|(other, ..)| other == lease));
+        self.challenges.retain(|(.., ends)| *ends > now);
+        let holder = self.holders.iter().find(|(takeover, ..)| *takeover == query.takeover);
+        let held_by = holder.map_or(Response::Free, |(.., node)| Response::HeldBy(node.clone()));
+        match query.question {
             Query::Acquire(_) | Query::Challenge(..) | Query::WriteRecord(_) | Query::Probe(_)
                 if self.is_full =>
             {
                 Response::Failed("etcd is full".to_owned())
             }
             Query::Release(id) => {
-                self.marks.retain(|(_, mark)| mark.lease != id || asked.mark.is_none());
-                self.leases.retain(|(known, ..)| *known != id);
+                self.records.retain(|(_, record)| record.lease != id || query.mark.is_none());
+                self.leases.retain(|(other, ..)| *other != id);
                 Response::Free
             }
             // Acquiring a lease that the node already holds renews it with its original TTL.
             Query::Renew(id) | Query::Acquire(id) if holder.is_some_and(|(_, lease, _)| *lease == id) => {
-                let lease = self.leases.iter_mut().find(|(known, ..)| *known == id);
+                let lease = self.leases.iter_mut().find(|(other, ..)| *other == id);
                 lease.map_or(Response::Free, |(_, ends, ttl)| {
                     *ends = now + *ttl;
-                    let best = best_challenger(&self.requests, asked).filter(|_| !self.ignores_requests);
-                    best.map_or(Response::Granted(*ttl), |asker| Response::Challenged(*ttl, asker))
+                    let best = best_challenger(&self.challenges, query).filter(|_| !self.ignores_requests);
+                    best.map_or(Response::Granted(*ttl), |challenger| Response::Challenged(*ttl, challenger))
                 })
             }
             Query::Acquire(id) if holder.is_none() => {
-                debug_assert!(self.leases.iter().all(|(known, ..)| *known != id), "a number is used again");
-                self.leases.push((id, now + asked.store.ttl, asked.store.ttl));
-                self.holders.push((asked.takeover.clone(), id, asked.node.clone()));
-                self.mark(id, asked);
-                self.requests.retain(|(takeover, ..)| *takeover != asked.takeover);
-                Response::Granted(asked.store.ttl)
+                debug_assert!(self.leases.iter().all(|(other, ..)| *other != id), "a number is used again");
+                self.leases.push((id, now + query.store.ttl, query.store.ttl));
+                self.holders.push((query.takeover.clone(), id, query.node.clone()));
+                self.write_record(id, query);
+                self.challenges.retain(|(takeover, ..)| *takeover != query.takeover);
+                Response::Granted(query.store.ttl)
             }
             Query::ListRecords | Query::WriteRecord(_) | Query::DeleteRecord(_) => {
                 let held = holder.map(|(_, lease, _)| *lease);
-                match asked.question {
-                    Query::WriteRecord(id) if held == Some(id) => self.mark(id, asked),
-                    Query::DeleteRecord(id) => self.marks.retain(|(_, mark)| {
-                        mark.lease != id || (held == Some(id) && asked.mark.as_ref() != Some(&mark.node))
+                match query.question {
+                    Query::WriteRecord(id) if held == Some(id) => self.write_record(id, query),
+                    Query::DeleteRecord(id) => self.records.retain(|(_, record)| {
+                        record.lease != id || (held == Some(id) && query.mark.as_ref() != Some(&record.node))
                     }),
                     _ => {}
                 }
-                let theirs = self.marks.iter().filter(|(takeover, _)| *takeover == asked.takeover);
-                Response::Records(theirs.map(|(_, mark)| mark.clone()).collect())
+                let matching = self.records.iter().filter(|(takeover, _)| *takeover == query.takeover);
+                Response::Records(matching.map(|(_, record)| record.clone()).collect())
             }
             Query::Challenge(_, claim) if holder.is_some() => {
-                let finding = holder.map(|(.., node)| Response::HeldBy(node.clone()));
-                let asker = asked.node.parse().ok().map(|address| Challenger { address, challenge: claim });
-                self.requests.retain(|(takeover, other, _)| {
-                    *takeover != asked.takeover || Some(other.address) != asker.map(|asker| asker.address)
+                let challenger =
+                    query.node.parse().ok().map(|address| Challenger { address, challenge: claim });
+                self.challenges.retain(|(takeover, other, _)| {
+                    *takeover != query.takeover
+                        || Some(other.address) != challenger.map(|challenger| challenger.address)
                 });
-                self.requests.extend(asker.map(|asker| (asked.takeover.clone(), asker, now + CHALLENGE_TTL)));
-                finding.unwrap_or(Response::Free)
+                self.challenges.extend(
+                    challenger.map(|challenger| (query.takeover.clone(), challenger, now + CHALLENGE_TTL)),
+                );
+                held_by
             }
             Query::ReadHolder | Query::Probe(_) if holder.is_none() => {
-                let known_as = |asker: &Challenger| asker.address.to_string();
-                let has_asked = self
-                    .requests
-                    .iter()
-                    .any(|(takeover, asker, _)| *takeover == asked.takeover && known_as(asker) == asked.node);
-                let best = best_challenger(&self.requests, asked).filter(|_| !has_asked);
-                best.map_or(Response::Free, |asker| Response::HeldBy(known_as(&asker)))
+                let node_of = |challenger: &Challenger| challenger.address.to_string();
+                let has_challenged = self.challenges.iter().any(|(takeover, challenger, _)| {
+                    *takeover == query.takeover && node_of(challenger) == query.node
+                });
+                let best = best_challenger(&self.challenges, query).filter(|_| !has_challenged);
+                best.map_or(Response::Free, |challenger| Response::HeldBy(node_of(&challenger)))
             }
             Query::ReadHolder
             | Query::Probe(_)
             | Query::Challenge(..)
             | Query::Acquire(_)
-            | Query::Renew(_) => holder.map_or(Response::Free, |(.., node)| Response::HeldBy(node.clone())),
+            | Query::Renew(_) => held_by,
         }
     }
 
-    fn mark(&mut self, lease: LeaseId, asked: &EtcdQuery) {
-        let Some(node) = &asked.mark else { return };
-        self.marks.retain(|(takeover, mark)| (takeover, &mark.node) != (&asked.takeover, node));
-        self.marks.push((asked.takeover.clone(), FencingRecord { node: node.clone(), lease }));
+    fn write_record(&mut self, lease: LeaseId, query: &EtcdQuery) {
+        let Some(node) = &query.mark else { return };
+        self.records.retain(|(takeover, record)| (takeover, &record.node) != (&query.takeover, node));
+        self.records.push((query.takeover.clone(), FencingRecord { node: node.clone(), lease }));
     }
 }
 
 /// Returns the highest-priority node that has requested the lease of the `vrrp_takeover` block named in
-/// `asked`.
-fn best_challenger(requests: &[(String, Challenger, Instant)], asked: &EtcdQuery) -> Option<Challenger> {
-    let theirs = requests.iter().filter(|(takeover, ..)| *takeover == asked.takeover);
-    theirs.map(|(_, asker, _)| *asker).max_by_key(|asker| (asker.challenge.priority, asker.address))
+/// `query`.
+fn best_challenger(challenges: &[(String, Challenger, Instant)], query: &EtcdQuery) -> Option<Challenger> {
+    let matching = challenges.iter().filter(|(takeover, ..)| *takeover == query.takeover);
+    matching
+        .map(|(_, challenger, _)| *challenger)
+        .max_by_key(|challenger| (challenger.challenge.priority, challenger.address))
 }

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use vrrpd_model::config::{Model, Prefix, Transport, VrrpInstance};
-use vrrpd_model::units::{Family, IfName};
+use vrrpd_model::units::IfName;
 
 use super::host::MAX_HOSTS;
 use super::{Error, Interface, Machine};
@@ -42,7 +42,7 @@ pub fn wire(models: impl IntoIterator<Item = Model>) -> Result<Vec<Machine>, Err
 
 /// Returns every interface that the configuration refers to and does not create itself.
 fn interface_names(model: &Model) -> Vec<IfName> {
-    let made: Vec<IfName> = model.own_interfaces().into_iter().map(|own| own.name).collect();
+    let created: Vec<IfName> = model.own_interfaces().into_iter().map(|own| own.name).collect();
     let of_instance = |instance: &VrrpInstance| {
         let tracked = instance.track_interfaces.iter().map(|tracked| &tracked.name);
         let addresses = instance.all_addresses().filter_map(|address| address.dev.as_ref());
@@ -54,7 +54,7 @@ fn interface_names(model: &Model) -> Vec<IfName> {
     let statics = model.statics.addresses.iter().filter_map(|address| address.dev.clone());
     let mut names: Vec<IfName> = Vec::new();
     for name in of_instances.chain(statics) {
-        if !names.contains(&name) && !made.contains(&name) {
+        if !names.contains(&name) && !created.contains(&name) {
             names.push(name);
         }
     }
@@ -75,12 +75,12 @@ fn segment_of(name: &IfName, model: &Model, before: &[Machine]) -> Option<usize>
         there.cloned().collect()
     };
     let ours = on(name, model);
-    let serves_the_same = |machine: &Machine, interface: &Interface| {
+    let runs_same_router = |machine: &Machine, interface: &Interface| {
         let theirs = on(&interface.name, &machine.model);
         ours.iter().any(|ours| theirs.iter().any(|theirs| is_same_router(ours, theirs)))
     };
     let all = || before.iter().flat_map(|machine| machine.interfaces.iter().map(move |one| (machine, one)));
-    let same = all().find(|(machine, interface)| serves_the_same(machine, interface));
+    let same = all().find(|(machine, interface)| runs_same_router(machine, interface));
     same.or_else(|| all().find(|(_, interface)| interface.name == *name)).map(|(_, found)| found.segment)
 }
 
@@ -96,18 +96,16 @@ fn own_addresses(name: &IfName, number: usize, models: &[Model], host: u8) -> Ve
     let here =
         models[number].instances.iter().filter(|instance| interface_of(instance).as_ref() == Some(name));
     for instance in here {
-        let known = instance.source.or_else(|| known_to_peers(instance, number, models));
-        addresses.extend(known.filter(|address| !addresses.contains(address)));
+        let source = instance.source.or_else(|| address_in_peer_lists(instance, number, models));
+        addresses.extend(source.filter(|address| !addresses.contains(address)));
     }
     // Every host has an address of each family.
-    for family in [Family::V4, Family::V6] {
-        if !addresses.iter().any(|address| address.is_ipv4() == (family == Family::V4)) {
-            addresses.push(match family {
-                Family::V4 => Ipv4Addr::new(169, 254, 0, host).into(),
-                // Use the EUI-64 form, because fe80::1 may be a VIP.
-                Family::V6 => Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0xff, 0xfe00, host.into()).into(),
-            });
-        }
+    if !addresses.iter().any(IpAddr::is_ipv4) {
+        addresses.push(Ipv4Addr::new(169, 254, 0, host).into());
+    }
+    if !addresses.iter().any(IpAddr::is_ipv6) {
+        // Use the EUI-64 form, because fe80::1 may be a VIP.
+        addresses.push(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0xff, 0xfe00, host.into()).into());
     }
     let length = |address: &IpAddr| if address.is_ipv4() { 24 } else { 64 };
     addresses.iter().filter_map(|address| Prefix::new(*address, length(address))).collect()
@@ -115,7 +113,7 @@ fn own_addresses(name: &IfName, number: usize, models: &[Model], host: u8) -> Ve
 
 /// Infers a host's own address: the unicast peer that all other hosts list for this virtual router and this
 /// host does not.
-fn known_to_peers(instance: &VrrpInstance, number: usize, models: &[Model]) -> Option<IpAddr> {
+fn address_in_peer_lists(instance: &VrrpInstance, number: usize, models: &[Model]) -> Option<IpAddr> {
     let own = peers(instance)?;
     let others = models.iter().enumerate().filter(|(other, _)| *other != number);
     let mut lists = others.filter_map(|(_, model)| {
@@ -129,8 +127,6 @@ fn known_to_peers(instance: &VrrpInstance, number: usize, models: &[Model]) -> O
 }
 
 fn peers(instance: &VrrpInstance) -> Option<Vec<IpAddr>> {
-    match &instance.transport {
-        Transport::Unicast(unicast) => Some(unicast.peers.iter().map(|peer| peer.address).collect()),
-        Transport::Multicast { .. } => None,
-    }
+    let Transport::Unicast(unicast) = &instance.transport else { return None };
+    Some(unicast.peers.iter().map(|peer| peer.address).collect())
 }

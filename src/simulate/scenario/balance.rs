@@ -10,13 +10,13 @@ use std::time::Duration;
 use vrrpd_model::config::Model;
 use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::balancer as rules;
-use vrrpd_proto::balancer::{Action, Balancer, CheckId, Outcome, Probe, ProbeKind, TableEntry};
+use vrrpd_proto::balancer::{self, Action, Balancer, CheckId, Outcome, Probe, ProbeKind, TableEntry};
 use vrrpd_proto::bfd::SessionUpdate;
 
 use super::event::{Effect, Event};
 use super::record::{Owners, Record};
-use super::time::Time;
+use super::report::{Traffic, VirtualServer};
+use super::time::{Time, periods};
 
 /// Duration of a health check that succeeds.
 const CHECK_DURATION: Duration = Duration::from_millis(10);
@@ -27,13 +27,8 @@ const START_TIME: Duration = Duration::from_secs(1_000);
 /// A timeline of the real servers that get traffic. Each entry applies from its time until the next entry.
 type Timeline = Vec<(Time, Vec<String>)>;
 
-/// The timeline of a virtual server: from each time on, the nodes that clients reach and the real servers
-/// that get traffic.
-#[derive(Clone, Debug)]
-pub(super) struct ServerTimeline {
-    pub(super) name: String,
-    pub(super) changes: Vec<(Time, Vec<usize>, Vec<String>)>,
-}
+/// The numbers of the nodes that the clients of a virtual server reach, and the real servers that get traffic.
+type Reachable = (Vec<usize>, Vec<String>);
 
 /// A virtual server that one or more nodes configure.
 struct SharedServer {
@@ -78,62 +73,66 @@ struct Director<'m> {
 
 /// Returns the addresses of all real servers in these configurations, as `--server` and `--expect` name them.
 pub(super) fn real_servers<'m>(models: impl Iterator<Item = &'m Model>) -> BTreeSet<SocketAddr> {
-    let titles = models.flat_map(|model| rules::titles(model).collect::<Vec<_>>());
+    let titles = models.flat_map(|model| balancer::titles(model).collect::<Vec<_>>());
     titles.flat_map(|(_, reals)| reals).filter_map(|real| real.parse().ok()).collect()
 }
 
 /// Runs the load balancers of all nodes, and returns the timeline of each virtual server.
-pub(super) fn balance(
-    models: &[Model],
-    events: &[Event],
-    Record { owners, sessions, .. }: &Record,
-    length: Time,
-) -> Vec<ServerTimeline> {
-    let mut served: Vec<Vec<Timeline>> = Vec::new();
+pub(super) fn balance(models: &[Model], events: &[Event], record: &Record, end: Time) -> Vec<VirtualServer> {
+    let Record { owners, sessions, .. } = record;
+    let mut timelines: Vec<Vec<Timeline>> = Vec::new();
     for (node, model) in models.iter().enumerate() {
-        let mut turns = vec![(Time::default(), Input::Starts)];
-        events.iter().for_each(|event| turns.extend(inputs_of(event, node)));
+        let mut inputs = vec![(Time::default(), Input::Starts)];
+        inputs.extend(events.iter().flat_map(|event| inputs_of(event, node)));
         for (address, owners) in owners.iter().filter(|_| !model.virtual_servers.is_empty()) {
-            turns.extend(owners.iter().map(|(at, who)| (*at, Input::Holds(*address, who.contains(&node)))));
+            inputs.extend(
+                owners.iter().map(|(at, nodes)| (*at, Input::Holds(*address, nodes.contains(&node)))),
+            );
         }
         let here = sessions.iter().filter(|session| session.node == node);
-        turns.extend(here.map(|session| (session.at, Input::Session(session.name.clone(), session.up))));
-        turns.sort_by_key(|(at, _)| *at);
+        inputs.extend(here.map(|session| (session.at, Input::Session(session.name.clone(), session.up))));
+        inputs.sort_by_key(|(at, _)| *at);
         let mut director = Director::new(model);
-        for (at, input) in &turns {
+        for (at, input) in &inputs {
             director.run_until(*at);
             director.apply(input);
         }
-        director.run_until(length);
-        served.push(director.timelines);
+        director.run_until(end);
+        timelines.push(director.timelines);
     }
-    let mut directed: BTreeMap<String, SharedServer> = BTreeMap::new();
+    let mut servers: BTreeMap<String, SharedServer> = BTreeMap::new();
     for (node, model) in models.iter().enumerate() {
-        for (place, (name, _)) in rules::titles(model).enumerate() {
-            let address = match model.virtual_servers.get(place).map(|server| &server.service) {
+        for (index, (name, _)) in balancer::titles(model).enumerate() {
+            let address = match model.virtual_servers.get(index).map(|server| &server.service) {
                 Some(Service::Address { address, .. }) => Some(*address),
                 _ => None,
             };
-            let one = directed.entry(name).or_insert_with(|| SharedServer { address, indices: Vec::new() });
-            one.indices.push((node, place));
+            let one = servers.entry(name).or_insert_with(|| SharedServer { address, indices: Vec::new() });
+            one.indices.push((node, index));
         }
     }
-    let all = directed.into_iter().map(|(name, SharedServer { address, indices: places })| {
-        let owners = address.and_then(|address| owners.get(&address));
-        let tables: HashMap<usize, &Timeline> =
-            places.iter().map(|(node, place)| (*node, &served[*node][*place])).collect();
-        ServerTimeline { name, changes: merge_timelines(owners, &tables) }
-    });
-    all.collect()
+    let virtual_server = |(name, server): (String, SharedServer)| {
+        let owners = server.address.and_then(|address| owners.get(&address));
+        let tables = server.indices.iter().map(|(node, index)| (*node, &timelines[*node][*index])).collect();
+        let timeline = merge_timelines(owners, &tables);
+        let spans = periods(&timeline, end).map(|(from, to, (nodes, reals))| Traffic {
+            from,
+            to,
+            directors: record.names(nodes),
+            real_servers: reals.clone(),
+        });
+        VirtualServer { name, spans: spans.collect() }
+    };
+    servers.into_iter().map(virtual_server).collect()
 }
 
 /// Returns the inputs that a scenario event causes for the load balancer of `node`, if any.
 fn inputs_of(event: &Event, node: usize) -> Vec<(Time, Input)> {
     let (begin, end) = match &event.effect {
-        Effect::Kill(whose) | Effect::Stop(whose) if *whose == node => (Input::Ends, Input::Starts),
-        Effect::Crash(whose) if *whose == node => (Input::Crashes, Input::Starts),
-        Effect::Freeze(whose) if *whose == node => (Input::Freezes, Input::Resumes),
-        Effect::Server { node: whose, real, passes } if whose.is_none_or(|whose| whose == node) => {
+        Effect::Kill(target) | Effect::Stop(target) if *target == node => (Input::Ends, Input::Starts),
+        Effect::Crash(target) if *target == node => (Input::Crashes, Input::Starts),
+        Effect::Freeze(target) if *target == node => (Input::Freezes, Input::Resumes),
+        Effect::Server { node: target, real, passes } if target.is_none_or(|target| target == node) => {
             (Input::Server(*real, *passes), Input::Server(*real, !passes))
         }
         _ => return Vec::new(),
@@ -143,34 +142,31 @@ fn inputs_of(event: &Event, node: usize) -> Vec<(Time, Input)> {
 
 /// Merges the nodes' timelines into what clients see: the IPVS tables of the nodes that hold the VIP, or of
 /// all nodes if no instance manages that address.
-fn merge_timelines(
-    owners: Option<&Owners>,
-    tables: &HashMap<usize, &Timeline>,
-) -> Vec<(Time, Vec<usize>, Vec<String>)> {
+fn merge_timelines(owners: Option<&Owners>, tables: &HashMap<usize, &Timeline>) -> Vec<(Time, Reachable)> {
     fn at<T>(list: &[(Time, T)], time: Time) -> Option<&T> {
         let after = list.partition_point(|(since, _)| *since <= time);
         after.checked_sub(1).and_then(|last| list.get(last)).map(|(_, what)| what)
     }
     let mut times: BTreeSet<_> = tables.values().flat_map(|table| table.iter().map(|(at, _)| *at)).collect();
     times.extend(owners.iter().flat_map(|owners| owners.iter().map(|(at, _)| *at)));
-    let mut turns: Vec<(Time, Vec<usize>, Vec<String>)> = Vec::new();
+    let mut merged: Vec<(Time, Reachable)> = Vec::new();
     for time in times {
         let mut nodes: Vec<usize> = match owners {
             Some(owners) => at(owners, time).cloned().unwrap_or_default(),
             None => {
-                let directs = |node: &&usize| at(tables[node], time).is_some_and(|served| !served.is_empty());
+                let directs = |node: &&usize| at(tables[node], time).is_some_and(|reals| !reals.is_empty());
                 tables.keys().filter(directs).copied().collect()
             }
         };
         nodes.sort_unstable();
         let reals = nodes.iter().filter_map(|node| at(tables.get(node)?, time)).flatten();
         let reals: BTreeSet<_> = reals.collect();
-        let reals: Vec<String> = reals.into_iter().cloned().collect();
-        if turns.last().is_none_or(|(_, before, served)| (before, served) != (&nodes, &reals)) {
-            turns.push((time, nodes, reals));
+        let reachable = (nodes, reals.into_iter().cloned().collect());
+        if merged.last().is_none_or(|(_, before)| *before != reachable) {
+            merged.push((time, reachable));
         }
     }
-    turns
+    merged
 }
 
 impl<'m> Director<'m> {
@@ -195,10 +191,10 @@ impl<'m> Director<'m> {
                 let table = std::mem::take(&mut self.table);
                 self.balancer = Some(Balancer::new(self.model, &table, self.now));
                 for address in self.held.clone() {
-                    self.dispatch(rules::Event::AddressHeld(address, true));
+                    self.dispatch(balancer::Event::AddressHeld(address, true));
                 }
                 for (name, up) in self.sessions.clone() {
-                    self.dispatch(rules::Event::Bfd(SessionUpdate { name, up, sent: self.now }));
+                    self.dispatch(balancer::Event::Bfd(SessionUpdate { name, up, sent: self.now }));
                 }
             }
             Input::Starts => {}
@@ -217,16 +213,13 @@ impl<'m> Director<'m> {
             Input::Holds(address, is_held) => {
                 let changes = if *is_held { self.held.insert(*address) } else { self.held.remove(address) };
                 if changes {
-                    self.dispatch(rules::Event::AddressHeld(*address, *is_held));
+                    self.dispatch(balancer::Event::AddressHeld(*address, *is_held));
                 }
             }
             Input::Session(name, up) => {
                 self.sessions.insert(name.clone(), *up);
-                self.dispatch(rules::Event::Bfd(SessionUpdate {
-                    name: name.clone(),
-                    up: *up,
-                    sent: self.now,
-                }));
+                let update = SessionUpdate { name: name.clone(), up: *up, sent: self.now };
+                self.dispatch(balancer::Event::Bfd(update));
             }
             Input::Server(real, answers) => {
                 self.dead.remove(real);
@@ -249,20 +242,20 @@ impl<'m> Director<'m> {
                 self.checks.remove(&check);
                 let failed = || Outcome::Failed("it does not answer".to_owned());
                 let found = if passes { Outcome::Passed { weight: None } } else { failed() };
-                self.dispatch(rules::Event::Checked(check.1, found));
+                self.dispatch(balancer::Event::Checked(check.1, found));
             } else {
-                self.dispatch(rules::Event::Due);
+                self.dispatch(balancer::Event::Due);
             }
         }
         self.now = self.now.max(end);
     }
 
-    fn dispatch(&mut self, event: rules::Event) {
+    fn dispatch(&mut self, event: balancer::Event) {
         let Some(balancer) = &mut self.balancer else { return };
-        let mut orders = Vec::new();
-        balancer.handle(self.now, event, &mut orders);
-        for order in &orders {
-            match order {
+        let mut actions = Vec::new();
+        balancer.handle(self.now, event, &mut actions);
+        for action in &actions {
+            match action {
                 Action::Check(id, probe) => {
                     let is_dead = balancer.real_server_of(*id).is_some_and(|real| self.dead.contains(&real));
                     let takes = if is_dead { check_timeout(probe) } else { CHECK_DURATION };
@@ -277,7 +270,7 @@ impl<'m> Director<'m> {
                 | Action::Mail { .. } => {}
             }
         }
-        if orders.iter().any(|order| matches!(order, Action::Change(_))) {
+        if actions.iter().any(|action| matches!(action, Action::Change(_))) {
             let receivers = balancer.receivers();
             self.record(receivers);
         }
@@ -285,9 +278,9 @@ impl<'m> Director<'m> {
 
     fn record(&mut self, receivers: Vec<Vec<String>>) {
         let at = Time(self.now.since(Instant::ZERO + START_TIME));
-        for (served, now) in self.timelines.iter_mut().zip(receivers) {
-            if served.last().is_none_or(|(_, before)| *before != now) {
-                served.push((at, now));
+        for (timeline, now) in self.timelines.iter_mut().zip(receivers) {
+            if timeline.last().is_none_or(|(_, before)| *before != now) {
+                timeline.push((at, now));
             }
         }
     }

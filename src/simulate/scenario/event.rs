@@ -100,7 +100,7 @@ impl Event {
         let at = Time::parse(at)?;
         let duration = duration.map(Time::parse).transpose()?;
         let node = |name: &str| number_of(name, nodes);
-        let what = match kind {
+        let effect = match kind {
             Kind::Kill => Effect::Kill(node(target)?),
             Kind::Crash => Effect::Crash(node(target)?),
             Kind::Stop => Effect::Stop(node(target)?),
@@ -127,7 +127,7 @@ impl Event {
                 Effect::Server { node, real, passes: passes(result)? }
             }
         };
-        Ok(Self { effect: what, at, until: duration.map(|span| Time(at.0 + span.0)) })
+        Ok(Self { effect, at, until: duration.map(|span| Time(at.0 + span.0)) })
     }
 }
 
@@ -150,9 +150,8 @@ fn is_up(state: &str) -> Result<bool, ArgumentError> {
 /// Returns the number of the node with this name. The error suggests a similar name.
 pub(super) fn number_of(name: &str, nodes: &[String]) -> Result<usize, ArgumentError> {
     nodes.iter().position(|node| node == name).ok_or_else(|| {
-        let suggestion = nearest(name, nodes.iter().map(String::as_str)).map(str::to_owned);
         let name = name.to_owned();
-        match suggestion {
+        match nearest(&name, nodes.iter().map(String::as_str)).map(str::to_owned) {
             Some(suggestion) => ArgumentError::MisspeltNode { name, suggestion },
             None => ArgumentError::UnknownNode { name, nodes: nodes.to_vec() },
         }
@@ -161,9 +160,9 @@ pub(super) fn number_of(name: &str, nodes: &[String]) -> Result<usize, ArgumentE
 
 /// Parses `NODE-NODE`, where the node names may contain hyphens themselves.
 fn parse_pair(argument: &str, nodes: &[String]) -> Result<(usize, usize), ArgumentError> {
-    let known = |name: &str| nodes.iter().position(|node| node == name);
+    let find = |name: &str| nodes.iter().position(|node| node == name);
     let splits = argument.match_indices('-').map(|(at, _)| (&argument[..at], &argument[at + 1..]));
-    match splits.clone().find_map(|(one, other)| Some((known(one)?, known(other)?))) {
+    match splits.clone().find_map(|(one, other)| Some((find(one)?, find(other)?))) {
         Some((one, other)) if one == other => Err(ArgumentError::SameNode),
         Some(pair) => Ok(pair),
         None => match splits.clone().next() {

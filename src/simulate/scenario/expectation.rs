@@ -9,7 +9,6 @@ use vrrpd_model::text::nearest;
 use super::balance::real_servers;
 use super::error::ArgumentError;
 use super::event::number_of;
-use super::record::Condition;
 use super::report::{Change, ExpectationResult, Report, Traffic, VirtualServer};
 use super::time::Time;
 
@@ -53,34 +52,36 @@ enum Expected {
 impl Expectation {
     /// Parses an expectation for a scenario with these node names, configurations and length.
     pub(super) fn parse<'m>(
-        words: &str,
+        argument: &str,
         nodes: &[String],
         models: impl Iterator<Item = &'m Model> + Clone,
         length: Time,
     ) -> Result<Self, ArgumentError> {
-        let known = real_servers(models.clone());
+        let reals = real_servers(models.clone());
         let mut names: Vec<&str> =
             models.flat_map(|model| &model.instances).map(|instance| instance.name.as_str()).collect();
         names.sort_unstable();
         names.dedup();
         // Instance names may contain dots, so the longest match wins.
-        let named =
-            names.iter().filter(|name| words.starts_with(&format!("{name}."))).max_by_key(|name| name.len());
-        let rest = named.map_or(words, |name| &words[name.len() + 1..]);
+        let named = names
+            .iter()
+            .filter(|name| argument.starts_with(&format!("{name}.")))
+            .max_by_key(|name| name.len());
+        let rest = named.map_or(argument, |name| &argument[name.len() + 1..]);
         let within_length =
             |at: Time| if at > length { Err(ArgumentError::AfterEnd(length)) } else { Ok(at) };
         let what = match (rest, rest.split_once('<'), rest.split_once('=')) {
             ("one-owner", ..) => Expected::OneOwner,
             (_, Some(("unserved", span)), _) => Expected::Unserved(Time::parse(span)?),
-            (_, Some(("no-server", _)), _) if known.is_empty() => return Err(ArgumentError::NoVirtualServer),
+            (_, Some(("no-server", _)), _) if reals.is_empty() => return Err(ArgumentError::NoVirtualServer),
             (_, Some(("no-server", span)), _) => Expected::NoServer(Time::parse(span)?),
             (_, _, Some(("traffic", value))) => {
                 let malformed = || ArgumentError::syntax("traffic=ADDRESS:PORT@TIME");
                 let (real, at) = value.rsplit_once('@').ok_or_else(malformed)?;
                 let real = real.parse().map_err(|_| malformed())?;
                 let at = within_length(Time::parse(at)?)?;
-                if !known.contains(&real) {
-                    return Err(ArgumentError::unknown_real_server(real, &known));
+                if !reals.contains(&real) {
+                    return Err(ArgumentError::unknown_real_server(real, &reals));
                 }
                 Expected::Traffic { real, at }
             }
@@ -105,33 +106,27 @@ impl Expectation {
                 });
             }
         };
-        Ok(Self { text: words.to_owned(), instance: named.map(|name| (*name).to_owned()), what })
+        Ok(Self { text: argument.to_owned(), instance: named.map(|name| (*name).to_owned()), what })
     }
 
     /// Evaluates the expectation against the results of a scenario.
     pub(super) fn evaluate(&self, report: &Report) -> ExpectationResult {
         let Report { changes, addresses, virtual_servers: servers, .. } = report;
-        let is_meant = |name: &str| self.instance.as_deref().is_none_or(|meant| meant == name);
-        let meant = || addresses.iter().filter(|address| is_meant(&address.instance));
+        let is_selected = |name: &str| self.instance.as_deref().is_none_or(|selected| selected == name);
+        let selected = || addresses.iter().filter(|address| is_selected(&address.instance));
         let (met, found) = match &self.what {
             Expected::OneOwner => {
-                let spans = || meant().flat_map(|one| one.spans.iter().map(move |span| (one, span)));
+                let spans = || selected().flat_map(|one| one.spans.iter().map(move |span| (one, span)));
                 let twice = spans().filter(|(_, span)| span.owners.len() > 1 && span.length() > HANDOVER);
                 match twice.max_by_key(|(_, span)| span.length()) {
                     Some((address, span)) => {
-                        let owners = span.owners.join(" and ");
-                        let text = format!(
-                            "{owners} had {} for {} from {}",
-                            address.address,
-                            span.length(),
-                            span.from
-                        );
-                        (false, text)
+                        let (owners, length) = (span.owners.join(" and "), span.length());
+                        (false, format!("{owners} had {} for {length} from {}", address.address, span.from))
                     }
                     None => (true, "never two at once".to_owned()),
                 }
             }
-            Expected::Unserved(limit) => match meant()
+            Expected::Unserved(limit) => match selected()
                 .map(|one| (one.longest_gap(), one))
                 .max_by_key(|(gap, _)| *gap)
             {
@@ -164,10 +159,9 @@ impl Expectation {
             }
             Expected::State { state, node, at } => {
                 let before = |change: &&Change| {
-                    change.node_number == *node && is_meant(&change.instance) && change.at <= *at
+                    change.node_number == *node && is_selected(&change.instance) && change.at <= *at
                 };
-                let found =
-                    changes.iter().rev().find(before).map_or(Condition::Off.name(), |change| change.state);
+                let found = changes.iter().rev().find(before).map_or("off", |change| change.state);
                 (found == state, format!("it is {found}"))
             }
         };

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
@@ -10,57 +9,21 @@ use vrrpd_proto::engine::Action;
 use vrrpd_proto::notify::command_lines;
 use vrrpd_proto::vrrp::{self, NoticeKind, State, Subject};
 
-use super::time::Time;
+use super::report::{Change, NotifyCall, Span};
+use super::time::{Time, periods};
 use crate::lan::{Cause, Host, HostState, Observer, Step};
 
 /// Maximum number of state changes and of notify scripts that are recorded. Further ones are only counted.
 const MAX_ENTRIES: usize = 100_000;
 
-/// The VRRP state of an instance, or the reason why its node is not running.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Condition {
-    Running(State),
-    /// The node is powered off.
-    Off,
-    /// The daemon is dead, and its addresses are still in the kernel.
-    Crashed,
-    /// The node is suspended.
-    Frozen,
-    Stopped,
-}
-
-impl Condition {
-    /// Returns the name of the state in the JSON report.
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::Running(State::Init) => "init",
-            Self::Running(State::Backup) => "backup",
-            Self::Running(State::Master) => "master",
-            Self::Running(State::Fault) => "fault",
-            Self::Off => "off",
-            Self::Crashed => "crashed",
-            Self::Frozen => "frozen",
-            Self::Stopped => "stopped",
-        }
+/// Returns the name of a VRRP state in the JSON report.
+fn state_name(state: State) -> &'static str {
+    match state {
+        State::Init => "init",
+        State::Backup => "backup",
+        State::Master => "master",
+        State::Fault => "fault",
     }
-}
-
-/// A state change of an instance on one node, which includes the node stopping or crashing.
-#[derive(Clone, Debug)]
-pub(super) struct Change {
-    pub(super) at: Time,
-    pub(super) node: usize,
-    pub(super) instance: Arc<str>,
-    pub(super) condition: Condition,
-    pub(super) reason: String,
-}
-
-/// A notify script that a real node would run at this point of the simulation.
-#[derive(Clone, Debug)]
-pub(super) struct Hook {
-    pub(super) at: Time,
-    pub(super) node: usize,
-    pub(super) command: Vec<String>,
 }
 
 /// A reported state of a BFD session.
@@ -79,10 +42,13 @@ pub(super) type Owners = Vec<(Time, Vec<usize>)>;
 #[derive(Debug, Default)]
 pub(super) struct Record {
     /// Start of the scenario on the simulation clock.
-    began: Duration,
-    last: HashMap<(usize, Arc<str>), Condition>,
+    start: Duration,
+    /// The name of each node.
+    nodes: Vec<String>,
+    /// The last recorded state of each instance, by node number and instance name.
+    last: HashMap<(usize, String), &'static str>,
     pub(super) changes: Vec<Change>,
-    pub(super) hooks: Vec<Hook>,
+    pub(super) notify_calls: Vec<NotifyCall>,
     pub(super) owners: BTreeMap<IpAddr, Owners>,
     pub(super) sessions: Vec<SessionState>,
     /// Number of state changes and notify scripts beyond [`MAX_ENTRIES`].
@@ -90,45 +56,49 @@ pub(super) struct Record {
 }
 
 impl Record {
-    /// Creates a record that tracks `addresses`, for a scenario that starts at `began`.
-    pub(super) fn new(began: Instant, addresses: impl Iterator<Item = IpAddr>) -> Self {
+    /// Creates a record that tracks `addresses`, for a scenario that starts at `start`.
+    pub(super) fn new(start: Instant, nodes: Vec<String>, addresses: impl Iterator<Item = IpAddr>) -> Self {
         let owners = addresses.map(|address| (address, Owners::new())).collect();
-        Self { began: began.since(Instant::ZERO), owners, ..Self::default() }
+        Self { start: start.since(Instant::ZERO), nodes, owners, ..Self::default() }
     }
 
     pub(super) fn time(&self, at: Instant) -> Time {
-        Time(at.since(Instant::ZERO).saturating_sub(self.began))
+        Time(at.since(Instant::ZERO).saturating_sub(self.start))
     }
 
-    fn record_change(
-        &mut self,
-        at: Instant,
-        node: usize,
-        instance: &Arc<str>,
-        condition: Condition,
-        why: String,
-    ) {
-        if self.last.insert((node, instance.clone()), condition) == Some(condition) {
+    /// Returns the names of the nodes with these numbers.
+    pub(super) fn names(&self, nodes: &[usize]) -> Vec<String> {
+        nodes.iter().map(|node| self.nodes[*node].clone()).collect()
+    }
+
+    /// Returns the periods during which the same nodes held a VIP, for a scenario that ends at `end`.
+    pub(super) fn spans(&self, address: IpAddr, end: Time) -> Vec<Span> {
+        let periods = periods(self.owners.get(&address).map_or(&[], Vec::as_slice), end);
+        periods.map(|(from, to, owners)| Span { from, to, owners: self.names(owners) }).collect()
+    }
+
+    fn record_change(&mut self, at: Instant, number: usize, name: &str, state: &'static str, reason: String) {
+        if self.last.insert((number, name.to_owned()), state) == Some(state) {
             return;
         }
         if self.changes.len() >= MAX_ENTRIES {
             self.omitted += 1;
             return;
         }
-        let (at, instance) = (self.time(at), instance.clone());
-        self.changes.push(Change { at, node, instance, condition, reason: why });
+        let (at, node, instance) = (self.time(at), self.nodes[number].clone(), name.to_owned());
+        self.changes.push(Change { at, node, node_number: number, instance, state, reason });
     }
 
     fn record_owners(&mut self, at: Instant, address: IpAddr, hosts: &[Host]) {
         let at = self.time(at);
         let Some(owners) = self.owners.get_mut(&address) else { return };
-        let has_it = |(_, host): &(usize, &Host)| {
+        let holds = |(_, host): &(usize, &Host)| {
             // A suspended node does not answer for its addresses.
-            let answers =
+            let is_up =
                 matches!(host.state(), HostState::Running | HostState::Paused | HostState::WorkerDead);
-            answers && host.holds_since(address).is_some()
+            is_up && host.holds_since(address).is_some()
         };
-        let now: Vec<usize> = hosts.iter().enumerate().filter(has_it).map(|(node, _)| node).collect();
+        let now: Vec<usize> = hosts.iter().enumerate().filter(holds).map(|(node, _)| node).collect();
         if owners.last().is_none_or(|(_, before)| *before != now) {
             owners.push((at, now));
         }
@@ -146,27 +116,21 @@ impl Record {
     pub(super) fn sample(&mut self, at: Instant, hosts: &[Host]) {
         self.sample_addresses(at, hosts);
         for (node, host) in hosts.iter().enumerate() {
-            let condition = match host.state() {
-                HostState::Running | HostState::Paused => None,
-                HostState::Off => Some(Condition::Off),
-                HostState::WorkerDead => Some(Condition::Crashed),
-                HostState::Suspended => Some(Condition::Frozen),
-                HostState::Stopped => Some(Condition::Stopped),
-            };
-            let states: Vec<(Arc<str>, Condition)> = match (condition, host.engine()) {
-                (None, Some(engine)) => {
-                    let of = |one: &vrrp::Instance| {
-                        (one.settings().name.as_str().into(), Condition::Running(one.state()))
-                    };
-                    engine.instances().map(of).collect()
+            let state = match (host.state(), host.engine()) {
+                (HostState::Running | HostState::Paused, Some(engine)) => {
+                    for instance in engine.instances() {
+                        let state = state_name(instance.state());
+                        self.record_change(at, node, &instance.settings().name, state, String::new());
+                    }
+                    continue;
                 }
-                (condition, _) => {
-                    let condition = condition.unwrap_or(Condition::Off);
-                    host.model().instances.iter().map(|one| (one.name.as_str().into(), condition)).collect()
-                }
+                (HostState::Running | HostState::Paused | HostState::Off, _) => "off",
+                (HostState::WorkerDead, _) => "crashed",
+                (HostState::Suspended, _) => "frozen",
+                (HostState::Stopped, _) => "stopped",
             };
-            for (instance, condition) in states {
-                self.record_change(at, node, &instance, condition, String::new());
+            for instance in &host.model().instances {
+                self.record_change(at, node, &instance.name, state, String::new());
             }
         }
     }
@@ -185,15 +149,15 @@ impl Observer for Record {
             if let (NoticeKind::Entered(state), Subject::Instance(_)) = (notice.kind, notice.subject) {
                 let detail = notice.reason.to_string();
                 let why = if detail.is_empty() { notice.reason.code().replace('_', " ") } else { detail };
-                self.record_change(step.at, step.host, &notice.name, Condition::Running(state), why);
+                self.record_change(step.at, step.host, &notice.name, state_name(state), why);
             }
-            for words in command_lines(notice) {
-                if self.hooks.len() >= MAX_ENTRIES {
+            for command in command_lines(notice) {
+                if self.notify_calls.len() >= MAX_ENTRIES {
                     self.omitted += 1;
                     continue;
                 }
-                let at = self.time(step.at);
-                self.hooks.push(Hook { at, node: step.host, command: words });
+                let (at, node) = (self.time(step.at), self.nodes[step.host].clone());
+                self.notify_calls.push(NotifyCall { at, node, command });
             }
         }
         for address in step.added.iter().chain(step.removed) {

@@ -1,25 +1,21 @@
 //! The result of a scenario. Its serde form is the JSON output of `vrrpd --simulate`.
-
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use serde::Serialize;
-
-use super::balance::ServerTimeline;
-use super::record::{Owners, Record};
 use super::time::Time;
+use serde::Serialize;
 
 /// The result of a scenario. Within JSON schema 1, fields are only added. Times are seconds since the nodes
 /// started.
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
-    schema: u8,
+    pub(super) schema: u8,
     /// Length of the scenario.
     pub(super) seconds: Time,
     pub(super) nodes: Vec<String>,
     pub(super) events: Vec<Event>,
     pub(super) changes: Vec<Change>,
-    pub(super) hooks: Vec<Hook>,
+    #[serde(rename = "hooks")]
+    pub(super) notify_calls: Vec<NotifyCall>,
     pub(super) addresses: Vec<Address>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) virtual_servers: Vec<VirtualServer>,
@@ -28,7 +24,7 @@ pub struct Report {
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) left_out: usize,
     /// Always empty. Schema 1 has this field for features that the simulation ignores.
-    notes: [String; 0],
+    pub(super) notes: [String; 0],
 }
 
 /// An injected event, with its description.
@@ -53,7 +49,7 @@ pub(super) struct Change {
 
 /// A notify script that a real node would run at this point of the simulation.
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct Hook {
+pub(super) struct NotifyCall {
     pub(super) at: Time,
     pub(super) node: String,
     pub(super) command: Vec<String>,
@@ -113,75 +109,19 @@ impl Span {
 impl Address {
     /// Returns the longest outage after the VIP was first held, or `None` if no node ever held it.
     pub(super) fn longest_gap(&self) -> Option<Time> {
-        let served = self.spans.iter().skip_while(|span| span.owners.is_empty());
-        let mut served = served.peekable();
-        served.peek()?;
-        Some(served.filter(|span| span.owners.is_empty()).map(Span::length).max().unwrap_or_default())
+        let first_held = self.spans.iter().position(|span| !span.owners.is_empty())?;
+        Some(
+            self.spans[first_held..]
+                .iter()
+                .filter(|span| span.owners.is_empty())
+                .map(Span::length)
+                .max()
+                .unwrap_or_default(),
+        )
     }
 }
 
 impl Report {
-    /// Builds the report of a finished run, without the results of its expectations.
-    pub(super) fn new(
-        nodes: Vec<String>,
-        seconds: Time,
-        events: Vec<(Time, String)>,
-        addresses: &BTreeSet<(IpAddr, String)>,
-        record: Record,
-        balanced: Vec<ServerTimeline>,
-    ) -> Self {
-        let name = |node: usize| nodes[node].clone();
-        let changes = record.changes.into_iter().map(|change| Change {
-            at: change.at,
-            node: name(change.node),
-            node_number: change.node,
-            instance: change.instance.to_string(),
-            state: change.condition.name(),
-            reason: change.reason,
-        });
-        let hook =
-            |hook: super::record::Hook| Hook { at: hook.at, node: name(hook.node), command: hook.command };
-        let hooks = record.hooks.into_iter().map(hook).collect();
-        let spans = |owners: &Owners| {
-            let ends = owners.iter().skip(1).map(|(at, _)| *at).chain([seconds]);
-            let spans = owners.iter().zip(ends).map(|((from, owners), to)| Span {
-                from: *from,
-                to,
-                owners: owners.iter().map(|node| name(*node)).collect(),
-            });
-            spans.filter(|span| span.from < span.to).collect()
-        };
-        let addresses = addresses.iter().filter_map(|(address, instance)| {
-            let spans = spans(record.owners.get(address)?);
-            Some(Address { address: *address, instance: instance.clone(), spans })
-        });
-        let (changes, addresses): (Vec<_>, Vec<_>) = (changes.collect(), addresses.collect());
-        let traffic =
-            |ServerTimeline { name: server, changes: turns }| {
-                let ends: Vec<Time> = turns.iter().skip(1).map(|(at, ..)| *at).chain([seconds]).collect();
-                let spans = turns.into_iter().zip(ends).map(|((from, directors, real_servers), to)| {
-                    Traffic { from, to, directors: directors.into_iter().map(name).collect(), real_servers }
-                });
-                VirtualServer { name: server, spans: spans.filter(|span| span.from < span.to).collect() }
-            };
-        let virtual_servers: Vec<_> = balanced.into_iter().map(traffic).collect();
-        let events = events.into_iter().map(|(at, what)| Event { at, what }).collect();
-        let left_out = record.omitted;
-        Self {
-            schema: 1,
-            seconds,
-            nodes,
-            events,
-            changes,
-            hooks,
-            addresses,
-            virtual_servers,
-            expectations: Vec::new(),
-            left_out,
-            notes: [],
-        }
-    }
-
     /// Whether all expectations are met.
     pub fn is_met(&self) -> bool {
         self.expectations.iter().all(|one| one.met)

@@ -1,7 +1,6 @@
 //! Runs a scenario: starts all nodes together, applies the events at their times, and builds the report.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd_model::config::Model;
@@ -12,9 +11,9 @@ use super::error::{ArgumentError, Error};
 use super::event::{Effect, Event, Kind};
 use super::expectation::Expectation;
 use super::record::Record;
-use super::report::Report;
+use super::report::{self, Address, Report};
 use super::time::Time;
-use crate::lan::{Host, HostState, Interface, Lan, wire};
+use crate::lan::{self, Host, HostState, Interface, Lan, wire};
 
 /// How long a scenario continues after its last event, unless `--for` sets its length.
 const DEFAULT_TAIL: Duration = Duration::from_secs(60);
@@ -64,81 +63,87 @@ impl Transition<'_> {
 /// An argument cannot be parsed, or names something that does not exist in the configurations.
 pub fn run_scenario(nodes: Vec<Node>, plan: &Plan) -> Result<Report, Error> {
     let names: Vec<String> = nodes.iter().map(|node| node.name.clone()).collect();
-    let event = |(kind, words): &(Kind, String)| {
-        Event::parse(*kind, words, &names).map_err(|error| error.in_option(kind.option(), words))
+    let event = |(kind, argument): &(Kind, String)| {
+        Event::parse(*kind, argument, &names).map_err(|error| error.in_option(kind.option(), argument))
     };
     let events: Vec<Event> = plan.events.iter().map(event).collect::<Result<_, _>>()?;
-    let turns = transitions(&events, &plan.events);
-    let last = turns.last().map(|turn| turn.at).unwrap_or_default();
+    let transitions = schedule(&events, &plan.events);
+    let last = transitions.last().map(|change| change.at).unwrap_or_default();
     let length = match &plan.length {
-        Some(words) => Time::parse(words).map_err(Error::Length)?,
+        Some(argument) => Time::parse(argument).map_err(Error::Length)?,
         None => Time(last.0 + DEFAULT_TAIL),
     };
-    if let Some(late) = turns.iter().find(|turn| turn.at > length) {
+    if let Some(late) = transitions.iter().find(|change| change.at > length) {
         return Err(late.error(ArgumentError::AfterEnd(length)));
     }
     let models = || nodes.iter().map(|node| &node.model);
-    let expectation = |words: &String| {
-        Expectation::parse(words, &names, models(), length)
-            .map_err(|error| error.in_option("--expect", words))
+    let expectation = |argument: &String| {
+        Expectation::parse(argument, &names, models(), length)
+            .map_err(|error| error.in_option("--expect", argument))
     };
     let expectations: Vec<Expectation> =
         plan.expectations.iter().map(expectation).collect::<Result<_, _>>()?;
-    let known = real_servers(models());
-    for (event, (kind, words)) in events.iter().zip(&plan.events) {
+    let reals = real_servers(models());
+    for (event, (kind, argument)) in events.iter().zip(&plan.events) {
         if let Effect::Server { real, .. } = &event.effect
-            && !known.contains(real)
+            && !reals.contains(real)
         {
-            return Err(ArgumentError::unknown_real_server(*real, &known).in_option(kind.option(), words));
+            return Err(ArgumentError::unknown_real_server(*real, &reals).in_option(kind.option(), argument));
         }
     }
     let models_with_servers: Vec<Model> =
-        if known.is_empty() { Vec::new() } else { models().cloned().collect() };
-    let addresses: BTreeSet<_> = models().flat_map(vips).collect();
+        if reals.is_empty() { Vec::new() } else { models().cloned().collect() };
+    let mut addresses = BTreeSet::new();
+    for instance in models().flat_map(|model| &model.instances) {
+        addresses.extend(instance.all_addresses().map(|vip| (vip.prefix.address(), instance.name.clone())));
+    }
 
     let machines = wire(nodes.into_iter().map(|node| node.model))?;
     let interfaces: Vec<Vec<Interface>> = machines.iter().map(|machine| machine.interfaces.clone()).collect();
     let mut lan = Lan::new(machines, SEED, Record::default())?;
-    let began = lan.now();
-    lan.observer = Record::new(began, addresses.iter().map(|(address, _)| *address));
+    let start = lan.now();
+    lan.observer = Record::new(start, names.clone(), addresses.iter().map(|(address, _)| *address));
     sample(&mut lan, Record::sample_addresses);
     for node in 0..names.len() {
         lan.start(node)?;
     }
-    let mut happened = Vec::new();
-    for turn in &turns {
-        lan.run_until(began + turn.at.0);
-        let effect = apply(&mut lan, turn, &interfaces).map_err(|reason| turn.error(reason))?;
-        happened.push((turn.at, describe(turn, &names) + &effect));
+    let mut applied = Vec::new();
+    for change in &transitions {
+        lan.run_until(start + change.at.0);
+        let effect = apply(&mut lan, change, &interfaces).map_err(|reason| change.error(reason))?;
+        applied.push(report::Event { at: change.at, what: describe(change, &names) + &effect });
         sample(&mut lan, Record::sample);
     }
-    lan.run_until(began + length.0);
-    let balanced = balance(&models_with_servers, &events, &lan.observer, length);
-    let mut report = Report::new(names, length, happened, &addresses, lan.observer, balanced);
+    lan.run_until(start + length.0);
+    let record = lan.observer;
+    let address = |(address, instance)| Address { address, instance, spans: record.spans(address, length) };
+    let mut report = Report {
+        schema: 1,
+        seconds: length,
+        nodes: names,
+        events: applied,
+        addresses: addresses.into_iter().map(address).collect(),
+        virtual_servers: balance(&models_with_servers, &events, &record, length),
+        changes: record.changes,
+        notify_calls: record.notify_calls,
+        expectations: Vec::new(),
+        left_out: record.omitted,
+        notes: [],
+    };
     report.expectations = expectations.iter().map(|expectation| expectation.evaluate(&report)).collect();
     Ok(report)
 }
 
 /// Returns the beginnings and ends of all events, sorted by time.
-fn transitions<'e>(events: &'e [Event], words: &'e [(Kind, String)]) -> Vec<Transition<'e>> {
-    let both = |(event, words): (&'e Event, &'e (Kind, String))| {
-        let begin = Transition { at: event.at, event, option: words, is_over: false };
-        let end = event.until.map(|at| Transition { at, event, option: words, is_over: true });
+fn schedule<'e>(events: &'e [Event], argument: &'e [(Kind, String)]) -> Vec<Transition<'e>> {
+    let both = |(event, argument): (&'e Event, &'e (Kind, String))| {
+        let begin = Transition { at: event.at, event, option: argument, is_over: false };
+        let end = event.until.map(|at| Transition { at, event, option: argument, is_over: true });
         [Some(begin), end].into_iter().flatten()
     };
-    let mut turns: Vec<Transition<'_>> = events.iter().zip(words).flat_map(both).collect();
-    turns.sort_by_key(|turn| turn.at);
-    turns
-}
-
-fn vips(model: &Model) -> impl Iterator<Item = (IpAddr, String)> {
-    let of = |instance: &std::sync::Arc<vrrpd_model::config::VrrpInstance>| {
-        let name = instance.name.clone();
-        let addresses: Vec<IpAddr> =
-            instance.all_addresses().map(|address| address.prefix.address()).collect();
-        addresses.into_iter().map(move |address| (address, name.clone()))
-    };
-    model.instances.iter().flat_map(of)
+    let mut transitions: Vec<Transition<'_>> = events.iter().zip(argument).flat_map(both).collect();
+    transitions.sort_by_key(|change| change.at);
+    transitions
 }
 
 fn sample(lan: &mut Lan<Record>, how: impl FnOnce(&mut Record, Instant, &[Host])) {
@@ -152,10 +157,10 @@ fn sample(lan: &mut Lan<Record>, how: impl FnOnce(&mut Record, Instant, &[Host])
 /// the event had no effect, else an empty string.
 fn apply(
     lan: &mut Lan<Record>,
-    turn: &Transition<'_>,
+    change: &Transition<'_>,
     interfaces: &[Vec<Interface>],
 ) -> Result<String, ArgumentError> {
-    let done = match (&turn.event.effect, turn.is_over) {
+    let done = match (&change.event.effect, change.is_over) {
         (Effect::Kill(node), false) => lan.crash(*node),
         (Effect::Crash(node), false) => lan.kill_daemon(*node),
         (Effect::Stop(node), false) => lan.stop(*node),
@@ -186,17 +191,17 @@ fn apply(
     match done {
         Ok(()) => Ok(String::new()),
         // An event that the node's state makes redundant is reported, and is not an error.
-        Err(crate::lan::Error::WrongState(_, life)) => {
-            Ok(format!(", which changes nothing: it {} already", describe_state(life)))
+        Err(lan::Error::WrongState(_, state)) => {
+            Ok(format!(", which changes nothing: it {} already", describe_state(state)))
         }
-        Err(crate::lan::Error::NoCheck(_, name)) => Err(ArgumentError::UnknownScript(name)),
-        Err(crate::lan::Error::NoSession(_, name)) => Err(ArgumentError::UnknownSession(name)),
+        Err(lan::Error::NoCheck(_, name)) => Err(ArgumentError::UnknownScript(name)),
+        Err(lan::Error::NoSession(_, name)) => Err(ArgumentError::UnknownSession(name)),
         Err(other) => Err(ArgumentError::Lan(other)),
     }
 }
 
-fn describe_state(life: HostState) -> &'static str {
-    match life {
+fn describe_state(state: HostState) -> &'static str {
+    match state {
         HostState::Off => "has no power",
         HostState::Running => "runs",
         HostState::Paused | HostState::Suspended => "stands still",
@@ -206,12 +211,12 @@ fn describe_state(life: HostState) -> &'static str {
 }
 
 fn shared_segments(one: &[Interface], other: &[Interface]) -> BTreeSet<usize> {
-    let there: BTreeSet<_> = other.iter().map(|interface| interface.segment).collect();
-    one.iter().map(|interface| interface.segment).filter(|segment| there.contains(segment)).collect()
+    let remote: BTreeSet<_> = other.iter().map(|interface| interface.segment).collect();
+    one.iter().map(|interface| interface.segment).filter(|segment| remote.contains(segment)).collect()
 }
 
-fn describe(turn: &Transition<'_>, names: &[String]) -> String {
-    match (&turn.event.effect, turn.is_over) {
+fn describe(change: &Transition<'_>, names: &[String]) -> String {
+    match (&change.event.effect, change.is_over) {
         (Effect::Kill(node), false) => format!("{} loses power", names[*node]),
         (Effect::Crash(node), false) => format!("the daemon of {} dies", names[*node]),
         (Effect::Stop(node), false) => format!("{} is stopped", names[*node]),

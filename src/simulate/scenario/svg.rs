@@ -5,14 +5,14 @@ use std::fmt::Write;
 
 use vrrpd_model::text::visible;
 
-use super::report::{Address, Report, VirtualServer};
+use super::report::{Address, Change, Report, VirtualServer};
 use super::time::Time;
 
 /// Maximum number of timeline rows in the SVG image.
-const MAX_LANES: usize = 400;
+const MAX_ROWS: usize = 400;
 const LEFT: f64 = 190.0;
 const WIDTH: f64 = 900.0;
-const LANE: f64 = 20.0;
+const ROW_HEIGHT: f64 = 20.0;
 const TOP: f64 = 60.0;
 /// Approximate width of one character in the small font.
 const CHAR_WIDTH: f64 = 5.2;
@@ -27,13 +27,13 @@ struct Picture<'r> {
     report: &'r Report,
     svg: String,
     y: f64,
-    lanes: usize,
+    rows: usize,
 }
 
 impl Report {
     /// Renders the report as an SVG timeline, with one row for each node and each VIP.
     pub fn svg(&self) -> String {
-        let mut picture = Picture { report: self, svg: String::new(), y: TOP, lanes: 0 };
+        let mut picture = Picture { report: self, svg: String::new(), y: TOP, rows: 0 };
         let mut instances: Vec<&str> = Vec::new();
         for change in &self.changes {
             if !instances.contains(&change.instance.as_str()) {
@@ -43,7 +43,9 @@ impl Report {
         for instance in instances {
             picture.instance(instance);
         }
-        self.virtual_servers.iter().for_each(|server| picture.virtual_server(server));
+        for server in &self.virtual_servers {
+            picture.virtual_server(server);
+        }
         picture.finish()
     }
 }
@@ -70,14 +72,14 @@ impl Picture<'_> {
         let _ = writeln!(
             self.svg,
             r#"<rect x="{x:.1}" y="{y:.1}" width="{width:.1}" height="{:.1}" class="{class}"><title>{}: {from} to {to}</title></rect>"#,
-            LANE - 4.0,
+            ROW_HEIGHT - 4.0,
             escaped(what)
         );
     }
 
-    fn lane(&mut self, label: &str) -> bool {
-        self.lanes += 1;
-        if self.lanes > MAX_LANES {
+    fn begin_row(&mut self, label: &str) -> bool {
+        self.rows += 1;
+        if self.rows > MAX_ROWS {
             return false;
         }
         self.text(12.0, self.y + 12.0, "label", label);
@@ -85,34 +87,33 @@ impl Picture<'_> {
     }
 
     fn instance(&mut self, instance: &str) {
-        if self.lanes >= MAX_LANES {
+        if self.rows >= MAX_ROWS {
             return;
         }
         self.text(4.0, self.y + 12.0, "title", instance);
-        self.y += LANE;
+        self.y += ROW_HEIGHT;
         let report = self.report;
         for (number, node) in report.nodes.iter().enumerate() {
-            let is_its =
-                |change: &&super::report::Change| change.node_number == number && change.instance == instance;
-            let changes: Vec<_> = report.changes.iter().filter(is_its).collect();
-            if changes.is_empty() || !self.lane(node) {
+            let matches = |change: &&Change| change.node_number == number && change.instance == instance;
+            let changes: Vec<_> = report.changes.iter().filter(matches).collect();
+            if changes.is_empty() || !self.begin_row(node) {
                 continue;
             }
             let ends = changes.iter().skip(1).map(|change| change.at).chain([report.seconds]);
             for (change, end) in changes.iter().zip(ends) {
                 self.segment(change.at, end, change.state, &format!("{node} is {}", change.state));
             }
-            self.y += LANE;
+            self.y += ROW_HEIGHT;
         }
         for address in report.addresses.iter().filter(|address| address.instance == instance) {
             self.address(address);
         }
-        self.y += LANE / 2.0;
+        self.y += ROW_HEIGHT / 2.0;
     }
 
     /// Draws the timeline row of a virtual server, which shows whether clients reach a real server.
     fn virtual_server(&mut self, server: &VirtualServer) {
-        if !self.lane(&server.name) {
+        if !self.begin_row(&server.name) {
             return;
         }
         for span in &server.spans {
@@ -123,22 +124,22 @@ impl Picture<'_> {
             };
             self.segment(span.from, span.to, class, &what);
         }
-        self.y += LANE;
+        self.y += ROW_HEIGHT;
     }
 
     fn address(&mut self, address: &Address) {
-        if !self.lane(&address.address.to_string()) {
+        if !self.begin_row(&address.address.to_string()) {
             return;
         }
         for span in &address.spans {
-            let (class, who) = match &span.owners[..] {
+            let (class, what) = match &span.owners[..] {
                 [] => ("nobody", "nobody has it".to_owned()),
                 [only] => ("one", format!("{only} has it")),
                 several => ("two", format!("{} have it at once", several.join(" and "))),
             };
-            self.segment(span.from, span.to, class, &who);
+            self.segment(span.from, span.to, class, &what);
         }
-        self.y += LANE;
+        self.y += ROW_HEIGHT;
     }
 
     fn finish(mut self) -> String {
@@ -157,12 +158,8 @@ impl Picture<'_> {
                 r#"<line x1="{x:.1}" x2="{x:.1}" y1="{:.1}" y2="{bottom:.1}" class="axis"/>"#,
                 TOP - 6.0
             );
-            self.text(
-                x - 8.0,
-                bottom + 12.0,
-                "small",
-                &format!("{} s", (at.seconds() * 10.0).round() / 10.0),
-            );
+            let seconds = (at.seconds() * 10.0).round() / 10.0;
+            self.text(x - 8.0, bottom + 12.0, "small", &format!("{seconds} s"));
         }
         self.svg.push_str(&body);
         let report = self.report;
@@ -195,8 +192,8 @@ impl Picture<'_> {
             ("two", "two serve at once"),
             ("off", "off"),
         ];
-        for (place, (class, what)) in colours.into_iter().enumerate() {
-            let x = LEFT + place as f64 * 150.0;
+        for (index, (class, what)) in colours.into_iter().enumerate() {
+            let x = LEFT + index as f64 * 150.0;
             let _ = writeln!(
                 self.svg,
                 r#"<rect x="{x:.1}" y="{:.1}" width="12" height="12" class="{class}"/>"#,
@@ -204,8 +201,8 @@ impl Picture<'_> {
             );
             self.text(x + 17.0, y + 6.0, "small", what);
         }
-        if self.lanes > MAX_LANES {
-            let more = self.lanes - MAX_LANES;
+        if self.rows > MAX_ROWS {
+            let more = self.rows - MAX_ROWS;
             self.text(4.0, y + 6.0, "small", &format!("{more} more lanes"));
         }
     }

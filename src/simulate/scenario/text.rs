@@ -28,9 +28,9 @@ impl Report {
             let line = format!("{node:width$}  {instance} {state}  {}", visible(&change.reason));
             lines.push((change.at, 1, line.trim_end().to_owned()));
         }
-        for hook in &self.hooks {
-            let command = hook.command.join(" ");
-            lines.push((hook.at, 1, format!("{:width$}  runs {}", visible(&hook.node), visible(&command))));
+        for call in &self.notify_calls {
+            let command = call.command.join(" ");
+            lines.push((call.at, 1, format!("{:width$}  runs {}", visible(&call.node), visible(&command))));
         }
         lines.sort_by_key(|(at, kind, _)| (*at, *kind));
         let mut text = String::new();
@@ -42,11 +42,15 @@ impl Report {
             let _ = writeln!(text, "            ... and {left_out} more");
         }
         text.push('\n');
-        self.addresses.iter().for_each(|address| owners(&mut text, address));
-        self.virtual_servers.iter().for_each(|server| traffic(&mut text, server));
-        for one in &self.expectations {
-            let word = if one.met { "met" } else { "NOT MET" };
-            let _ = writeln!(text, "{word}: {}: {}", visible(&one.expected), visible(&one.found));
+        for address in &self.addresses {
+            owners(&mut text, address);
+        }
+        for server in &self.virtual_servers {
+            traffic(&mut text, server);
+        }
+        for result in &self.expectations {
+            let label = if result.met { "met" } else { "NOT MET" };
+            let _ = writeln!(text, "{label}: {}: {}", visible(&result.expected), visible(&result.found));
         }
         text
     }
@@ -55,12 +59,12 @@ impl Report {
 fn owners(text: &mut String, address: &Address) {
     let _ = writeln!(text, "{} ({})", address.address, visible(&address.instance));
     for span in address.spans.iter().take(MAX_LINES) {
-        let who = match &span.owners[..] {
+        let nodes = match &span.owners[..] {
             [] => "nobody".to_owned(),
             [only] => visible(only).into_owned(),
             several => format!("{} AT ONCE", visible(&several.join(" and "))),
         };
-        let _ = writeln!(text, "{:>10.3}  {who} for {}", span.from.seconds(), span.length());
+        let _ = writeln!(text, "{:>10.3}  {nodes} for {}", span.from.seconds(), span.length());
     }
 }
 
@@ -73,11 +77,11 @@ fn traffic(text: &mut String, server: &VirtualServer) {
             _ if count > MAX_LISTED_SERVERS => format!("{count} real servers"),
             _ => span.real_servers.join(", "),
         };
-        let who = if span.directors.is_empty() {
+        let nodes = if span.directors.is_empty() {
             "nobody".to_owned()
         } else {
             format!("{} to {servers}", visible(&span.directors.join(" and ")))
         };
-        let _ = writeln!(text, "{:>10.3}  {who} for {length}", span.from.seconds());
+        let _ = writeln!(text, "{:>10.3}  {nodes} for {length}", span.from.seconds());
     }
 }

@@ -38,6 +38,13 @@ impl Time {
     }
 }
 
+/// Splits a timeline, whose entries each apply until the next, into periods of (start, end, value). The last
+/// period lasts until `end`, and empty periods are left out.
+pub(super) fn periods<T>(timeline: &[(Time, T)], end: Time) -> impl Iterator<Item = (Time, Time, &T)> {
+    let ends = timeline.iter().skip(1).map(|(at, _)| *at).chain([end]);
+    timeline.iter().zip(ends).map(|((from, value), to)| (*from, to, value)).filter(|(from, to, _)| from < to)
+}
+
 fn sum(text: &str) -> Option<Duration> {
     let (mut sum, mut rest) = (Duration::ZERO, text);
     while !rest.is_empty() {

@@ -1,5 +1,6 @@
 //! Executes an engine's actions against the simulated kernel, network, agents and etcd.
 
+use std::collections::btree_map::Entry;
 use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::Duration;
@@ -7,11 +8,11 @@ use std::time::Duration;
 use vrrpd_model::units::{IfIndex, Instant};
 use vrrpd_proto::engine::{Action, EtcdQuery, InstanceId};
 use vrrpd_proto::packet::{Claim, ClaimKind, ReceivedClaim};
-use vrrpd_proto::takeover::fence;
+use vrrpd_proto::takeover::fence::{AgentAction, FenceCommand};
 use vrrpd_proto::takeover::lease::{QueryReply, Response};
 use vrrpd_proto::takeover::services::{AgentSignal, CallId, ServiceCommand, Task};
 use vrrpd_proto::track::{Outcome, ScriptAction};
-use vrrpd_proto::vrrp::{self, Announcement, InterfaceAddress, NoticeKind, Transmission};
+use vrrpd_proto::vrrp::{self, Announcement, InterfaceAddress, Notice, NoticeKind, Transmission};
 
 use super::Lan;
 use crate::lan::host::{FenceCall, HeldAddress, Input};
@@ -46,15 +47,15 @@ impl<W: Observer> Lan<W> {
             }
             Action::Unlisten(listen) => self.hosts[host].listens.retain(|open| open != listen),
             Action::ReceiveBuffer(..) | Action::ReportRemover(_) | Action::RefreshClaimFilter => {}
-            Action::CreateInterface(make) => self.hosts[host].create_interface(make, notifications),
+            Action::CreateInterface(request) => self.hosts[host].create_interface(request, notifications),
             Action::RemoveInterface(own) => self.hosts[host].remove_interface(own, notifications),
-            Action::AddStatics(places) => {
-                self.add_addresses(host, &places.addresses, notifications);
-                self.hosts[host].add_routing(&places.routing);
+            Action::AddStatics(statics) => {
+                self.add_addresses(host, &statics.addresses, notifications);
+                self.hosts[host].add_routing(&statics.routing);
             }
-            Action::RemoveStatics(places) => {
-                self.hosts[host].remove_routing(&places.routing);
-                self.remove_addresses(host, &places.addresses);
+            Action::RemoveStatics(statics) => {
+                self.hosts[host].remove_routing(&statics.routing);
+                self.remove_addresses(host, &statics.addresses);
             }
             Action::Script(id, script, ScriptAction::Run { .. }) => {
                 let Host { worker, failing, .. } = &self.hosts[host];
@@ -63,60 +64,56 @@ impl<W: Observer> Lan<W> {
                 self.queue.push(self.now + SCRIPT_DURATION, host, Scheduled::Input(ended));
             }
             Action::Script(_, _, ScriptAction::Kill(_)) => {}
-            Action::Service(order) => self.perform_service(host, order),
-            Action::Fence(order) => self.perform_fence(host, order),
-            Action::QueryEtcd(asked) => self.send_store_request(host, asked),
-            Action::Expire(id, at) => self.set_expiry(host, *id, *at),
-            Action::AnnounceReady(vip) => self.announce(host, vip, ClaimKind::Ready),
-            Action::Vrrp(id, vrrp::Action::AddAddresses(list)) => {
-                self.add_addresses(host, list, notifications);
-                self.apply_expiry(host, *id, list);
+            Action::Service(command) => self.perform_service(host, command),
+            Action::Fence(command) => self.perform_fence(host, command),
+            Action::QueryEtcd(query) => self.send_etcd_request(host, query),
+            Action::Expire(id, at) => {
+                let Host { expiries, clock_lag, .. } = &mut self.hosts[host];
+                match at {
+                    Some(at) => expiries.insert(*id, *at + *clock_lag),
+                    None => expiries.remove(id),
+                };
+                self.set_lifetimes(host, *id);
             }
-            Action::Vrrp(_, order) => self.perform_vrrp(host, order, notifications),
+            Action::AnnounceReady(vip) => self.announce(host, vip, ClaimKind::Ready),
+            Action::Vrrp(id, action) => self.perform_vrrp(host, *id, action, notifications),
         }
     }
 
-    fn perform_vrrp(&mut self, host: usize, order: &vrrp::Action, notifications: &mut Vec<Input>) {
-        let addresses = |list: &[InterfaceAddress]| -> Vec<IpAddr> {
-            list.iter().map(|placed| placed.address.prefix.address()).collect()
-        };
-        match order {
+    fn perform_vrrp(&mut self, host: usize, id: InstanceId, action: &vrrp::Action, inputs: &mut Vec<Input>) {
+        let ip = |vip: &InterfaceAddress| vip.address.prefix.address();
+        match action {
             vrrp::Action::Send(sent) => self.send(host, sent),
-            vrrp::Action::AddAddresses(list) => self.add_addresses(host, list, notifications),
+            vrrp::Action::AddAddresses(list) => {
+                self.add_addresses(host, list, inputs);
+                self.apply_expiry(host, id, list);
+            }
             vrrp::Action::RemoveAddresses(list) => self.remove_addresses(host, list),
             vrrp::Action::AddRouting(list) => self.hosts[host].add_routing(list),
             vrrp::Action::RemoveRouting(list) => self.hosts[host].remove_routing(list),
-            vrrp::Action::BlockPackets(list) => self.hosts[host].blocked.extend(addresses(list)),
+            vrrp::Action::BlockPackets(list) => self.hosts[host].blocked.extend(list.iter().map(ip)),
             vrrp::Action::UnblockPackets(list) => {
-                let gone = addresses(list);
-                self.hosts[host].blocked.retain(|blocked| !gone.contains(blocked));
+                self.hosts[host].blocked.retain(|blocked| list.iter().all(|vip| ip(vip) != *blocked));
             }
-            vrrp::Action::Notify(notice) => {
-                if matches!(notice.kind, NoticeKind::Entered(_)) {
-                    self.changed = self.now;
-                }
-            }
+            vrrp::Action::Notify(Notice { kind: NoticeKind::Entered(_), .. }) => self.changed = self.now,
             vrrp::Action::Announce { addresses, .. } => {
                 for vip in addresses.iter() {
                     self.announce(host, vip, ClaimKind::Announcement);
                 }
             }
-            vrrp::Action::SaveReplayState(..) | vrrp::Action::Reject(_) => {}
+            vrrp::Action::Notify(_) | vrrp::Action::SaveReplayState(..) | vrrp::Action::Reject(_) => {}
         }
     }
 
     fn add_addresses(&mut self, host: usize, list: &[InterfaceAddress], notifications: &mut Vec<Input>) {
         for InterfaceAddress { interface, address } in list {
-            let prefix = address.prefix;
-            let new =
-                HeldAddress { since: self.now, prefix_len: prefix.length(), instance: None, until: None };
-            let held = self.hosts[host].held.entry((prefix.address(), *interface));
-            if matches!(held, std::collections::btree_map::Entry::Vacant(_)) {
-                held.or_insert(new);
-                self.added.push(prefix.address());
-                self.changed = self.now;
-                notifications.push(Input::Address(new.to_link_address(prefix.address(), *interface)));
-            }
+            let key = (address.prefix.address(), *interface);
+            let Entry::Vacant(entry) = self.hosts[host].held.entry(key) else { continue };
+            let prefix_len = address.prefix.length();
+            let held = entry.insert(HeldAddress { since: self.now, prefix_len, instance: None, until: None });
+            notifications.push(Input::Address(held.to_link_address(key)));
+            self.added.push(key.0);
+            self.changed = self.now;
         }
     }
 
@@ -132,22 +129,14 @@ impl<W: Observer> Lan<W> {
 
     fn send(&mut self, from: usize, sent: &Transmission) {
         let Some(segment) = self.outgoing_segment(from, sent) else { return };
-        let way = [sent.source, sent.destination];
-        let packet = Packet::new(
-            sent.advert.clone(),
-            &sent.authentication,
-            sent.checksum,
-            way,
-            sent.hop_limit,
-            self.now,
-        );
+        let (advert, endpoints) = (sent.advert.clone(), [sent.source, sent.destination]);
+        let packet =
+            Packet::new(advert, &sent.authentication, sent.checksum, endpoints, sent.hop_limit, self.now);
         let packet = Rc::new(packet);
         for to in (0..self.hosts.len()).filter(|to| *to != from) {
             let Some(interface) = self.hosts[to].interface_for(segment, sent.destination) else { continue };
             if self.network.reaches(segment, from, to) {
-                for journey in self.network.transit_times(&mut self.random).into_iter().flatten() {
-                    self.queue.push(self.now + journey, to, Scheduled::Packet(interface, packet.clone()));
-                }
+                self.transmit(to, || Scheduled::Packet(interface, packet.clone()));
             }
         }
     }
@@ -164,13 +153,7 @@ impl<W: Observer> Lan<W> {
         for to in (0..self.hosts.len()).filter(|to| *to != from) {
             let Some(interface) = self.hosts[to].awaiting_interface(segment, sent.address) else { continue };
             if self.network.reaches(segment, from, to) {
-                for journey in self.network.transit_times(&mut self.random).into_iter().flatten() {
-                    self.queue.push(
-                        self.now + journey,
-                        to,
-                        Scheduled::Input(Input::Claimed(interface, received)),
-                    );
-                }
+                self.transmit(to, || Scheduled::Input(Input::Claimed(interface, received)));
             }
         }
     }
@@ -178,25 +161,25 @@ impl<W: Observer> Lan<W> {
     /// Returns the network segment on which an advert is sent. An advert without an interface uses the
     /// segment of its peer.
     fn outgoing_segment(&self, from: usize, sent: &Transmission) -> Option<usize> {
-        let is_there = |segment| {
+        let has_peer = |segment| {
             let mut others = self.hosts.iter().enumerate().filter(|(to, _)| *to != from);
             others.any(|(_, host)| host.interface_for(segment, sent.destination).is_some())
         };
         let mut ports = self.hosts[from].ports.iter().filter(|port| port.link.up);
         let port = match sent.interface {
             Some(index) => ports.find(|port| port.link.index == index),
-            None => ports.find(|port| is_there(port.segment)),
+            None => ports.find(|port| has_peer(port.segment)),
         };
         port.map(|port| port.segment)
     }
 
-    pub(super) fn perform_service(&mut self, host: usize, order: &ServiceCommand) {
-        if !matches!(order, ServiceCommand::Call(_, _, Task::Monitor)) {
+    fn perform_service(&mut self, host: usize, command: &ServiceCommand) {
+        if !matches!(command, ServiceCommand::Call(_, _, Task::Monitor)) {
             self.changed = self.now;
         }
         let worker = self.hosts[host].worker;
         let services = &mut self.hosts[host].services;
-        match order {
+        match command {
             ServiceCommand::Call(id, service, task) => {
                 if let (number, Some(duration)) = services.spawn((worker, *id), &service.name, *task) {
                     self.queue.push(self.now + duration, host, Scheduled::Agent(number));
@@ -204,7 +187,7 @@ impl<W: Observer> Lan<W> {
             }
             ServiceCommand::Signal(id, how) => {
                 if services.signal((worker, *id), *how) {
-                    let ended = Input::ServiceEnded(worker, *id, Outcome::Killed(9).into());
+                    let ended = Input::AgentEnded(worker, *id, Outcome::Killed(9).into());
                     self.queue.push(self.now, host, Scheduled::Input(ended));
                 }
             }
@@ -218,27 +201,27 @@ impl<W: Observer> Lan<W> {
             return self.queue.push(self.now + CALL, host, Scheduled::Agent(number));
         }
         if let Some((worker, id, result)) = self.hosts[host].services.finish(number) {
-            self.deliver(host, Input::ServiceEnded(worker, id, result));
+            self.deliver(host, Input::AgentEnded(worker, id, result));
         }
     }
 
-    pub(super) fn perform_fence(&mut self, host: usize, order: &fence::FenceCommand) {
-        let habit = self.fence_agents;
+    fn perform_fence(&mut self, host: usize, command: &FenceCommand) {
+        let behavior = self.fence_agents;
         let Host { worker, fence_calls, .. } = &mut self.hosts[host];
         let worker = *worker;
-        match order {
-            fence::FenceCommand::Call(id, node, task) => {
+        match command {
+            FenceCommand::Call(id, node, task) => {
                 fence_calls.push(FenceCall { id: *id, node: node.name.clone(), task: *task });
-                if habit != AgentBehavior::Hangs {
+                if behavior != AgentBehavior::Hangs {
                     self.queue.push(self.now + FENCE_DURATION, host, Scheduled::Fence(worker, *id));
                 }
             }
-            fence::FenceCommand::Signal(_, AgentSignal::Term) | fence::FenceCommand::TimedOut(_)
-                if habit == AgentBehavior::Hangs => {}
-            fence::FenceCommand::Signal(id, _) | fence::FenceCommand::TimedOut(id) => {
+            FenceCommand::Signal(_, AgentSignal::Term) | FenceCommand::TimedOut(_)
+                if behavior == AgentBehavior::Hangs => {}
+            FenceCommand::Signal(id, _) | FenceCommand::TimedOut(id) => {
                 fence_calls.retain(|call| call.id != *id);
                 // A call that is cancelled or times out is killed.
-                let ended = Input::FenceEnded(worker, *id, Outcome::Killed(9));
+                let ended = Input::AgentEnded(worker, *id, Outcome::Killed(9).into());
                 self.queue.push(self.now, host, Scheduled::Input(ended));
             }
         }
@@ -247,35 +230,33 @@ impl<W: Observer> Lan<W> {
     /// Applies the effect of a fence agent call. It takes effect even if the calling daemon is paused or
     /// dead.
     pub(super) fn finish_fence_call(&mut self, host: usize, worker: u32, id: CallId) {
-        let Host { state: life, fence_calls, worker: current, .. } = &mut self.hosts[host];
+        let Host { state, fence_calls, worker: current, .. } = &mut self.hosts[host];
         let Some(at) = fence_calls.iter().position(|call| call.id == id) else { return };
-        if matches!(life, HostState::Off | HostState::Suspended) || *current != worker {
+        if matches!(state, HostState::Off | HostState::Suspended) || *current != worker {
             return;
         }
         let FenceCall { node, task, .. } = fence_calls.remove(at);
-        let is_it = |host: &Host| {
+        let is_target = |host: &Host| {
             host.model.takeovers.iter().any(|one| one.fence.as_ref().is_some_and(|fences| fences.own == node))
         };
-        let target = self.hosts.iter().position(is_it);
+        let target = self.hosts.iter().position(is_target);
         let status = match (self.fence_agents, target, task) {
             (AgentBehavior::Fails, ..) | (_, None, _) => 1,
-            (AgentBehavior::FalseSuccess, _, fence::AgentAction::Status) => IS_OFF,
+            (AgentBehavior::FalseSuccess, _, AgentAction::Status) => IS_OFF,
             (AgentBehavior::FalseSuccess, ..) => 0,
-            (_, Some(target), fence::AgentAction::Status) if self.hosts[target].state == HostState::Off => {
-                IS_OFF
-            }
-            (_, Some(_), fence::AgentAction::Status) => 0,
+            (_, Some(target), AgentAction::Status) if self.hosts[target].state == HostState::Off => IS_OFF,
+            (_, Some(_), AgentAction::Status) => 0,
             (_, Some(target), task) => {
                 self.fence_count += 1;
                 // Cannot fail, because `target` is a valid index.
                 let _ = self.crash(target);
-                if task == fence::AgentAction::Reboot {
+                if task == AgentAction::Reboot {
                     self.queue.push(self.now + BOOT_DURATION, target, Scheduled::Power);
                 }
                 0
             }
         };
-        self.deliver(host, Input::FenceEnded(worker, id, Outcome::Exited(status)));
+        self.deliver(host, Input::AgentEnded(worker, id, Outcome::Exited(status).into()));
     }
 
     /// Powers a fenced host on, unless it has been started in the meantime.
@@ -286,37 +267,26 @@ impl<W: Observer> Lan<W> {
         }
     }
 
-    pub(super) fn send_store_request(&mut self, host: usize, asked: &EtcdQuery) {
-        let Host { worker, clock_lag: asleep, store_process_since, .. } = self.hosts[host];
-        let sent = self.now - asleep;
-        if sent < store_process_since {
-            let finding = Response::Failed("the store process has died".to_owned());
-            let failure =
-                Input::StoreAnswered(worker, QueryReply { query_id: asked.id, sent, response: finding });
-            return self.queue.push(self.now, host, Scheduled::Input(failure));
+    fn send_etcd_request(&mut self, host: usize, query: &EtcdQuery) {
+        let Host { worker, clock_lag, etcd_client_since, .. } = self.hosts[host];
+        let sent = self.now - clock_lag;
+        let failure = |error: &str| etcd_response(worker, query, sent, Response::Failed(error.to_owned()));
+        if etcd_client_since.is_some_and(|since| sent < since) {
+            return self.queue.push(self.now, host, failure("the store process has died"));
         }
-        let random = &mut self.random;
-        let way = match random.chance(self.store.loss) {
-            true => random.up_to(MAX_REQUEST_DELAY),
-            false => Duration::from_micros(500) + random.up_to(Duration::from_millis(5)),
-        };
-        if !random.chance(self.store.loss) {
-            self.queue.push(
-                self.now + way + self.store.latency,
-                host,
-                Scheduled::StoreRequest(Box::new(asked.clone()), worker, sent),
-            );
+        let is_delayed = self.random.chance(self.store.loss);
+        let delay = if is_delayed { self.random.up_to(MAX_REQUEST_DELAY) } else { self.etcd_transit_time() };
+        if !self.random.chance(self.store.loss) {
+            let request = Scheduled::EtcdRequest(Box::new(query.clone()), worker, sent);
+            self.queue.push(self.now + delay + self.store.latency, host, request);
         }
-        let finding = Response::Failed("no answer".to_owned());
-        let silence =
-            Input::StoreAnswered(worker, QueryReply { query_id: asked.id, sent, response: finding });
-        self.queue.push(self.now + asked.timeouts.total(), host, Scheduled::Input(silence));
+        self.queue.push(self.now + query.timeouts.total(), host, failure("no answer"));
     }
 
-    pub(super) fn handle_store_request(
+    pub(super) fn handle_etcd_request(
         &mut self,
         host: usize,
-        asked: &EtcdQuery,
+        query: Box<EtcdQuery>,
         worker: u32,
         sent: Instant,
     ) {
@@ -325,75 +295,71 @@ impl<W: Observer> Lan<W> {
         }
         if let Some(until) = self.store.election_end(self.now) {
             // The request may still be executed after the etcd leader election.
-            let again = Scheduled::StoreRequest(Box::new(asked.clone()), worker, sent);
             if self.random.chance(500) {
-                self.queue.push(until, host, again);
+                self.queue.push(until, host, Scheduled::EtcdRequest(query, worker, sent));
             }
             return;
         }
-        let finding = self.store.answer(self.now, asked);
-        let way = Duration::from_micros(500) + self.random.up_to(Duration::from_millis(5));
-        if !self.random.chance(self.store.loss) && sent >= self.hosts[host].store_process_since {
-            let answer =
-                Input::StoreAnswered(worker, QueryReply { query_id: asked.id, sent, response: finding });
-            self.queue.push(self.now + way, host, Scheduled::Input(answer));
+        let response = self.store.execute(self.now, &query);
+        let delay = self.etcd_transit_time();
+        let is_client_alive = self.hosts[host].etcd_client_since.is_none_or(|since| sent >= since);
+        if !self.random.chance(self.store.loss) && is_client_alive {
+            self.queue.push(self.now + delay, host, etcd_response(worker, &query, sent, response));
         }
     }
 
-    /// Sets the time by which the kernel must remove the VIPs of an instance, even if the VRRP process is
-    /// dead.
-    pub(super) fn set_expiry(&mut self, host: usize, id: InstanceId, at: Option<Instant>) {
-        let Host { expiries, clock_lag: asleep, .. } = &mut self.hosts[host];
-        expiries.retain(|(known, _)| *known != id);
-        expiries.extend(at.map(|at| (id, at + *asleep)));
-        self.set_lifetimes(host, id);
+    fn etcd_transit_time(&mut self) -> Duration {
+        Duration::from_micros(500) + self.random.up_to(Duration::from_millis(5))
     }
 
     /// Limits the lifetime of newly added VIPs to their instance's expiry time, if it has one.
-    pub(super) fn apply_expiry(&mut self, host: usize, id: InstanceId, list: &[InterfaceAddress]) {
-        if !self.hosts[host].expiries.iter().any(|(known, _)| *known == id) {
+    fn apply_expiry(&mut self, host: usize, id: InstanceId, list: &[InterfaceAddress]) {
+        if !self.hosts[host].expiries.contains_key(&id) {
             return;
         }
-        for placed in list {
-            let place = (placed.address.prefix.address(), placed.interface);
-            if let Some(held) = self.hosts[host].held.get_mut(&place) {
-                held.instance = Some(id);
-            }
+        for (interface, address) in list.iter().map(InterfaceAddress::key) {
+            self.hosts[host].held.entry((address, interface)).and_modify(|held| held.instance = Some(id));
         }
         self.set_lifetimes(host, id);
     }
 
+    /// Makes the kernel remove the VIPs of an instance before its expiry time, even if the VRRP process is dead.
     fn set_lifetimes(&mut self, host: usize, id: InstanceId) {
-        let until = self.hosts[host].expiries.iter().find(|(known, _)| *known == id).map(|(_, at)| {
+        let until = self.hosts[host].expiries.get(&id).map(|at| {
             // Address lifetimes are whole seconds.
             let left = at.since(self.now).saturating_sub(EXPIRY_MARGIN).as_secs();
             self.now + Duration::from_secs(left) + self.random.up_to(MAX_EXPIRY_DELAY)
         });
-        let theirs = self.hosts[host].held.iter_mut().filter(|(_, held)| held.instance == Some(id));
-        let places: Vec<(IpAddr, IfIndex)> = theirs
-            .map(|(place, held)| {
-                held.until = until;
-                *place
-            })
-            .collect();
-        let Some(until) = until else { return };
-        for (address, interface) in places {
-            self.queue.push(until, host, Scheduled::Expiry(address, interface));
+        for (key, held) in self.hosts[host].held.iter_mut().filter(|(_, held)| held.instance == Some(id)) {
+            held.until = until;
+            if let Some(until) = until {
+                self.queue.push(until, host, Scheduled::Expiry(key.0, key.1));
+            }
         }
     }
 
     /// Removes an address whose lifetime has ended, unless the lifetime has been extended.
     pub(super) fn address_expires(&mut self, host: usize, address: IpAddr, interface: IfIndex) {
-        let Host { held, state: life, .. } = &mut self.hosts[host];
-        let place = (address, interface);
-        if *life != HostState::Suspended
-            && held.get(&place).is_some_and(|held| held.until.is_some_and(|until| until <= self.now))
-        {
-            let gone = held.remove(&place).map(|held| held.to_link_address(address, interface));
-            self.changed = self.now;
-            if let Some(gone) = gone {
-                self.deliver(host, Input::AddressGone(gone));
-            }
+        let Host { held, state, .. } = &self.hosts[host];
+        let until = held.get(&(address, interface)).and_then(|held| held.until);
+        if *state != HostState::Suspended && until.is_some_and(|until| until <= self.now) {
+            self.delete_addresses(host, &[(address, interface)]);
         }
     }
+
+    /// Removes addresses from the kernel without the daemon, and then notifies the VRRP process.
+    pub(super) fn delete_addresses(&mut self, host: usize, keys: &[(IpAddr, IfIndex)]) {
+        let held = &mut self.hosts[host].held;
+        let deleted: Vec<_> =
+            keys.iter().filter_map(|key| Some(held.remove(key)?.to_link_address(*key))).collect();
+        for address in deleted {
+            self.changed = self.now;
+            self.deliver(host, Input::AddressGone(address));
+        }
+    }
+}
+
+/// Returns the arrival of `response` at the VRRP process of generation `worker`, which sent `query` at `sent`.
+fn etcd_response(worker: u32, query: &EtcdQuery, sent: Instant, response: Response) -> Scheduled {
+    Scheduled::Input(Input::EtcdResponse(worker, QueryReply { query_id: query.id, sent, response }))
 }

@@ -1,7 +1,7 @@
 //! Operations that a test or scenario applies to the simulated hosts: power, signals, links, commands and
 //! other faults.
 //!
-//! All of them fail with [`Error::NoHost`] for an unknown host, and with [`Error::WrongState`] if the host's
+//! All of them fail with [`Error::NoHost`] for an unnode host, and with [`Error::WrongState`] if the host's
 //! state does not allow the operation.
 
 use std::net::IpAddr;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd_model::config::Model;
-use vrrpd_model::units::{IfName, Instant, MacAddr};
+use vrrpd_model::units::{IfName, MacAddr};
 use vrrpd_proto::engine::{Engine, Event, Listen, OperatorCommand, OperatorReply};
 use vrrpd_proto::takeover::services::Task;
 use vrrpd_proto::track::Link;
@@ -52,7 +52,9 @@ impl<W: Observer> Lan<W> {
     pub(super) fn finish_stop(&mut self, host: usize) {
         self.hosts[host].is_stopping = false;
         self.hosts[host].saved = SavedServices::default();
-        self.stop_bfd(host);
+        // The BFD process notifies its neighbors when it stops.
+        self.run_sessions(host, |sessions, now, out| sessions.end_removed(now, &[], out));
+        self.hosts[host].sessions = None;
         self.hosts[host].state = HostState::Stopped;
         if self.hosts[host].restart_pending {
             // A stopped host can always be started.
@@ -76,27 +78,21 @@ impl<W: Observer> Lan<W> {
 
     /// Cuts the host's power. It sends no final advert and loses its kernel state.
     pub fn crash(&mut self, host: usize) -> Done {
-        let before = self.host_mut(host)?;
-        let ports = std::mem::take(&mut before.ports).into_iter().filter(|port| port.link.stacking.is_none());
-        let Host { worker, clock_lag: asleep, .. } = *before;
-        let failing = std::mem::take(&mut before.failing);
-        let files = std::mem::take(&mut before.files);
-        let services = std::mem::take(&mut before.services).after_power_loss();
-        let pathless = std::mem::take(&mut before.broken_sessions);
-        let mut duties = std::mem::take(&mut before.duties);
-        duties.retain(|(_, ordered)| ordered.duty == AdminState::Maintenance);
-        let unmanaged = std::mem::take(&mut before.unmanaged);
-        let off = Host::off(std::mem::take(&mut before.model), ports.collect());
-        *before = Host {
-            worker,
-            clock_lag: asleep,
-            failing,
-            files,
-            services,
-            broken_sessions: pathless,
-            duties,
-            unmanaged,
-            ..off
+        let mut before = std::mem::take(self.host_mut(host)?);
+        before.ports.retain(|port| port.link.stacking.is_none());
+        before.admin_states.retain(|(_, state)| state.duty == AdminState::Maintenance);
+        self.hosts[host] = Host {
+            model: before.model,
+            ports: before.ports,
+            worker: before.worker,
+            clock_lag: before.clock_lag,
+            failing: before.failing,
+            files: before.files,
+            services: before.services.after_power_loss(),
+            broken_sessions: before.broken_sessions,
+            admin_states: before.admin_states,
+            unmanaged: before.unmanaged,
+            ..Host::default()
         };
         self.changed = self.now;
         Ok(())
@@ -111,11 +107,11 @@ impl<W: Observer> Lan<W> {
         let past = engine.map(|engine| engine.resume_states()).unwrap_or_default();
         // INIT is never reported, so the supervisor still has the preceding state.
         let before = std::mem::take(&mut host.resume_states);
-        let known = |past: ResumeState| {
-            let earlier = before.iter().find(|known| known.key == past.key);
+        let last_reported = |past: ResumeState| {
+            let earlier = before.iter().find(|earlier| earlier.key == past.key);
             earlier.filter(|_| past.state == State::Init).cloned().unwrap_or(past)
         };
-        host.resume_states = past.into_iter().map(known).collect();
+        host.resume_states = past.into_iter().map(last_reported).collect();
         host.state = HostState::WorkerDead;
         host.wake = None;
         host.listens.clear();
@@ -154,7 +150,7 @@ impl<W: Observer> Lan<W> {
     pub fn suspend(&mut self, host: usize) -> Done {
         self.require_state(host, &[HostState::Running])?;
         self.hosts[host].state = HostState::Suspended;
-        self.hosts[host].suspended_at = self.now;
+        self.hosts[host].suspended_at = Some(self.now);
         self.changed = self.now;
         Ok(())
     }
@@ -165,7 +161,7 @@ impl<W: Observer> Lan<W> {
         self.require_state(host, &[HostState::Suspended])?;
         let thawed = &mut self.hosts[host];
         thawed.state = HostState::Running;
-        thawed.clock_lag += self.now.since(thawed.suspended_at);
+        thawed.end_suspend(self.now);
         thawed.wake = None;
         self.changed = self.now;
         self.schedule_wake(host);
@@ -178,8 +174,7 @@ impl<W: Observer> Lan<W> {
         let before = std::mem::replace(&mut self.hosts[host].state, HostState::Running);
         self.changed = self.now;
         if before == HostState::Suspended {
-            let slept = self.now.since(self.hosts[host].suspended_at);
-            self.hosts[host].clock_lag += slept;
+            let slept = self.hosts[host].end_suspend(self.now);
             self.dispatch(host, Cause::Slept, Event::Suspended(slept));
         } else {
             self.catch_up(host);
@@ -201,17 +196,17 @@ impl<W: Observer> Lan<W> {
     }
 
     /// Sends an operator command. [`Self::answers`] returns its result.
-    pub fn send_command(&mut self, host: usize, order: OperatorCommand) -> Done {
+    pub fn send_command(&mut self, host: usize, command: OperatorCommand) -> Done {
         self.require_state(host, &[HostState::Running])?;
         self.changed = self.now;
-        self.dispatch(host, Cause::Command, Event::Command(order));
+        self.dispatch(host, Cause::Command, Event::Command(command));
         Ok(())
     }
 
     /// Removes and returns the replies to finished operator commands, each with the ID of its command. A
     /// command gets no reply if the VRRP process died while executing it.
     pub fn answers(&mut self, host: usize) -> Vec<(u32, OperatorReply)> {
-        self.hosts.get_mut(host).map(|host| std::mem::take(&mut host.answers)).unwrap_or_default()
+        self.hosts.get_mut(host).map(|host| std::mem::take(&mut host.replies)).unwrap_or_default()
     }
 
     /// Sets the carrier state of an interface.
@@ -235,14 +230,14 @@ impl<W: Observer> Lan<W> {
     /// # Errors
     /// [`Error::NoHost`], [`Error::NoCheck`].
     pub fn set_check(&mut self, host: usize, name: &str, passes: bool) -> Done {
-        let known = self.host_mut(host)?;
-        if !known.model.scripts.iter().any(|script| script.name == name) {
+        let node = self.host_mut(host)?;
+        if !node.model.scripts.iter().any(|script| script.name == name) {
             return Err(Error::NoCheck(host, name.to_owned()));
         }
         if passes {
-            known.failing.remove(name);
+            node.failing.remove(name);
         } else {
-            known.failing.insert(name.to_owned());
+            node.failing.insert(name.to_owned());
         }
         self.changed = self.now;
         Ok(())
@@ -261,24 +256,17 @@ impl<W: Observer> Lan<W> {
 
     /// Removes a VIP, as another program would. Does nothing if the host does not hold it.
     pub fn remove_address(&mut self, host: usize, address: IpAddr) -> Done {
-        let held = &mut self.host_mut(host)?.held;
-        let there: Vec<_> = held.keys().filter(|(held, _)| *held == address).copied().collect();
-        let gone: Vec<_> = there
-            .into_iter()
-            .filter_map(|place| Some(held.remove(&place)?.to_link_address(place.0, place.1)))
-            .collect();
-        for gone in gone {
-            self.changed = self.now;
-            self.deliver(host, Input::AddressGone(gone));
-        }
+        let keys: Vec<_> =
+            self.host_mut(host)?.held.keys().filter(|(held, _)| *held == address).copied().collect();
+        self.delete_addresses(host, &keys);
         Ok(())
     }
 
     /// Removes a route or a rule, as another program would. Does nothing if the host does not have it.
     pub fn remove_routing(&mut self, host: usize, routing: &Routing) -> Done {
         let held = &mut self.host_mut(host)?.routing;
-        if let Some(place) = held.iter().position(|held| held == routing) {
-            let gone = held.remove(place);
+        if let Some(index) = held.iter().position(|held| held == routing) {
+            let gone = held.remove(index);
             self.deliver(host, Input::RoutingGone(Box::new(gone)));
         }
         Ok(())
@@ -295,8 +283,8 @@ impl<W: Observer> Lan<W> {
     ///
     /// # Errors
     /// [`Error::NoHost`].
-    pub fn set_agent(&mut self, host: usize, service: &str, task: Task, habit: AgentBehavior) -> Done {
-        self.host_mut(host)?.services.set_behavior(service, task, habit);
+    pub fn set_agent(&mut self, host: usize, service: &str, task: Task, behavior: AgentBehavior) -> Done {
+        self.host_mut(host)?.services.set_behavior(service, task, behavior);
         Ok(())
     }
 
@@ -305,17 +293,7 @@ impl<W: Observer> Lan<W> {
     /// # Errors
     /// [`Error::NoHost`].
     pub fn end_service(&mut self, host: usize, service: &str) -> Done {
-        self.host_mut(host)?.services.set_running(service, false);
-        self.changed = self.now;
-        Ok(())
-    }
-
-    /// Starts a service without the daemon, as an init system or an operator would.
-    ///
-    /// # Errors
-    /// [`Error::NoHost`].
-    pub fn start_service(&mut self, host: usize, service: &str) -> Done {
-        self.host_mut(host)?.services.set_running(service, true);
+        self.host_mut(host)?.services.end(service);
         self.changed = self.now;
         Ok(())
     }
@@ -333,7 +311,7 @@ impl<W: Observer> Lan<W> {
     pub fn kill_store_process(&mut self, host: usize) -> Done {
         let now = self.now;
         let host = self.host_mut(host)?;
-        host.store_process_since = now - host.clock_lag + RESPAWN_DELAY;
+        host.etcd_client_since = Some(now - host.clock_lag + RESPAWN_DELAY);
         Ok(())
     }
 
@@ -342,14 +320,14 @@ impl<W: Observer> Lan<W> {
     /// # Errors
     /// [`Error::NoHost`], [`Error::NoSession`].
     pub fn set_session(&mut self, host: usize, name: &str, up: bool) -> Done {
-        let known = self.host_mut(host)?;
-        if !known.model.bfd_instances.iter().any(|session| session.name == name) {
+        let node = self.host_mut(host)?;
+        if !node.model.bfd_instances.iter().any(|session| session.name == name) {
             return Err(Error::NoSession(host, name.to_owned()));
         }
         if up {
-            known.broken_sessions.remove(name);
+            node.broken_sessions.remove(name);
         } else {
-            known.broken_sessions.insert(name.to_owned());
+            node.broken_sessions.insert(name.to_owned());
         }
         self.changed = self.now;
         if self.hosts[host].state == HostState::Running {
@@ -362,9 +340,9 @@ impl<W: Observer> Lan<W> {
         self.hosts.get_mut(host).ok_or(Error::NoHost(host))
     }
 
-    fn require_state(&mut self, host: usize, lives: &[HostState]) -> Done {
-        let life = self.host_mut(host)?.state;
-        if lives.contains(&life) { Ok(()) } else { Err(Error::WrongState(host, life)) }
+    fn require_state(&mut self, host: usize, allowed: &[HostState]) -> Done {
+        let state = self.host_mut(host)?.state;
+        if allowed.contains(&state) { Ok(()) } else { Err(Error::WrongState(host, state)) }
     }
 
     /// Applies `change` to an interface. Its VMACs and ipvlans follow its link state.
@@ -374,16 +352,18 @@ impl<W: Observer> Lan<W> {
             return Err(Error::NoInterface(host, name.clone()));
         };
         change(&mut port.link);
-        let (below, up) = (port.link.index, port.link.up);
+        let (parent, up) = (port.link.index, port.link.up);
         let mut changed = vec![port.link.clone()];
         for port in ports.iter_mut().filter(|port| port.link.up != up) {
-            if port.link.stacking.is_some_and(|over| over.parent == Some(below)) {
+            if port.link.stacking.is_some_and(|over| over.parent == Some(parent)) {
                 port.link.up = up;
                 changed.push(port.link.clone());
             }
         }
         self.changed = self.now;
-        changed.into_iter().for_each(|link| self.deliver(host, Input::Link(link)));
+        for link in changed {
+            self.deliver(host, Input::Link(link));
+        }
         Ok(())
     }
 
@@ -391,26 +371,24 @@ impl<W: Observer> Lan<W> {
     fn boot(&mut self, host: usize, cause: Cause<'_>) {
         self.changed = self.now;
         let booted = &mut self.hosts[host];
-        let facts = booted.initial_inputs();
+        let links = booted.links().cloned().map(Event::Link);
+        let kernel_state: Vec<_> =
+            links.chain(booted.link_addresses().into_iter().map(Event::Address)).collect();
         let past = booted.resume_states.clone();
         let model = booted.model.clone();
         booted.engine = Some(Engine::new(model.clone(), self.now - booted.clock_lag));
         booted.worker += 1;
         booted.state = HostState::Running;
         booted.restart_pending = false;
-        booted.store_process_since = Instant::ZERO;
+        booted.etcd_client_since = None;
         let Host { services, saved, worker, .. } = booted;
         services.kill_monitors();
         saved.adopt_calls(|id| services.adopt(*worker, id, self.random.chance(500)));
         booted.listens.clear();
         // A new VRRP process replaces all firewall rules of its predecessor.
         booted.blocked.clear();
-        for fact in facts {
-            match fact {
-                Input::Link(link) => self.dispatch(host, Cause::Setup, Event::Link(link)),
-                Input::Address(address) => self.dispatch(host, Cause::Setup, Event::Address(address)),
-                _ => {}
-            }
+        for event in kernel_state {
+            self.dispatch(host, Cause::Setup, event);
         }
         self.prepare(host, &model);
         if self.hosts[host].sessions.is_none() {
@@ -420,8 +398,8 @@ impl<W: Observer> Lan<W> {
         for (path, value) in self.hosts[host].files.clone() {
             self.dispatch(host, Cause::Setup, Event::File { path, value });
         }
-        let duties = self.hosts[host].duties.clone();
-        self.dispatch(host, Cause::Setup, Event::AdminStates(duties));
+        let states = self.hosts[host].admin_states.clone();
+        self.dispatch(host, Cause::Setup, Event::AdminStates(states));
         let unmanaged = self.hosts[host].unmanaged.clone();
         self.dispatch(host, Cause::Setup, Event::Unmanaged(unmanaged));
         for event in self.hosts[host].saved.events() {
@@ -451,20 +429,26 @@ impl<W: Observer> Lan<W> {
     /// Delivers the events that were queued during a pause, before any timer is handled.
     fn catch_up(&mut self, host: usize) {
         let woken = &mut self.hosts[host];
-        let (facts, packets) = (std::mem::take(&mut woken.queued_inputs), std::mem::take(&mut woken.packets));
-        let of_sessions = std::mem::take(&mut woken.session_packets);
-        of_sessions.iter().for_each(|carried| self.receive_bfd(host, carried));
-        let mut facts = Some(facts);
-        if self.random.chance(500) {
-            facts.take().into_iter().flatten().for_each(|fact| self.dispatch_input(host, fact));
+        let (mut inputs, packets) =
+            (std::mem::take(&mut woken.queued_inputs), std::mem::take(&mut woken.packets));
+        for packet in std::mem::take(&mut woken.session_packets) {
+            self.receive_bfd(host, &packet);
         }
-        for (came, listen, packet) in packets {
-            // An earlier event may have closed the socket.
-            if self.hosts[host].listens.contains(&listen) {
-                self.dispatch_packet(host, listen, &packet, self.now.since(came));
+        // The other inputs are read either before or after the adverts.
+        if self.random.chance(500) {
+            for input in inputs.drain(..) {
+                self.dispatch_input(host, input);
             }
         }
-        facts.into_iter().flatten().for_each(|fact| self.dispatch_input(host, fact));
+        for (arrived, listen, packet) in packets {
+            // An earlier event may have closed the socket.
+            if self.hosts[host].listens.contains(&listen) {
+                self.dispatch_packet(host, listen, &packet, self.now.since(arrived));
+            }
+        }
+        for input in inputs {
+            self.dispatch_input(host, input);
+        }
         self.hosts[host].wake = None;
         self.schedule_wake(host);
     }
