@@ -1,12 +1,12 @@
 //! `global_defs`: daemon-wide settings, and the instance defaults that are still needed after validation.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Account, Balancing, DumpOptions, Fifo, FirewallTable, Mail, MessageBus, Metrics, NetlinkBuffers, Place,
-    ProcessOptions, ReloadOptions, Snmp,
+    Account, Balancing, DumpOptions, Fifo, Mail, Metrics, NetlinkBuffers, Place, ProcessOptions, Snmp,
 };
 
 /// Whether configured interfaces may be missing or change (`dynamic_interfaces`).
@@ -94,8 +94,8 @@ impl GlobalDefs {
     /// Default of `child_wait_time`.
     pub const CHILD_WAIT_TIME: Duration = Duration::from_secs(5);
 
-    /// Whether the control process must run permanently, because D-Bus or SNMP is enabled and clients expect
-    /// unsolicited events.
+    /// Whether the process that serves status requests must run permanently, because D-Bus or SNMP is enabled
+    /// and their clients expect unsolicited events.
     pub fn always_answers(&self) -> bool {
         self.message_bus.enabled || self.snmp.is_on()
     }
@@ -131,4 +131,67 @@ impl Default for GlobalDefs {
             message_bus: MessageBus::default(),
         }
     }
+}
+
+/// Name and chain settings of the nftables table (`nftables`, `nftables_priority`, `nftables_counters`).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FirewallTable {
+    /// Table name, 1 to 254 bytes. It is used in both the `ip` and the `ip6` family.
+    pub name: String,
+    /// Chain priority. Chains with a lower value run first on the same hook.
+    pub priority: i32,
+    /// Add a packet counter to each rule.
+    pub counters: bool,
+}
+
+impl FirewallTable {
+    /// Default name of the nftables table.
+    pub const NAME: &str = "keepalived";
+    /// Default of `nftables_priority`: just before the standard `filter` priority.
+    pub const PRIORITY: i32 = -1;
+}
+
+impl Default for FirewallTable {
+    fn default() -> Self {
+        Self { name: Self::NAME.to_owned(), priority: Self::PRIORITY, counters: false }
+    }
+}
+
+/// The D-Bus keywords: `enable_dbus`, `dbus_service_name` and `dbus_no_interface_name`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageBus {
+    /// Whether the D-Bus interface is enabled.
+    pub enabled: bool,
+    /// The bus name that the daemon requests.
+    pub service_name: String,
+    /// Replaces the interface name in the object path of an instance that has no interface.
+    pub no_interface: String,
+}
+
+impl MessageBus {
+    /// Default bus name, the same as keepalived's.
+    pub const SERVICE_NAME: &str = "org.keepalived.Vrrp1";
+}
+
+impl Default for MessageBus {
+    fn default() -> Self {
+        Self { enabled: false, service_name: Self::SERVICE_NAME.to_owned(), no_interface: "none".to_owned() }
+    }
+}
+
+/// Options for reloading the configuration.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReloadOptions {
+    /// `reload_check_config`: reject a reload if `-t` would report any problem. Problems are written to this
+    /// file, which defaults to `/dev/null`.
+    pub report: Option<PathBuf>,
+    /// `reload_time_file`: holds the time of the next reload.
+    pub time_file: Option<PathBuf>,
+    /// `reload_repeat`: a time without a date in `reload_time_file` triggers a reload every day.
+    pub repeat: bool,
+    /// `reload_file`: a file that exists while a reload is in progress. An empty path means the default, next
+    /// to the pid file.
+    pub marker: Option<PathBuf>,
+    /// `config_save_dir`: directory that receives a copy of every configuration that is read.
+    pub copies: Option<PathBuf>,
 }

@@ -9,23 +9,18 @@ mod authentication;
 mod balancing;
 mod bfd;
 mod dump_options;
-mod encap;
 mod fence;
-mod firewall_table;
 mod global_defs;
-mod message_bus;
 mod metrics;
 mod model;
 mod netlink_buffers;
 mod notify;
 mod own_interface;
 mod process;
-mod reload_options;
 mod route;
 mod rule;
 mod script;
 mod snmp;
-mod statics;
 mod sync_group;
 mod takeover;
 mod track;
@@ -41,25 +36,23 @@ pub use balancing::{
 };
 pub use bfd::BfdInstance;
 pub use dump_options::{DumpOptions, JsonVersion};
-pub use encap::{Encap, Tunnel};
 pub use fence::{FenceAction, FenceNode, Fences};
-pub use firewall_table::FirewallTable;
-pub use global_defs::{ControlGroup, DynamicInterfaces, GlobalDefs};
-pub use message_bus::MessageBus;
+pub use global_defs::{
+    ControlGroup, DynamicInterfaces, FirewallTable, GlobalDefs, MessageBus, ReloadOptions,
+};
 pub use metrics::{MetricNames, Metrics};
-pub use model::Model;
+pub use model::{Model, Statics};
 pub use netlink_buffers::{NetlinkBuffers, ReceiveBuffer};
 pub use notify::{Fifo, Mail, MailServer};
 pub use own_interface::{IpvlanMode, NameWish, OwnInterface, OwnKind};
 pub use process::{Place, ProcessOptions, Scheduling, TimedCommand};
-pub use reload_options::ReloadOptions;
 pub use route::{
-    CongestionControl, MetricValue, NextHop, Placing, Realms, Route, RouteKind, RouteMetric, RouteTable,
+    CongestionControl, Encap, MetricValue, NextHop, Placing, Realms, Route, RouteKind, RouteMetric,
+    RouteTable, Tunnel,
 };
 pub use rule::{Rule, RuleAction};
 pub use script::{Account, Command, NotifyScripts};
 pub use snmp::Snmp;
-pub use statics::Statics;
 pub use sync_group::SyncGroup;
 pub use takeover::{
     Agent, HostPort, LeaseStore, OnFail, StoreAccess, StoreLoss, StoreUser, VrrpService, VrrpTakeover,

@@ -1,4 +1,4 @@
-//! The root of a validated configuration.
+//! The root of a validated configuration, and its static addresses, routes and rules.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -6,8 +6,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AnnounceLimits, BfdInstance, GlobalDefs, Linkbeat, OwnInterface, Statics, SyncGroup, Test, TrackFile,
-    TrackProcess, UpDownDelay, VirtualServer, VirtualServerGroup, VrrpInstance, VrrpScript, VrrpTakeover,
+    AnnounceLimits, BfdInstance, GlobalDefs, Linkbeat, OwnInterface, Route, Rule, SyncGroup, Test, TrackFile,
+    TrackProcess, UpDownDelay, VirtualAddress, VirtualServer, VirtualServerGroup, VrrpInstance, VrrpScript,
+    VrrpTakeover,
 };
 use crate::units::IfName;
 
@@ -85,4 +86,18 @@ impl Model {
         });
         self.link_delays.iter().cloned().chain(of_own).collect()
     }
+}
+
+/// The addresses, routes and rules that do not depend on a VRRP state, in file order.
+///
+/// The interface of an entry with a `track_group` is added to the `track_interface` list of that group's
+/// members.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Statics {
+    /// The entries of `static_ipaddress`. Each has its interface (`dev`) set.
+    pub addresses: Vec<VirtualAddress>,
+    /// The entries of `static_routes`.
+    pub routes: Vec<Route>,
+    /// The entries of `static_rules`.
+    pub rules: Vec<Rule>,
 }

@@ -79,13 +79,13 @@ pub enum OnFail {
 }
 
 impl VrrpService {
-    /// Whether both blocks describe the same service. Timeouts and intervals are ignored.
+    /// Whether two `vrrp_service` blocks describe the same service. Timeouts and intervals are ignored.
     pub fn is_same(&self, other: &Self) -> bool {
         (&self.name, &self.agent, &self.params) == (&other.name, &other.agent, &other.params)
     }
 
-    /// Returns a hash (FNV-1a) of the fields that [`Self::is_same`] compares. It is stable across versions,
-    /// so a restarted worker can identify a service without its settings.
+    /// Returns a hash (FNV-1a) of the service's name, agent and parameters. The hash is stable across
+    /// versions, so a restarted process can identify a service without its settings.
     pub fn number(&self) -> u64 {
         let agent = match &self.agent {
             Agent::Ocf { provider, kind } => ["ocf", provider, kind],

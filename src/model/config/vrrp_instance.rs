@@ -33,8 +33,8 @@ pub struct VrrpInstance {
     pub address_interfaces: Vec<OwnInterface>,
     /// `vrf`: the VRF for unicast adverts when there is no `interface`.
     pub vrf: Option<IfName>,
-    /// `state`: with BACKUP, an address owner waits for adverts before it becomes MASTER. For other instances
-    /// it only affects which conflicting options were cleared during validation.
+    /// `state`: the configured initial state. An address owner with `state BACKUP` waits for adverts before
+    /// it becomes MASTER. Other instances ignore this setting at run time.
     pub initial_state: InitialState,
     /// `priority`: the base priority, before tracking weights are applied.
     pub priority: Priority,
@@ -232,8 +232,10 @@ impl VrrpInstance {
     }
 }
 
-/// Identifies an instance across reloads by its VRID, family and interface. A multicast instance also
-/// includes the group and whether it uses VMACs, and a unicast instance its source address.
+/// Identifies an instance across reloads by its VRID, family and interface.
+///
+/// A multicast instance is also identified by its multicast group and its use of VMACs, and a unicast
+/// instance by its source address.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct InstanceKey {
     vrid: Vrid,

@@ -39,13 +39,14 @@ pub struct VrrpScript {
     pub fall: NonZeroU32,
     /// `init_fail`: treat the script as failed until it first succeeds.
     pub init_fail: bool,
-    /// Failures are ignored until the first success, because keepalived would disable this script or because
-    /// it uses shell syntax although no shell runs it. [`Self::is_same`] ignores this derived flag.
+    /// The script's failures are ignored until its first success. This is set if keepalived would disable the
+    /// script, or if it uses shell syntax although no shell runs it.
     pub unproven: bool,
 }
 
 impl VrrpScript {
-    /// Whether both blocks have the same configured settings.
+    /// Whether two `vrrp_script` blocks have the same configured settings, ignoring the derived flag
+    /// [`Self::unproven`].
     pub fn is_same(&self, other: &Self) -> bool {
         *self == Self { unproven: self.unproven, ..other.clone() }
     }

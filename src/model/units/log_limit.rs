@@ -14,7 +14,7 @@ use super::Instant;
 pub struct LogLimit<K> {
     interval: Duration,
     kinds: HashMap<K, Kind>,
-    /// Earliest time at which an entry of a full `kinds` map can be evicted.
+    /// While the table of message kinds is full, the earliest time at which an entry can be evicted.
     full_until: Instant,
     /// Overall limit across all kinds: a number of messages per time window.
     overall_limit: Option<(u32, Duration)>,

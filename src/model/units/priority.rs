@@ -15,15 +15,9 @@ impl Priority {
     /// Priority of the address owner, 255.
     pub const OWNER: Self = Self(NonZeroU8::MAX);
     /// Highest priority of a router that is not the address owner, 254.
-    pub const MAX_BACKUP: Self = match Self::new(254) {
-        Some(priority) => priority,
-        None => Self::OWNER,
-    };
+    pub const MAX_BACKUP: Self = Self::new(254).expect("254 is not 0");
     /// Priority of an instance that configures none (RFC 9568 §6.1, keyword `priority`).
-    pub const DEFAULT: Self = match Self::new(100) {
-        Some(priority) => priority,
-        None => Self::OWNER,
-    };
+    pub const DEFAULT: Self = Self::new(100).expect("100 is not 0");
 
     /// Creates a VRRP priority. Returns `None` for 0.
     pub const fn new(priority: u8) -> Option<Self> {

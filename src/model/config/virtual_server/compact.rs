@@ -33,27 +33,7 @@ pub(super) fn serialize<S: Serializer>(reals: &[RealServer], serializer: S) -> R
 }
 
 fn differs_only_in_address(one: &RealServer, other: &RealServer) -> bool {
-    let RealServer {
-        address: _,
-        port,
-        forwarding,
-        weight,
-        upper_threshold,
-        lower_threshold,
-        defaults,
-        notify_up,
-        notify_down,
-        checkers,
-    } = one;
-    *port == other.port
-        && *weight == other.weight
-        && *forwarding == other.forwarding
-        && *upper_threshold == other.upper_threshold
-        && *lower_threshold == other.lower_threshold
-        && *defaults == other.defaults
-        && *notify_up == other.notify_up
-        && *notify_down == other.notify_down
-        && *checkers == other.checkers
+    RealServer { address: other.address, ..one.clone() } == *other
 }
 
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<RealServer>, D::Error> {

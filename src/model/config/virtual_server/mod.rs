@@ -1,7 +1,6 @@
 //! `virtual_server` blocks with their groups, real servers and health checks.
 
 mod checker;
-mod checkers;
 mod compact;
 mod forwarding;
 mod group;
@@ -9,10 +8,9 @@ mod real_server;
 mod server;
 
 pub use checker::{
-    BfdCheck, Checker, Connection, DnsCheck, DnsType, FileCheck, HttpGet, HttpProtocol, MiscCheck, PingCheck,
-    Schedule, SmtpCheck, TcpCheck, UdpCheck, Url,
+    BfdCheck, Checker, Checkers, Connection, DnsCheck, DnsType, FileCheck, HttpGet, HttpProtocol, MiscCheck,
+    PingCheck, Schedule, SmtpCheck, TcpCheck, UdpCheck, Url,
 };
-pub use checkers::Checkers;
 pub use forwarding::{Checksum, Forwarding, Tunnel};
 pub use group::{GroupEntry, VirtualServerGroup};
 pub use real_server::{Defaults, RealServer};

@@ -40,8 +40,8 @@ pub struct RealServer {
     pub address: IpAddr,
     /// Port of the real server. 0 means the virtual server's port.
     pub port: u16,
-    /// Forwarding method: `lvs_method`, or else the method that the virtual server sets before this block.
-    /// `None` means the method that it has at the end of its block.
+    /// The real server's IPVS forwarding method: its `lvs_method`, or else an `lb_kind` earlier in the
+    /// `virtual_server` block. `None` means the virtual server's final `lb_kind`.
     pub forwarding: Option<Forwarding>,
     /// `weight`: the real server's IPVS weight. `None` inherits the virtual server's `weight`.
     pub weight: Option<u32>,

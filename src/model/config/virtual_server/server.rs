@@ -48,8 +48,8 @@ pub struct SorryServer {
     pub address: IpAddr,
     /// Port of the sorry server. 0 means the virtual server's port.
     pub port: u16,
-    /// Forwarding method: `sorry_server_lvs_method`, or else the method that the virtual server sets before
-    /// the `sorry_server` line. `None` means the method that it has at the end of its block.
+    /// The sorry server's IPVS forwarding method: `sorry_server_lvs_method`, or else an `lb_kind` earlier in
+    /// the `virtual_server` block. `None` means the virtual server's final `lb_kind`.
     pub forwarding: Option<Forwarding>,
     /// `sorry_server_inhibit`: keep the sorry server in IPVS with weight 0 while it is not needed.
     pub inhibit: bool,
