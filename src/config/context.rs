@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_host::{Host, IprouteDirs};
-use vrrpd_model::config::VrrpScript;
 use vrrpd_model::config::virtual_server::RealServer;
 use vrrpd_model::units::{Family, IfName, Weight};
 
@@ -43,8 +42,8 @@ pub(crate) struct Defined {
     pub(crate) files: FxHashMap<String, TrackDefaults>,
     /// The default weight of each `vrrp_track_process` block, by name.
     pub(crate) processes: FxHashMap<String, TrackDefaults>,
-    /// `bfd_instance` blocks, including incomplete ones that are dropped later.
-    pub(crate) bfd_instances: FxHashMap<String, KnownBfd>,
+    /// The `bfd_instance` blocks by name, including invalid ones that will not be in the model.
+    pub(crate) bfd_instances: FxHashMap<String, BfdProperties>,
     pub(crate) track_groups: FxHashMap<String, Position>,
     /// Interfaces that are in a `garp_group`.
     pub(crate) grouped_interfaces: FxHashMap<IfName, Position>,
@@ -60,7 +59,8 @@ pub(crate) struct Defined {
     pub(crate) default_interface: Option<IfName>,
     /// The default preference of the next routing rule.
     pub(crate) rule_preferences: RulePreferences,
-    /// Cache of real servers that parsed without problems, by the ID of their block's text.
+    /// Cache of real servers that parsed without problems. The key is an ID that all `real_server` blocks
+    /// with identical body text share.
     pub(crate) real_servers: FxHashMap<u32, RealServer>,
 }
 
@@ -80,7 +80,7 @@ pub(crate) struct TrackDefaults {
 
 /// The properties of a `bfd_instance` that other blocks depend on.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct KnownBfd {
+pub(crate) struct BfdProperties {
     /// The default weight of `track_bfd` entries.
     pub(crate) weight: TrackDefaults,
     /// Whether a `track_bfd` entry may refer to this BFD session.
@@ -89,16 +89,15 @@ pub(crate) struct KnownBfd {
     pub(crate) for_checkers: bool,
 }
 
-impl TrackDefaults {
-    pub(crate) fn of(script: &VrrpScript) -> Self {
-        Self { weight: script.weight, reverse: script.reverse }
-    }
-}
-
 impl Context<'_> {
     /// Reports a keyword whose value is changed or ignored.
     pub(crate) fn adjusted(&mut self, position: Position, keyword: &'static str, what: impl Into<String>) {
         self.problems.add(position, ProblemKind::Adjusted { keyword, what: what.into() });
+    }
+
+    /// Reports a warning about a keyword that does not make the configuration test (`-t`) fail.
+    pub(crate) fn warn(&mut self, position: Position, keyword: &'static str, what: impl Into<String>) {
+        self.problems.add(position, ProblemKind::Remark { keyword, what: what.into() });
     }
 
     /// Looks up `name` in an iproute2 database, in the directories that `global_defs` sets.
@@ -111,12 +110,13 @@ impl Context<'_> {
         self.dynamic_interfaces || self.host.link(name).is_some() || self.accepts_vanished(name, position)
     }
 
-    /// Whether a missing interface existed earlier in the daemon's lifetime. If so, one warning is reported.
+    /// Whether a missing interface existed earlier while the daemon was running. If so, a warning is reported
+    /// once per interface.
     pub(crate) fn accepts_vanished(&mut self, name: &IfName, position: Position) -> bool {
         let has_vanished = self.host.had_link(name);
         if has_vanished && self.defined.vanished_interfaces.insert(name.clone()) {
             let what = format!("{name} no longer exists; settings that use it take effect when it returns");
-            self.problems.add(position, ProblemKind::Remark { keyword: "interface", what });
+            self.warn(position, "interface", what);
         }
         has_vanished
     }

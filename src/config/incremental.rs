@@ -14,7 +14,8 @@ use crate::draft::Located;
 use crate::problem::Problems;
 use crate::text::{Lines, offset};
 
-/// A configuration whose virtual servers are kept elsewhere, so that a reload need not parse or decode the unchanged ones.
+/// A configuration whose virtual servers are kept elsewhere, so that a reload need not parse or decode the
+/// unchanged ones.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct BaseModel(Model);
@@ -34,12 +35,14 @@ impl BaseModel {
         &self.0
     }
 
-    /// Mutably borrows the configuration as a [`Model`] that has no virtual servers. The caller must not add any.
+    /// Mutably borrows the configuration as a [`Model`] that has no virtual servers. The caller must not add
+    /// any.
     pub fn without_servers_mut(&mut self) -> &mut Model {
         &mut self.0
     }
 
-    /// Converts the configuration into a [`Model`] that has no virtual servers, for code that does not use them.
+    /// Converts the configuration into a [`Model`] that has no virtual servers, for code that does not use
+    /// them.
     pub fn into_without_servers(self) -> Model {
         self.0
     }

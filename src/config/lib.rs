@@ -29,7 +29,6 @@ mod incremental;
 mod incremental_tests;
 #[cfg(any(test, fuzzing))]
 pub mod invariants;
-mod keepalived_messages;
 mod keyword;
 #[cfg(test)]
 mod limit_tests;
@@ -51,7 +50,6 @@ mod repeated_tests;
 mod request;
 #[cfg(test)]
 mod routing_tests;
-mod script_permissions;
 mod source;
 #[cfg(test)]
 mod takeover_tests;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::incremental::KnownBlocks;
-use super::problem::{Problem, Problems, remark};
+use super::problem::{Problem, Problems, warning};
 use super::source::{self, Disk};
 use super::text::{Lines, Position};
 use super::tree::{Statement, Tree};
@@ -36,8 +36,8 @@ impl Outline {
         Self { lines, blocks, whole_file }
     }
 
-    /// Creates a warning at the given keyword of the given block. It falls back to the block, and then to the
-    /// whole file.
+    /// Creates a lint warning positioned at a keyword of a top-level block. If the keyword is absent, the
+    /// warning points to the block, and if that is absent too, to the whole file.
     pub fn warning(
         &self,
         code: &'static str,
@@ -49,7 +49,7 @@ impl Outline {
             let inside = block.keywords.iter().find(|(word, _)| word == keyword);
             inside.map_or(block.position, |(_, position)| *position)
         });
-        remark(&self.lines, position, code, text)
+        warning(&self.lines, position, code, text)
     }
 
     /// Returns the paths of the configuration files that were read.

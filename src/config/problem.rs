@@ -1,6 +1,6 @@
 //! Configuration problems as shown to users, and their collection during reading.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
@@ -9,7 +9,6 @@ use vrrpd_model::text::{visible, visible_path};
 
 use super::consequence::{Class, Consequence};
 use super::excerpt::Excerpt;
-use super::keepalived_messages::keepalived_message;
 use super::problem_kind::ProblemKind;
 use super::text::{Lines, Position};
 
@@ -118,16 +117,11 @@ pub(super) struct Problems {
     /// Number of problems added, including those that were not stored.
     added: usize,
     consequences: HashSet<Consequence>,
-    /// The unsupported keywords that have been reported, by block and keyword, with the index into `found` if
-    /// the problem was stored.
-    reported_once: HashMap<(&'static str, &'static str), Option<usize>>,
-    /// Lines with further occurrences of a keyword that is reported only once.
-    repeated_lines: Vec<u32>,
 }
 
 impl Problems {
-    /// Adds a problem. Beyond [`MAX_PROBLEMS`], a problem is stored only if no stored one has the same effect
-    /// on startup and reload, so that a file that is not a configuration cannot exhaust memory.
+    /// Records a configuration problem. After [`MAX_PROBLEMS`], only problems with a new [`Consequence`] are
+    /// stored, so that a file of garbage cannot exhaust memory.
     pub(super) fn add(&mut self, position: Position, kind: ProblemKind) {
         self.add_related(position, kind, None);
     }
@@ -137,7 +131,6 @@ impl Problems {
         self.consequences.contains(&Consequence::ReadInPart)
     }
 
-    /// Returns the number of problems added.
     pub(super) fn count(&self) -> usize {
         self.added
     }
@@ -157,31 +150,7 @@ impl Problems {
         }
     }
 
-    /// Adds a problem that is reported once per block type and keyword, at its earliest position in the file.
-    pub(super) fn once(
-        &mut self,
-        position: Position,
-        block: &'static str,
-        keyword: &'static str,
-        kind: ProblemKind,
-    ) {
-        let next = self.found.len();
-        match self.reported_once.get(&(block, keyword)) {
-            None => {
-                self.add(position, kind);
-                let kept = (self.found.len() > next).then_some(next);
-                self.reported_once.insert((block, keyword), kept);
-            }
-            Some(index) => {
-                self.repeated_lines.push(position.line);
-                if let Some(found) = index.and_then(|index| self.found.get_mut(index)) {
-                    found.position = found.position.min(position);
-                }
-            }
-        }
-    }
-
-    /// Adds the problems that another step collected.
+    /// Adds the problems that another stage of reading the configuration has collected.
     pub(super) fn absorb(&mut self, other: Self) {
         self.added += other.added - other.found.len();
         for Recorded { position, kind, related } in other.found {
@@ -196,7 +165,7 @@ impl Problems {
             let related = found.related.map(|(position, _)| position.line);
             [found.position.line].into_iter().chain(related)
         });
-        let mut lines: Vec<u32> = found.chain(self.repeated_lines.iter().copied()).collect();
+        let mut lines: Vec<u32> = found.collect();
         lines.sort_unstable();
         (self.added == self.found.len()).then_some(lines)
     }
@@ -219,39 +188,40 @@ fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
         ) => Severity::Warning,
         _ => Severity::Error,
     };
-    let mut remark = remark(lines, *position, kind.code(), &kind.to_string())?;
+    let mut problem = warning(lines, *position, kind.code(), &kind.to_string())?;
     if matches!(kind, ProblemKind::CutValue { .. }) {
-        remark.excerpt = remark.excerpt.map(Excerpt::redacted);
+        problem.excerpt = problem.excerpt.map(Excerpt::redacted);
     }
     Some(Problem {
         severity,
-        keepalived: keepalived_message(kind).map(|words| visible(&words).into_owned()),
+        keepalived: kind.keepalived_message().map(|words| visible(&words).into_owned()),
         suggestion: kind.suggestion().map(|word| visible(&word).into_owned()),
         consequence,
         related: related.and_then(|(position, label)| to_related(lines, position, label)),
-        ..remark
+        ..problem
     })
 }
 
 /// Creates a warning that affects neither `-t` nor startup. Returns `None` if the position does not exist.
-pub(super) fn remark(lines: &Lines, position: Position, code: &'static str, text: &str) -> Option<Problem> {
-    let spot = lines.location(position)?;
+pub(super) fn warning(lines: &Lines, position: Position, code: &'static str, text: &str) -> Option<Problem> {
+    let physical = lines.physical(position)?;
     Some(Problem {
-        file: spot.file,
-        line: spot.line,
-        column: if spot.line == 0 { 0 } else { spot.column },
+        file: Arc::clone(physical.file),
+        line: physical.number,
+        column: if physical.number == 0 { 0 } else { physical.column() },
         severity: Severity::Warning,
         code,
         text: visible(text).into_owned(),
         keepalived: None,
         suggestion: None,
         consequence: Consequence::Noted,
-        excerpt: lines.physical(position).and_then(Excerpt::of),
+        excerpt: Excerpt::of(physical),
         related: None,
     })
 }
 
 fn to_related(lines: &Lines, position: Position, label: &'static str) -> Option<Related> {
-    let (spot, excerpt) = (lines.location(position)?, Excerpt::of(lines.physical(position)?)?);
-    Some(Related { label, file: spot.file, line: spot.line, column: spot.column, excerpt })
+    let physical = lines.physical(position)?;
+    let (file, excerpt) = (Arc::clone(physical.file), Excerpt::of(physical)?);
+    Some(Related { label, file, line: physical.number, column: physical.column(), excerpt })
 }

@@ -483,6 +483,24 @@ impl ProblemKind {
         }
     }
 
+    /// Returns keepalived's wording of this problem, if tools are known to search the output of `-t` for that
+    /// text.
+    pub(super) fn keepalived_message(&self) -> Option<String> {
+        Some(match self {
+            Self::UnknownKeyword { word, .. } | Self::Misplaced { word, .. } => {
+                format!("Unknown keyword '{word}'")
+            }
+            Self::UnclosedQuote => "Unterminated quote".to_owned(),
+            Self::Unclosed { .. } => "There are 1 missing '}'s or extra '{'s".to_owned(),
+            Self::MissingOpen { .. } => "Missing '{' at beginning of configuration block".to_owned(),
+            Self::UnexpectedOpen { .. } => "Unexpected '{' - ignoring".to_owned(),
+            Self::UnexpectedClose => "Extra '}' found".to_owned(),
+            Self::MissingWord { keyword, .. } => format!("missing a parameter after keyword `{keyword}`"),
+            Self::Redefined { kind, name } => format!("{} {name} already defined", kind.replace('_', " ")),
+            _ => return None,
+        })
+    }
+
     /// Returns the "did you mean" suggestion, if any.
     pub(super) fn suggestion(&self) -> Option<String> {
         match self {

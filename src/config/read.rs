@@ -14,7 +14,7 @@ use crate::reading::Reading;
 use crate::request::{Level, Request};
 use crate::source::{Disk, Files};
 use crate::tree::Tree;
-use crate::{keyword, script_permissions, source, validate};
+use crate::{keyword, source, validate};
 
 /// Reads and validates a configuration. All problems of all files are found in one run.
 pub fn read(request: &Request<'_>) -> Reading {
@@ -124,14 +124,14 @@ fn read_once(
     if context.problems.is_incomplete() {
         return (Reading::incomplete(problems.into_problems(&lines)), true);
     }
-    script_permissions::check(&mut draft, &mut context);
+    validate::check_script_permissions(&mut draft, &mut context);
     let has_ssl = draft.ssl.is_some();
     let update = validate::complete(draft, &mut context);
     let namespace_unavailable = context.namespace_unavailable;
     let wants_copy = update.base.global().reload.copies.is_some();
     let copy = wants_copy.then(|| lines.copy());
     let mut reading =
-        Reading::new(update, problems.into_problems(&lines), all_problems_fatal, namespace_unavailable);
+        Reading::new(Some(update), problems.into_problems(&lines), all_problems_fatal, namespace_unavailable);
     reading.copy = copy;
     // The `SSL` files are checked only if an `SSL_GET` needs them, and that may be in a skipped block.
     let is_valid = lines.unchanged().is_empty() || !(needs_full_read || wants_copy || has_ssl);

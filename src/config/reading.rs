@@ -52,19 +52,17 @@ pub struct ReloadRefusal {
 }
 
 impl<M> Reading<M> {
-    pub(super) fn new(model: M, problems: Vec<Problem>, every_fault_ends: bool, elsewhere: bool) -> Self {
+    pub(super) fn new(
+        model: Option<M>,
+        problems: Vec<Problem>,
+        all_problems_fatal: bool,
+        namespace_unavailable: bool,
+    ) -> Self {
         let unread = |problem: &Problem| {
             matches!(problem.consequence, Consequence::NoMainFile | Consequence::ReadInPart)
         };
-        let model = (!problems.iter().any(unread)).then_some(model);
-        Self {
-            model,
-            problems,
-            all_problems_fatal: every_fault_ends,
-            namespace_unavailable: elsewhere,
-            copy: None,
-            origins: Vec::new(),
-        }
+        let model = model.filter(|_| !problems.iter().any(unread));
+        Self { model, problems, all_problems_fatal, namespace_unavailable, copy: None, origins: Vec::new() }
     }
 
     /// Creates the result for an incompletely read configuration. It has no model, and keeps only the
@@ -73,32 +71,18 @@ impl<M> Reading<M> {
         problems.retain(|problem| {
             matches!(problem.consequence, Consequence::ReadInPart | Consequence::IncludeFailed)
         });
-        Self {
-            model: None,
-            problems,
-            all_problems_fatal: false,
-            namespace_unavailable: false,
-            copy: None,
-            origins: Vec::new(),
-        }
+        Self::new(None, problems, false, false)
     }
 
     pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Reading<N> {
-        let Self {
-            model,
-            problems,
-            copy,
-            origins,
-            all_problems_fatal: every_fault_ends,
-            namespace_unavailable: elsewhere,
-        } = self;
+        let Self { model, problems, copy, origins, all_problems_fatal, namespace_unavailable } = self;
         Reading {
             model: model.map(convert),
             problems,
             copy,
             origins,
-            all_problems_fatal: every_fault_ends,
-            namespace_unavailable: elsewhere,
+            all_problems_fatal,
+            namespace_unavailable,
         }
     }
 
@@ -162,10 +146,9 @@ impl<M> Reading<M> {
 
     /// Returns the model if a running daemon may reload it. An unusable configuration must change nothing.
     pub fn for_reload(self) -> Result<M, ReloadRefusal> {
-        let every = self.all_problems_fatal;
         let ends = |problem: &Problem| {
             matches!(problem.consequence, Consequence::EndsReload(_))
-                || prevents_start(problem.consequence, every)
+                || prevents_start(problem.consequence, self.all_problems_fatal)
         };
         match self.model {
             Some(model) if !self.problems.iter().any(ends) => Ok(model),
@@ -178,7 +161,7 @@ impl<M> Reading<M> {
     }
 }
 
-fn prevents_start(consequence: Consequence, every_fault_ends: bool) -> bool {
+fn prevents_start(consequence: Consequence, all_problems_fatal: bool) -> bool {
     match consequence {
         Consequence::Refused
         | Consequence::EndsDaemon(_)
@@ -187,6 +170,6 @@ fn prevents_start(consequence: Consequence, every_fault_ends: bool) -> bool {
         | Consequence::IncludeFailed
         | Consequence::NoMainFile => true,
         Consequence::Noted | Consequence::NoEffectYet => false,
-        Consequence::Reported(_) | Consequence::EndsReload(_) => every_fault_ends,
+        Consequence::Reported(_) | Consequence::EndsReload(_) => all_problems_fatal,
     }
 }

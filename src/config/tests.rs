@@ -353,7 +353,7 @@ impl Host for FakeHost {
     fn account(&self, user: &str, _: Option<&str>) -> bool {
         user == "root"
     }
-    fn program(&self, name: &str, _: bool) -> Result<(), BadProgram> {
+    fn program(&self, name: &str) -> Result<(), BadProgram> {
         if ["/bin/check", "/usr/bin/systemctl", "/usr/sbin/fence_small"].contains(&name) {
             Ok(())
         } else {

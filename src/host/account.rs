@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 /// The numeric user and group IDs that a process runs with.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// User ID.
     pub uid: u32,
     /// Primary group ID.
     pub gid: u32,
@@ -20,10 +19,8 @@ pub struct Identity {
 /// Why an account cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum AccountError {
-    /// No such user.
     #[error("user `{0}` does not exist")]
     User(String),
-    /// No such group.
     #[error("group `{0}` does not exist")]
     Group(String),
 }

@@ -56,7 +56,8 @@ pub struct AgentMetadata {
     pub interval: Option<Duration>,
     /// A Pacemaker tool that the agent's source text calls.
     pub pacemaker_tool: Option<&'static str>,
-    /// The resource agent has a `promote` action and does not appear to support running without promotion.
+    /// The OCF resource agent is promotable (it has a `promote` action) and appears not to work without
+    /// promotion.
     pub needs_promotion: bool,
     /// The program is an LSB init script.
     pub is_init_script: bool,
@@ -119,8 +120,10 @@ fn output(child: &mut Child) -> io::Result<Option<String>> {
     Ok(receiver.recv_timeout(METADATA_TIMEOUT).ok().map(|text| String::from_utf8_lossy(&text).into_owned()))
 }
 
-/// Returns the meta-data's `action` element called `name` for a service that is never promoted. An element
-/// without an OCF `role` attribute is preferred, then the unpromoted role, then the lowest check depth.
+/// Finds the `action` element called `name` in an OCF agent's meta-data.
+///
+/// vrrpd never promotes a service, so it prefers an element without a `role`, then the unpromoted role, then
+/// the lowest check depth.
 fn action<'t>(text: &'t str, name: &str) -> Option<&'t str> {
     let named = elements(text, "action").filter(|action| attribute(action, "name") == Some(name));
     named.min_by_key(|action| {

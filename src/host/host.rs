@@ -19,9 +19,9 @@ pub trait Host {
     }
     /// Whether the user and group exist. As in keepalived, numeric IDs are not accepted.
     fn account(&self, user: &str, group: Option<&str>) -> bool;
-    /// Checks that the program exists and is executable by root. Whether unprivileged users can replace it
-    /// (`secure`) matters only for some users, so [`Self::may_run`] checks that.
-    fn program(&self, name: &str, secure: bool) -> Result<(), BadProgram>;
+    /// Checks that the program exists and is executable by root. [`Self::may_run`] checks the permissions of
+    /// other users.
+    fn program(&self, name: &str) -> Result<(), BadProgram>;
     /// Checks that the given user and group, or else the default script user, may run the program. With
     /// `secure`, a program that runs as root must also be modifiable only by root.
     fn may_run(&self, _: Option<(&str, Option<&str>)>, _name: &str, _secure: bool) -> Result<(), BadProgram> {

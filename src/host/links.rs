@@ -56,7 +56,6 @@ pub(super) fn in_namespace(name: &str) -> Option<Links> {
     thread.inspect_err(shortage::record).ok()?.join().ok().flatten()
 }
 
-/// Dumps all links.
 pub(super) fn dump(socket: &mut RequestSocket) -> io::Result<Vec<LinkMessage>> {
     let link = |message| match message {
         RouteNetlinkMessage::NewLink(link) => Some(link),

@@ -25,7 +25,7 @@ impl Host for Offline {
     fn account(&self, _: &str, _: Option<&str>) -> bool {
         true
     }
-    fn program(&self, _: &str, _: bool) -> Result<(), BadProgram> {
+    fn program(&self, _: &str) -> Result<(), BadProgram> {
         Ok(())
     }
     fn iproute_number(&self, _: &IprouteDirs, _: &'static str, _: &str) -> Option<u32> {

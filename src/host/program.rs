@@ -17,7 +17,6 @@ use super::Identity;
 /// Why a program cannot run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum BadProgram {
-    /// There is no such file.
     #[error("does not exist")]
     Missing,
     /// The name contains no `/` and was not found in `PATH`.

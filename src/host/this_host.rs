@@ -18,7 +18,6 @@ use super::{
 };
 use super::{agent, fence_agent, files};
 
-/// The result of an account lookup.
 type AccountLookup = Result<Identity, AccountError>;
 
 /// The real [`Host`]. It caches query results and can inspect another network namespace.
@@ -29,7 +28,7 @@ pub struct ThisHost {
     links: OnceCell<Option<Links>>,
     /// Names of the interfaces that the running daemon has seen, for [`Host::had_link`].
     known_links: FxHashSet<IfName>,
-    /// Interface queries refer to a namespace other than that of this process.
+    /// Interface queries refer to a network namespace other than that of this process.
     in_other_namespace: Cell<bool>,
     addresses: OnceCell<Option<OwnAddresses>>,
     /// Cached accounts by user and group. A lookup may take seconds, and thousands of scripts may use the
@@ -70,7 +69,7 @@ impl Host for ThisHost {
         self.identity(Some((user, group))).is_ok()
     }
 
-    fn program(&self, name: &str, _secure: bool) -> Result<(), BadProgram> {
+    fn program(&self, name: &str) -> Result<(), BadProgram> {
         const ROOT: Identity = Identity { uid: 0, gid: 0, groups: Vec::new() };
         find_program(name, &ROOT, false).map(drop)
     }

@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
-use vrrpd_model::config::{Command, Gaps, GlobalDefs, TimedCommand};
+use vrrpd_model::config::{Command, Gaps, GlobalDefs};
 use vrrpd_model::units::Version;
 
 use super::announcements::GarpDefaults;
@@ -13,16 +13,13 @@ use crate::problem_kind::ProblemKind;
 use crate::text::Position;
 
 /// The global settings before validation, including the defaults for instances.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct GlobalDraft {
     pub(crate) model: GlobalDefs,
-    pub(crate) version: Version,
-    pub(crate) group4: Ipv4Addr,
-    pub(crate) group6: Ipv6Addr,
+    pub(crate) vrrp: VrrpDefaults,
     pub(crate) garp: GarpDefaults,
     /// Minimum intervals between address announcements (`vrrp_garp_interval`, `vrrp_gna_interval`).
     pub(crate) announce_gaps: Gaps,
-    pub(crate) down_timer_adverts: u8,
     pub(crate) lower_prio_no_advert: bool,
     pub(crate) higher_prio_send_advert: bool,
     pub(crate) owner_ignore_adverts: bool,
@@ -39,6 +36,8 @@ pub(crate) struct GlobalDraft {
     pub(crate) receive_buffers: ReceiveBuffers,
     /// `reload_check_config`: every reported problem is fatal.
     pub(crate) all_problems_fatal: bool,
+    /// `vrrp_ipsets` has occurred, so its warning has been reported.
+    pub(crate) has_ipsets: bool,
     /// Source position of the `script_user` keyword.
     pub(crate) script_user: Option<Position>,
     /// Source position of the `lvs_sync_daemon` keyword.
@@ -47,42 +46,26 @@ pub(crate) struct GlobalDraft {
     /// must then not fall back to root.
     pub(crate) unknown_script_user: Option<Located<ProblemKind>>,
     /// Time limit of the startup script (`startup_script_timeout`).
-    pub(crate) startup_timeout: Duration,
+    pub(crate) startup_timeout: Option<Duration>,
     /// Time limit of the shutdown script (`shutdown_script_timeout`).
-    pub(crate) shutdown_timeout: Duration,
+    pub(crate) shutdown_timeout: Option<Duration>,
     /// The startup and shutdown scripts, and the scripts that read the notify FIFOs.
     pub(crate) scripts: Vec<GlobalScript>,
 }
 
-impl Default for GlobalDraft {
+/// The VRRP settings of `global_defs` that apply to instances that do not set their own.
+#[derive(Debug)]
+pub(crate) struct VrrpDefaults {
+    pub(crate) version: Version,
+    pub(crate) group4: Ipv4Addr,
+    pub(crate) group6: Ipv6Addr,
+    pub(crate) down_timer_adverts: u8,
+}
+
+impl Default for VrrpDefaults {
     fn default() -> Self {
-        Self {
-            model: GlobalDefs::default(),
-            version: Version::V2,
-            group4: Ipv4Addr::new(224, 0, 0, 18),
-            group6: Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 0x12),
-            garp: GarpDefaults::default(),
-            announce_gaps: Gaps::default(),
-            down_timer_adverts: 3,
-            lower_prio_no_advert: false,
-            higher_prio_send_advert: false,
-            owner_ignore_adverts: false,
-            check_unicast_src: false,
-            skip_check_adv_addr: false,
-            v3_checksum_as_v2: false,
-            strict: false,
-            vmac_prefix: None,
-            vmac_addr_prefix: None,
-            notify: NotifyDefaults::default(),
-            receive_buffers: ReceiveBuffers::default(),
-            all_problems_fatal: false,
-            startup_timeout: TimedCommand::TIMEOUT,
-            shutdown_timeout: TimedCommand::TIMEOUT,
-            scripts: Vec::new(),
-            script_user: None,
-            sync_daemon: None,
-            unknown_script_user: None,
-        }
+        let (group4, group6) = (Ipv4Addr::new(224, 0, 0, 18), Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 0x12));
+        Self { version: Version::V2, group4, group6, down_timer_adverts: 3 }
     }
 }
 
@@ -92,8 +75,8 @@ impl Default for GlobalDraft {
 pub(crate) struct GlobalScript {
     pub(crate) keyword: &'static str,
     pub(crate) command: Located<Command>,
-    /// At this script's line, `enable_script_security` was set but no script user was. keepalived ignores
-    /// later lines for this check.
+    /// `enable_script_security` appears before this script in the file, but neither `script_user` nor the
+    /// script names a user. keepalived ignores later lines when it checks this.
     pub(crate) lacks_user: bool,
 }
 
@@ -112,7 +95,8 @@ impl Default for ReceiveBuffers {
     }
 }
 
-/// An argument of `vrrp_rx_bufs_policy`. If several are given, the last variant in this list applies.
+/// An argument of `vrrp_rx_bufs_policy`. If several are given, the one that is declared last in this enum
+/// applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ReceivePolicy {
     /// Use the kernel's default receive buffer size.

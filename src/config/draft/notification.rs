@@ -55,7 +55,7 @@ pub(crate) struct NotifyDraft {
 }
 
 impl NotifyDraft {
-    /// Returns all notify script slots, whether set or not.
+    /// Returns every `notify*` script field, whether set or not.
     pub(crate) fn all(&mut self) -> [&mut NotifySlot; 8] {
         [
             &mut self.master,

@@ -1,20 +1,19 @@
-//! The parsed configuration as a whole.
+//! The parsed configuration as a whole, and its `static_*` blocks.
 
 use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
 use vrrpd_model::config::{
-    BfdInstance, GarpGroup, Linkbeat, TrackFile, TrackProcess, UpDownDelay, VirtualServerGroup, VrrpScript,
+    BfdInstance, GarpGroup, Linkbeat, Route, Rule, TrackFile, TrackProcess, UpDownDelay, VirtualAddress,
+    VirtualServerGroup, VrrpScript,
 };
 use vrrpd_model::units::IfName;
 
-use super::duplicates::Seen;
 use super::global_defs::GlobalDraft;
 use super::located::Located;
-use super::statics::StaticsDraft;
 use super::sync_group::SyncGroupDraft;
 use super::takeover::{ServiceDraft, TakeoverDraft};
-use super::track_group::TrackGroupDraft;
+use super::track::TrackGroupDraft;
 use super::virtual_server::ServerDraft;
 use super::vrrp_instance::InstanceDraft;
 use crate::text::Position;
@@ -47,4 +46,24 @@ pub(crate) struct Draft {
     /// The position of each instance, by name.
     pub(crate) instance_names: FxHashMap<String, Position>,
     pub(crate) seen_in_global: Seen,
+}
+
+/// The non-repeatable keywords seen so far in a block, each with the position of its first occurrence.
+pub(crate) type Seen = FxHashMap<&'static str, Position>;
+
+/// Entries of all `static_*` blocks, in file order.
+#[derive(Debug, Default)]
+pub(crate) struct StaticsDraft {
+    pub(crate) addresses: Vec<VirtualAddress>,
+    pub(crate) routes: Vec<Route>,
+    pub(crate) rules: Vec<Rule>,
+    /// Pairs of a track group name and an interface that the group's members must track.
+    pub(crate) tracked_interfaces: Vec<(String, IfName)>,
+}
+
+impl StaticsDraft {
+    /// Records that a static entry on `dev` belongs to a `track_group`.
+    pub(crate) fn add_to_track_group(&mut self, group: Option<Located<String>>, dev: Option<&IfName>) {
+        self.tracked_interfaces.extend(group.map(|group| group.value).zip(dev.cloned()));
+    }
 }

@@ -7,10 +7,8 @@ use vrrpd_model::config::{NotifyScripts, SyncGroup};
 
 use super::located::{Located, values};
 use super::notification::NotifyDraft;
-use super::track::TrackDrafts;
-use super::track_group::MembersDraft;
+use super::track::{MembersDraft, TrackDrafts};
 
-/// A `vrrp_sync_group` block.
 #[derive(Debug, Default)]
 pub(crate) struct SyncGroupDraft {
     pub(crate) name: Located<String>,

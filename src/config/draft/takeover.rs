@@ -7,8 +7,7 @@ use vrrpd_model::config::{Agent, FenceAction, HostPort, OnFail, StoreLoss, TlsCl
 
 use super::located::Located;
 
-/// A `vrrp_service` block.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct ServiceDraft {
     pub(crate) name: Located<String>,
     pub(crate) agent: Option<Located<Agent>>,
@@ -40,7 +39,7 @@ pub(crate) struct TakeoverDraft {
 }
 
 /// A parsed `fence` block, which describes how to fence one node.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct FenceDraft {
     /// Name of the node to fence.
     pub(crate) name: Located<String>,
@@ -74,21 +73,6 @@ pub(crate) struct LeaseDraft {
     pub(crate) on_loss: StoreLoss,
     /// `ttl`: the lease's time to live in seconds.
     pub(crate) ttl: Option<Located<u32>>,
-}
-
-impl ServiceDraft {
-    pub(crate) fn new(name: Located<String>) -> Self {
-        Self {
-            name,
-            agent: None,
-            params: Vec::new(),
-            start_timeout: None,
-            stop_timeout: None,
-            timeout: None,
-            interval: None,
-            on_fail: OnFail::default(),
-        }
-    }
 }
 
 impl TakeoverDraft {

@@ -1,4 +1,4 @@
-//! The parsed `track_*` blocks.
+//! The parsed `track_*` blocks, and the member lists of track groups and sync groups.
 
 use vrrpd_model::config::{TrackInterface, TrackScript, Tracked};
 
@@ -12,4 +12,17 @@ pub(crate) struct TrackDrafts {
     pub(crate) files: Vec<Located<Tracked>>,
     pub(crate) processes: Vec<Located<Tracked>>,
     pub(crate) bfds: Vec<Located<Tracked>>,
+}
+
+/// The instance names in a sync group or track group.
+#[derive(Debug, Default)]
+pub(crate) struct MembersDraft {
+    pub(crate) names: Vec<Located<String>>,
+}
+
+/// A `track_group` block. Its members may be defined after it.
+#[derive(Debug)]
+pub(crate) struct TrackGroupDraft {
+    pub(crate) name: String,
+    pub(crate) members: MembersDraft,
 }

@@ -1,18 +1,19 @@
-//! The parsed `vrrp_instance` block.
+//! The parsed `vrrp_instance` block, with its `auth_hmac` block and VMAC options.
 
 use std::mem::take;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use vrrpd_model::config::{InitialState, Password, Route, Rule, UnicastPeer, VirtualAddress, VrrpInstance};
+use rustc_hash::FxHashSet;
+use vrrpd_model::config::{
+    HmacKey, HmacMode, InitialState, IpvlanMode, Password, Prefix, Route, Rule, UnicastPeer, VirtualAddress,
+    VrrpInstance,
+};
 use vrrpd_model::units::{AdvertInterval, Family, IfName, Priority, Version, Vrid};
 
 use super::announcements::GarpDraft;
-use super::auth_hmac::HmacDraft;
-use super::duplicates::SmallSet;
 use super::located::{Located, values};
 use super::notification::NotifyDraft;
-use super::own_interface::OwnInterfaceOptions;
 use super::track::TrackDrafts;
 use crate::text::Position;
 
@@ -29,16 +30,15 @@ pub(crate) enum AuthType {
 /// The addresses listed so far in an instance, for detecting duplicates while its block is parsed.
 #[derive(Debug, Default)]
 pub(crate) struct SeenAddresses {
-    pub(crate) peers: SmallSet<IpAddr>,
+    pub(crate) peers: FxHashSet<IpAddr>,
     /// Addresses of `virtual_ipaddress`, which may not be listed twice even on two interfaces.
-    pub(crate) addresses: SmallSet<IpAddr>,
+    pub(crate) addresses: FxHashSet<IpAddr>,
     /// Addresses of `virtual_ipaddress` with their interfaces.
-    pub(crate) on_interfaces: SmallSet<(IpAddr, Option<IfName>)>,
+    pub(crate) on_interfaces: FxHashSet<(IpAddr, Option<IfName>)>,
     /// Addresses of `virtual_ipaddress_excluded`.
-    pub(crate) excluded: SmallSet<(IpAddr, Option<IfName>)>,
+    pub(crate) excluded: FxHashSet<(IpAddr, Option<IfName>)>,
 }
 
-/// A `vrrp_instance` block.
 #[derive(Debug, Default)]
 pub(crate) struct InstanceDraft {
     pub(crate) name: Located<String>,
@@ -116,8 +116,8 @@ impl InstanceDraft {
         Self { name, ..Self::default() }
     }
 
-    /// Moves the values that need no validation into a [`VrrpInstance`]. Fields that depend on other
-    /// keywords, `global_defs` or strict mode get defaults, which the caller replaces.
+    /// Moves the parsed values that need no validation into a [`VrrpInstance`]. The other fields get
+    /// defaults, which the caller replaces.
     pub(crate) fn take_instance(&mut self, vrid: Vrid, advert_interval: AdvertInterval) -> VrrpInstance {
         VrrpInstance {
             vmac_for_addresses: self.use_vmac_addr,
@@ -141,7 +141,7 @@ impl InstanceDraft {
         self.own.get_or_insert_default()
     }
 
-    /// Returns the duplicate detection state, creating it if necessary.
+    /// Returns the sets of addresses that the instance has listed so far, which detect duplicates.
     pub(crate) fn listed(&mut self) -> &mut SeenAddresses {
         self.listed.get_or_insert_default()
     }
@@ -160,5 +160,47 @@ impl InstanceDraft {
     /// Whether an address of this family is allowed. The first address determines the instance's family.
     pub(crate) fn accepts(&mut self, family: Family) -> bool {
         *self.family.get_or_insert(family) == family
+    }
+}
+
+/// The options of `use_vmac` or `use_ipvlan`.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct OwnInterfaceOptions {
+    pub(crate) name: Option<IfName>,
+    /// The configured MAC address: five or six bytes.
+    pub(crate) mac: Option<Vec<u8>>,
+    pub(crate) group: Option<u32>,
+    pub(crate) mode: IpvlanMode,
+    /// The address of an ipvlan.
+    pub(crate) address: Option<Prefix>,
+}
+
+/// An `auth_hmac` block before validation.
+#[derive(Debug, Default)]
+pub(crate) struct HmacDraft {
+    pub(crate) position: Position,
+    pub(crate) keys: Vec<HmacKey>,
+    /// `active_key`: ID of the key that signs outgoing adverts.
+    pub(crate) active: Option<u8>,
+    pub(crate) mode: HmacMode,
+    /// `time_window`: the replay protection window.
+    pub(crate) window: Option<Duration>,
+    /// Whether `anti_replay monotonic` is set.
+    pub(crate) monotonic: bool,
+}
+
+impl HmacDraft {
+    pub(crate) fn new(position: Position) -> Self {
+        Self { position, ..Self::default() }
+    }
+
+    /// Returns the ID of the signing key, if a key with that ID exists.
+    pub(crate) fn signing_key(&self) -> Option<u8> {
+        self.active.filter(|id| self.has_key(*id))
+    }
+
+    /// Whether a key with this ID exists.
+    pub(crate) fn has_key(&self, id: u8) -> bool {
+        self.keys.iter().any(|key| key.id == id)
     }
 }

@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use vrrpd_model::config::{Prefix, VirtualAddress};
 use vrrpd_model::units::{Family, IfName};
 
+use super::iproute::SCOPES;
 use super::line::{Line, LineResult, Rejected, expected, number};
 use super::track::report_listed_twice;
 use crate::draft::{Draft, InstanceDraft, Located};
@@ -14,14 +15,14 @@ use crate::text::{Position, Word};
 /// Longest interface label in bytes (`IFNAMSIZ` without its NUL).
 const MAX_LABEL_LEN: usize = 15;
 
-/// Parses an entry of `virtual_ipaddress`. It must have the instance's family and must not be a duplicate.
+/// Parses an entry of `virtual_ipaddress`. The address must have the instance's family and must not be a
+/// duplicate.
 pub(super) fn listed(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let parsed = of_instance(draft, line)?;
     let address = parsed.prefix.address();
     if !draft.accepts(parsed.prefix.family()) {
-        let what = "is of another family than what stands before it; the line is left out".to_owned();
-        let problem = ProblemKind::Adjusted { keyword: line.keyword, what };
-        return Err(Rejected { position: line.position(), problem });
+        let what = "is of another family than what stands before it; the line is left out";
+        return Err(line.ignored(line.position(), what));
     }
     let listed = draft.listed();
     let new = listed.addresses.insert(address)
@@ -34,8 +35,8 @@ pub(super) fn listed(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Line
     Ok(())
 }
 
-/// Parses an entry of `virtual_ipaddress_excluded`. It may have either family, but must be unique on its
-/// interface.
+/// Parses an entry of `virtual_ipaddress_excluded`. The address may have either family, but must be unique on
+/// its interface.
 pub(super) fn excluded(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let parsed = of_instance(draft, line)?;
     let listed = draft.listed();
@@ -54,7 +55,7 @@ fn of_instance(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Result<Vir
     Ok(address)
 }
 
-/// Parses an entry of `static_ipaddress`. Without `dev`, it goes on `default_interface`.
+/// Parses an entry of `static_ipaddress`. Without `dev`, the address is assigned to `default_interface`.
 pub(super) fn static_address(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
     const DEFAULT: &str = "eth0";
     let Parsed { mut address, track_group, .. } = parse(line, Kind::Static)?;
@@ -88,8 +89,8 @@ fn key(address: &VirtualAddress) -> (IpAddr, Option<IfName>) {
     (address.prefix.address(), address.dev.clone())
 }
 
-/// Reports a duplicate address. The first occurrence is shown too if it is among the first 1000 entries of
-/// its list.
+/// Reports a duplicate VIP. The report also points to the first occurrence, if that is among the first 1000
+/// entries of its list.
 fn report_duplicate(draft: &InstanceDraft, address: IpAddr, line: &mut Line<'_, '_>) -> LineResult {
     const MAX_SEARCHED: usize = 1_000;
     let lists = [&draft.addresses, &draft.excluded].into_iter();
@@ -123,7 +124,7 @@ fn parse<'l>(line: &mut Line<'l, '_>, kind: Kind) -> Result<Parsed<'l>, Rejected
             "dev" => {
                 let word = value("an interface after `dev`")?;
                 if address.dev.is_some() {
-                    return Err(Rejected { position: option.position, problem: repeated("dev") });
+                    return Err(Rejected::repeated(option.position, "dev"));
                 }
                 address.dev = Some(line.interface(word)?);
             }
@@ -144,24 +145,17 @@ fn parse<'l>(line: &mut Line<'l, '_>, kind: Kind) -> Result<Parsed<'l>, Rejected
             "track_group" if kind == Kind::Static => {
                 let name = value("a name after `track_group`")?;
                 if track_group.replace(name).is_some() {
-                    return Err(Rejected { position: option.position, problem: repeated("track_group") });
+                    return Err(Rejected::repeated(option.position, "track_group"));
                 }
             }
             "use_vmac" if kind == Kind::Virtual => vmac = Some(option.position),
-            _ => {
-                let unknown = line.unknown_option(option);
-                line.reject(unknown);
-            }
+            _ => line.reject(line.unknown_option(option)),
         }
     }
     if let Some(word) = broadcast {
         set_broadcast(&mut address, word, line)?;
     }
     Ok(Parsed { address, track_group, vmac })
-}
-
-fn repeated(keyword: &str) -> ProblemKind {
-    ProblemKind::Repeated { keyword: keyword.to_owned() }
 }
 
 /// Parses `ADDRESS[/LENGTH]`. The returned `bool` is whether a prefix length was given.
@@ -177,12 +171,13 @@ pub(super) fn prefix(word: &Word, line: &mut Line<'_, '_>) -> Result<(Prefix, bo
         .and_then(|length| u8::try_from(length).ok())
         .and_then(|length| Prefix::new(address, length));
     let prefix = made.unwrap_or_else(|| {
-        let (host, begun) = (Prefix::host(address), leading_length(address, length));
+        let (host, leading) = (Prefix::host(address), leading_length(address, length));
         let want = format!("a prefix length of 0 to {}", host.length());
-        let instead = if begun.is_some() { "what stands before is used" } else { "the full length is used" };
+        let instead =
+            if leading.is_some() { "what stands before is used" } else { "the full length is used" };
         let problem = ProblemKind::Expected { want, found: length.to_owned(), instead };
         line.report(word.position.plus(text.len() + 1), problem);
-        begun.unwrap_or(host)
+        leading.unwrap_or(host)
     });
     Ok((prefix, true))
 }
@@ -195,22 +190,14 @@ fn leading_length(address: IpAddr, text: &str) -> Option<Prefix> {
 }
 
 fn scope(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) {
-    let known = match &**word {
-        "global" => Some(0),
-        "site" => Some(200),
-        "link" => Some(253),
-        "host" => Some(254),
-        "nowhere" => Some(255),
-        other => super::number::integer(other).and_then(|number| u8::try_from(number).ok()),
-    };
-    let Some(scope) = known else {
+    let named = SCOPES.builtin.iter().find(|(name, _)| *name == &**word).map(|(_, scope)| i64::from(*scope));
+    let number = named.or_else(|| super::number::integer(word));
+    let Some(scope) = number.and_then(|number| u8::try_from(number).ok()) else {
         return line.reject(expected(word, "global, site, link, host, nowhere or 0 to 255"));
     };
     if address.prefix.family() == Family::V6 {
-        return line.redundant(
-            word.position,
-            "ignores `scope` on an IPv6 address: the address determines its scope",
-        );
+        let what = "ignores `scope` on an IPv6 address: the address determines its scope";
+        return line.redundant(word.position, what);
     }
     address.scope = scope;
 }
@@ -234,7 +221,7 @@ fn peer(
     line: &mut Line<'_, '_>,
 ) -> LineResult {
     if address.peer.is_some() {
-        return Err(Rejected { position: word.position, problem: repeated("peer") });
+        return Err(Rejected::repeated(word.position, "peer"));
     }
     let peer: IpAddr = word.parse().map_err(|_| expected(word, "the peer's IP address, without /prefix"))?;
     if Family::of(peer) != address.prefix.family() {

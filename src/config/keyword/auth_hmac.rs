@@ -3,10 +3,11 @@
 use std::path::Path;
 use std::time::Duration;
 
-use vrrpd_model::config::{HmacKey, HmacMode};
+use vrrpd_model::config::HmacKey;
+use vrrpd_model::config::HmacMode::{Enforce, Permissive, ReceiveOnly};
 use vrrpd_model::units::any_bytes::{bytes_of, path_of};
 
-use super::line::{Line, LineResult, Rejected, expected, number};
+use super::line::{Line, LineResult, Rejected, number};
 use super::table::{Keyword, Table};
 use crate::draft::{HmacDraft, InstanceDraft};
 use crate::problem_kind::ProblemKind;
@@ -14,7 +15,6 @@ use crate::text::Position;
 
 type Row = Keyword<InstanceDraft>;
 
-/// The keywords of the `auth_hmac` block.
 pub(super) static AUTH_HMAC: Table<InstanceDraft> = Table::new(
     "vrrp_instance/auth_hmac",
     &[
@@ -30,17 +30,12 @@ pub(super) static AUTH_HMAC: Table<InstanceDraft> = Table::new(
             Ok(())
         }),
         Row::words("anti_replay", "time|monotonic", |d, l| {
-            let kind = one_of(l, &["time", "monotonic"])?;
-            hmac(d, l).monotonic = kind == "monotonic";
+            hmac(d, l).monotonic = l.choice(&[("time", false), ("monotonic", true)], "time, monotonic")?;
             Ok(())
         }),
         Row::words("mode", "enforce|permissive|receive-only", |d, l| {
-            let mode = one_of(l, &["enforce", "permissive", "receive-only"])?;
-            hmac(d, l).mode = match mode {
-                "enforce" => HmacMode::Enforce,
-                "permissive" => HmacMode::Permissive,
-                _ => HmacMode::ReceiveOnly,
-            };
+            let modes = [("enforce", Enforce), ("permissive", Permissive), ("receive-only", ReceiveOnly)];
+            hmac(d, l).mode = l.choice(&modes, "enforce, permissive, receive-only")?;
             Ok(())
         }),
     ],
@@ -50,19 +45,13 @@ fn hmac<'d>(draft: &'d mut InstanceDraft, line: &Line<'_, '_>) -> &'d mut HmacDr
     draft.hmac.get_or_insert_with(|| HmacDraft::new(line.position()))
 }
 
-fn one_of<'l>(line: &Line<'l, '_>, words: &[&str]) -> Result<&'l str, Rejected> {
-    let word = line.first()?;
-    if words.contains(&&**word) { Ok(word) } else { Err(expected(word, words.join(", "))) }
-}
-
 /// Parses a `key` line. The secret must never appear in an error message.
 fn key(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let [id, word, ..] = line.arguments() else { return Err(line.missing("an id and a secret")) };
-    let id_place = id.position;
     let (number, position): (u8, Position) = (number(id, 1, 255)?, word.position);
     if hmac(draft, line).has_key(number) {
         let problem = ProblemKind::ListedTwice { kind: "key", name: number.to_string() };
-        return Err(Rejected { position: id_place, problem });
+        return Err(Rejected { position: id.position, problem });
     }
     let secret = match word.strip_prefix("file:") {
         Some(path) => read_key_file(path, position, line).and_then(|text| decode(&text)),
@@ -76,7 +65,7 @@ fn key(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     Ok(())
 }
 
-/// Why a key cannot be used.
+/// Why an `auth_hmac` key cannot be used.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 enum KeyError {
     #[error("`{0}` is missing, unreadable, not a regular file or too large")]
@@ -90,8 +79,8 @@ enum KeyError {
 /// Reads a key file as keepalived does. A relative path starts at the configuration file that names it, and the text
 /// ends at a NUL byte.
 fn read_key_file(path: &str, position: Position, line: &mut Line<'_, '_>) -> Result<Vec<u8>, KeyError> {
-    let named_in = line.context.lines.location(position).map(|spot| spot.file);
-    let directory = named_in.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
+    let named_in = line.context.lines.physical(position);
+    let directory = named_in.and_then(|physical| physical.file.parent()).unwrap_or(Path::new(""));
     let resolved = directory.join(path_of(path));
     let mut file = line.context.host.secret(&resolved);
     if file.bytes.is_none() && Path::new(path).is_relative() {
@@ -108,7 +97,8 @@ fn read_key_file(path: &str, position: Position, line: &mut Line<'_, '_>) -> Res
     Ok(text)
 }
 
-/// Returns the bytes that follow `hex:`, or else the text itself, including any blanks and byte order mark.
+/// Decodes an HMAC secret: the hexadecimal digits after `hex:`, or else the literal text, including any
+/// blanks and byte order mark.
 fn decode(text: &[u8]) -> Result<Vec<u8>, KeyError> {
     let secret = match text.strip_prefix(b"hex:") {
         Some(digits) => decode_hex(digits).ok_or(KeyError::NotHexadecimal)?,

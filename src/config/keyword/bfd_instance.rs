@@ -5,25 +5,24 @@ use std::num::NonZeroU8;
 use std::time::Duration;
 
 use vrrpd_model::config::BfdInstance;
-use vrrpd_model::units::{Family, IfName, Weight};
+use vrrpd_model::units::{IfName, Weight};
 
 use super::line::{Line, LineResult, Rejected, expected, number, plain_address};
 use super::number::decimal;
 use super::table::{Keyword, Table};
-use crate::context::{Context, KnownBfd, TrackDefaults};
-use crate::draft::{Draft, Located, Seen};
+use crate::context::{BfdProperties, Context, TrackDefaults};
+use crate::draft::{Draft, Located};
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
 use crate::tree::Statement;
 
 type Row = Keyword<BfdDraft>;
 
-/// Maximum length of a session name in bytes.
+/// Maximum length of a BFD session name in bytes.
 const MAX_NAME_LEN: usize = 31;
 /// keepalived's default IPv6 hop limit. Routers that follow RFC 5881 §5 require 255.
 const KEEPALIVED_HOP_LIMIT: u8 = 64;
 
-/// The keywords of the `bfd_instance` block.
 pub(super) static BFD_INSTANCE: Table<BfdDraft> = Table::new(
     "bfd_instance",
     &[
@@ -69,7 +68,7 @@ pub(super) static BFD_INSTANCE: Table<BfdDraft> = Table::new(
 #[derive(Debug, Default)]
 pub(super) struct BfdDraft {
     neighbor: Option<IpAddr>,
-    /// The `neighbor_ip` keyword is present. An invalid value has already been reported.
+    /// The `neighbor_ip` keyword is present. If its value is invalid, the error has already been reported.
     neighbor_given: bool,
     /// The interface or VRF after the `%` in `neighbor_ip`.
     interface: Option<IfName>,
@@ -104,9 +103,8 @@ pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Conte
         return context.problems.add(name.position, problem);
     }
     let mut block = BfdDraft::default();
-    let statements = statement.children();
-    BFD_INSTANCE.apply(statements, &mut block, &mut Seen::new(), context);
-    context.defined.bfd_instances.insert(name.to_string(), block.known());
+    BFD_INSTANCE.parse(statement, &mut block, context);
+    context.defined.bfd_instances.insert(name.to_string(), block.properties());
     let interface = block.interface.take();
     let Some(made) = block.finish(name.to_string(), name.position, context) else { return };
     let is_twin = |known: &&BfdInstance| {
@@ -114,13 +112,13 @@ pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Conte
     };
     if let Some(twin) = draft.bfd_instances.iter().find(is_twin) {
         let what = format!("`{}` watches what `{}` watches and is left out", made.name, twin.name);
-        return context.problems.add(name.position, ProblemKind::Adjusted { keyword: "bfd_instance", what });
+        return context.adjusted(name.position, "bfd_instance", what);
     }
     draft.bfd_interfaces.extend(interface.map(|interface| (made.name.clone(), interface)));
     draft.bfd_instances.push(made);
 }
 
-/// Whether a received packet could match both sessions.
+/// Whether a received BFD packet could match both sessions.
 fn same_session(one: &BfdInstance, two: &BfdInstance) -> bool {
     let sources = matches!((one.source, two.source), (Some(one), Some(two)) if one != two);
     one.neighbor == two.neighbor && one.multihop == two.multihop && !sources
@@ -129,9 +127,9 @@ fn same_session(one: &BfdInstance, two: &BfdInstance) -> bool {
 impl BfdDraft {
     /// Returns the BFD session's properties that other blocks depend on. A session with neither `vrrp` nor
     /// `checker` is available to both instances and health checks.
-    fn known(&self) -> KnownBfd {
+    fn properties(&self) -> BfdProperties {
         let both = self.for_vrrp == self.for_checkers;
-        KnownBfd {
+        BfdProperties {
             weight: TrackDefaults { weight: self.weight, reverse: self.reverse },
             for_vrrp: both || self.for_vrrp,
             for_checkers: both || self.for_checkers,
@@ -139,18 +137,19 @@ impl BfdDraft {
     }
 
     fn finish(self, name: String, position: Position, context: &mut Context<'_>) -> Option<BfdInstance> {
-        let known = self.known();
-        let mut adjusted =
-            |position, keyword, what| context.problems.add(position, ProblemKind::Adjusted { keyword, what });
+        let properties = self.properties();
         let Some(neighbor) = self.neighbor else {
             if !self.neighbor_given {
-                adjusted(position, "bfd_instance", format!("`{name}` has no `neighbor_ip` and is left out"));
+                let what = format!("`{name}` has no `neighbor_ip` and is left out");
+                context.adjusted(position, "bfd_instance", what);
             }
             return None;
         };
-        if let Some(source) = self.source.as_ref().filter(|source| !same_family(source.value, neighbor)) {
-            let what = "is not of the neighbour's family; the block is left out".to_owned();
-            adjusted(source.position, "source_ip", what);
+        if let Some(source) =
+            self.source.as_ref().filter(|source| source.value.is_ipv4() != neighbor.is_ipv4())
+        {
+            let what = "is not of the neighbour's family; the block is left out";
+            context.adjusted(source.position, "source_ip", what);
             return None;
         }
         let ttl = self.ttl.unwrap_or(NonZeroU8::MAX);
@@ -159,7 +158,7 @@ impl BfdDraft {
             if self.ttl.is_none() && neighbor.is_ipv6() { KEEPALIVED_HOP_LIMIT } else { ttl.get() };
         let mut max_hops = self.max_hops.as_ref().map_or(0, |hops| hops.value);
         if let Some(hops) = self.max_hops.filter(|hops| hops.value > expected) {
-            adjusted(hops.position, "max_hops", format!("is more than the ttl; {expected} is used"));
+            context.adjusted(hops.position, "max_hops", format!("is more than the ttl; {expected} is used"));
             max_hops = expected;
         }
         let ms = Duration::from_millis;
@@ -178,14 +177,10 @@ impl BfdDraft {
             multihop: self.multihop,
             weight: self.weight,
             reverse: self.reverse,
-            for_vrrp: known.for_vrrp,
-            for_checkers: known.for_checkers,
+            for_vrrp: properties.for_vrrp,
+            for_checkers: properties.for_checkers,
         })
     }
-}
-
-fn same_family(one: IpAddr, two: IpAddr) -> bool {
-    Family::of(one) == Family::of(two)
 }
 
 fn neighbor(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> LineResult {

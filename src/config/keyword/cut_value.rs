@@ -11,8 +11,8 @@ const COMMENT: [char; 2] = ['!', '#'];
 /// Keywords whose value is free text. The entries of `params` are free text too.
 const TEXT_KEYWORDS: [&str; 6] = ["agent", "user", "password_file", "ca_file", "cert_file", "key_file"];
 
-/// Warns about values in `block` and its nested blocks that a comment truncates. This is a separate pass
-/// because any problem that is reported while the block is parsed rejects the block.
+/// Warns about each value in `block` and its nested blocks that a `!` or `#` comment cuts short. This runs
+/// before the block is parsed, because any problem reported during parsing makes the block invalid.
 pub(super) fn check(block: &Statement, context: &mut Context<'_>) {
     for statement in block.children() {
         check(statement, context);
@@ -25,7 +25,8 @@ pub(super) fn check(block: &Statement, context: &mut Context<'_>) {
     }
 }
 
-/// Whether a comment truncates `word`, either on its own line or in a `$NAME=value` definition that it uses.
+/// Whether a `!` or `#` comment cuts `word` short, either on the word's own line or in a `$NAME=value`
+/// definition that the word uses.
 fn is_cut(word: &Word, lines: &Lines) -> bool {
     let Some(written) = lines.physical(word.position).and_then(|line| line.text.get(line.byte..)) else {
         return false;

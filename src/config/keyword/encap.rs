@@ -6,8 +6,7 @@ use vrrpd_model::config::{Encap, Tunnel};
 use vrrpd_model::units::Family;
 
 use super::iproute::{TOS, c_number, named_byte};
-use super::line::{Line, Rejected, address, expected, number};
-use super::words::Words;
+use super::line::{Line, Rejected, Words, address, expected, number};
 use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 

@@ -13,54 +13,38 @@ use crate::tree::Statement;
 
 type Row = Keyword<FenceDraft>;
 
-/// The keywords of the `fence` block.
 pub(super) static FENCE: Table<FenceDraft> = Table::new(
     "vrrp_takeover/fence",
     &[
-        Row::words("agent", "fence_<type>|<path>", agent).bare_is_error().non_repeatable(),
-        Row::words("action", "reboot|off", |d, l| {
+        Row::unique("agent", "fence_<type>|<path>", agent),
+        Row::unique("action", "reboot|off", |d, l| {
             l.at_most(1)?;
-            d.action = match &**l.first()? {
-                "reboot" => FenceAction::Reboot,
-                "off" => FenceAction::Off,
-                _ => return Err(expected(l.first()?, "`reboot` or `off`")),
-            };
+            let choices = [("reboot", FenceAction::Reboot), ("off", FenceAction::Off)];
+            d.action = l.choice(&choices, "`reboot` or `off`")?;
             Ok(())
-        })
-        .bare_is_error()
-        .non_repeatable(),
+        }),
         Row::entries("params", "{ <name> <value> ... }", |d, l| param(&mut d.params, l)).non_repeatable(),
-        Row::words("timeout", "<seconds>", |d, l| {
+        Row::unique("timeout", "<seconds>", |d, l| {
             // The range is five seconds, the least that a fence agent needs, to one hour.
             const MIN_MICROS: i64 = 5_000_000;
             const MAX_MICROS: i64 = 3_600_000_000;
             l.at_most(1)?;
             d.timeout = l.seconds(3, MIN_MICROS, MAX_MICROS)?;
             Ok(())
-        })
-        .bare_is_error()
-        .non_repeatable(),
+        }),
     ],
 );
 
 /// Default `timeout` of a fence attempt.
 pub(super) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Parses a `fence` block.
 pub(super) fn open(takeover: &mut TakeoverDraft, statement: &Statement, context: &mut Context<'_>) {
-    let new = |name| FenceDraft {
-        name,
-        agent: None,
-        action: FenceAction::default(),
-        params: Vec::new(),
-        timeout: DEFAULT_TIMEOUT,
-    };
+    let new = |name| FenceDraft { name, timeout: DEFAULT_TIMEOUT, ..FenceDraft::default() };
     read(&FENCE, &mut takeover.fences, new, |known| &known.name, statement, context);
 }
 
 fn agent(draft: &mut FenceDraft, line: &mut Line<'_, '_>) -> LineResult {
-    line.at_most(1)?;
-    let word = line.first()?;
+    let word = line.only()?;
     let is_name = word.starts_with("fence_") && !word.contains('/');
     if !is_name && !word.starts_with('/') {
         return Err(expected(word, "the name of a fence agent, as fence_ipmilan, or a path from /"));

@@ -3,22 +3,17 @@
 use std::time::Duration;
 
 use vrrpd_model::config::GarpGroup;
-use vrrpd_model::units::IfName;
 
-use super::line::{Line, LineResult, Rejected, expected};
+use super::line::{Line, LineResult, Rejected, warn_if_empty};
 use super::table::{Keyword, Table};
 use super::track::report_listed_twice;
-use crate::context::Context;
-use crate::problem_kind::ProblemKind;
 use crate::text::Word;
-use crate::tree::Statement;
 
 type Row = Keyword<GarpGroupDraft>;
 
 /// Maximum `garp_interval` and `gna_interval` in microseconds.
 const MAX_MICROS: i64 = 4_294_967_295;
 
-/// The keywords of the `garp_group` block.
 pub(super) static GARP_GROUP: Table<GarpGroupDraft> = Table::new(
     "garp_group",
     &[
@@ -34,7 +29,7 @@ pub(super) static GARP_GROUP: Table<GarpGroupDraft> = Table::new(
         Row::entries("interfaces", "{ <interface> ... }", |g, l| {
             l.all().iter().try_for_each(|word| interface(g, word, l))
         })
-        .when_opened(warn_if_empty),
+        .when_opened(|_, statement, context| warn_if_empty("interfaces", statement, context)),
     ],
 );
 
@@ -43,7 +38,6 @@ pub(super) static GARP_GROUP: Table<GarpGroupDraft> = Table::new(
 pub(super) struct GarpGroupDraft {
     /// `garp_interval` or `gna_interval` is present.
     pub(super) has_interval: bool,
-    /// The settings parsed so far.
     pub(super) group: GarpGroup,
 }
 
@@ -54,8 +48,7 @@ fn interval(draft: &mut GarpGroupDraft, line: &mut Line<'_, '_>) -> Result<Durat
 }
 
 fn interface(draft: &mut GarpGroupDraft, word: &Word, line: &mut Line<'_, '_>) -> LineResult {
-    let name = IfName::new(word).ok_or_else(|| expected(word, "an interface name of 1 to 15 characters"))?;
-    line.context.check_interface(&name, word.position);
+    let name = line.interface(word)?;
     let first = *line.context.defined.grouped_interfaces.entry(name.clone()).or_insert(word.position);
     if first != word.position {
         report_listed_twice("interface", word, Some(first), line);
@@ -63,11 +56,4 @@ fn interface(draft: &mut GarpGroupDraft, word: &Word, line: &mut Line<'_, '_>) -
         draft.group.interfaces.push(name);
     }
     Ok(())
-}
-
-fn warn_if_empty(_: &mut GarpGroupDraft, statement: &Statement, context: &mut Context<'_>) {
-    if statement.block.as_ref().is_none_or(|block| block.statements.is_empty()) {
-        let (keyword, what) = ("interfaces", "is empty".to_owned());
-        context.problems.add(statement.position(), ProblemKind::Doubtful { keyword, what });
-    }
 }

@@ -9,11 +9,12 @@ use crate::text::Word;
 /// One of iproute2's name databases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct NameList {
-    /// File name of the database.
+    /// File name of the iproute2 database, such as `rt_tables`.
     file: &'static str,
-    /// Names that are defined even without the file.
-    builtin: &'static [(&'static str, u32)],
-    /// Largest valid number. If it is `u32::MAX`, larger numbers wrap silently.
+    /// Names that are defined even if the iproute2 database file is missing.
+    pub(super) builtin: &'static [(&'static str, u32)],
+    /// Largest valid number in this iproute2 database. If the limit is `u32::MAX`, larger numbers wrap around
+    /// silently.
     max: i128,
     /// Description of the valid values, for error messages.
     want: &'static str,
@@ -101,7 +102,8 @@ fn find(text: &str, list: &NameList, line: &Line<'_, '_>) -> Option<u32> {
     }
 }
 
-/// Wraps a number to 32 bits as keepalived does. Negative numbers are accepted for tables but not for groups.
+/// Wraps a number to 32 bits as keepalived does. Negative numbers are accepted for routing tables but not for
+/// interface groups.
 fn wrapped(number: i128, list: &NameList) -> Option<u32> {
     let low = number.rem_euclid(U32 + 1);
     if number < 0 && *list == GROUPS { None } else { u32::try_from(low).ok() }

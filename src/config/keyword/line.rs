@@ -1,6 +1,8 @@
-//! Typed access to the arguments of one statement, with error reporting.
+//! Typed access to the keyword and arguments of one configuration statement, with error reporting.
 
+use std::iter::Peekable;
 use std::net::IpAddr;
+use std::slice::Iter;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -22,22 +24,44 @@ pub(super) struct Rejected {
     pub(super) problem: ProblemKind,
 }
 
+impl Rejected {
+    fn at(position: Position, problem: ProblemKind) -> Self {
+        Self { position, problem }
+    }
+
+    /// Creates the error for a second occurrence of an option that may appear only once.
+    pub(super) fn repeated(position: Position, option: &str) -> Self {
+        Self::at(position, ProblemKind::Repeated { keyword: option.to_owned() })
+    }
+
+    pub(super) fn listed_twice(kind: &'static str, word: &Word) -> Self {
+        Self::at(word.position, ProblemKind::ListedTwice { kind, name: word.to_string() })
+    }
+
+    /// Creates the error for a missing argument that makes keepalived exit.
+    pub(super) fn missing_word(position: Position, keyword: &str, what: &'static str) -> Self {
+        Self::at(position, ProblemKind::MissingWord { keyword: keyword.to_owned(), what, early: false })
+    }
+}
+
+/// `u32::MAX` as an `i64`, for range checks.
+pub(super) const U32: i64 = 4_294_967_295;
+
 /// The result of parsing one configuration line.
 pub(super) type LineResult = Result<(), Rejected>;
 
 /// A statement or block entry that is being parsed.
 pub(super) struct Line<'l, 'c> {
     statement: &'l Statement,
-    /// The statement's keyword. For an entry, this is the keyword of its block.
+    /// The statement's keyword. For an entry of a list block, such as one VIP in `virtual_ipaddress`, this is
+    /// the keyword of that block.
     pub(super) keyword: &'static str,
     pub(super) context: &'l mut Context<'c>,
-    /// The line would have no effect anyway, so its keyword need not be reported as unimplemented.
-    pub(super) idle: bool,
 }
 
 impl<'l, 'c> Line<'l, 'c> {
     pub(super) fn new(statement: &'l Statement, keyword: &'static str, context: &'l mut Context<'c>) -> Self {
-        Self { statement, keyword, context, idle: false }
+        Self { statement, keyword, context }
     }
 
     /// Returns all words of the line, including the keyword.
@@ -68,11 +92,25 @@ impl<'l, 'c> Line<'l, 'c> {
         self.report(rejected.position, rejected.problem);
     }
 
-    pub(super) fn missing(&self, what: &'static str) -> Rejected {
-        Rejected {
-            position: self.position(),
-            problem: ProblemKind::Incomplete { keyword: self.keyword.to_owned(), what },
+    /// Runs `parser` on the line and reports the error that it returns, if any.
+    pub(super) fn parse(&mut self, parser: impl FnOnce(&mut Self) -> LineResult) {
+        if let Err(rejected) = parser(self) {
+            self.reject(rejected);
         }
+    }
+
+    pub(super) fn missing(&self, what: &'static str) -> Rejected {
+        Rejected::at(self.position(), ProblemKind::Incomplete { keyword: self.keyword.to_owned(), what })
+    }
+
+    /// Creates the error for a line that is ignored for the reason `what`.
+    pub(super) fn ignored(&self, position: Position, what: impl Into<String>) -> Rejected {
+        Rejected::at(position, ProblemKind::Adjusted { keyword: self.keyword, what: what.into() })
+    }
+
+    /// Reports a warning about the line's keyword that does not make the configuration test (`-t`) fail.
+    pub(super) fn warn(&mut self, position: Position, what: impl Into<String>) {
+        self.context.warn(position, self.keyword, what);
     }
 
     /// Reports that an argument is changed or ignored.
@@ -114,17 +152,14 @@ impl<'l, 'c> Line<'l, 'c> {
         let Some(value) = value.and_then(|value| T::try_from(value).ok()) else {
             return number(word, low, high);
         };
-        let Rejected { position, problem } = expected(word, format!("{low} to {high}"));
-        if let ProblemKind::Expected { want, found, .. } = problem {
-            self.report(
-                position,
-                ProblemKind::Expected { want, found, instead: "what stands before is used" },
-            );
-        }
+        let (want, found) = (format!("{low} to {high}"), word.to_string());
+        let instead = "what stands before is used";
+        self.report(word.position, ProblemKind::Expected { want, found, instead });
         Ok(value)
     }
 
-    /// Like [`Self::number`], but reports 0 and replaces it with 1, as keepalived does.
+    /// Parses the first argument as an integer up to `high`. A 0 is reported and replaced with 1, as in
+    /// keepalived.
     pub(super) fn number_from_one(&mut self, high: i64) -> Result<u32, Rejected> {
         let word = self.first()?;
         let value: u32 = self.leading_number(word, 0, high)?;
@@ -159,6 +194,13 @@ impl<'l, 'c> Line<'l, 'c> {
         Ok(Duration::from_micros(read.micros.unsigned_abs()))
     }
 
+    /// Returns the value that `choices` has for the first argument. `want` describes the valid arguments.
+    pub(super) fn choice<T: Copy>(&self, choices: &[(&str, T)], want: &str) -> Result<T, Rejected> {
+        let word = self.first()?;
+        let chosen = choices.iter().find(|(name, _)| *name == &**word);
+        chosen.map(|(_, value)| *value).ok_or_else(|| expected(word, want))
+    }
+
     /// Parses `true`, `on`, `yes`, `false`, `off` or `no`. A missing argument means true.
     pub(super) fn boolean(&self) -> Result<bool, Rejected> {
         match self.arguments().first() {
@@ -173,8 +215,7 @@ impl<'l, 'c> Line<'l, 'c> {
 
     /// Parses an interface name and reports it if the host does not have it.
     pub(super) fn interface(&mut self, word: &Word) -> Result<IfName, Rejected> {
-        let name =
-            IfName::new(word).ok_or_else(|| expected(word, "an interface name of 1 to 15 characters"))?;
+        let name = interface_name(word)?;
         self.context.check_interface(&name, word.position);
         Ok(name)
     }
@@ -203,16 +244,16 @@ impl<'l, 'c> Line<'l, 'c> {
             self.report(rest.position, ProblemKind::Script { path, why, noted });
             return Ok(None);
         }
-        self.warn_of_shell_syntax(self.keyword);
+        self.warn_of_shell_syntax();
         Ok(Some(Located::new(made, rest.position)))
     }
 
     /// Warns about shell syntax in a script's command line, which is run without a shell. Returns whether the
     /// text can only be meant as shell syntax.
-    pub(super) fn warn_of_shell_syntax(&mut self, keyword: &'static str) -> bool {
+    pub(super) fn warn_of_shell_syntax(&mut self) -> bool {
         let rest = &self.statement.rest;
         let Some(syntax) = find_shell_syntax(rest) else { return false };
-        self.report(rest.position, ProblemKind::Remark { keyword, what: syntax.remark() });
+        self.warn(rest.position, syntax.warning());
         syntax.sure
     }
 
@@ -225,7 +266,8 @@ impl<'l, 'c> Line<'l, 'c> {
         }
     }
 
-    /// Parses `<user> [<group>]`. If the account does not exist, the error reports `what` as disabled.
+    /// Parses `<user> [<group>]`. If the account does not exist, the error message says that `what` (such as
+    /// "the script is") is left out.
     pub(super) fn account(&self, what: &'static str) -> Result<Account, Rejected> {
         let user = self.first()?;
         let group = self.arguments().get(1).map(|word| word.to_string());
@@ -235,6 +277,12 @@ impl<'l, 'c> Line<'l, 'c> {
         }
         let problem = ProblemKind::UnknownUser { keyword: self.keyword, who: account_name(&account), what };
         Err(Rejected { position: user.position, problem })
+    }
+
+    /// Returns the only argument, or an error if there is not exactly one.
+    pub(super) fn only(&self) -> Result<&'l Word, Rejected> {
+        self.at_most(1)?;
+        self.first()
     }
 
     /// Returns the unparsed text after the keyword.
@@ -264,16 +312,16 @@ pub(super) fn number<T: TryFrom<i64>>(word: &Word, low: i64, high: i64) -> Resul
     value.ok_or_else(|| expected(word, format!("{low} to {high}")))
 }
 
-/// Parses an IP address.
+pub(super) fn interface_name(word: &Word) -> Result<IfName, Rejected> {
+    IfName::new(word).ok_or_else(|| expected(word, "an interface name of 1 to 15 characters"))
+}
+
 pub(super) fn address(word: &Word) -> Result<IpAddr, Rejected> {
     IpAddr::from_str(word).map_err(|_| expected(word, "an IP address"))
 }
 
 /// Parses an IP address, ignoring a prefix length or range end as keepalived does.
 pub(super) fn plain_address(word: &Word) -> Result<IpAddr, Rejected> {
-    if let Ok(address) = IpAddr::from_str(word) {
-        return Ok(address);
-    }
     let end = word.find(['/', '-']).unwrap_or(word.len());
     IpAddr::from_str(word.get(..end).unwrap_or_default()).map_err(|_| expected(word, "an IP address"))
 }
@@ -281,4 +329,60 @@ pub(super) fn plain_address(word: &Word) -> Result<IpAddr, Rejected> {
 fn plain_seconds(micros: i64) -> String {
     let (whole, part) = (micros / 1_000_000, micros % 1_000_000);
     if part == 0 { whole.to_string() } else { format!("{whole}.{part:06}").trim_end_matches('0').to_owned() }
+}
+
+/// Warns about a list block without entries.
+pub(super) fn warn_if_empty(keyword: &'static str, statement: &Statement, context: &mut Context<'_>) {
+    if statement.children().is_empty() {
+        let what = "is empty".to_owned();
+        context.problems.add(statement.position(), ProblemKind::Doubtful { keyword, what });
+    }
+}
+
+/// Returns the name of a block, or reports that it does not have exactly one.
+pub(super) fn only_name(
+    keyword: &'static str,
+    statement: &Statement,
+    context: &mut Context<'_>,
+) -> Option<Located<String>> {
+    let Some(name) = statement.words.get(1) else {
+        let (keyword, what) = (keyword.to_owned(), "a name");
+        context.problems.add(statement.position(), ProblemKind::Incomplete { keyword, what });
+        return None;
+    };
+    if let Some(surplus) = statement.words.get(2) {
+        let problem = ProblemKind::SurplusWord { keyword: keyword.to_owned(), word: surplus.to_string() };
+        context.problems.add(surplus.position, problem);
+        return None;
+    }
+    Some(Located::new(name.to_string(), name.position))
+}
+
+/// The words of a line that have not been read yet.
+pub(super) struct Words<'l> {
+    rest: Peekable<Iter<'l, Word>>,
+}
+
+impl<'l> Words<'l> {
+    pub(super) fn new(words: &'l [Word]) -> Self {
+        Self { rest: words.iter().peekable() }
+    }
+
+    pub(super) fn next(&mut self) -> Option<&'l Word> {
+        self.rest.next()
+    }
+
+    pub(super) fn peek(&mut self) -> Option<&'l Word> {
+        self.rest.peek().copied()
+    }
+
+    /// Returns the value after `option`. A missing value is fatal, as in keepalived.
+    pub(super) fn value(&mut self, option: &Word) -> Result<&'l Word, Rejected> {
+        self.rest.next().ok_or_else(|| Rejected::missing_word(option.position, option, "a value"))
+    }
+
+    /// Returns the next word. If it is missing, the line is rejected.
+    pub(super) fn needed(&mut self, what: &'static str, line: &Line<'_, '_>) -> Result<&'l Word, Rejected> {
+        self.rest.next().ok_or_else(|| line.missing(what))
+    }
 }

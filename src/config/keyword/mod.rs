@@ -6,20 +6,16 @@
 mod address;
 mod auth_hmac;
 mod bfd_instance;
-mod block_name;
 mod cut_value;
 mod encap;
 mod fence;
 mod garp_group;
 mod global_defs;
-mod interface_name;
 mod iproute;
 mod line;
-mod next_hop;
 mod number;
 mod root;
 mod route;
-mod route_family;
 mod route_metric;
 mod rule;
 mod script;
@@ -37,7 +33,6 @@ mod vmac;
 mod vrrp_instance;
 mod vrrp_script;
 mod vrrp_service;
-mod words;
 
 pub(super) use self::root::{apply, block_of_keyword, shapes};
 pub use self::table::{Listed, Status};

@@ -2,25 +2,24 @@
 
 use std::time::Duration;
 
-use vrrpd_model::config::{Linkbeat, UpDownDelay};
+use vrrpd_model::config::{DynamicInterfaces, Linkbeat, UpDownDelay};
 use vrrpd_model::units::IfName;
 
-use super::bfd_instance::{self, BFD_INSTANCE};
-use super::block_name::only_name;
+use super::bfd_instance::BFD_INSTANCE;
 use super::garp_group::{GARP_GROUP, GarpGroupDraft};
 use super::global_defs::GLOBAL_DEFS;
-use super::line::{Line, LineResult, Rejected};
+use super::line::{Line, LineResult, Rejected, only_name};
 use super::sync_group::VRRP_SYNC_GROUP;
 use super::table::{Keyword, Table};
-use super::takeover::{self, VRRP_TAKEOVER};
+use super::takeover::VRRP_TAKEOVER;
 use super::track_file::{FileDraft, TRACK_FILE};
 use super::track_group::TRACK_GROUP;
 use super::track_process::{ProcessDraft, VRRP_TRACK_PROCESS};
-use super::virtual_server::{self, SSL, VIRTUAL_SERVER, ssl};
+use super::virtual_server::{SSL, VIRTUAL_SERVER, ssl};
 use super::vrrp_instance::{AUTHENTICATION, VRRP_INSTANCE};
 use super::vrrp_script::{ScriptDraft, VRRP_SCRIPT};
-use super::vrrp_service::{self, VRRP_SERVICE};
-use super::{address, cut_value, route, rule};
+use super::vrrp_service::VRRP_SERVICE;
+use super::{address, bfd_instance, cut_value, route, rule, takeover, virtual_server, vrrp_service};
 use crate::context::{Context, TrackDefaults};
 use crate::draft::{Draft, InstanceDraft, Located, MembersDraft, Seen, SyncGroupDraft, TrackGroupDraft};
 use crate::problem_kind::ProblemKind;
@@ -40,14 +39,12 @@ pub(super) static ROOT: Table<Draft> = Table::new(
             d.global.model.child_wait_time = Duration::from_secs(l.number(0, i64::from(u32::MAX))?);
             Ok(())
         }),
-        Row::words("instance", "<name>", |d, l| {
+        Row::unique("instance", "<name>", |d, l| {
             d.global.model.place.instance = Some(l.first()?.to_string());
             Ok(())
-        })
-        .bare_is_error()
-        .non_repeatable(),
+        }),
         Row::flag("use_pid_dir", |d| d.global.model.use_pid_dir = true),
-        Row::words("net_namespace", "<name>", net_namespace).bare_is_error().non_repeatable(),
+        Row::unique("net_namespace", "<name>", net_namespace),
         Row::words("net_namespace_ipvs", "[<name>]", |d, l| {
             let name = l.arguments().first().map_or(String::new(), |word| word.to_string());
             d.global.model.place.net_namespace_ipvs = Some(name);
@@ -99,7 +96,7 @@ pub(super) static ROOT: Table<Draft> = Table::new(
     ],
 );
 
-/// Returns the top-level keywords for the parser.
+/// Returns the table that tells the syntax tree parser which top-level keywords open a block.
 pub(crate) fn shapes() -> &'static dyn Shapes {
     &ROOT
 }
@@ -113,18 +110,18 @@ pub(crate) fn block_of_keyword(word: &str) -> Option<&'static str> {
         (AUTHENTICATION.contains(word), "authentication"),
         (ROOT.contains(word), "the file's root level"),
     ];
-    let found = tables.into_iter().find(|(knows, _)| *knows).map(|(_, block)| block);
+    let found = tables.into_iter().find(|(contains, _)| *contains).map(|(_, block)| block);
     found.or_else(|| virtual_server::block_of_keyword(word))
 }
 
 /// Parses the syntax tree into the unvalidated configuration: first `global_defs` and `net_namespace`, then
 /// the other blocks in file order.
 ///
-/// `last_global` is the last line on which `global_defs` or `net_namespace` may start. Only the statements up
-/// to that line are buffered, and later blocks are processed one at a time.
+/// `last_global` is the last line on which `global_defs` or `net_namespace` may start. Statements up to that
+/// line are buffered. Later blocks are processed one at a time to save memory.
 pub(crate) fn apply(tree: &mut Tree<'_>, last_global: Option<u32>, context: &mut Context<'_>) -> Draft {
     let mut draft = Draft::default();
-    let mut seen = Seen::new();
+    let mut seen = Seen::default();
     let mut waiting = Vec::new();
     for statement in tree.by_ref() {
         let behind = last_global.is_none_or(|last| statement.position().line > last);
@@ -137,8 +134,7 @@ pub(crate) fn apply(tree: &mut Tree<'_>, last_global: Option<u32>, context: &mut
     for statement in waiting.iter().filter(is_global) {
         ROOT.statement(statement, &mut draft, &mut seen, context);
     }
-    context.dynamic_interfaces =
-        draft.global.model.dynamic_interfaces != vrrpd_model::config::DynamicInterfaces::Off;
+    context.dynamic_interfaces = draft.global.model.dynamic_interfaces != DynamicInterfaces::Off;
     waiting.retain(|statement| !is_global(&statement));
     for statement in waiting.into_iter().chain(tree) {
         block(&statement, &mut draft, &mut seen, context);
@@ -159,11 +155,10 @@ fn net_namespace(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
     draft.global.model.place.net_namespace = Some(name.to_string());
     let usable = !name.is_empty() && !name.contains('/');
     // The `-s` option overrides `net_namespace`. A failure to enter that namespace has already been reported.
-    let elsewhere = line.context.namespace_unavailable;
-    if !elsewhere && (!usable || !line.context.host.enter(name)) {
+    if !line.context.namespace_unavailable && (!usable || !line.context.host.enter(name)) {
         line.context.namespace_unavailable = true;
         let what = format!("names `{}`, which cannot be entered; interfaces are not looked up", &**name);
-        line.report(name.position, ProblemKind::Remark { keyword: "net_namespace", what });
+        line.warn(name.position, what);
     }
     Ok(())
 }
@@ -190,15 +185,14 @@ fn vrrp_script(draft: &mut Draft, statement: &Statement, context: &mut Context<'
             .add(statement.position(), ProblemKind::MissingWord { keyword, what, early: false });
     };
     let mut script = ScriptDraft::default();
-    VRRP_SCRIPT.apply(statement.children(), &mut script, &mut Seen::new(), context);
+    VRRP_SCRIPT.parse(statement, &mut script, context);
     if !script.has_test() {
         let what = format!("`{}` has no script to run and is left out", &**name);
-        return context
-            .problems
-            .add(statement.position(), ProblemKind::Adjusted { keyword: "vrrp_script", what });
+        return context.adjusted(statement.position(), "vrrp_script", what);
     }
     let Some(script) = script.finish(name.to_string()) else { return };
-    context.scripts.entry(name.to_string()).or_insert_with(|| TrackDefaults::of(&script));
+    let defaults = TrackDefaults { weight: script.weight, reverse: script.reverse };
+    context.scripts.entry(name.to_string()).or_insert(defaults);
     draft.scripts.push(Located::new(script, statement.position()));
 }
 
@@ -209,7 +203,7 @@ fn vrrp_instance(draft: &mut Draft, statement: &Statement, context: &mut Context
         return redefined("vrrp_instance", name, first, context);
     }
     let mut instance = InstanceDraft::new(name);
-    VRRP_INSTANCE.apply(statement.children(), &mut instance, &mut Seen::new(), context);
+    VRRP_INSTANCE.parse(statement, &mut instance, context);
     instance.finish_block();
     draft.instances.push(instance);
 }
@@ -220,7 +214,7 @@ fn sync_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
         return redefined("vrrp_sync_group", name, first.name.position, context);
     }
     let mut group = SyncGroupDraft::new(name);
-    VRRP_SYNC_GROUP.apply(statement.children(), &mut group, &mut Seen::new(), context);
+    VRRP_SYNC_GROUP.parse(statement, &mut group, context);
     if group.members.names.is_empty() {
         let (name, what) = (group.name.value, "has no members and is left out".to_owned());
         return context.problems.add(group.name.position, ProblemKind::SyncGroup { name, what });
@@ -234,10 +228,10 @@ fn track_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'
         return redefined("track_group", name, *first, context);
     }
     let mut members = MembersDraft::default();
-    TRACK_GROUP.apply(statement.children(), &mut members, &mut Seen::new(), context);
+    TRACK_GROUP.parse(statement, &mut members, context);
     if members.names.is_empty() {
         let what = format!("`{}` has no members and is left out", name.value);
-        return context.problems.add(name.position, ProblemKind::Adjusted { keyword: "track_group", what });
+        return context.adjusted(name.position, "track_group", what);
     }
     context.defined.track_groups.insert(name.value.clone(), name.position);
     draft.track_groups.push(TrackGroupDraft { name: name.value, members });
@@ -246,7 +240,7 @@ fn track_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'
 fn track_file(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let Some(name) = statement.words.get(1) else { return };
     let mut file = FileDraft::default();
-    TRACK_FILE.apply(statement.children(), &mut file, &mut Seen::new(), context);
+    TRACK_FILE.parse(statement, &mut file, context);
     match file.finish(name, context) {
         Ok(_) if context.defined.files.contains_key(&**name) => {}
         Ok((file, known)) => {
@@ -255,7 +249,7 @@ fn track_file(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
         }
         Err((position, why)) => {
             let (position, what) = (position.unwrap_or(name.position), format!("`{}` {why}", &**name));
-            context.problems.add(position, ProblemKind::Adjusted { keyword: "track_file", what });
+            context.adjusted(position, "track_file", what);
         }
     }
 }
@@ -263,7 +257,7 @@ fn track_file(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
 fn track_process(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let Some(name) = statement.words.get(1) else { return };
     let mut process = ProcessDraft::default();
-    VRRP_TRACK_PROCESS.apply(statement.children(), &mut process, &mut Seen::new(), context);
+    VRRP_TRACK_PROCESS.parse(statement, &mut process, context);
     match process.finish(name) {
         Some(_) if context.defined.processes.contains_key(&**name) => {}
         Some((process, known)) => {
@@ -272,21 +266,19 @@ fn track_process(draft: &mut Draft, statement: &Statement, context: &mut Context
         }
         None => {
             let what = format!("`{}` has no `process` and is left out", &**name);
-            context
-                .problems
-                .add(name.position, ProblemKind::Adjusted { keyword: "vrrp_track_process", what });
+            context.adjusted(name.position, "vrrp_track_process", what);
         }
     }
 }
 
 fn garp_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let mut group = GarpGroupDraft::default();
-    GARP_GROUP.apply(statement.children(), &mut group, &mut Seen::new(), context);
+    GARP_GROUP.parse(statement, &mut group, context);
     if group.has_interval {
         draft.garp_groups.push(group.group);
     } else {
-        let what = "has neither `garp_interval` nor `gna_interval` and is left out".to_owned();
-        context.problems.add(statement.position(), ProblemKind::Adjusted { keyword: "garp_group", what });
+        let what = "has neither `garp_interval` nor `gna_interval` and is left out";
+        context.adjusted(statement.position(), "garp_group", what);
     }
 }
 
@@ -317,8 +309,7 @@ fn linkbeat(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
 fn up_down_delay(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
     let name = existing_interface(line)?;
     if line.arguments().is_empty() {
-        let what = "has no delay for this interface; the line is left out".to_owned();
-        line.report(line.position(), ProblemKind::Remark { keyword: line.keyword, what });
+        line.warn(line.position(), "has no delay for this interface; the line is left out");
         return Ok(());
     }
     let mut delays = [Duration::ZERO; 2];
@@ -331,7 +322,8 @@ fn up_down_delay(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
     Ok(())
 }
 
-/// Parses the interface name that starts an entry. A missing interface drops the entry but is not fatal.
+/// Parses the interface name at the start of a list entry. If the interface does not exist, the entry is
+/// dropped, but the error is not fatal.
 fn existing_interface(line: &mut Line<'_, '_>) -> Result<IfName, Rejected> {
     let first = line.all().first().ok_or_else(|| line.missing("an interface"))?;
     let there = |name: &IfName| line.context.accepts_interface(name, first.position);

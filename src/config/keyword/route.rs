@@ -1,4 +1,5 @@
-//! Parses the entries of `virtual_routes` and `static_routes`, which use the syntax of `ip route`.
+//! Parses the entries of `virtual_routes` and `static_routes`, which use the syntax of `ip route`, including
+//! `nexthop`.
 
 use std::net::IpAddr;
 
@@ -8,11 +9,8 @@ use vrrpd_model::units::{Family, IfName};
 
 use super::encap::encap;
 use super::iproute::{PROTOCOLS, SCOPES, TABLES, TOS, c_number, named, named_byte, realms};
-use super::line::{Line, LineResult, Rejected, address, expected, number};
-use super::next_hop::next_hops;
-use super::route_family::{RouteFamily, mixed};
+use super::line::{Line, LineResult, Rejected, Words, address, expected, number};
 use super::route_metric::{metric, parse_u32};
-use super::words::Words;
 use crate::draft::{Draft, InstanceDraft, Located};
 use crate::problem_kind::ProblemKind;
 use crate::text::{Position, Word};
@@ -30,7 +28,7 @@ struct RouteLine {
     is_default: bool,
     /// The gateway after `or`, the deprecated syntax for a second next hop.
     second_gateway: Option<IpAddr>,
-    /// Position of a `protocol` value other than keepalived's.
+    /// Position of the route's `protocol` argument, if it is not keepalived's routing protocol ID (18).
     foreign_protocol: Option<Position>,
     track_group: Option<Located<String>>,
 }
@@ -172,8 +170,8 @@ impl RouteLine {
 
     /// Parses a metric, a route type with its destination, or a plain destination.
     fn other(&mut self, word: &Word, words: &mut Words<'_>, line: &mut Line<'_, '_>) -> LineResult {
-        if let Some(set) = metric(&mut self.model, word, words, line) {
-            return set;
+        if metric(&mut self.model, word, words, line)? {
+            return Ok(());
         }
         let Some(kind) = kind(word) else { return self.destination(word, line) };
         self.model.kind = kind;
@@ -181,7 +179,8 @@ impl RouteLine {
         self.destination(destination, line)
     }
 
-    /// Parses the destination. `default` and its synonyms must precede any option that has a family.
+    /// Parses a route's destination. `default`, `any` and `all` are rejected after an option that has already
+    /// fixed the address family.
     fn destination(&mut self, word: &Word, line: &mut Line<'_, '_>) -> LineResult {
         match (&**word, self.family.known()) {
             ("default" | "any" | "all", Some(_)) => return Err(mixed(word)),
@@ -189,8 +188,7 @@ impl RouteLine {
             ("default6", _) => {
                 self.family.require(Family::V6, word)?;
                 self.is_default = true;
-                let what = "of `default6` is an old spelling of `::/0`".to_owned();
-                line.report(word.position, ProblemKind::Remark { keyword: line.keyword, what });
+                line.warn(word.position, "of `default6` is an old spelling of `::/0`");
             }
             _ => {
                 let (prefix, _) = super::address::prefix(word, line)?;
@@ -208,10 +206,7 @@ impl RouteLine {
         line.report(word.position, problem);
         let value = words.value(word)?;
         if self.second_gateway.is_some() {
-            return Err(Rejected {
-                position: word.position,
-                problem: ProblemKind::Repeated { keyword: "or".to_owned() },
-            });
+            return Err(Rejected::repeated(word.position, "or"));
         }
         self.second_gateway = Some(address(value)?);
         self.family.require(Family::of(address(value)?), value)
@@ -283,8 +278,7 @@ pub(super) fn track_group(
     line: &Line<'_, '_>,
 ) -> LineResult {
     if known.is_some() {
-        let problem = ProblemKind::Repeated { keyword: "track_group".to_owned() };
-        return Err(Rejected { position: word.position, problem });
+        return Err(Rejected::repeated(word.position, "track_group"));
     }
     let name = words.value(word)?;
     *known = Some(Located::new(name.to_string(), word.position));
@@ -294,4 +288,100 @@ pub(super) fn track_group(
 /// Creates the error for a `track_group` on an entry without an interface.
 pub(super) fn without_interface(position: Position, what: &'static str) -> Rejected {
     Rejected { position, problem: ProblemKind::Incomplete { keyword: "track_group".to_owned(), what } }
+}
+
+/// The address family of a route, set by the first word that implies one.
+#[derive(Default)]
+pub(super) struct RouteFamily(Option<Family>);
+
+impl RouteFamily {
+    pub(super) fn known(&self) -> Option<Family> {
+        self.0
+    }
+
+    /// Sets the route's family, or rejects `word` if the route already has the other one.
+    pub(super) fn require(&mut self, family: Family, word: &Word) -> LineResult {
+        if *self.0.get_or_insert(family) == family { Ok(()) } else { Err(mixed(word)) }
+    }
+
+    /// Parses a gateway: `[inet|inet6] ADDRESS`.
+    pub(super) fn gateway(&mut self, word: &Word, words: &mut Words<'_>) -> Result<IpAddr, Rejected> {
+        let mut value = words.value(word)?;
+        let family = match &**value {
+            "inet" => Some(Family::V4),
+            "inet6" => Some(Family::V6),
+            _ => None,
+        };
+        if let Some(family) = family {
+            value = words.value(value)?;
+            self.require(family, value)?;
+        }
+        let gateway = address(value)?;
+        self.require(Family::of(gateway), value)?;
+        Ok(gateway)
+    }
+}
+
+/// Creates the error for a word of the other address family.
+pub(super) fn mixed(word: &Word) -> Rejected {
+    expected(word, "what is of one family with the words before it")
+}
+
+/// Parses `nexthop ...` to the end of the line. An error drops that next hop and the following ones, but not
+/// the route.
+fn next_hops(
+    hops: &mut Vec<NextHop>,
+    family: &mut RouteFamily,
+    first: &Word,
+    words: &mut Words<'_>,
+    line: &mut Line<'_, '_>,
+) -> LineResult {
+    let mut hop = Some(first);
+    while hop.is_some() {
+        match next_hop(family, words, line) {
+            Ok(hop) => hops.push(hop),
+            Err(rejected) => {
+                // A missing argument is fatal in keepalived. Any other error only ends the line.
+                line.reject(rejected);
+                return Ok(());
+            }
+        }
+        hop = words.next();
+        if let Some(word) = hop.filter(|word| &***word != "nexthop") {
+            return Err(line.surplus(word));
+        }
+    }
+    Ok(())
+}
+
+fn next_hop(
+    family: &mut RouteFamily,
+    words: &mut Words<'_>,
+    line: &mut Line<'_, '_>,
+) -> Result<NextHop, Rejected> {
+    let mut hop = NextHop::default();
+    while let Some(word) = words.peek().filter(|word| is_hop_option(word)) {
+        words.next();
+        match &**word {
+            "via" => hop.gateway = Some(family.gateway(word, words)?),
+            "dev" => hop.dev = Some(line.interface(words.value(word)?)?),
+            "weight" => {
+                let weight: u16 = number(words.value(word)?, 1, 256)?;
+                hop.weight = u8::try_from(weight - 1).unwrap_or(u8::MAX);
+            }
+            "onlink" => hop.onlink = true,
+            "encap" => hop.encap = Some(encap(words, line)?),
+            "realms" => {
+                let value = words.value(word)?;
+                family.require(Family::V4, word)?;
+                hop.realms = Some(realms(value, line)?);
+            }
+            _ => return Err(expected(word, "no `as`, which is not supported")),
+        }
+    }
+    Ok(hop)
+}
+
+fn is_hop_option(word: &str) -> bool {
+    matches!(word, "via" | "dev" | "weight" | "onlink" | "encap" | "realms" | "as")
 }

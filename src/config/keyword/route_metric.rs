@@ -2,96 +2,76 @@
 
 use vrrpd_model::config::{CongestionControl, MetricValue, Route, RouteMetric};
 
-use super::line::{Line, LineResult, Rejected, expected, number};
+use super::line::{Line, Rejected, U32, Words, expected, number};
 use super::number::decimal;
-use super::words::Words;
 use crate::text::Word;
 
-const U32: i64 = 4_294_967_295;
+/// The syntax of a route metric's value.
+enum Syntax {
+    /// `[lock] NUMBER`.
+    Lockable,
+    /// `[lock] TIME`, which the kernel stores in this many units per millisecond.
+    Time(u32),
+    /// A number up to this maximum.
+    Plain(i64),
+    /// The word `ecn`.
+    Features,
+}
 
-/// Parses a metric into `route`. Returns `None` if `word` is not the name of a metric.
+/// The name, kernel attribute and syntax of each numeric route metric.
+const METRICS: [(&str, RouteMetric, Syntax); 15] = [
+    ("mtu", RouteMetric::Mtu, Syntax::Lockable),
+    ("advmss", RouteMetric::AdvMss, Syntax::Lockable),
+    ("reordering", RouteMetric::Reordering, Syntax::Lockable),
+    ("cwnd", RouteMetric::Cwnd, Syntax::Lockable),
+    ("ssthresh", RouteMetric::SsThresh, Syntax::Lockable),
+    ("rtt", RouteMetric::Rtt, Syntax::Time(8)),
+    ("rttvar", RouteMetric::RttVar, Syntax::Time(4)),
+    ("rto_min", RouteMetric::RtoMin, Syntax::Time(1)),
+    ("window", RouteMetric::Window, Syntax::Plain(U32)),
+    ("initcwnd", RouteMetric::InitCwnd, Syntax::Plain(U32)),
+    ("initrwnd", RouteMetric::InitRwnd, Syntax::Plain(U32)),
+    ("hoplimit", RouteMetric::HopLimit, Syntax::Plain(255)),
+    ("quickack", RouteMetric::QuickAck, Syntax::Plain(1)),
+    ("fastopen_no_cookie", RouteMetric::FastOpenNoCookie, Syntax::Plain(1)),
+    ("features", RouteMetric::Features, Syntax::Features),
+];
+
+/// Parses a route metric into `route`. Returns `false` if `word` is not the name of a metric.
 pub(super) fn metric(
     route: &mut Route,
     word: &Word,
     words: &mut Words<'_>,
     line: &mut Line<'_, '_>,
-) -> Option<LineResult> {
-    if let Some(kind) = integer_kind(word) {
-        return Some(
-            lockable(word, words).and_then(|(value, locked)| keep(route, kind, parse_u32(value)?, locked)),
-        );
-    }
-    if let Some((kind, per_ms)) = time_kind(word) {
-        return Some(
-            lockable(word, words)
-                .and_then(|(value, locked)| keep(route, kind, time(value, per_ms, line)?, locked)),
-        );
-    }
+) -> Result<bool, Rejected> {
     if &**word == "congctl" {
-        return Some(lockable(word, words).map(|(name, locked)| {
-            route.congestion_control = Some(CongestionControl { name: name.to_string(), locked });
-        }));
+        let (name, locked) = lockable(word, words)?;
+        route.congestion_control = Some(CongestionControl { name: name.to_string(), locked });
+        return Ok(true);
     }
-    let (kind, max) = plain_kind(word)?;
-    Some(words.value(word).and_then(|value| plain(route, kind, value, max, line)))
-}
-
-/// Looks up an integer route metric that supports `lock`, by name.
-fn integer_kind(word: &str) -> Option<RouteMetric> {
-    Some(match word {
-        "mtu" => RouteMetric::Mtu,
-        "advmss" => RouteMetric::AdvMss,
-        "reordering" => RouteMetric::Reordering,
-        "cwnd" => RouteMetric::Cwnd,
-        "ssthresh" => RouteMetric::SsThresh,
-        _ => return None,
-    })
-}
-
-/// Looks up a time-valued route metric, which supports `lock`. Also returns the kernel's units per
-/// millisecond.
-fn time_kind(word: &str) -> Option<(RouteMetric, u32)> {
-    Some(match word {
-        "rtt" => (RouteMetric::Rtt, 8),
-        "rttvar" => (RouteMetric::RttVar, 4),
-        "rto_min" => (RouteMetric::RtoMin, 1),
-        _ => return None,
-    })
-}
-
-/// Looks up a route metric that does not support `lock`. Also returns its maximum value.
-fn plain_kind(word: &str) -> Option<(RouteMetric, i64)> {
-    Some(match word {
-        "window" => (RouteMetric::Window, U32),
-        "initcwnd" => (RouteMetric::InitCwnd, U32),
-        "initrwnd" => (RouteMetric::InitRwnd, U32),
-        "hoplimit" => (RouteMetric::HopLimit, 255),
-        "quickack" => (RouteMetric::QuickAck, 1),
-        "fastopen_no_cookie" => (RouteMetric::FastOpenNoCookie, 1),
-        "features" => (RouteMetric::Features, 0),
-        _ => return None,
-    })
-}
-
-fn plain(route: &mut Route, kind: RouteMetric, word: &Word, max: i64, line: &mut Line<'_, '_>) -> LineResult {
-    match kind {
-        RouteMetric::Features if &**word == "ecn" => keep(route, kind, RouteMetric::ECN, false),
-        RouteMetric::Features => {
-            line.reject(expected(word, "ecn"));
-            Ok(())
-        }
-        _ => keep(route, kind, number(word, 0, max)?, false),
+    let Some((_, kind, syntax)) = METRICS.iter().find(|(name, ..)| *name == &**word) else {
+        return Ok(false);
+    };
+    let (value, locked) = match syntax {
+        Syntax::Lockable | Syntax::Time(_) => lockable(word, words)?,
+        Syntax::Plain(_) | Syntax::Features => (words.value(word)?, false),
+    };
+    match *syntax {
+        Syntax::Lockable => store(route, *kind, parse_u32(value)?, locked),
+        Syntax::Time(per_ms) => store(route, *kind, time(value, per_ms, line)?, locked),
+        Syntax::Plain(max) => store(route, *kind, number(value, 0, max)?, locked),
+        Syntax::Features if &**value == "ecn" => store(route, *kind, RouteMetric::ECN, locked),
+        Syntax::Features => line.reject(expected(value, "ecn")),
     }
+    Ok(true)
 }
 
-/// Stores a metric. The last value applies, but a `lock` on any occurrence is kept.
-fn keep(route: &mut Route, kind: RouteMetric, value: u32, locked: bool) -> LineResult {
+/// Stores a route metric. The last value applies, but a `lock` on any occurrence is kept.
+fn store(route: &mut Route, kind: RouteMetric, value: u32, locked: bool) {
     let before = route.metrics.get(&kind).is_some_and(|before| before.locked);
     route.metrics.insert(kind, MetricValue { value, locked: locked || before });
-    Ok(())
 }
 
-/// Parses a `u32`.
 pub(super) fn parse_u32(word: &Word) -> Result<u32, Rejected> {
     number(word, 0, U32)
 }
@@ -102,8 +82,8 @@ fn lockable<'l>(word: &Word, words: &mut Words<'l>) -> Result<(&'l Word, bool), 
     if &**value == "lock" { Ok((words.value(value)?, true)) } else { Ok((value, false)) }
 }
 
-/// Parses a time into the kernel's units, `per_ms` of which make a millisecond. A number without a suffix is
-/// already in those units.
+/// Parses a time-valued route metric such as `rtt` into the kernel's unit, of which there are `per_ms` in a
+/// millisecond. A number without a suffix is already in that unit.
 fn time(word: &Word, per_ms: u32, line: &mut Line<'_, '_>) -> Result<u32, Rejected> {
     const MIN_MICROS: i64 = 200_000;
     const MAX_MICROS: i64 = 120_000_000;

@@ -77,22 +77,9 @@ fn escape(rest: &mut std::str::Chars<'_>) -> Option<char> {
         'r' => '\r',
         't' => '\t',
         'v' => '\x0b',
-        'x' => {
-            let value = digits(rest, 16, 2);
-            return value.and_then(byte).or(Some('x'));
-        }
+        'x' => digits(rest, None, 16).and_then(byte).unwrap_or('x'),
         'c' => char::from(u8::try_from(rest.next()?).ok()? & 0x1f),
-        '0'..='7' => {
-            let first = c.to_digit(8)?;
-            let mut ahead = rest.clone();
-            let mut value = first;
-            for _ in 0..2 {
-                let Some(digit) = ahead.next().and_then(|c| c.to_digit(8)) else { break };
-                value = value * 8 + digit;
-                *rest = ahead.clone();
-            }
-            byte(value & 0xff)?
-        }
+        '0'..='7' => byte(digits(rest, c.to_digit(8), 8)? & 0xff)?,
         other => other,
     })
 }
@@ -102,9 +89,9 @@ fn byte(value: u32) -> Option<char> {
     u8::try_from(value).ok().map(character_of)
 }
 
-fn digits(rest: &mut std::str::Chars<'_>, radix: u32, max_digits: usize) -> Option<u32> {
-    let mut value = None;
-    for _ in 0..max_digits {
+/// Appends up to two digits from `rest` to the numeric escape `value`.
+fn digits(rest: &mut std::str::Chars<'_>, mut value: Option<u32>, radix: u32) -> Option<u32> {
+    for _ in 0..2 {
         let mut ahead = rest.clone();
         let Some(digit) = ahead.next().and_then(|c| c.to_digit(radix)) else { break };
         value = Some(value.unwrap_or(0) * radix + digit);

@@ -11,15 +11,15 @@ pub(super) struct ShellSyntax {
 }
 
 impl ShellSyntax {
-    /// Returns the warning text.
-    pub(super) fn remark(&self) -> String {
+    pub(super) fn warning(&self) -> String {
         let found = if self.found == "`" { "a backquote".to_owned() } else { format!("`{}`", self.found) };
         let instead = "run a script, or `/bin/sh -c '...'`";
         format!("has {found}, but no shell reads it: the program gets it as a word; {instead}")
     }
 }
 
-/// Finds the first shell operator outside protective quotes, preferring an unambiguous one.
+/// Finds the first shell operator in a command line that quotes do not protect. An operator that is certainly
+/// shell syntax is preferred to a doubtful one.
 pub(super) fn shell_syntax(line: &str) -> Option<ShellSyntax> {
     let words = protected(line);
     let mut found = words.split(|c| matches!(c, Piece::Blank)).filter_map(in_word);

@@ -4,11 +4,9 @@ use super::table::{Keyword, Table};
 use super::track;
 use super::track_group::{members, warn_if_no_members};
 use crate::draft::SyncGroupDraft;
-use crate::problem_kind::ProblemKind;
 
 type Row = Keyword<SyncGroupDraft>;
 
-/// The keywords of the `vrrp_sync_group` block.
 pub(super) static VRRP_SYNC_GROUP: Table<SyncGroupDraft> = Table::new(
     "vrrp_sync_group",
     &[
@@ -38,12 +36,7 @@ pub(super) static VRRP_SYNC_GROUP: Table<SyncGroupDraft> = Table::new(
         Row::boolean("smtp_alert", |d, yes| d.notify.smtp_alert = Some(yes)),
         Row::boolean("notify_priority_changes", |d, yes| d.notify.priority_changes = Some(yes)),
         Row::flag("sync_group_tracking_weight", |d| d.tracking_weight = true),
-        Row::words("global_tracking", "", |d, l| {
-            d.tracking_weight = true;
-            let what = "put what is tracked into the sync group";
-            l.report(l.position(), ProblemKind::Deprecated { keyword: "global_tracking", what });
-            Ok(())
-        })
-        .bare_is_allowed(),
+        Row::flag("global_tracking", |d| d.tracking_weight = true)
+            .deprecated("put what is tracked into the sync group"),
     ],
 );

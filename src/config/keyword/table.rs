@@ -9,6 +9,7 @@ use super::line::{Line, LineResult};
 use crate::context::Context;
 use crate::draft::{Located, Seen};
 use crate::problem_kind::ProblemKind;
+use crate::text::Position;
 use crate::tree::{Shape, Shapes, Statement};
 
 /// Whether a keyword is implemented.
@@ -51,47 +52,60 @@ pub(super) enum Bare {
     Fatal,
 }
 
+/// Parses one configuration line into the settings `D` of its block.
+type Parser<D> = fn(&mut D, &mut Line<'_, '_>) -> LineResult;
+/// Parses a statement and its nested block into the settings `D` of the enclosing block.
+type BlockParser<D> = fn(&mut D, &Statement, &mut Context<'_>);
+
 /// The syntax of a keyword's arguments, with the function that stores them in the block's settings `D`.
 pub(super) enum Syntax<D: 'static> {
     /// The keyword takes no arguments, and ignores any that are given.
     Flag(fn(&mut D)),
+    /// Like [`Self::Flag`], but the handler also gets the keyword's position, so that validation can report
+    /// it.
+    FlagAt(fn(&mut D, Position)),
     /// The keyword takes an optional boolean, which defaults to true.
     Bool(fn(&mut D, bool)),
     /// The keyword takes arguments that its handler parses.
-    Words(fn(&mut D, &mut Line<'_, '_>) -> LineResult),
+    Words(Parser<D>),
     /// The keyword takes a command line, optionally followed by a user and a group.
     Script(fn(&mut D, Option<Box<Located<Command>>>)),
     /// The keyword opens a block with one list entry per line.
-    Entries(fn(&mut D, &mut Line<'_, '_>) -> LineResult),
+    Entries(Parser<D>),
     /// The keyword opens a block of keywords that update the enclosing block's settings.
     Block(&'static Table<D>),
     /// The keyword opens a block of keywords with its own settings. The handler parses the whole statement.
-    Opens(&'static dyn Shapes, fn(&mut D, &Statement, &mut Context<'_>)),
+    Opens(&'static dyn Shapes, BlockParser<D>),
     /// The keyword opens a list block that has a name or its own settings. The handler parses the whole
     /// statement.
-    OpensEntries(fn(&mut D, &Statement, &mut Context<'_>)),
+    OpensEntries(BlockParser<D>),
 }
 
 /// One row of a keyword table.
 pub(super) struct Keyword<D: 'static> {
     pub(super) name: &'static str,
     usage: &'static str,
-    status: Status,
     takes: Syntax<D>,
     bare: Bare,
     /// The keyword must not be repeated. If it is, the first occurrence applies.
     once: bool,
+    /// For a deprecated keyword, the advice in its warning.
+    deprecation: Option<&'static str>,
     /// Called when the keyword's block is opened, before its content is parsed.
-    opened: Option<fn(&mut D, &Statement, &mut Context<'_>)>,
+    opened: Option<BlockParser<D>>,
 }
 
 impl<D> Keyword<D> {
     const fn new(name: &'static str, usage: &'static str, takes: Syntax<D>, bare: Bare) -> Self {
-        Self { name, usage, status: Status::Effective, takes, bare, once: false, opened: None }
+        Self { name, usage, takes, bare, once: false, deprecation: None, opened: None }
     }
 
     pub(super) const fn flag(name: &'static str, set: fn(&mut D)) -> Self {
         Self::new(name, "", Syntax::Flag(set), Bare::Allowed)
+    }
+
+    pub(super) const fn flag_at(name: &'static str, set: fn(&mut D, Position)) -> Self {
+        Self::new(name, "", Syntax::FlagAt(set), Bare::Allowed)
     }
 
     pub(super) const fn boolean(name: &'static str, set: fn(&mut D, bool)) -> Self {
@@ -99,12 +113,13 @@ impl<D> Keyword<D> {
     }
 
     /// Declares a keyword with arguments. By default, missing arguments are fatal.
-    pub(super) const fn words(
-        name: &'static str,
-        usage: &'static str,
-        set: fn(&mut D, &mut Line<'_, '_>) -> LineResult,
-    ) -> Self {
+    pub(super) const fn words(name: &'static str, usage: &'static str, set: Parser<D>) -> Self {
         Self::new(name, usage, Syntax::Words(set), Bare::Fatal)
+    }
+
+    /// Declares a non-repeatable keyword with arguments. Missing arguments are a non-fatal error.
+    pub(super) const fn unique(name: &'static str, usage: &'static str, set: Parser<D>) -> Self {
+        Self::new(name, usage, Syntax::Words(set), Bare::Error).non_repeatable()
     }
 
     /// Declares a non-repeatable keyword that takes a script. By default, a missing script is fatal.
@@ -112,11 +127,7 @@ impl<D> Keyword<D> {
         Self::new(name, "<script> [<user> [<group>]]", Syntax::Script(set), Bare::Fatal).non_repeatable()
     }
 
-    pub(super) const fn entries(
-        name: &'static str,
-        usage: &'static str,
-        set: fn(&mut D, &mut Line<'_, '_>) -> LineResult,
-    ) -> Self {
+    pub(super) const fn entries(name: &'static str, usage: &'static str, set: Parser<D>) -> Self {
         Self::new(name, usage, Syntax::Entries(set), Bare::Allowed)
     }
 
@@ -128,20 +139,16 @@ impl<D> Keyword<D> {
         name: &'static str,
         usage: &'static str,
         shapes: &'static dyn Shapes,
-        open: fn(&mut D, &Statement, &mut Context<'_>),
+        open: BlockParser<D>,
     ) -> Self {
         Self::new(name, usage, Syntax::Opens(shapes, open), Bare::Allowed)
     }
 
-    pub(super) const fn opens_entries(
-        name: &'static str,
-        usage: &'static str,
-        open: fn(&mut D, &Statement, &mut Context<'_>),
-    ) -> Self {
+    pub(super) const fn opens_entries(name: &'static str, usage: &'static str, open: BlockParser<D>) -> Self {
         Self::new(name, usage, Syntax::OpensEntries(open), Bare::Allowed)
     }
 
-    /// Makes missing arguments a non-fatal error.
+    /// Makes a keyword's missing arguments a non-fatal configuration error.
     pub(super) const fn bare_is_error(mut self) -> Self {
         self.bare = Bare::Error;
         self
@@ -153,7 +160,7 @@ impl<D> Keyword<D> {
         self
     }
 
-    /// Makes missing arguments a fatal error.
+    /// Makes a keyword's missing arguments a fatal configuration error.
     pub(super) const fn bare_is_fatal(mut self) -> Self {
         self.bare = Bare::Fatal;
         self
@@ -165,29 +172,21 @@ impl<D> Keyword<D> {
         self
     }
 
+    /// Makes each use of the keyword cause a deprecation warning that ends with `advice`.
+    pub(super) const fn deprecated(mut self, advice: &'static str) -> Self {
+        self.deprecation = Some(advice);
+        self
+    }
+
     /// Sets a function to call when the keyword's block is opened, before its content is parsed.
-    pub(super) const fn when_opened(mut self, opened: fn(&mut D, &Statement, &mut Context<'_>)) -> Self {
+    pub(super) const fn when_opened(mut self, opened: BlockParser<D>) -> Self {
         self.opened = Some(opened);
-        self
-    }
-
-    /// Marks a keyword that is parsed but has no effect.
-    #[expect(dead_code, reason = "all keywords are currently implemented")]
-    pub(super) const fn no_effect(mut self) -> Self {
-        self.status = Status::NoEffectYet;
-        self
-    }
-
-    /// Marks an unimplemented keyword that is unsafe to ignore.
-    #[expect(dead_code, reason = "all keywords are currently implemented")]
-    pub(super) const fn refused(mut self) -> Self {
-        self.status = Status::Refused;
         self
     }
 
     fn shape(&self) -> Shape {
         match &self.takes {
-            Syntax::Flag(_) | Syntax::Bool(_) | Syntax::Words(_) => Shape::Line,
+            Syntax::Flag(_) | Syntax::FlagAt(_) | Syntax::Bool(_) | Syntax::Words(_) => Shape::Line,
             Syntax::Script(_) => Shape::Script,
             Syntax::Entries(_) | Syntax::OpensEntries(_) => Shape::Entries,
             Syntax::Block(table) => Shape::Block(*table),
@@ -203,8 +202,6 @@ pub(super) struct Table<D: 'static> {
     keywords: &'static [Keyword<D>],
     /// Further keywords, shared with other blocks.
     shared: &'static [&'static [Keyword<D>]],
-    /// Whether the block as a whole is implemented.
-    status: Status,
     reuse_test: Option<fn(&[Statement]) -> bool>,
     /// The table's keywords, indexed by the length of their names.
     by_length: OnceLock<Vec<Vec<&'static Keyword<D>>>>,
@@ -213,27 +210,19 @@ pub(super) struct Table<D: 'static> {
 impl<D> Table<D> {
     pub(super) const fn new(block: &'static str, keywords: &'static [Keyword<D>]) -> Self {
         let by_length = OnceLock::new();
-        Self { block, keywords, shared: &[], status: Status::Effective, reuse_test: None, by_length }
+        Self { block, keywords, shared: &[], reuse_test: None, by_length }
     }
 
-    /// Enables caching of the parse result for identical block bodies for which the given predicate returns
-    /// true. The block's parser must handle a `SharedBody`.
-    pub(super) const fn reuse_test(mut self, are: fn(&[Statement]) -> bool) -> Self {
-        self.reuse_test = Some(are);
+    /// Lets blocks with identical bodies share one parse result, for the bodies that `is_reusable` accepts.
+    /// The block's parser must then handle a `SharedBody`.
+    pub(super) const fn reuse_test(mut self, is_reusable: fn(&[Statement]) -> bool) -> Self {
+        self.reuse_test = Some(is_reusable);
         self
     }
 
     /// Adds keywords that are shared with other blocks.
     pub(super) const fn sharing(mut self, shared: &'static [&'static [Keyword<D>]]) -> Self {
         self.shared = shared;
-        self
-    }
-
-    /// Sets the implementation status of a block that is unimplemented or is nested in an unimplemented
-    /// block.
-    #[expect(dead_code, reason = "all blocks are currently implemented")]
-    pub(super) const fn part_of(mut self, status: Status) -> Self {
-        self.status = status;
         self
     }
 
@@ -262,17 +251,10 @@ impl<D> Table<D> {
             block: self.block,
             name: row.name,
             usage: row.usage,
-            status: self.status_of(row),
-            refusal: (self.status_of(row) == Status::Refused)
-                .then_some("the election, the packets or the traffic would change"),
+            status: Status::Effective,
+            refusal: None,
         };
         self.rows().map(row).collect()
-    }
-
-    /// Returns a keyword's implementation status. A keyword in an unimplemented block inherits the block's
-    /// status.
-    fn status_of(&self, row: &Keyword<D>) -> Status {
-        if row.status == Status::Effective { self.status } else { row.status }
     }
 
     /// Returns the block's name for messages.
@@ -280,7 +262,13 @@ impl<D> Table<D> {
         if self.block == "/" { "the file's root level" } else { self.block }
     }
 
-    /// Parses all statements of a block into `draft`.
+    /// Parses the block that follows `statement` into `draft`.
+    pub(super) fn parse(&'static self, statement: &Statement, draft: &mut D, context: &mut Context<'_>) {
+        self.apply(statement.children(), draft, &mut Seen::default(), context);
+    }
+
+    /// Parses statements into `draft`. `seen` has the non-repeatable keywords that earlier statements have
+    /// used.
     pub(super) fn apply(
         &'static self,
         statements: &[Statement],
@@ -310,7 +298,7 @@ impl<D> Table<D> {
         };
         if row.once {
             let position = statement.position();
-            let first = seen.first(row.name, position);
+            let first = *seen.entry(row.name).or_insert(position);
             if first != position {
                 let problem = ProblemKind::Repeated { keyword: word.to_owned() };
                 return context.problems.add_related(position, problem, Some((first, "this one counts")));
@@ -319,9 +307,9 @@ impl<D> Table<D> {
         self.row(row, statement, draft, seen, context);
     }
 
-    fn unknown(&self, word: &str, home: fn(&str) -> Option<&'static str>) -> ProblemKind {
+    fn unknown(&self, word: &str, block_of: fn(&str) -> Option<&'static str>) -> ProblemKind {
         let block = self.display_name();
-        if let Some(right) = home(word).filter(|right| *right != block) {
+        if let Some(right) = block_of(word).filter(|right| *right != block) {
             return ProblemKind::Misplaced { word: word.to_owned(), block, right };
         }
         let suggestion = nearest(word, self.rows().map(|row| row.name));
@@ -337,39 +325,28 @@ impl<D> Table<D> {
         context: &mut Context<'_>,
     ) {
         // A command line with an unclosed quote has no words either, but is reported separately.
-        let alone = statement.words.len() == 1 && statement.rest.is_empty();
-        if alone && !self.bare(row, statement, context) {
+        let is_bare = statement.words.len() == 1 && statement.rest.is_empty();
+        if is_bare && !self.bare(row, statement, context) {
             return;
+        }
+        if let Some(what) = row.deprecation {
+            context.problems.add(statement.position(), ProblemKind::Deprecated { keyword: row.name, what });
         }
         if let Some(opened) = row.opened {
             opened(draft, statement, context);
         }
         let mut line = Line::new(statement, row.name, context);
-        let set = match &row.takes {
-            Syntax::Flag(set) => {
-                set(draft);
-                Ok(())
+        match &row.takes {
+            Syntax::Flag(set) => set(draft),
+            Syntax::FlagAt(set) => set(draft, statement.position()),
+            Syntax::Bool(set) => line.parse(|line| line.boolean().map(|value| set(draft, value))),
+            Syntax::Words(set) => line.parse(|line| set(draft, line)),
+            Syntax::Script(set) => {
+                line.parse(|line| line.script().map(|script| set(draft, script.map(Box::new))))
             }
-            Syntax::Bool(set) => line.boolean().map(|value| {
-                line.idle |= !value;
-                set(draft, value);
-            }),
-            Syntax::Words(set) => set(draft, &mut line),
-            Syntax::Script(set) => line.script().map(|command| set(draft, command.map(Box::new))),
             Syntax::Entries(set) => entries(*set, statement, draft, &mut line),
-            Syntax::Block(table) => {
-                table.apply(statement.children(), draft, seen, line.context);
-                Ok(())
-            }
-            Syntax::Opens(_, open) | Syntax::OpensEntries(open) => {
-                open(draft, statement, line.context);
-                Ok(())
-            }
-        };
-        match set {
-            Ok(()) if !line.idle => self.report_status(row, statement, context),
-            Ok(()) => {}
-            Err(rejected) => context.problems.add(rejected.position, rejected.problem),
+            Syntax::Block(table) => table.apply(statement.children(), draft, seen, context),
+            Syntax::Opens(_, open) | Syntax::OpensEntries(open) => open(draft, statement, context),
         }
     }
 
@@ -378,52 +355,22 @@ impl<D> Table<D> {
         let keyword = row.name.to_owned();
         let what = if row.usage.starts_with('<') { row.usage } else { "a value" };
         let early = matches!(self.block, "/" | "global_defs");
-        match row.bare {
+        let problem = match row.bare {
             Bare::Allowed => return true,
-            Bare::Error => {
-                context.problems.add(statement.position(), ProblemKind::Incomplete { keyword, what })
-            }
-            Bare::Fatal => {
-                context.problems.add(statement.position(), ProblemKind::MissingWord { keyword, what, early })
-            }
-        }
-        false
-    }
-
-    fn report_status(&self, row: &'static Keyword<D>, statement: &Statement, context: &mut Context<'_>) {
-        let keyword = row.name;
-        let problem = match row.status {
-            Status::Effective => return,
-            Status::NoEffectYet => ProblemKind::NoEffectYet { keyword },
-            Status::Refused => ProblemKind::Refused { keyword },
+            Bare::Error => ProblemKind::Incomplete { keyword, what },
+            Bare::Fatal => ProblemKind::MissingWord { keyword, what, early },
         };
-        context.problems.once(statement.position(), self.block, keyword, problem);
+        context.problems.add(statement.position(), problem);
+        false
     }
 }
 
 /// Parses each line of a block as one entry. An invalid entry does not affect the others.
-fn entries<D>(
-    set: fn(&mut D, &mut Line<'_, '_>) -> LineResult,
-    statement: &Statement,
-    draft: &mut D,
-    line: &mut Line<'_, '_>,
-) -> LineResult {
-    if let Some(surplus) = statement.words.get(1) {
-        let problem =
-            ProblemKind::SurplusWord { keyword: statement.keyword().to_owned(), word: surplus.to_string() };
-        line.context.problems.add(surplus.position, problem);
+fn entries<D>(set: Parser<D>, statement: &Statement, draft: &mut D, line: &mut Line<'_, '_>) {
+    line.parse(|line| line.at_most(0));
+    for entry in statement.children().iter().filter(|entry| !entry.keyword().is_empty()) {
+        Line::new(entry, line.keyword, line.context).parse(|line| set(draft, line));
     }
-    let Some(block) = &statement.block else { return Ok(()) };
-    for entry in &block.statements {
-        if entry.keyword().is_empty() {
-            continue;
-        }
-        let mut line = Line::new(entry, line.keyword, line.context);
-        if let Err(rejected) = set(draft, &mut line) {
-            line.context.problems.add(rejected.position, rejected.problem);
-        }
-    }
-    Ok(())
 }
 
 impl<D> Shapes for Table<D> {

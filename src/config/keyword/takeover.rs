@@ -2,24 +2,23 @@
 
 use vrrpd_model::config::{HostPort, LeaseStore, StoreLoss};
 
-use super::fence::{self, FENCE};
+use super::fence;
+use super::fence::FENCE;
 use super::line::{Line, LineResult, Rejected, expected, number};
 use super::table::{Keyword, Table};
 use super::vrrp_service::read;
 use crate::context::Context;
 use crate::draft::{Draft, LeaseDraft, Located, ServiceEntry, TakeoverDraft};
-use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 use crate::tree::Statement;
 
 type Row = Keyword<TakeoverDraft>;
 
-/// The keywords of the `vrrp_takeover` block.
 pub(super) static VRRP_TAKEOVER: Table<TakeoverDraft> = Table::new(
     "vrrp_takeover",
     &[
         Row::entries("services", "{ <vrrp_service>|address ... }", services).non_repeatable(),
-        Row::words("fail_limit", "<number> <seconds>", fail_limit).bare_is_error().non_repeatable(),
+        Row::unique("fail_limit", "<number> <seconds>", fail_limit),
         Row::block("lease", &LEASE).non_repeatable().when_opened(|d, statement, _| {
             d.lease = Some(Located::new(LeaseDraft::default(), statement.position()));
         }),
@@ -27,7 +26,6 @@ pub(super) static VRRP_TAKEOVER: Table<TakeoverDraft> = Table::new(
     ],
 );
 
-/// The keywords of the `lease` block.
 pub(super) static LEASE: Table<TakeoverDraft> = Table::new(
     "vrrp_takeover/lease",
     &[
@@ -37,47 +35,28 @@ pub(super) static LEASE: Table<TakeoverDraft> = Table::new(
             line.arguments().iter().try_for_each(|word| add_endpoint(lease(d), word))
         })
         .bare_is_error(),
-        Row::words("on_store_loss", "release|keep|vrrp", |d, line| {
+        Row::unique("on_store_loss", "release|keep|vrrp", |d, line| {
             lease(d).has_on_store_loss = true;
             line.at_most(1)?;
-            lease(d).on_loss = match &**line.first()? {
-                "release" => StoreLoss::Release,
-                "keep" => StoreLoss::Keep,
-                "vrrp" => StoreLoss::Vrrp,
-                _ => return Err(expected(line.first()?, "`release`, `keep` or `vrrp`")),
-            };
+            let choices =
+                [("release", StoreLoss::Release), ("keep", StoreLoss::Keep), ("vrrp", StoreLoss::Vrrp)];
+            lease(d).on_loss = line.choice(&choices, "`release`, `keep` or `vrrp`")?;
             Ok(())
-        })
-        .bare_is_error()
-        .non_repeatable(),
-        Row::words("ttl", "<seconds>", |d, line| {
-            line.at_most(1)?;
-            let word = line.first()?;
+        }),
+        Row::unique("ttl", "<seconds>", |d, line| {
+            let word = line.only()?;
             lease(d).ttl = Some(Located::new(number(word, 4, LeaseStore::LONGEST.into())?, word.position));
             Ok(())
-        })
-        .bare_is_error()
-        .non_repeatable(),
-        Row::words("ca_file", "<path>", |d, line| single_argument(&mut lease(d).tls.ca, line))
-            .bare_is_error()
-            .non_repeatable(),
-        Row::words("cert_file", "<path>", |d, line| single_argument(&mut lease(d).tls.certificate, line))
-            .bare_is_error()
-            .non_repeatable(),
-        Row::words("key_file", "<path>", |d, line| single_argument(&mut lease(d).tls.key, line))
-            .bare_is_error()
-            .non_repeatable(),
-        Row::words("user", "<name>", |d, line| single_argument(&mut lease(d).user, line))
-            .bare_is_error()
-            .non_repeatable(),
-        Row::words("password_file", "<path>", |d, line| {
-            line.at_most(1)?;
-            let word = line.first()?;
+        }),
+        Row::unique("ca_file", "<path>", |d, line| single_argument(&mut lease(d).tls.ca, line)),
+        Row::unique("cert_file", "<path>", |d, line| single_argument(&mut lease(d).tls.certificate, line)),
+        Row::unique("key_file", "<path>", |d, line| single_argument(&mut lease(d).tls.key, line)),
+        Row::unique("user", "<name>", |d, line| single_argument(&mut lease(d).user, line)),
+        Row::unique("password_file", "<path>", |d, line| {
+            let word = line.only()?;
             lease(d).password_file = Some(Located::new(word.to_string(), word.position));
             Ok(())
-        })
-        .bare_is_error()
-        .non_repeatable(),
+        }),
     ],
 );
 
@@ -85,9 +64,8 @@ fn lease(draft: &mut TakeoverDraft) -> &mut LeaseDraft {
     &mut draft.lease.get_or_insert_with(|| Located::new(LeaseDraft::default(), draft.name.position)).value
 }
 
-fn single_argument(position: &mut Option<String>, line: &Line<'_, '_>) -> LineResult {
-    line.at_most(1)?;
-    *position = Some(line.first()?.to_string());
+fn single_argument(setting: &mut Option<String>, line: &Line<'_, '_>) -> LineResult {
+    *setting = Some(line.only()?.to_string());
     Ok(())
 }
 
@@ -122,7 +100,6 @@ fn host_port(authority: &str) -> Option<HostPort> {
     is_valid.then(|| HostPort { name: name.to_ascii_lowercase(), port })
 }
 
-/// Parses a `vrrp_takeover` block.
 pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     read(&VRRP_TAKEOVER, &mut draft.takeovers, TakeoverDraft::new, |known| &known.name, statement, context);
 }
@@ -136,8 +113,7 @@ fn services(draft: &mut TakeoverDraft, line: &mut Line<'_, '_>) -> LineResult {
             ServiceEntry::Service(word.to_string())
         };
         if draft.services.iter().any(|known| known.value == listed) {
-            let problem = ProblemKind::ListedTwice { kind: "vrrp_service", name: word.to_string() };
-            return Err(Rejected { position: word.position, problem });
+            return Err(Rejected::listed_twice("vrrp_service", word));
         }
         draft.services.push(Located::new(listed, word.position));
     }

@@ -3,7 +3,7 @@
 use rustc_hash::FxHashMap;
 use vrrpd_model::config::{TrackInterface, TrackScript, Tracked};
 use vrrpd_model::text::nearest;
-use vrrpd_model::units::{IfName, Weight};
+use vrrpd_model::units::Weight;
 
 use super::line::{Line, LineResult, Rejected, expected};
 use super::number::integer;
@@ -25,9 +25,7 @@ struct Options {
 /// Parses a `track_interface` entry: `IF [weight N [reverse]]`.
 pub(super) fn interface(known: &mut Vec<Located<TrackInterface>>, line: &mut Line<'_, '_>) -> LineResult {
     let first = line.all().first().ok_or_else(|| line.missing("an interface"))?;
-    let name =
-        IfName::new(first).ok_or_else(|| expected(first, "an interface name of 1 to 15 characters"))?;
-    line.context.check_interface(&name, first.position);
+    let name = line.interface(first)?;
     if let Some(known) = known.iter().find(|known| known.value.name == name) {
         report_listed_twice("interface", first, Some(known.position), line);
         return Ok(());
@@ -60,7 +58,7 @@ pub(super) fn script(known: &mut Vec<Located<TrackScript>>, line: &mut Line<'_, 
 pub(super) fn file(known: &mut Vec<Located<Tracked>>, line: &mut Line<'_, '_>) -> LineResult {
     let first = line.all().first().ok_or_else(|| line.missing("a file"))?;
     let file = defined("track_file", first, &line.context.defined.files)?;
-    other(known, "file", first, file, MAX_WEIGHT + 1, line)
+    add_entry(known, "file", first, file, MAX_WEIGHT + 1, line)
 }
 
 /// Parses a `track_process` entry: `PROCESS [weight N [reverse|noreverse]]`. The process must already be
@@ -68,7 +66,7 @@ pub(super) fn file(known: &mut Vec<Located<Tracked>>, line: &mut Line<'_, '_>) -
 pub(super) fn process(known: &mut Vec<Located<Tracked>>, line: &mut Line<'_, '_>) -> LineResult {
     let first = line.all().first().ok_or_else(|| line.missing("a process"))?;
     let process = defined("vrrp_track_process", first, &line.context.defined.processes)?;
-    other(known, "process", first, process, MAX_WEIGHT + 1, line)
+    add_entry(known, "process", first, process, MAX_WEIGHT + 1, line)
 }
 
 /// Parses a `track_bfd` entry: `BFD [weight N [reverse|noreverse]]`. The session must already be defined.
@@ -79,10 +77,10 @@ pub(super) fn bfd(known: &mut Vec<Located<Tracked>>, line: &mut Line<'_, '_>) ->
         let ours = all.iter().filter(|(_, bfd)| bfd.for_vrrp).map(|(name, _)| name.as_str());
         return Err(undefined("bfd_instance", first, ours));
     };
-    other(known, "bfd_instance", first, bfd.weight, MAX_WEIGHT, line)
+    add_entry(known, "bfd_instance", first, bfd.weight, MAX_WEIGHT, line)
 }
 
-fn other(
+fn add_entry(
     known: &mut Vec<Located<Tracked>>,
     kind: &'static str,
     first: &Word,
@@ -110,7 +108,12 @@ fn defined(
     known.get(&**name).copied().ok_or_else(|| undefined(kind, name, known.keys().map(String::as_str)))
 }
 
-fn undefined<'n>(kind: &'static str, name: &Word, known: impl Iterator<Item = &'n str>) -> Rejected {
+/// Creates the error for a reference to an undefined block, suggesting the most similar of the `known` names.
+pub(super) fn undefined<'n>(
+    kind: &'static str,
+    name: &Word,
+    known: impl Iterator<Item = &'n str>,
+) -> Rejected {
     let suggestion = nearest(name, known).map(str::to_owned);
     let problem = ProblemKind::Undefined { kind, name: name.to_string(), suggestion };
     Rejected { position: name.position, problem }
@@ -140,15 +143,14 @@ fn options(line: &mut Line<'_, '_>, senses: &[&str], max: i16) -> Result<Options
         if senses.contains(&&**sense) {
             options.reverse = Some(&**sense == "reverse");
         } else {
-            let unknown = line.unknown_option(sense);
-            line.reject(unknown);
+            line.reject(line.unknown_option(sense));
         }
     }
     Ok(options)
 }
 
-/// Parses a tracking weight. ±254 is accepted if `max` allows it. Otherwise it is rejected for BFD, and
-/// reduced to ±253 with a warning for other objects.
+/// Parses the weight of a `track_*` entry. `track_bfd` rejects ±254. Other entries accept ±254, and reduce
+/// the value with a warning if it exceeds `max`.
 fn weight(word: &Word, max: i16, line: &mut Line<'_, '_>) -> Option<Weight> {
     let tolerates_254 = line.keyword != "track_bfd";
     let highest = if tolerates_254 { MAX_WEIGHT + 1 } else { MAX_WEIGHT };
@@ -160,10 +162,8 @@ fn weight(word: &Word, max: i16, line: &mut Line<'_, '_>) -> Option<Weight> {
     };
     let limited = value.clamp(-max, max);
     if value.abs() > max {
-        line.adjusted(
-            word.position,
-            format!("has a weight of at most {max}; {limited} is used instead of {value}"),
-        );
+        let what = format!("has a weight of at most {max}; {limited} is used instead of {value}");
+        line.adjusted(word.position, what);
     }
     Weight::new(limited)
 }

@@ -8,30 +8,27 @@ use vrrpd_model::config::{InitialContent, TrackFile};
 use vrrpd_model::units::Weight;
 use vrrpd_model::units::any_bytes::{path_of, text_of};
 
-use super::line::{Line, LineResult, expected};
+use super::line::{Line, LineResult, Rejected, expected, number};
 use super::number::integer;
 use super::table::{Keyword, Table};
 use crate::context::{Context, TrackDefaults};
-use crate::problem_kind::ProblemKind;
-use crate::text::{Position, Word};
+use crate::text::Position;
 
 type Row = Keyword<FileDraft>;
 
 /// Maximum weight, and the largest useful number in a tracked file.
 const MAX_WEIGHT: i64 = 254;
 
-/// The keywords of the `track_file` block.
 pub(super) static TRACK_FILE: Table<FileDraft> = Table::new(
     "track_file",
     &[
-        Row::words("file", "<path>", file).bare_is_error().non_repeatable(),
+        Row::unique("file", "<path>", file),
         Row::words("weight", "<-254..254> [reverse]", |d, l| weight(&mut d.weight, DEFAULT_WEIGHT, l))
             .bare_is_error(),
         Row::words("init_file", "[<number>] [overwrite]", init_file).bare_is_allowed(),
     ],
 );
 
-/// Default weight of a tracked file.
 const DEFAULT_WEIGHT: i64 = 1;
 
 /// A `track_file` block that is being parsed.
@@ -100,26 +97,15 @@ fn file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> LineResult {
     Ok(())
 }
 
-/// Parses `weight N [reverse]`. Repeating it is an error unless the earlier value was the default.
+/// Parses `weight N [reverse]` in a `track_file` or `vrrp_track_process` block. Repeating the keyword is an
+/// error unless the earlier value was the default.
 pub(super) fn weight(weight: &mut WeightDraft, default: i64, line: &mut Line<'_, '_>) -> LineResult {
     if weight.value.is_some_and(|value| value != default) {
-        let problem = ProblemKind::Repeated { keyword: "weight".to_owned() };
-        return Err(super::line::Rejected { position: line.position(), problem });
+        return Err(Rejected::repeated(line.position(), "weight"));
     }
-    let word = line.first()?;
-    weight.value = Some(checked(word)?);
-    match line.arguments().get(1) {
-        None => Ok(()),
-        Some(word) if &**word == "reverse" => {
-            weight.reverse = true;
-            Ok(())
-        }
-        Some(word) => Err(line.unknown_option(word)),
-    }
-}
-
-fn checked(word: &Word) -> Result<i64, super::line::Rejected> {
-    super::line::number(word, -MAX_WEIGHT, MAX_WEIGHT)
+    weight.value = Some(number(line.first()?, -MAX_WEIGHT, MAX_WEIGHT)?);
+    weight.reverse |= line.reverse()?;
+    Ok(())
 }
 
 /// Parses `init_file`. Each argument is a number or `overwrite`.

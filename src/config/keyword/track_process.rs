@@ -14,10 +14,8 @@ type Row = Keyword<ProcessDraft>;
 
 /// Maximum of `quorum` and `quorum_max`.
 const MAX_QUORUM: i64 = 65_535;
-/// Default weight of a tracked process.
 const DEFAULT_WEIGHT: i64 = 0;
 
-/// The keywords of the `vrrp_track_process` block.
 pub(super) static VRRP_TRACK_PROCESS: Table<ProcessDraft> = Table::new(
     "vrrp_track_process",
     &[

@@ -5,7 +5,6 @@ use vrrpd_model::units::Family;
 
 use super::line::{Line, LineResult, Rejected, expected, number, plain_address};
 use crate::draft::InstanceDraft;
-use crate::problem_kind::ProblemKind;
 
 /// Parses `ADDR [min_ttl N] [max_ttl N]`.
 pub(super) fn peer(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
@@ -16,13 +15,10 @@ pub(super) fn peer(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineRe
         return Err(expected(first, "a peer of the instance's family"));
     }
     if draft.listed().peers.contains(&address) {
-        let problem = ProblemKind::ListedTwice { kind: "peer", name: first.to_string() };
-        return Err(Rejected { position: first.position, problem });
+        return Err(Rejected::listed_twice("peer", first));
     }
     let mut peer = UnicastPeer { address, min_ttl: 0, max_ttl: 255 };
-    if let Err(rejected) = options(&mut peer, draft, line) {
-        line.reject(rejected);
-    }
+    line.parse(|line| options(&mut peer, draft, line));
     if peer.min_ttl > peer.max_ttl {
         line.adjusted(line.position(), "has a `min_ttl` above its `max_ttl`: nothing will be heard from it");
     }

@@ -3,14 +3,13 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use vrrpd_host::Kind;
 use vrrpd_model::config::{ExtraAnnouncements, IpvlanMode, Prefix};
 use vrrpd_model::units::IfName;
 
 use super::iproute::{GROUPS, named};
-use super::line::{Line, LineResult, Rejected, expected, number};
-use super::words::Words;
+use super::line::{Line, LineResult, Rejected, Words, expected, number};
 use crate::draft::{InstanceDraft, Located};
-use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 
 /// Parses `use_vmac [[name] IFNAME] [MAC] [group GROUP] [netlink_notify_msg]`.
@@ -79,7 +78,8 @@ pub(super) fn extra(line: &mut Line<'_, '_>, min: i64) -> Result<Option<ExtraAnn
     Ok((!every.is_zero()).then_some(ExtraAnnouncements { every, all }))
 }
 
-/// Parses `ADDR[/MASK]`. Any other word is an interface name.
+/// Parses the `ADDR[/MASK]` argument of `use_ipvlan`. Returns `None` for any other word, which is then an
+/// interface name.
 fn prefix(word: &str) -> Option<Prefix> {
     let (address, length) = word.split_once('/').map_or((word, None), |(a, l)| (a, Some(l)));
     let address: IpAddr = address.parse().ok()?;
@@ -91,10 +91,7 @@ fn prefix(word: &str) -> Option<Prefix> {
 
 fn once(word: &Word, seen: &mut bool) -> LineResult {
     if std::mem::replace(seen, true) {
-        return Err(Rejected {
-            position: word.position,
-            problem: ProblemKind::Repeated { keyword: word.to_string() },
-        });
+        return Err(Rejected::repeated(word.position, word));
     }
     Ok(())
 }
@@ -105,12 +102,11 @@ fn interface(word: &Word, seen: &mut bool, line: &mut Line<'_, '_>) -> Result<If
     let name = IfName::new(word).filter(|_| !matches!(&**word, "." | "..") && !word.contains(['/', ':']));
     let name = name.ok_or_else(|| expected(word, "an interface name of 1 to 15 characters"))?;
     if !line.context.defined.own_interfaces.contains(&name) {
-        super::interface_name::refuse(word, &name, line)?;
+        reject_foreign_interface(word, &name, line)?;
         line.context.defined.own_interfaces.insert(name.clone());
         return Ok(name);
     }
-    let problem = ProblemKind::ListedTwice { kind: "interface", name: word.to_string() };
-    Err(Rejected { position: word.position, problem })
+    Err(Rejected::listed_twice("interface", word))
 }
 
 /// Parses a MAC address of six bytes, or five if the VRID is to be appended. Multicast and VRRP addresses are
@@ -122,4 +118,21 @@ fn bytes(text: &str) -> Option<Vec<u8>> {
     let multicast = bytes.first().is_some_and(|first| first & 1 == 1);
     let reserved = bytes.starts_with(&[0, 0, 0x5e, 0, 1]) || bytes.starts_with(&[0, 0, 0x5e, 0, 2]);
     (fits && !multicast && !reserved).then_some(bytes)
+}
+
+/// Rejects the name of an existing interface, unless it has the type that `use_vmac` or `use_ipvlan` creates.
+/// Such an interface is left over from an earlier run and is reused.
+fn reject_foreign_interface(word: &Word, name: &IfName, line: &Line<'_, '_>) -> Result<(), Rejected> {
+    let (ours, description) = match line.keyword {
+        "use_ipvlan" => (Kind::L2Ipvlan, "an ipvlan of mode l2"),
+        _ => (Kind::PrivateMacvlan, "a private macvlan"),
+    };
+    let host = line.context.host;
+    match host.link(name).filter(|link| host.is_real() && link.kind != ours) {
+        None => Ok(()),
+        Some(_) => {
+            let what = format!("names `{name}`, which exists and is not {description}; the name is left out");
+            Err(line.ignored(word.position, what))
+        }
+    }
 }

@@ -7,7 +7,7 @@ use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_model::units::{Family, IfName, Priority, Version, Vrid};
 
 use super::auth_hmac::AUTH_HMAC;
-use super::line::{Line, LineResult, expected, number, plain_address};
+use super::line::{Line, LineResult, U32, expected, number, plain_address};
 use super::table::{Keyword, Table};
 use super::{address, route, rule, track, unicast_peer, vmac};
 use crate::draft::{AuthType, HmacDraft, InstanceDraft, Located};
@@ -15,11 +15,9 @@ use crate::problem_kind::ProblemKind;
 
 type Row = Keyword<InstanceDraft>;
 
-const U32: i64 = 4_294_967_295;
 /// Maximum announcement delay in seconds.
 const MAX_DELAY_SECS: i64 = 4294;
 
-/// The keywords of the `vrrp_instance` block.
 pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
     "vrrp_instance",
     &[
@@ -51,11 +49,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             Ok(())
         }),
         Row::flag("preempt", |d| d.nopreempt = None),
-        Row::words("nopreempt", "", |d, l| {
-            d.nopreempt = Some(l.position());
-            Ok(())
-        })
-        .bare_is_allowed(),
+        Row::flag_at("nopreempt", |d, at| d.nopreempt = Some(at)),
         Row::words("preempt_delay", "<seconds>", |d, l| {
             d.preempt_delay = None;
             let delay = l.seconds(6, 0, 1_000_000_000)?;
@@ -77,13 +71,10 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             Ok(())
         })
         .bare_is_allowed(),
-        Row::words("timer_expired_backup", "[<1-254>]", |d, l| timer_expired(d, l)).bare_is_allowed(),
-        Row::words("thread_timer_expired", "[<1-254>]", |d, l| {
-            let what = "write `timer_expired_backup`";
-            l.report(l.position(), ProblemKind::Deprecated { keyword: "thread_timer_expired", what });
-            timer_expired(d, l)
-        })
-        .bare_is_error(),
+        Row::words("timer_expired_backup", "[<1-254>]", timer_expired).bare_is_allowed(),
+        Row::words("thread_timer_expired", "[<1-254>]", timer_expired)
+            .bare_is_error()
+            .deprecated("write `timer_expired_backup`"),
         Row::words("strict_mode", "[<bool>]", |d, l| {
             let value = l.boolean()?;
             d.strict = Some(Located::new(value, l.position()));
@@ -107,23 +98,18 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             d.unicast_ttl = Some(Located::new(ttl, l.position()));
             Ok(())
         }),
-        Row::words("unicast_fault_no_peer", "", |d, l| {
-            d.unicast.get_or_insert(l.position());
+        Row::flag_at("unicast_fault_no_peer", |d, at| {
+            d.unicast.get_or_insert(at);
             d.unicast_fault_no_peer = true;
-            Ok(())
-        })
-        .bare_is_allowed(),
-        Row::words("check_unicast_src", "", |d, l| {
-            d.unicast.get_or_insert(l.position());
+        }),
+        Row::flag_at("check_unicast_src", |d, at| {
+            d.unicast.get_or_insert(at);
             d.check_unicast_src = true;
-            Ok(())
-        })
-        .bare_is_allowed(),
+        }),
         Row::words("old_unicast_checksum", "[never]", old_unicast_checksum).bare_is_allowed(),
         Row::boolean("v3_checksum_as_v2", |d, yes| d.v3_checksum_as_v2 = Some(yes)),
         Row::words("kernel_rx_buf_size", "<bytes>", |d, l| {
-            l.at_most(1)?;
-            d.receive_buffer = Some(number(l.first()?, 0, U32)?);
+            d.receive_buffer = Some(number(l.only()?, 0, U32)?);
             Ok(())
         })
         .bare_is_error(),
@@ -134,32 +120,20 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         // Addresses.
         Row::entries("virtual_ipaddress", "{ <address>[/<prefix>] [dev <interface>] ... }", address::listed),
         Row::entries("virtual_ipaddress_excluded", "{ <address>[/<prefix>] ... }", address::excluded),
-        Row::words("no_virtual_ipaddress", "", |d, l| {
-            d.no_virtual_ipaddress = Some(l.position());
-            Ok(())
-        })
-        .bare_is_allowed(),
-        Row::words("promote_secondaries", "", |d, l| {
-            d.promote_secondaries = Some(l.position());
-            Ok(())
-        })
-        .bare_is_allowed(),
+        Row::flag_at("no_virtual_ipaddress", |d, at| d.no_virtual_ipaddress = Some(at)),
+        Row::flag_at("promote_secondaries", |d, at| d.promote_secondaries = Some(at)),
         Row::entries(
             "virtual_routes",
             "{ <prefix> [via <address>] [dev <interface>] ... }",
             route::virtual_route,
         ),
         Row::entries("virtual_rules", "{ [from <prefix>] [table <table>] ... }", rule::virtual_rule),
-        Row::words("accept", "", |d, l| accept(d, l, true)).bare_is_allowed(),
-        Row::words("no_accept", "", |d, l| accept(d, l, false)).bare_is_allowed(),
+        Row::flag_at("accept", |d, at| d.accept = Some(Located::new(true, at))),
+        Row::flag_at("no_accept", |d, at| d.accept = Some(Located::new(false, at))),
         // VMAC, ipvlan and VRF.
         Row::words("use_vmac", "[[name] <interface>] [<mac>] ...", vmac::use_vmac).bare_is_allowed(),
         Row::flag("use_vmac_addr", |d| d.use_vmac_addr = true),
-        Row::words("vmac_xmit_base", "", |d, l| {
-            d.vmac_xmit_base = Some(l.position());
-            Ok(())
-        })
-        .bare_is_allowed(),
+        Row::flag_at("vmac_xmit_base", |d, at| d.vmac_xmit_base = Some(at)),
         Row::words("use_ipvlan", "[[name] <interface>] [<address>] ...", vmac::use_ipvlan)
             .bare_is_allowed()
             .non_repeatable(),
@@ -181,13 +155,8 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         Row::entries("track_bfd", "{ <bfd_instance> [weight <n> [reverse|noreverse]] ... }", |d, l| {
             track::bfd(&mut d.tracks.bfds, l)
         }),
-        Row::words("linkbeat_use_polling", "", |d, l| {
-            d.linkbeat_polling = true;
-            let what = "use `linkbeat_interfaces`";
-            l.report(l.position(), ProblemKind::Deprecated { keyword: "linkbeat_use_polling", what });
-            Ok(())
-        })
-        .bare_is_allowed(),
+        Row::flag("linkbeat_use_polling", |d| d.linkbeat_polling = true)
+            .deprecated("use `linkbeat_interfaces`"),
         // Notification.
         Row::script("notify", |d, script| d.notify.every = script),
         Row::script("notify_master", |d, script| d.notify.master = script),
@@ -231,40 +200,29 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             Ok(())
         }),
         Row::words("garp_extra_if", "[all] <seconds>", extra_interval).bare_is_error(),
-        Row::words("vmac_garp_intvl", "[all] <seconds>", |d, l| {
-            let what = "write `garp_extra_if`";
-            l.report(l.position(), ProblemKind::Deprecated { keyword: "vmac_garp_intvl", what });
-            extra_interval(d, l)
-        })
-        .bare_is_error(),
+        Row::words("vmac_garp_intvl", "[all] <seconds>", extra_interval)
+            .bare_is_error()
+            .deprecated("write `garp_extra_if`"),
         // Obsolete keywords. `debug` has no effect in keepalived either.
         Row::words("debug", "<0-4>", |_, l| l.number::<u8>(0, 4).map(drop)),
         Row::words("lvs_sync_daemon_interface", "<interface>", |d, l| {
-            let what = "write `lvs_sync_daemon` in `global_defs`";
-            l.report(l.position(), ProblemKind::Deprecated { keyword: "lvs_sync_daemon_interface", what });
             let name = IfName::new(l.first()?);
             d.sync_interface = name.map(|name| Box::new(Located::new(name, l.position())));
             Ok(())
         })
+        .deprecated("write `lvs_sync_daemon` in `global_defs`")
         .non_repeatable(),
     ],
 );
 
-/// The keywords of the `authentication` block.
 pub(super) static AUTHENTICATION: Table<InstanceDraft> = Table::new(
     "vrrp_instance/authentication",
     &[Row::words("auth_type", "PASS|AH", auth_type), Row::words("auth_pass", "<1-8 characters>", auth_pass)],
 );
 
-fn accept(draft: &mut InstanceDraft, line: &mut Line<'_, '_>, accepts: bool) -> LineResult {
-    draft.accept = Some(Located::new(accepts, line.position()));
-    Ok(())
-}
-
 fn interface(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
-    let name = IfName::new(word).ok_or_else(|| expected(word, "an interface name of 1 to 15 characters"))?;
-    line.context.check_interface(&name, word.position);
+    let name = line.interface(word)?;
     if line.context.host.link(&name).is_some_and(|link| link.loopback) {
         return Err(expected(word, "an interface that is not the loopback"));
     }
@@ -295,10 +253,8 @@ fn version(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let known = draft.version.as_ref().map(|known| known.value).or(implied);
     match known {
         Some(known) if known != version => {
-            line.adjusted(
-                word.position,
-                format!("is {} already; {} is left out", known.number(), version.number()),
-            );
+            let what = format!("is {} already; {} is left out", known.number(), version.number());
+            line.adjusted(word.position, what);
         }
         _ => draft.version = Some(Located::new(version, word.position)),
     }
@@ -312,7 +268,7 @@ fn native_ipv6(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult
     Ok(())
 }
 
-fn timer_expired(draft: &mut InstanceDraft, line: &Line<'_, '_>) -> LineResult {
+fn timer_expired(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     const MAX_BACKUP_PRIORITY: u8 = 254;
     let position = line.position();
     let best = match line.arguments().first() {
@@ -368,7 +324,6 @@ fn vrf(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
         return Err(expected(word, "an interface that is not the loopback"));
     }
     if draft.interface.is_some() {
-        line.idle = true;
         line.adjusted(word.position, "cannot stand beside `interface` and is left out");
         return Ok(());
     }
@@ -383,11 +338,7 @@ fn extra_interval(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineRes
 
 fn auth_type(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
-    let kind = match &**word {
-        "PASS" => AuthType::Pass,
-        "AH" => AuthType::Ah,
-        _ => return Err(expected(word, "PASS or AH")),
-    };
+    let kind = line.choice(&[("PASS", AuthType::Pass), ("AH", AuthType::Ah)], "PASS or AH")?;
     draft.auth_type = Some(Located::new(kind, word.position));
     Ok(())
 }

@@ -6,13 +6,12 @@ use std::time::Duration;
 use vrrpd_model::config::{Account, Command, Test, VrrpScript};
 use vrrpd_model::units::Weight;
 
-use super::line::{Line, LineResult, Rejected, expected};
+use super::line::{Line, LineResult, Rejected, expected, number};
 use super::number::integer;
 use super::script::{Lexed, command};
 use super::table::{Keyword, Table};
-use crate::problem_kind::ProblemKind;
 use crate::source::KEEPALIVED_MAX_LINE;
-use crate::text::{Position, Word};
+use crate::text::Word;
 
 type Row = Keyword<ScriptDraft>;
 
@@ -21,7 +20,6 @@ const MAX_WEIGHT: i64 = 253;
 /// Maximum `interval` and `timeout` in microseconds.
 const MAX_MICROS: i64 = 4_294_000_000;
 
-/// The keywords of the `vrrp_script` block.
 pub(super) static VRRP_SCRIPT: Table<ScriptDraft> = Table::new(
     "vrrp_script",
     &[
@@ -36,12 +34,12 @@ pub(super) static VRRP_SCRIPT: Table<ScriptDraft> = Table::new(
         }),
         Row::words("weight", "<-253..253> [reverse]", weight),
         Row::words("rise", "<number>", |d, l| {
-            d.rise = NonZeroU32::MIN;
+            d.rise = None;
             d.rise = count(l)?;
             Ok(())
         }),
         Row::words("fall", "<number>", |d, l| {
-            d.fall = NonZeroU32::MIN;
+            d.fall = None;
             d.fall = count(l)?;
             Ok(())
         }),
@@ -51,39 +49,20 @@ pub(super) static VRRP_SCRIPT: Table<ScriptDraft> = Table::new(
 );
 
 /// A `vrrp_script` block that is being parsed.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct ScriptDraft {
     test: Option<Test>,
     interval: Option<Duration>,
     timeout: Option<Duration>,
     weight: Weight,
     reverse: bool,
-    rise: NonZeroU32,
-    fall: NonZeroU32,
+    rise: Option<NonZeroU32>,
+    fall: Option<NonZeroU32>,
     account: Option<Account>,
-    /// Position of a `user` that does not exist.
-    unknown_user: Option<Position>,
+    unknown_user: bool,
     init_fail: bool,
     /// The command cannot have worked under keepalived: it needs a shell, or its line is too long.
     never_ran: bool,
-}
-
-impl Default for ScriptDraft {
-    fn default() -> Self {
-        Self {
-            test: None,
-            interval: None,
-            timeout: None,
-            weight: Weight::FAULT,
-            reverse: false,
-            rise: NonZeroU32::MIN,
-            fall: NonZeroU32::MIN,
-            account: None,
-            unknown_user: None,
-            init_fail: false,
-            never_ran: false,
-        }
-    }
 }
 
 impl ScriptDraft {
@@ -99,7 +78,7 @@ impl ScriptDraft {
             Test::Run(command) => Test::Run(Command { account: self.account, ..command }),
             readable @ Test::Readable(_) => readable,
         };
-        if self.unknown_user.is_some() {
+        if self.unknown_user {
             return None;
         }
         let interval = self.interval.unwrap_or(DEFAULT_INTERVAL);
@@ -110,32 +89,30 @@ impl ScriptDraft {
             timeout: self.timeout,
             weight: self.weight,
             reverse: self.reverse,
-            rise: self.rise,
-            fall: self.fall,
+            rise: self.rise.unwrap_or(NonZeroU32::MIN),
+            fall: self.fall.unwrap_or(NonZeroU32::MIN),
             init_fail: self.init_fail,
             unproven: self.never_ran,
         })
     }
 }
 
-/// Parses `script`. The command is one word, so unquoted arguments are dropped.
+/// Parses the `script` keyword. The command line is one word, so arguments outside its quotes are dropped.
 fn script(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> LineResult {
     let rest = line.rest();
     let Lexed::Words(made) = command(rest) else {
         return Err(expected(rest, "a script with its quotes closed"));
     };
     let Some(made) = made else {
-        let what = "needs a command; the line is left out".to_owned();
-        line.report(line.position(), ProblemKind::Remark { keyword: "script", what });
+        line.warn(line.position(), "needs a command; the line is left out");
         return Ok(());
     };
     let dropped = line.arguments().get(1).filter(|_| made.account.is_some());
     if let Some(word) = dropped {
-        let what = "is one word; quote it when it has arguments: what follows is left out".to_owned();
-        line.report(word.position, ProblemKind::Remark { keyword: "script", what });
+        line.warn(word.position, "is one word; quote it when it has arguments: what follows is left out");
     }
     let file = line.first()?.strip_prefix('<').map(str::trim);
-    let needs_shell = file.is_none() && line.warn_of_shell_syntax("script");
+    let needs_shell = file.is_none() && line.warn_of_shell_syntax();
     draft.never_ran = needs_shell || line.rest().len() > KEEPALIVED_MAX_LINE;
     draft.test = Some(match file {
         Some(path) => Test::Readable(path.to_owned()),
@@ -154,10 +131,8 @@ fn period(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
     Ok(period)
 }
 
-fn count(line: &Line<'_, '_>) -> Result<NonZeroU32, Rejected> {
-    let word = line.first()?;
-    let value: u32 = super::line::number(word, 1, i64::from(i32::MAX))?;
-    Ok(NonZeroU32::new(value).unwrap_or(NonZeroU32::MIN))
+fn count(line: &Line<'_, '_>) -> Result<Option<NonZeroU32>, Rejected> {
+    number(line.first()?, 1, i64::from(i32::MAX)).map(NonZeroU32::new)
 }
 
 fn weight(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> LineResult {
@@ -174,19 +149,13 @@ fn checked_weight(word: &Word, line: &mut Line<'_, '_>) -> Result<Weight, Reject
     let limited = value.clamp(-MAX_WEIGHT, MAX_WEIGHT);
     if limited != value {
         let what = format!("goes from -253 to 253; {limited} is used instead of {value}");
-        line.report(word.position, ProblemKind::Adjusted { keyword: "weight", what });
+        line.adjusted(word.position, what);
     }
     Ok(i16::try_from(limited).ok().and_then(Weight::new).unwrap_or_default())
 }
 
 fn user(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> LineResult {
-    let user = line.first()?.position;
-    match line.account("the script is") {
-        Ok(account) => draft.account = Some(account),
-        Err(unknown) => {
-            draft.unknown_user = Some(user);
-            return Err(unknown);
-        }
-    }
+    line.first()?;
+    draft.account = Some(line.account("the script is").inspect_err(|_| draft.unknown_user = true)?);
     Ok(())
 }

@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use vrrpd_model::config::{Agent, OnFail};
 
-use super::block_name::only_name;
-use super::line::{Line, LineResult, Rejected, expected};
+use super::line::{Line, LineResult, Rejected, expected, only_name};
 use super::table::{Keyword, Table};
 use crate::context::Context;
-use crate::draft::{Draft, Located, Seen, ServiceDraft};
+use crate::draft::{Draft, Located, ServiceDraft};
 use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
 
@@ -17,27 +16,20 @@ type Row = Keyword<ServiceDraft>;
 /// Maximum timeout and interval in microseconds: one day.
 const MAX_MICROS: i64 = 86_400_000_000;
 
-/// The keywords of the `vrrp_service` block.
 pub(super) static VRRP_SERVICE: Table<ServiceDraft> = Table::new(
     "vrrp_service",
     &[
-        Row::words("agent", "ocf:<provider>:<type>|systemd:<unit>|<path>", agent)
-            .bare_is_error()
-            .non_repeatable(),
+        Row::unique("agent", "ocf:<provider>:<type>|systemd:<unit>|<path>", agent),
         Row::entries("params", "{ <name> <value> ... }", |d, l| param(&mut d.params, l)).non_repeatable(),
-        Row::words("start_timeout", "<seconds>", |d, l| {
+        Row::unique("start_timeout", "<seconds>", |d, l| {
             d.start_timeout = Some(timeout(l)?);
             Ok(())
-        })
-        .bare_is_error()
-        .non_repeatable(),
-        Row::words("stop_timeout", "<seconds>", |d, l| {
+        }),
+        Row::unique("stop_timeout", "<seconds>", |d, l| {
             d.stop_timeout = Some(timeout(l)?);
             Ok(())
-        })
-        .bare_is_error()
-        .non_repeatable(),
-        Row::words("interval", "<seconds>", |d, l| {
+        }),
+        Row::unique("interval", "<seconds>", |d, l| {
             l.at_most(1)?;
             let interval = l.seconds(3, 0, MAX_MICROS)?;
             if !interval.is_zero() && interval < MIN_INTERVAL {
@@ -45,36 +37,27 @@ pub(super) static VRRP_SERVICE: Table<ServiceDraft> = Table::new(
             }
             d.interval = Some(interval);
             Ok(())
-        })
-        .bare_is_error()
-        .non_repeatable(),
-        Row::words("timeout", "<seconds>", |d, l| {
+        }),
+        Row::unique("timeout", "<seconds>", |d, l| {
             d.timeout = Some(timeout(l)?);
             Ok(())
-        })
-        .bare_is_error()
-        .non_repeatable(),
-        Row::words("on_fail", "failover|retry", |d, l| {
+        }),
+        Row::unique("on_fail", "failover|retry", |d, l| {
             l.at_most(1)?;
-            d.on_fail = match &**l.first()? {
-                "failover" => OnFail::Failover,
-                "retry" => OnFail::Retry,
-                _ => return Err(expected(l.first()?, "`failover` or `retry`")),
-            };
+            let choices = [("failover", OnFail::Failover), ("retry", OnFail::Retry)];
+            d.on_fail = l.choice(&choices, "`failover` or `retry`")?;
             Ok(())
-        })
-        .bare_is_error()
-        .non_repeatable(),
+        }),
     ],
 );
 
-/// Minimum interval between monitor operations. Each one starts a process, so a shorter interval is not
-/// useful.
+/// Minimum `interval` between health checks of a service. Each check starts a process, so a shorter interval
+/// is not useful.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Parses a `vrrp_service` block.
 pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
-    read(&VRRP_SERVICE, &mut draft.services, ServiceDraft::new, |known| &known.name, statement, context);
+    let new = |name| ServiceDraft { name, ..ServiceDraft::default() };
+    read(&VRRP_SERVICE, &mut draft.services, new, |known| &known.name, statement, context);
 }
 
 /// Parses a `vrrp_service`, `vrrp_takeover` or `fence` block, whose name must be unique. Any problem in it
@@ -95,14 +78,15 @@ pub(super) fn read<D>(
         return refuse(kind, statement, context);
     }
     let mut block = new(name);
-    table.apply(statement.children(), &mut block, &mut Seen::new(), context);
+    table.parse(statement, &mut block, context);
     if context.problems.count() > before {
         refuse(kind, statement, context);
     }
     drafts.push(block);
 }
 
-/// Reports a block as fatally invalid, because a service could otherwise run on two nodes or on none.
+/// Reports a `vrrp_service`, `vrrp_takeover` or `fence` block as fatally invalid, because a service could
+/// otherwise run on two nodes or on none.
 fn refuse(kind: &'static str, statement: &Statement, context: &mut Context<'_>) {
     let name = statement.words.get(1).map(|word| word.to_string()).unwrap_or_default();
     let what = "is not right".to_owned();
@@ -116,8 +100,7 @@ fn timeout(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
 }
 
 fn agent(draft: &mut ServiceDraft, line: &mut Line<'_, '_>) -> LineResult {
-    line.at_most(1)?;
-    let word = line.first()?;
+    let word = line.only()?;
     let is_name = |name: &str| {
         let plain = |c: char| c.is_ascii_alphanumeric() || "-_.@:\\".contains(c);
         !name.is_empty() && !name.starts_with('.') && !name.starts_with('-') && name.chars().all(plain)
@@ -155,8 +138,7 @@ pub(super) fn param(params: &mut Vec<Located<(String, String)>>, line: &mut Line
         return Err(expected(name, "the name of a parameter"));
     }
     if params.iter().any(|known| known.value.0 == **name) {
-        let problem = ProblemKind::ListedTwice { kind: "parameter", name: name.to_string() };
-        return Err(Rejected { position: name.position, problem });
+        return Err(Rejected::listed_twice("parameter", name));
     }
     params.push(Located::new((name.to_string(), value.to_string()), name.position));
     Ok(())

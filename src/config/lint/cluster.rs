@@ -26,8 +26,8 @@ struct Router<'m> {
     members: Vec<(usize, &'m VrrpInstance)>,
 }
 
-/// Maps the node and name of an instance to its sync group, for groups in which no node can be MASTER of all
-/// members.
+/// Maps a node index and an instance name to the instance's sync group. It has only the sync groups of which
+/// no node can be MASTER for all members.
 type SplitGroups<'m> = HashMap<(usize, &'m str), &'m str>;
 
 /// Checks that the nodes' configurations are consistent, assuming that they share one LAN.
@@ -53,7 +53,9 @@ pub fn lint_cluster(nodes: &[Member<'_>]) -> Cluster {
     let split = cluster.split_groups(nodes, &best);
     for routers in by_number.values() {
         cluster.shared_vrid(nodes, routers);
-        routers.iter().for_each(|router| cluster.router(nodes, router, &split));
+        for router in routers {
+            cluster.router(nodes, router, &split);
+        }
     }
     for (node, member) in nodes.iter().enumerate() {
         if !paired.contains(&node) && nodes.len() > 1 {
@@ -152,7 +154,7 @@ impl Cluster {
         }
         self.findings.extend(super::takeovers::compare_leases(nodes, &router.members));
         self.peers(nodes, router);
-        self.order(nodes, router, split);
+        self.ranking(nodes, router, split);
     }
 
     /// Checks that every node lists every other node as a unicast peer.
@@ -180,7 +182,7 @@ impl Cluster {
     }
 
     /// Determines the expected MASTER and its backups, and checks that weights can cause a failover.
-    fn order(&mut self, nodes: &[Member<'_>], router: &Router<'_>, split: &SplitGroups<'_>) {
+    fn ranking(&mut self, nodes: &[Member<'_>], router: &Router<'_>, split: &SplitGroups<'_>) {
         let mut ranks: Vec<&(usize, &VrrpInstance)> = router.members.iter().collect();
         // On equal priority the higher address wins, if all source addresses are configured.
         let are_known = ranks.iter().all(|(_, one)| one.source.is_some());
@@ -238,11 +240,7 @@ impl Cluster {
                 let instance = model.instances.iter().find(|instance| instance.name == *name)?;
                 Some((instance.vrid, instance.family == Family::V6))
             };
-            model
-                .sync_groups
-                .iter()
-                .map(|group| group.members.iter().filter_map(number).collect::<BTreeSet<_>>())
-                .collect::<BTreeSet<_>>()
+            model.sync_groups.iter().map(|group| group.members.iter().filter_map(number).collect()).collect()
         };
         let Some((first, others)) = nodes.split_first() else { return };
         let theirs = of(first.model);
@@ -261,8 +259,8 @@ impl Cluster {
         }
     }
 
-    /// Finds sync groups in which no node has the highest priority for all members. `best` maps each instance
-    /// of each node to the nodes with the highest priority.
+    /// Finds sync groups in which no node has the highest priority for all members. `best` maps a node index
+    /// and an instance name to the nodes that have the highest priority for that virtual router.
     fn split_groups<'m>(
         &mut self,
         nodes: &[Member<'m>],
@@ -284,8 +282,8 @@ impl Cluster {
                 else {
                     continue;
                 };
-                let serves_all = |other: usize| bests.iter().all(|(_, first)| first.contains(&other));
-                if (0..nodes.len()).any(serves_all) {
+                let wins_all = |other: usize| bests.iter().all(|(_, first)| first.contains(&other));
+                if (0..nodes.len()).any(wins_all) {
                     continue;
                 }
                 let other = others.first().map_or("another one", |other| nodes[*other].name);
@@ -308,9 +306,7 @@ impl Cluster {
                 server.real_servers.iter().map(|real| (real.address, real.port)).collect::<BTreeSet<_>>()
             };
             let servers = model.virtual_servers.iter();
-            servers
-                .map(|server| (super::servers::name(&server.service), real(server)))
-                .collect::<BTreeMap<_, _>>()
+            servers.map(|server| (super::servers::name(&server.service), real(server))).collect()
         };
         let Some((first, others)) = nodes.split_first() else { return };
         let theirs = of(first.model);

@@ -1,4 +1,6 @@
-//! The result of a lint.
+//! The input and result types of the lints.
+
+use vrrpd_model::config::Model;
 
 /// A lint result, with the block and keyword that it refers to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,4 +16,13 @@ pub struct Finding {
     pub keyword: &'static str,
     /// The message, as one line.
     pub text: String,
+}
+
+/// One node of a cluster, with its configuration.
+#[derive(Clone, Copy, Debug)]
+pub struct Member<'m> {
+    /// Name of the node.
+    pub name: &'m str,
+    /// The node's configuration.
+    pub model: &'m Model,
 }

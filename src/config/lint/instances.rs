@@ -15,7 +15,6 @@ const MIN_SAFE_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     let mut owners: FxHashMap<IpAddr, &str> = FxHashMap::default();
-    owners.reserve(model.instances.iter().map(|instance| instance.all_addresses().count()).sum());
     for instance in &model.instances {
         let mut add = |code, keyword, text| {
             found.push(Finding { code, block: "vrrp_instance", name: instance.name.clone(), keyword, text });
@@ -37,11 +36,8 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             if let Some(other) =
                 owners.insert(address, &instance.name).filter(|other| *other != instance.name)
             {
-                add(
-                    "address-twice",
-                    "virtual_ipaddress",
-                    format!("{address} is an address of `{other}` too"),
-                );
+                let text = format!("{address} is an address of `{other}` too");
+                add("address-twice", "virtual_ipaddress", text);
             }
         }
     }

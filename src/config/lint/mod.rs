@@ -6,7 +6,6 @@ mod catalog;
 mod cluster;
 mod finding;
 mod instances;
-mod member;
 mod problem_codes;
 mod scripts;
 mod servers;
@@ -17,8 +16,7 @@ mod tests;
 
 pub use catalog::{ALL, Lint};
 pub use cluster::lint_cluster;
-pub use finding::Finding;
-pub use member::Member;
+pub use finding::{Finding, Member};
 pub use problem_codes::READING;
 pub use servers::name as name_of_service;
 use vrrpd_model::config::Model;

@@ -14,11 +14,8 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     if model.virtual_servers.is_empty() {
         return;
     }
-    let held: HashSet<IpAddr> = model
-        .instances
-        .iter()
-        .flat_map(|instance| instance.all_addresses().map(|address| address.prefix.address()))
-        .collect();
+    let vips = model.instances.iter().flat_map(|instance| instance.all_addresses());
+    let held: HashSet<IpAddr> = vips.map(|address| address.prefix.address()).collect();
     for server in &model.virtual_servers {
         let mut add = |code, keyword, text| {
             found.push(Finding { code, block: "virtual_server", name: name(&server.service), keyword, text });

@@ -22,14 +22,8 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
         if let Some((prefix, device, own)) = lost {
             let text =
                 format!("{prefix} is not in the network of {device}, where this node has {}", own.address());
-            let (block, keyword) = ("vrrp_instance", "virtual_ipaddress");
-            found.push(Finding {
-                code: "subnet-out-of-reach",
-                block,
-                name: instance.name.clone(),
-                keyword,
-                text,
-            });
+            let (block, name, keyword) = ("vrrp_instance", instance.name.clone(), "virtual_ipaddress");
+            found.push(Finding { code: "subnet-out-of-reach", block, name, keyword, text });
         }
     }
 }

@@ -23,7 +23,7 @@ pub(super) struct BodyCache {
 #[derive(Debug)]
 struct Body {
     text: Text,
-    /// ID of this block body.
+    /// ID of this block body, which all blocks with the same body text share.
     number: u32,
     /// Position of the body in its file.
     from: Origin,
@@ -33,7 +33,8 @@ struct Body {
     lines: Range<u32>,
 }
 
-/// An open nested block in which no line has needed preprocessing so far.
+/// A nested configuration block that is being read, and whose lines have all been free of comments, quotes
+/// and substitutions so far.
 struct Opened {
     /// Index of the logical line with the `{`.
     first: u32,

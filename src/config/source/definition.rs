@@ -238,13 +238,13 @@ impl Definitions {
         found: &Reference<'_>,
         text: &str,
         builtins: &Builtins<'_>,
-        trouble: &mut Vec<(u32, SubstitutionError)>,
+        errors: &mut Vec<(u32, SubstitutionError)>,
     ) -> Option<Rc<[Rc<str>]>> {
         if let Some(lines) = self.values.get(found.name).filter(|_| found.parameters.is_empty()) {
             let last = text[found.end..].trim_matches(is_blank).is_empty();
             return (lines.len() == 1 || last).then(|| Rc::clone(lines));
         }
-        let value = builtin(found, builtins, &self.rng, |what| trouble.push((offset(found.start), what)))?;
+        let value = builtin(found, builtins, &self.rng, |what| errors.push((offset(found.start), what)))?;
         Some([Rc::from(value)].into())
     }
 }
@@ -252,8 +252,8 @@ impl Definitions {
 fn builtin(
     found: &Reference<'_>,
     builtins: &Builtins<'_>,
-    dice: &Rng,
-    mut trouble: impl FnMut(SubstitutionError),
+    rng: &Rng,
+    mut report: impl FnMut(SubstitutionError),
 ) -> Option<String> {
     let plain = found.parameters.is_empty();
     match found.name {
@@ -261,10 +261,10 @@ fn builtin(
         "_INSTANCE" if plain => Some(builtins.config_id.to_owned()),
         "_HASH" if plain => Some("#".to_owned()),
         "_BANG" if plain => Some("!".to_owned()),
-        "_RANDOM" => Some(random(&found.parameters, dice, trouble).to_string()),
+        "_RANDOM" => Some(random(&found.parameters, rng, report).to_string()),
         "_ENV" => {
             let [name] = found.parameters[..] else {
-                trouble(SubstitutionError::Parameters("{_ENV}", "one name"));
+                report(SubstitutionError::Parameters("{_ENV}", "one name"));
                 return None;
             };
             Some(std::env::var_os(name).map(|value| any_bytes::text_of(value.into_vec())).unwrap_or_default())
@@ -274,18 +274,18 @@ fn builtin(
 }
 
 /// Returns a random integer between the two bounds, which default to 0 and 32767.
-fn random(parameters: &[&str], dice: &Rng, mut trouble: impl FnMut(SubstitutionError)) -> u64 {
+fn random(parameters: &[&str], rng: &Rng, mut report: impl FnMut(SubstitutionError)) -> u64 {
     let numbers: Vec<Option<u64>> =
         parameters.iter().map(|word| word.parse::<u32>().ok().map(u64::from)).collect();
     let low = numbers.first().copied().flatten().unwrap_or(0);
     let high = numbers.get(1).copied().flatten().unwrap_or(32_767.max(low));
     if numbers.len() > 2 || numbers.contains(&None) || low > high {
-        trouble(SubstitutionError::Parameters("{_RANDOM}", "at most two numbers, the smaller first"));
+        report(SubstitutionError::Parameters("{_RANDOM}", "at most two numbers, the smaller first"));
     }
     if low >= high {
         return low;
     }
-    low + dice.next() % (high - low + 1)
+    low + rng.next() % (high - low + 1)
 }
 
 /// Updates the source map after `start..end` of the text has been replaced by `length` bytes.
@@ -366,14 +366,14 @@ mod tests {
 
     #[test]
     fn random_numbers_keep_their_bounds() {
-        let dice = Rng::default();
+        let rng = Rng::default();
         for _ in 0..100 {
-            assert!((7..=9).contains(&random(&["7", "9"], &dice, |_| panic!("unexpected error"))));
+            assert!((7..=9).contains(&random(&["7", "9"], &rng, |_| panic!("unexpected error"))));
         }
         let mut error_count = 0;
-        random(&["9", "3"], &dice, |_| error_count += 1);
-        random(&["1", "2", "3"], &dice, |_| error_count += 1);
-        random(&["x"], &dice, |_| error_count += 1);
+        random(&["9", "3"], &rng, |_| error_count += 1);
+        random(&["1", "2", "3"], &rng, |_| error_count += 1);
+        random(&["x"], &rng, |_| error_count += 1);
         assert_eq!(error_count, 3);
     }
 

@@ -1,5 +1,7 @@
-//! Computes the block depth of each line of one file for the formatter, for every ID in its `@ID` conditions.
-//! One brace closes both `@a vrrp_instance x {` and `@b vrrp_instance x {`.
+//! Computes the block depth of each line of a configuration file, for the formatter.
+//!
+//! The file is evaluated once per node name in its `@ID` conditions, because `@a vrrp_instance x {` and
+//! `@b vrrp_instance x {` share one closing brace.
 
 use std::path::{Path, PathBuf};
 
@@ -8,11 +10,11 @@ use super::nesting::Nesting;
 use super::{Files, Strictness, Unreadable};
 use crate::incremental::KnownBlocks;
 use crate::problem::Problems;
-use crate::request::{Level, Request};
+use crate::request::Request;
 use crate::text::{Token, tokens};
 
-/// Maximum number of IDs from `@ID` conditions to try. A file with more is assumed to have the same blocks
-/// for all of them.
+/// Maximum number of node names from `@ID` conditions for which the formatter evaluates a file. Further names
+/// are assumed to produce the same blocks.
 const MAX_IDS: usize = 32;
 /// A configuration ID that matches no `@ID` condition.
 const UNMATCHED_ID: &str = "\u{1}";
@@ -87,14 +89,7 @@ pub(super) fn nesting_of_lines(text: &str, bytes: &[u8]) -> Result<Vec<LineNesti
 
 /// Returns the nesting context of every physical line under the configuration ID `id`.
 fn nesting_for_id(id: &str, bytes: &[u8], height: usize) -> Result<Vec<LineNesting>, Unbalanced> {
-    let request = Request {
-        file: Path::new(NAME),
-        config_id: id,
-        strict_includes: false,
-        level: Level::Offline,
-        vrrp_only: false,
-        namespace: None,
-    };
+    let request = Request { config_id: id, ..Request::offline(Path::new(NAME)) };
     let mut problems = Problems::default();
     let lines = super::read(&request, &SingleFile(bytes), KnownBlocks::default(), &mut problems);
     if problems.is_incomplete() {
@@ -122,11 +117,9 @@ fn nesting_for_id(id: &str, bytes: &[u8], height: usize) -> Result<Vec<LineNesti
         }
         nesting.read(&line, Strictness::default());
     }
-    match open.last() {
-        Some(number) => Err(Unbalanced::Open(*number)),
-        None => {
-            places.resize(height.max(places.len()), LineNesting::default());
-            Ok(places)
-        }
+    if let Some(number) = open.last() {
+        return Err(Unbalanced::Open(*number));
     }
+    places.resize(height.max(places.len()), LineNesting::default());
+    Ok(places)
 }

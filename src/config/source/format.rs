@@ -71,7 +71,9 @@ pub fn format(bytes: Vec<u8>) -> Result<Vec<u8>, Unbalanced> {
     }
     align(&mut rows);
     let mut formatted = String::with_capacity(text.len());
-    rows.iter().for_each(|row| write(row, &mut formatted));
+    for row in &rows {
+        write(row, &mut formatted);
+    }
     Ok(bytes_of(&formatted).into_owned())
 }
 
@@ -101,8 +103,10 @@ fn width(from: usize, text: &str) -> usize {
     })
 }
 
-/// Collapses whitespace outside quotes to one space. Text from the first `$` or `\` on is kept because its
-/// quoting is unknown, and includes are kept because file names may contain spaces.
+/// Collapses whitespace outside quotes to one space.
+///
+/// Text after a `$` or `\` is left unchanged, because its quoting is unknown. So are `include` lines, because
+/// file names may contain spaces.
 fn spaced(code: &str) -> String {
     if condition::strip(code).starts_with("include") {
         return code.to_owned();

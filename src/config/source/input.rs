@@ -29,8 +29,8 @@ pub(super) struct OpenFile {
 pub(super) struct Input {
     pub(super) text: Text,
     pub(super) origin: Origin,
-    /// Offset of this line's first byte in the physical line. If `copied` is set, the remaining bytes map to
-    /// the offsets that follow.
+    /// Byte offset of this text in its line of the configuration file. If `copied` is set, the text is an
+    /// unchanged copy of the file from that offset on.
     pub(super) from: u32,
     pub(super) copied: bool,
 }

@@ -58,10 +58,7 @@ impl Nesting {
                 Token::Open | Token::Close => {
                     changed = self.statement(&words, strictness).or(changed);
                     words.clear();
-                    self.depth = match token {
-                        Token::Open => self.depth.saturating_add(1),
-                        _ => self.depth.saturating_sub(1),
-                    };
+                    self.brace(token == Token::Open);
                 }
             }
         }

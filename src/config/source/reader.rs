@@ -1,5 +1,6 @@
 //! Drives preprocessing: takes lines from files, loops and multi-line values, and applies each step to them.
 
+use std::borrow::Cow;
 use std::collections::{HashSet, VecDeque};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
@@ -10,6 +11,7 @@ use vrrpd_model::units::any_bytes::{self, bytes_of};
 
 use super::body_cache::BodyCache;
 use super::condition::Evaluation;
+use super::definition::SubstitutionError;
 use super::definition::{Builtins, Definitions};
 use super::file::{Files, Unreadable};
 use super::include::Strictness;
@@ -52,7 +54,7 @@ pub(crate) fn read(
         inputs: 0,
         references: 0,
         bytes: 0,
-        given_up: false,
+        aborted: false,
         reported_characters: HashSet::new(),
     };
     reader.read_main_files(request.file);
@@ -68,7 +70,7 @@ struct Reader<'r> {
     definitions: Definitions,
     /// The name and the lines so far of a multi-line definition that is still being read.
     collecting: Option<(String, Vec<Rc<str>>)>,
-    /// The stack of line sources. The last one provides the next line.
+    /// The stack of open files, loops and multi-line definitions. The last one provides the next line.
     frames: Vec<Frame>,
     nesting: Nesting,
     bodies: BodyCache,
@@ -81,7 +83,7 @@ struct Reader<'r> {
     /// Total size of the files read and the lines substituted so far.
     bytes: u64,
     /// A limit was exceeded, so reading has stopped.
-    given_up: bool,
+    aborted: bool,
     /// The lookalike characters that have already been reported.
     reported_characters: HashSet<char>,
 }
@@ -133,7 +135,7 @@ impl Reader<'_> {
                 Ok(()) => self.run(),
                 Err(why) => self.report_file(&path, ProblemKind::NoMainFile { why: why.to_string() }),
             }
-            if self.given_up {
+            if self.aborted {
                 return;
             }
         }
@@ -160,7 +162,7 @@ impl Reader<'_> {
             let Some(input) = self.next_input() else { return };
             self.inputs += 1;
             if self.inputs > MAX_LINES {
-                return self.give_up(&input, ProblemKind::TooManyLines { most: MAX_LINES });
+                return self.abort(&input, ProblemKind::TooManyLines { most: MAX_LINES });
             }
             self.preprocess(input);
             if let (Some(start), Some(Frame::File(file))) = (server_start, self.frames.last_mut())
@@ -173,7 +175,8 @@ impl Reader<'_> {
         }
     }
 
-    /// Returns the next line of the innermost source, popping exhausted sources.
+    /// Returns the next line of the innermost file, loop or multi-line definition, and closes those that have
+    /// ended.
     fn next_input(&mut self) -> Option<Input> {
         loop {
             let next = match self.frames.last_mut()? {
@@ -205,7 +208,7 @@ impl Reader<'_> {
         let most = KEEPALIVED_MAX_LINE;
         if input.copied && input.from == 0 && input.text.len() > most && bytes_of(&input.text).len() > most {
             if self.without_comment(&input.text).len() > MAX_LINE_BYTES {
-                return self.give_up(&input, ProblemKind::LineTooLong { most: MAX_LINE_BYTES });
+                return self.abort(&input, ProblemKind::LineTooLong { most: MAX_LINE_BYTES });
             }
             self.report(&input, ProblemKind::LongEnd { most });
         }
@@ -230,7 +233,7 @@ impl Reader<'_> {
         match sequence::parse(&input.text, &self.definitions) {
             None => self.substitute(input),
             Some(Err(bad @ sequence::LoopError::TooManyRounds)) => {
-                self.give_up(&input, ProblemKind::Endless { why: bad.to_string() });
+                self.abort(&input, ProblemKind::Endless { why: bad.to_string() });
             }
             Some(Err(bad)) => self.report(&input, ProblemKind::BadLoop { why: bad.to_string() }),
             Some(Ok((rounds, start))) => {
@@ -283,8 +286,8 @@ impl Reader<'_> {
 
     fn without_comment(&self, line: &Text) -> Text {
         match comment::strip(line, self.nesting.in_global_defs()) {
-            std::borrow::Cow::Borrowed(text) => line.slice(0..text.len()),
-            std::borrow::Cow::Owned(text) => text.into(),
+            Cow::Borrowed(text) => line.slice(0..text.len()),
+            Cow::Owned(text) => text.into(),
         }
     }
 
@@ -330,24 +333,22 @@ impl Reader<'_> {
         let done = self.definitions.substitute(&input.text, input.from, &builtins);
         self.references = self.references.saturating_add(done.steps);
         if self.references > MAX_REFERENCES {
-            return self.give_up(&input, ProblemKind::TooManyReferences { most: MAX_REFERENCES });
+            return self.abort(&input, ProblemKind::TooManyReferences { most: MAX_REFERENCES });
         }
         self.bytes += done.text.len() as u64 + LINE_OVERHEAD;
         if self.bytes > MAX_BYTES {
-            return self.give_up(&input, ProblemKind::TooMuchText { most: MAX_BYTES });
+            return self.abort(&input, ProblemKind::TooMuchText { most: MAX_BYTES });
         }
-        for (_, trouble) in &done.errors {
-            let why = trouble.to_string();
-            match trouble {
-                definition::SubstitutionError::TooLong => {
-                    return self.give_up(&input, ProblemKind::Endless { why });
+        for (_, error) in &done.errors {
+            let why = error.to_string();
+            match error {
+                SubstitutionError::TooLong => {
+                    return self.abort(&input, ProblemKind::Endless { why });
                 }
-                definition::SubstitutionError::Endless(_) => {
+                SubstitutionError::Endless(_) => {
                     return self.report(&input, ProblemKind::EndlessDefinition { why });
                 }
-                definition::SubstitutionError::Parameters(..) => {
-                    self.report(&input, ProblemKind::Substitution { why })
-                }
+                SubstitutionError::Parameters(..) => self.report(&input, ProblemKind::Substitution { why }),
             }
         }
         let segments = if input.copied { done.segments } else { vec![input.segment()] };
@@ -406,20 +407,20 @@ impl Reader<'_> {
 
     fn push(&mut self, frame: Frame, input: &Input) {
         if self.frames.len() >= MAX_FRAMES {
-            return self.give_up(input, ProblemKind::NestedTooDeep { most: MAX_FRAMES });
+            return self.abort(input, ProblemKind::NestedTooDeep { most: MAX_FRAMES });
         }
         self.frames.push(frame);
     }
 
     /// Reports a problem that makes the configuration incomplete, and stops reading.
-    fn give_up(&mut self, input: &Input, problem: ProblemKind) {
+    fn abort(&mut self, input: &Input, problem: ProblemKind) {
         self.report(input, problem);
         self.stop();
     }
 
     fn stop(&mut self) {
         self.frames.clear();
-        self.given_up = true;
+        self.aborted = true;
     }
 
     /// Reports a problem with a line that is not passed to the parser.
@@ -441,10 +442,8 @@ impl Reader<'_> {
         }
         let directory = self.directory().to_owned();
         let Some(alternatives) = pattern::find(pattern, &directory, self.files) else {
-            return self.abort_include(
-                position,
-                ProblemKind::TooManyAlternatives { most: pattern::MAX_ALTERNATIVES },
-            );
+            let problem = ProblemKind::TooManyAlternatives { most: pattern::MAX_ALTERNATIVES };
+            return self.abort_include(position, problem);
         };
         let several = alternatives.len() > 1;
         let mut opened = Vec::new();

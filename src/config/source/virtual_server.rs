@@ -31,7 +31,7 @@ impl BlockStart {
 /// of the others so that they can be fingerprinted.
 pub(super) struct ServerBlocks<'k> {
     known: KnownBlocks<'k>,
-    /// The `virtual_server` block that is being read, if it can be fingerprinted.
+    /// The `virtual_server` block that is being read, if the next reload may be able to skip it.
     open: Option<BlockStart>,
 }
 
@@ -70,8 +70,9 @@ impl<'k> ServerBlocks<'k> {
         Some(skipped)
     }
 
-    /// Called at the top level. Records the text of a `virtual_server` block that has just ended, unless
-    /// `@ID` conditions, `$NAME` definitions or loops affect its lines.
+    /// Records the source text of a `virtual_server` block that has just ended, so that the next reload can
+    /// skip the block if it is unchanged. A block with `@ID` conditions, `$NAME` definitions or loops is not
+    /// recorded.
     pub(super) fn end(&mut self, file: &OpenFile, lines: &mut Lines) {
         let Some(block) = self.open.take().filter(|block| block.file == file.index) else { return };
         let Some(text) = file.text.get(block.start..file.position) else { return };
@@ -84,8 +85,8 @@ impl<'k> ServerBlocks<'k> {
         }
     }
 
-    /// Excludes the current `virtual_server` block from fingerprinting, because it depends on text outside
-    /// itself.
+    /// Makes the next reload parse the current `virtual_server` block again, because it depends on text
+    /// outside itself.
     pub(super) fn abandon(&mut self) {
         self.open = None;
     }

@@ -19,16 +19,6 @@ pub(crate) struct Segment {
     pub(crate) copied: bool,
 }
 
-/// A source location as shown to users: file, line and column.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Location {
-    pub(crate) file: Arc<Path>,
-    /// Line number, from 1.
-    pub(crate) line: u32,
-    /// Column in characters, from 1.
-    pub(crate) column: u32,
-}
-
 /// The physical line from which a logical line was produced.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Origin {
@@ -61,6 +51,11 @@ pub(crate) struct Physical<'l> {
 }
 
 impl Physical<'_> {
+    /// Returns the column of the position in characters, from 1.
+    pub(crate) fn column(&self) -> u32 {
+        offset(self.before().chars().count()) + 1
+    }
+
     /// Returns the text of the line before the position.
     pub(crate) fn before(&self) -> &str {
         self.text.get(..self.byte).unwrap_or(self.text)
@@ -80,8 +75,7 @@ struct Line {
     number: u32,
 }
 
-/// A preprocessed line that is not simply a byte range of its file. Its [`Line`] records only the source
-/// location.
+/// A preprocessed configuration line that is not simply a byte range of its file.
 #[derive(Debug)]
 enum Special {
     /// The line has its own text, as after substitution.
@@ -128,7 +122,7 @@ pub(crate) struct Lines {
     last_global_defs: Option<u32>,
     /// The nested blocks whose body may repeat that of another block, in line order.
     blocks: Vec<RepeatedBlock>,
-    /// The `virtual_server` blocks that can be fingerprinted, in line order.
+    /// The `virtual_server` blocks that the next reload may skip if they are unchanged, in line order.
     virtual_servers: Vec<PlainBlock>,
     /// The blocks that were skipped as unchanged, in line order: the index of the first line, and the block's
     /// index in the previous configuration.
@@ -187,7 +181,8 @@ impl Lines {
         self.lines.push(Line { length, ..origin.line(offset(piece.start)) });
     }
 
-    /// Appends a copy of the earlier `lines`, whose source text at `before` occurs again at `now`.
+    /// Appends a copy of the earlier logical `lines`. Their source text is at `before`, and occurs again at
+    /// `now`.
     pub(crate) fn repeat(&mut self, lines: Range<u32>, before: Origin, now: Origin) {
         let known = lines.start as usize..lines.end as usize;
         self.lines.extend_from_within(known);
@@ -198,8 +193,9 @@ impl Lines {
         }
     }
 
-    /// Records that the nested block from line `first` to the last line has the body ID `text`. All its lines
-    /// must come from [`Self::push_piece`] or [`Self::repeat`].
+    /// Records that the nested block from line `first` to the latest line has the body ID `text`, which
+    /// blocks with identical bodies share. The block's lines must come from [`Self::push_piece`] or
+    /// [`Self::repeat`].
     pub(crate) fn note_block(&mut self, first: u32, text: u32) {
         let last = self.next().line - 1;
         self.blocks.push(RepeatedBlock { first, last, text });
@@ -215,7 +211,8 @@ impl Lines {
         self.virtual_servers.push(PlainBlock { lines: first..self.next().line, text });
     }
 
-    /// Returns the `virtual_server` blocks that can be fingerprinted, in line order.
+    /// Returns the `virtual_server` blocks that the next reload may skip if they are unchanged, in line
+    /// order.
     pub(crate) fn virtual_servers(&self) -> &[PlainBlock] {
         &self.virtual_servers
     }
@@ -286,16 +283,11 @@ impl Lines {
     pub(crate) fn copy(&self) -> String {
         let (mut text, mut file) = (String::new(), None);
         for (index, line) in (0..).zip(&self.lines) {
-            let Some(Some(live)) =
-                self.live(index).filter(|live| live.as_ref().is_some_and(|l| !l.is_empty()))
-            else {
-                continue;
-            };
-            if file.replace(line.file) != Some(line.file) {
-                let path = self.files.get(usize::from(line.file)).map(|file| file.path.display());
-                if let Some(path) = path {
-                    text.push_str(&format!("# {path}\n"));
-                }
+            let Some(live) = self.live(index).flatten().filter(|live| !live.is_empty()) else { continue };
+            if file.replace(line.file) != Some(line.file)
+                && let Some(file) = self.files.get(usize::from(line.file))
+            {
+                text.push_str(&format!("# {}\n", file.path.display()));
             }
             text.push_str(&live);
             text.push('\n');
@@ -336,13 +328,6 @@ impl Lines {
         let before = text.get(..(line.start + position.offset) as usize)?.iter().rev();
         let indent = before.take_while(|byte| **byte != b'\n');
         indent.clone().all(|byte| is_blank(char::from(*byte))).then(|| indent.count())
-    }
-
-    /// Maps a position to its file, line and column.
-    pub(crate) fn location(&self, position: Position) -> Option<Location> {
-        let physical = self.physical(position)?;
-        let column = offset(physical.before().chars().count()) + 1;
-        Some(Location { file: Arc::clone(physical.file), line: physical.number, column })
     }
 }
 

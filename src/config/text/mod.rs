@@ -4,10 +4,8 @@ mod lines;
 mod position;
 mod slice;
 mod token;
-mod word;
 
 pub(super) use self::lines::{Lines, Origin, Physical, RepeatedBlock, Segment};
 pub(super) use self::position::Position;
 pub(super) use self::slice::{Text, is_blank, offset};
-pub(super) use self::token::{Token, tokens};
-pub(super) use self::word::Word;
+pub(super) use self::token::{Token, Word, tokens};

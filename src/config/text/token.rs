@@ -1,13 +1,14 @@
 //! Splits a line into words and braces.
 
-use super::slice::is_blank;
+use std::ops::Deref;
+
+use super::position::Position;
+use super::slice::{Text, is_blank};
 
 /// A word or brace in a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Token<'a> {
-    /// An opening brace.
     Open,
-    /// A closing brace.
     Close,
     /// A bare word, or the content of a double-quoted string.
     Word(&'a str),
@@ -72,12 +73,22 @@ const CLASSES: [Class; 256] = {
 /// Returns the offset of the first byte whose lexical class satisfies the predicate.
 #[inline]
 fn first(text: &str, is: impl Fn(Class) -> bool) -> Option<usize> {
-    for (at, byte) in text.as_bytes().iter().enumerate() {
-        if is(CLASSES[usize::from(*byte)]) {
-            return Some(at);
-        }
+    text.bytes().position(|byte| is(CLASSES[usize::from(byte)]))
+}
+
+/// A word of the configuration and its position.
+#[derive(Clone, Debug)]
+pub(crate) struct Word {
+    pub(crate) text: Text,
+    pub(crate) position: Position,
+}
+
+impl Deref for Word {
+    type Target = str;
+    #[inline]
+    fn deref(&self) -> &str {
+        &self.text
     }
-    None
 }
 
 #[cfg(test)]

@@ -35,10 +35,11 @@ pub(crate) struct Tree<'l> {
     blocks: &'l [RepeatedBlock],
     /// The remaining blocks that were skipped as unchanged, from [`Lines::unchanged`].
     unchanged: &'l [(u32, u32)],
-    /// A block that was skipped as unchanged is no longer at the top level, so the file must be read again in
-    /// full.
+    /// A `virtual_server` block that was skipped as unchanged is no longer at the top level, so the file must
+    /// be read again in full.
     needs_full_read: bool,
-    /// The IDs of block bodies that parsed without problems, each with its block's indentation.
+    /// The block bodies that parsed without problems and can be reused, by body ID, each with the indentation
+    /// of its block.
     reusable_bodies: FxHashMap<u32, usize>,
 }
 
@@ -77,10 +78,10 @@ struct Frame {
     indent: Option<usize>,
     /// Number of enclosing blocks.
     depth: usize,
-    alike: Option<SharedBody>,
+    shared: Option<SharedBody>,
     unchanged: Option<u32>,
-    /// The ID of the block's body, and the number of problems reported before the block. The body's parse
-    /// result can be reused if the block adds no problem.
+    /// Set if later blocks may reuse this block's parse result: the block's body, and the problem count when
+    /// the block was opened. Reuse requires that the block adds no problem.
     candidate: Option<(SharedBody, usize)>,
 }
 
@@ -149,13 +150,13 @@ impl<'l> Tree<'l> {
             if shapes.reuse_test().is_none() {
                 return;
             }
-            let alike = SharedBody { text: block.text, lines: (here + 1, block.last) };
+            let shared = SharedBody { text: block.text, lines: (here + 1, block.last) };
             if self.reusable_bodies.get(&block.text) == Some(&indent) {
-                frame.alike = Some(alike);
+                frame.shared = Some(shared);
                 self.leave();
                 self.next = block.last;
             } else {
-                frame.candidate = Some((alike, self.problems.count()));
+                frame.candidate = Some((shared, self.problems.count()));
             }
             return;
         }
@@ -183,16 +184,16 @@ impl<'l> Tree<'l> {
     /// Marks the body of the block that ends here as reusable, if it ends where expected and had no problems.
     fn note_reusable_body(&mut self, here: Position) {
         let Some(frame) = self.open.last_mut() else { return };
-        let (Some((alike, problems)), Inside::Keywords(shapes), Some(indent)) =
+        let (Some((shared, problems)), Inside::Keywords(shapes), Some(indent)) =
             (frame.candidate, frame.inside, frame.indent)
         else {
             return;
         };
         let is_clean =
-            alike.lines.1 == here.line && problems == self.problems.count() && self.misplaced.is_none();
-        if is_clean && shapes.reuse_test().is_some_and(|are| are(&frame.statements)) {
-            frame.alike = Some(alike);
-            self.reusable_bodies.insert(alike.text, indent);
+            shared.lines.1 == here.line && problems == self.problems.count() && self.misplaced.is_none();
+        if is_clean && shapes.reuse_test().is_some_and(|is_reusable| is_reusable(&frame.statements)) {
+            frame.shared = Some(shared);
+            self.reusable_bodies.insert(shared.text, indent);
         }
     }
 
@@ -349,18 +350,10 @@ impl<'l> Tree<'l> {
             self.problems.add(statement.position(), ProblemKind::NestedTooDeep { most: MAX_DEPTH });
         }
         // Eight statements are enough for most blocks, and a large file has many blocks.
-        let (statements, alike, unchanged, candidate) = (Vec::with_capacity(8), None, None, None);
-        self.open.push(Frame {
-            statement,
-            statements,
-            inside,
-            expected,
-            indent,
-            depth,
-            alike,
-            unchanged,
-            candidate,
-        });
+        let (statements, shared, unchanged, candidate) = (Vec::with_capacity(8), None, None, None);
+        let frame =
+            Frame { statement, statements, inside, expected, indent, depth, shared, unchanged, candidate };
+        self.open.push(frame);
     }
 
     fn close_brace(&mut self, here: Position) {
@@ -386,8 +379,8 @@ impl<'l> Tree<'l> {
     /// Closes the innermost block.
     fn leave(&mut self) {
         let Some(frame) = self.open.pop() else { return };
-        let Frame { mut statement, statements, expected, alike, unchanged, .. } = frame;
-        statement.block = Some(Block { statements, expected, shared_body: alike, unchanged });
+        let Frame { mut statement, statements, expected, shared, unchanged, .. } = frame;
+        statement.block = Some(Block { statements, expected, shared_body: shared, unchanged });
         self.push(statement);
     }
 

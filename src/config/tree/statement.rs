@@ -42,8 +42,8 @@ pub(crate) struct Block {
     pub(crate) unchanged: Option<u32>,
 }
 
-/// A block body that several blocks share, so that its parsed result can be cached. Only the first such block
-/// has its statements.
+/// The body text that several configuration blocks have in common, so that it is parsed only once. Only the
+/// first of these blocks carries the statements.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SharedBody {
     /// ID of the block body. Identical bodies have the same ID.
@@ -69,8 +69,8 @@ pub(crate) enum Shape {
 pub(crate) trait Shapes: Sync {
     /// Returns the syntax of a keyword, or `None` if it is not valid in this block.
     fn shape(&self, keyword: &str) -> Option<Shape>;
-    /// For a block type that supports [`SharedBody`], returns a predicate for whether a block body parses the
-    /// same in every context.
+    /// Returns a predicate for whether a block body parses the same in every context, so that identical
+    /// bodies can share one parse result. `None` if this block type never shares results.
     fn reuse_test(&self) -> Option<fn(&[Statement]) -> bool> {
         None
     }

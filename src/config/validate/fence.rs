@@ -6,7 +6,7 @@ use std::sync::Arc;
 use vrrpd_model::config::{FenceAction, FenceNode, Fences};
 use vrrpd_model::text::nearest;
 
-use super::agent::check_program;
+use super::scripts::check_agent;
 use super::takeover_problem::{report, report_block};
 use crate::context::Context;
 use crate::draft::{FenceDraft, Located};
@@ -78,12 +78,12 @@ fn node(draft: FenceDraft, context: &mut Context<'_>) -> Option<FenceNode> {
         let is_path = node.agent.starts_with('/');
         if is_path { program.with_file_name(near).display().to_string() } else { near.to_owned() }
     };
-    if let Err((what, near)) = check_program(&program, context, named) {
+    if let Err((what, near)) = check_agent(&program, context, named) {
         report_block("fence", &node.name, position, &what, near, context);
         return None;
     }
-    let advice = match context.host.fence_metadata(&program) {
-        Ok(Some(advice)) => advice,
+    let metadata = match context.host.fence_metadata(&program) {
+        Ok(Some(metadata)) => metadata,
         // Offline validation cannot run the agent.
         Ok(None) => return Some(node),
         Err(why) => {
@@ -96,13 +96,13 @@ fn node(draft: FenceDraft, context: &mut Context<'_>) -> Option<FenceNode> {
     for Located { value: (param, _), position } in &params {
         if param == "action" {
             wrong(*position, "has `action` among its parameters; it stands beside them", None);
-        } else if !advice.params.contains(param) {
-            let near = nearest(param, advice.params.iter().map(String::as_str)).map(str::to_owned);
+        } else if !metadata.params.contains(param) {
+            let near = nearest(param, metadata.params.iter().map(String::as_str)).map(str::to_owned);
             wrong(*position, &format!("has the parameter `{param}`, which its agent does not know"), near);
         }
     }
-    let lacks = |names: &&Vec<String>| !params.iter().any(|param| names.contains(&param.value.0));
-    if let Some(missing) = advice.required.iter().find(lacks).and_then(|names| names.first()) {
+    let is_missing = |names: &&Vec<String>| !params.iter().any(|param| names.contains(&param.value.0));
+    if let Some(missing) = metadata.required.iter().find(is_missing).and_then(|names| names.first()) {
         wrong(name.position, &format!("lacks the parameter `{missing}`, which its agent needs"), None);
     }
     let (wanted, other) = match action {
@@ -110,7 +110,7 @@ fn node(draft: FenceDraft, context: &mut Context<'_>) -> Option<FenceNode> {
         FenceAction::Off => ("off", "reboot"),
     };
     for (task, near) in [(wanted, Some(format!("action {other}"))), ("status", None)] {
-        if !advice.actions.iter().any(|known| known == task) {
+        if !metadata.actions.iter().any(|known| known == task) {
             wrong(position, &format!("has an agent that does not know `{task}`"), near);
         }
     }

@@ -4,7 +4,6 @@ use vrrpd_model::config::Fifo;
 
 use crate::context::Context;
 use crate::draft::{FifoDraft, GlobalDraft};
-use crate::problem_kind::ProblemKind;
 
 /// Returns the FIFOs in the order in which they are written, without duplicate paths.
 pub(super) fn complete(global: &mut GlobalDraft, context: &mut Context<'_>) -> Vec<Fifo> {
@@ -19,17 +18,14 @@ pub(super) fn complete(global: &mut GlobalDraft, context: &mut Context<'_>) -> V
         if same(&all, second)
             && let Some(path) = second.path.take()
         {
-            let what = "has the path of `notify_fifo` and is left out".to_owned();
-            context.problems.add(path.position, ProblemKind::Remark { keyword, what });
+            context.warn(path.position, keyword, "has the path of `notify_fifo` and is left out");
         }
     }
     let is_shared = same(&vrrp, &lvs);
     if is_shared {
         if let (Some(_), Some(second)) = (&vrrp.reader, &lvs.reader) {
-            let what = "has the FIFO of `vrrp_notify_fifo_script` and is left out".to_owned();
-            context
-                .problems
-                .add(second.position, ProblemKind::Remark { keyword: "lvs_notify_fifo_script", what });
+            let what = "has the FIFO of `vrrp_notify_fifo_script` and is left out";
+            context.warn(second.position, "lvs_notify_fifo_script", what);
         }
         vrrp.reader = vrrp.reader.or(lvs.reader.take());
         lvs.path = None;

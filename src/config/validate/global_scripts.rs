@@ -1,37 +1,21 @@
 //! Validates the scripts of `global_defs` against the host.
 
+use std::time::Duration;
+
+use vrrpd_host::Identity;
 use vrrpd_model::config::TimedCommand;
 
-use super::scripts::{DEFAULT_USER, check_program, keepalived_tries};
+use super::scripts::{check_program, keepalived_tries};
 use crate::context::Context;
-use crate::draft::{GlobalDraft, GlobalScript, Located};
+use crate::draft::{GlobalDraft, Located};
 use crate::problem_kind::ProblemKind;
 
-/// Which kinds of block the configuration contains. This determines whether keepalived checks a FIFO script.
+/// Whether the configuration has instances and virtual servers. keepalived checks a notify FIFO's script only
+/// if the matching blocks exist.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ConfiguredBlocks {
     pub(super) instances: bool,
     pub(super) virtual_servers: bool,
-}
-
-/// The keepalived process that runs a script of `global_defs`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Runner {
-    /// keepalived's parent process runs the script, regardless of the rest of the configuration.
-    Daemon,
-    /// keepalived's VRRP process, its checker process or both run the script, which reads a notify FIFO.
-    Readers { instances: bool, virtual_servers: bool },
-}
-
-impl Runner {
-    fn of(script: &GlobalScript) -> Self {
-        match script.keyword {
-            "notify_fifo_script" => Self::Readers { instances: true, virtual_servers: true },
-            "vrrp_notify_fifo_script" => Self::Readers { instances: true, virtual_servers: false },
-            "lvs_notify_fifo_script" => Self::Readers { instances: false, virtual_servers: true },
-            _ => Self::Daemon,
-        }
-    }
 }
 
 /// Reports and removes scripts that cannot run. Warns once if scripts run without `enable_script_security`.
@@ -45,16 +29,16 @@ pub(super) fn validate(global: &mut GlobalDraft, blocks: ConfiguredBlocks, conte
     for script in &global.scripts {
         let position = script.command.position;
         let unknown = global.unknown_script_user.is_some() && script.command.value.account.is_none();
-        if unknown || script.lacks_user && !context.host.account(DEFAULT_USER, None) {
+        if unknown || script.lacks_user && !context.host.account(Identity::DEFAULT_USER, None) {
             removed.push(script.keyword);
             // keepalived reports this problem only once for all FIFO scripts.
-            if Runner::of(script) == Runner::Daemon || !std::mem::replace(&mut reported_no_user, true) {
-                let what = "has no user to run as and is left out: name one in `script_user`".to_owned();
-                context.problems.add(position, ProblemKind::Adjusted { keyword: script.keyword, what });
+            if !script.keyword.ends_with("fifo_script") || !std::mem::replace(&mut reported_no_user, true) {
+                let what = "has no user to run as and is left out: name one in `script_user`";
+                context.adjusted(position, script.keyword, what);
             }
             continue;
         }
-        let tried = match check_program(&script.command.value, global.model.script_security, context) {
+        let tried = match check_program(&script.command.value, context) {
             Ok(()) => true,
             Err((path, why)) => {
                 removed.push(script.keyword);
@@ -64,7 +48,7 @@ pub(super) fn validate(global: &mut GlobalDraft, blocks: ConfiguredBlocks, conte
                 keepalived_tries(&Some(why))
             }
         };
-        if tried && keepalived_checks(script, blocks, context) {
+        if tried && keepalived_checks(script.keyword, blocks, context) {
             used.get_or_insert(position);
         }
     }
@@ -72,7 +56,8 @@ pub(super) fn validate(global: &mut GlobalDraft, blocks: ConfiguredBlocks, conte
         context.problems.add(position, ProblemKind::NoScriptSecurity);
     }
     let keeps = |keyword| !removed.contains(&keyword);
-    let timed = |keyword, timeout| {
+    let timed = |keyword, timeout: Option<Duration>| {
+        let timeout = timeout.unwrap_or(TimedCommand::TIMEOUT);
         // keepalived uses the first occurrence.
         let script = global.scripts.iter().find(|script| script.keyword == keyword && keeps(keyword));
         script.map(|script| TimedCommand { command: script.command.value.clone(), timeout })
@@ -86,13 +71,15 @@ pub(super) fn validate(global: &mut GlobalDraft, blocks: ConfiguredBlocks, conte
     global.notify.lvs_fifo.reader.take_if(|_| !keeps("lvs_notify_fifo_script"));
 }
 
-/// Whether keepalived gets as far as checking the script's permissions.
-fn keepalived_checks(script: &GlobalScript, blocks: ConfiguredBlocks, context: &Context<'_>) -> bool {
-    match Runner::of(script) {
-        Runner::Daemon => true,
-        Runner::Readers { instances, virtual_servers } => {
-            (instances && blocks.instances && !context.interface_missing)
-                || (virtual_servers && blocks.virtual_servers)
-        }
+/// Whether keepalived gets as far as checking the permissions of the script that `keyword` configures. Its
+/// VRRP and checker processes check the scripts of their notify FIFOs, and its parent process checks the
+/// other scripts.
+fn keepalived_checks(keyword: &str, blocks: ConfiguredBlocks, context: &Context<'_>) -> bool {
+    let runs_vrrp = blocks.instances && !context.interface_missing;
+    match keyword {
+        "notify_fifo_script" => runs_vrrp || blocks.virtual_servers,
+        "vrrp_notify_fifo_script" => runs_vrrp,
+        "lvs_notify_fifo_script" => blocks.virtual_servers,
+        _ => true,
     }
 }

@@ -7,8 +7,6 @@ use vrrpd_model::units::IfName;
 
 use crate::context::Context;
 use crate::draft::Located;
-use crate::problem_kind::ProblemKind;
-use crate::text::Position;
 
 /// Shortens link delays that exceed the time for which an instance on that interface may miss adverts.
 pub(super) fn delays(
@@ -21,7 +19,8 @@ pub(super) fn delays(
         let name = delay.name.clone();
         for instance in instances.iter().filter(|one| one.interface.as_ref() == Some(&name)) {
             if cap_delay(&mut delay, instance) {
-                remark(position, &instance.name, context);
+                let what = format!("is shortened: `{}` may not be silent for so long", instance.name);
+                context.warn(position, "interface_up_down_delays", what);
             }
         }
         cut.push(delay);
@@ -29,14 +28,15 @@ pub(super) fn delays(
     cut
 }
 
-/// Caps the delay so that it ends before a backup would take over. Returns whether it was shortened.
+/// Caps an `interface_up_down_delays` entry so that the delay ends before a backup router would take over.
+/// Returns whether the entry was shortened.
 fn cap_delay(delay: &mut UpDownDelay, instance: &VrrpInstance) -> bool {
     let interval = instance.advert_interval.duration();
-    let silent = interval * u32::from(instance.down_timer_adverts.saturating_sub(1));
-    if delay.down <= silent && (delay.up <= silent || delay.up != delay.down) {
+    let max_delay = interval * u32::from(instance.down_timer_adverts.saturating_sub(1));
+    if delay.down <= max_delay && (delay.up <= max_delay || delay.up != delay.down) {
         return false;
     }
-    let longest = silent.saturating_sub(interval / 256);
+    let longest = max_delay.saturating_sub(interval / 256);
     if instance.down_timer_adverts == 1 || delay.up == delay.down {
         delay.up = delay.up.min(longest);
     }
@@ -44,13 +44,8 @@ fn cap_delay(delay: &mut UpDownDelay, instance: &VrrpInstance) -> bool {
     true
 }
 
-fn remark(position: Position, instance: &str, context: &mut Context<'_>) {
-    let what = format!("is shortened: `{instance}` may not be silent for so long");
-    context.problems.add(position, ProblemKind::Remark { keyword: "interface_up_down_delays", what });
-}
-
-/// Returns the interfaces whose link state is polled: first those in `named` (`linkbeat_interfaces`), then
-/// the rest of `polled`.
+/// Returns the interfaces whose link state is polled: first those of `linkbeat_interfaces` (`named`), then
+/// those of instances with `linkbeat_use_polling` (`polled`).
 pub(super) fn linkbeats(
     mut named: Vec<(IfName, Linkbeat)>,
     polled: impl Iterator<Item = IfName>,

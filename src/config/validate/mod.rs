@@ -1,7 +1,6 @@
 //! Turns the parsed configuration into the validated model: applies defaults and checks consistency within
 //! and between blocks. Individual values have already been validated.
 
-mod agent;
 mod conflict;
 mod etcd_access;
 mod fence;
@@ -9,9 +8,9 @@ mod fifos;
 mod global_scripts;
 mod instance;
 mod links;
-mod marks;
 mod model;
 mod notification;
+mod permissions;
 mod scripts;
 mod shrinking_drain;
 mod statics;
@@ -23,3 +22,5 @@ mod tls_client;
 mod virtual_server;
 
 pub(crate) use self::model::complete;
+
+pub(crate) use self::permissions::check_script_permissions;

@@ -8,8 +8,8 @@ use vrrpd_model::config::{AnnounceLimits, DynamicInterfaces, Model, VrrpInstance
 use super::global_scripts::ConfiguredBlocks;
 use super::shrinking_drain::ShrinkingDrain;
 use super::{
-    conflict, fifos, global_scripts, instance, links, marks, scripts, statics, sync_daemon, sync_group,
-    takeover, tls_client, virtual_server,
+    conflict, fifos, global_scripts, instance, links, scripts, statics, sync_daemon, sync_group, takeover,
+    tls_client, virtual_server,
 };
 use crate::context::Context;
 use crate::draft::{Draft, GlobalDraft, InstanceDraft, TrackGroupDraft};
@@ -65,7 +65,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let parsed: Vec<_> = virtual_servers.iter().filter_map(|server| server.value.parsed()).collect();
     tls_client::validate(draft.ssl, &global.model.balancing.tls, &parsed, context);
     let virtual_server_groups: Vec<_> = virtual_server_groups.into_iter().map(|group| group.value).collect();
-    marks::assign(&mut global, &parsed, &virtual_server_groups);
+    virtual_server::assign_marks(&mut global, &parsed, &virtual_server_groups);
     let announce_limits = AnnounceLimits { alone: global.announce_gaps, groups: draft.garp_groups };
     let base = BaseModel::new(Model {
         global: global.model,
@@ -127,6 +127,6 @@ fn check_track_groups(groups: &[TrackGroupDraft], instances: &[InstanceDraft], c
     let members = groups.iter().flat_map(|group| &group.members.names);
     for name in members.filter(|name| !names.contains(name.value.as_str())) {
         let what = format!("names `{}`, which is no vrrp_instance", name.value);
-        context.problems.add(name.position, ProblemKind::Remark { keyword: "track_group", what });
+        context.warn(name.position, "track_group", what);
     }
 }

@@ -1,15 +1,15 @@
-//! Validates scripts against the host: they must exist, be executable and be safe to run as root.
+//! Validates scripts and agents against the host: they must exist, be executable and be safe to run as root.
 
-use vrrpd_host::BadProgram;
+use std::path::Path;
+
+use vrrpd_host::{BadProgram, Identity};
 use vrrpd_model::config::{Command, Test, VrrpScript};
+use vrrpd_model::text::nearest;
 
 use crate::context::Context;
 use crate::draft::{GlobalDraft, Located, NotifyDraft, NotifySlot};
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
-
-/// keepalived's default account for scripts.
-pub(super) const DEFAULT_USER: &str = "keepalived_script";
 
 /// Returns the track scripts that can run, and removes the notify scripts that cannot from `notify`.
 pub(super) fn complete(
@@ -49,8 +49,8 @@ pub(super) fn keepalived_tries(why: &Option<BadProgram>) -> bool {
     matches!(why, Some(BadProgram::NotExecutable | BadProgram::NotAFile))
 }
 
-/// Checks that a track script can run and reports why not. The error holds the problem with its program, if
-/// that is the cause.
+/// Checks that a `vrrp_script` can run, and reports the problem if not. The error is `Some` if the cause is
+/// the script's program, and `None` if it is a missing user.
 fn check_script(
     script: &VrrpScript,
     position: Position,
@@ -61,23 +61,23 @@ fn check_script(
         Test::Readable(_) => return Ok(()),
         Test::Run(command) => command,
     };
-    let secure = global.model.script_security;
     if lacks_user(command, global, context) {
         let what =
             format!("`{}` has no user to run as and is left out: name one in `script_user`", script.name);
-        context.problems.add(position, ProblemKind::Adjusted { keyword: "vrrp_script", what });
+        context.adjusted(position, "vrrp_script", what);
         return Err(None);
     }
-    check_program(command, secure, context).map_err(|(path, why)| {
+    check_program(command, context).map_err(|(path, why)| {
         let noted = why == BadProgram::NotExecutable;
         context.problems.add(position, ProblemKind::Script { path, why: why.to_string(), noted });
         Some(why)
     })
 }
 
-/// Whether keepalived would disable this script; warns if so. Such a script runs for the first time after a
-/// migration, and if it always failed no node would become MASTER. Its failures are therefore ignored until
-/// its first success.
+/// Warns and returns `true` if keepalived would disable this `vrrp_script`.
+///
+/// Such a script runs for the first time after a migration to vrrpd. If it always failed, no node would
+/// become MASTER, so its failures are ignored until its first success.
 fn warn_if_disabled_by_keepalived(
     script: &VrrpScript,
     position: Position,
@@ -87,7 +87,7 @@ fn warn_if_disabled_by_keepalived(
     let Test::Run(command) = &script.test else { return false };
     let Some(why) = disabled_by_keepalived(command, global, context) else { return false };
     let what = format!("`{}` counts from its first success on: keepalived {why}", script.name);
-    context.problems.add(position, ProblemKind::Remark { keyword: "vrrp_script", what });
+    context.warn(position, "vrrp_script", what);
     true
 }
 
@@ -98,19 +98,15 @@ pub(super) fn disabled_by_keepalived(
     global: &GlobalDraft,
     context: &Context<'_>,
 ) -> Option<String> {
-    let default = context.host.account(DEFAULT_USER, None).then_some(DEFAULT_USER);
+    let default = context.host.account(Identity::DEFAULT_USER, None).then_some(Identity::DEFAULT_USER);
     let named = command.account.as_ref().or(global.model.script_user.as_ref());
     let user = named.map(|account| account.user.as_str()).or(default);
     context.host.keepalived_rejection(command.argv.first()?, user)
 }
 
-pub(super) fn check_program(
-    command: &Command,
-    secure: bool,
-    context: &Context<'_>,
-) -> Result<(), (String, BadProgram)> {
+pub(super) fn check_program(command: &Command, context: &Context<'_>) -> Result<(), (String, BadProgram)> {
     let Some(name) = command.argv.first() else { return Ok(()) };
-    context.host.program(name, secure).map_err(|why| (name.clone(), why))
+    context.host.program(name).map_err(|why| (name.clone(), why))
 }
 
 /// Removes a notify script that cannot run. Returns the script's position if it can run or keepalived would
@@ -123,7 +119,7 @@ fn check_notify_script(
 ) -> Option<Position> {
     let Located { value: command, position } = slot.as_deref()?;
     let (position, mut tried) = (*position, false);
-    let problem = match check_program(command, global.model.script_security, context) {
+    let problem = match check_program(command, context) {
         // A missing user takes precedence over a missing program.
         _ if lacks_user(command, global, context) => {
             let what = "hooks have no user to run as and are left out: name one in `script_user`".to_owned();
@@ -150,7 +146,25 @@ fn check_notify_script(
 pub(super) fn lacks_user(command: &Command, global: &GlobalDraft, context: &Context<'_>) -> bool {
     let no_default_user = || {
         let unnamed = global.model.script_security && global.model.script_user.is_none();
-        unnamed && !context.host.account(DEFAULT_USER, None)
+        unnamed && !context.host.account(Identity::DEFAULT_USER, None)
     };
     command.account.is_none() && (global.unknown_script_user.is_some() || no_default_user())
+}
+
+/// Checks that root can safely run the program of a resource or fence agent. The error is a description and,
+/// if the directory has a file with a similar name, a suggestion formatted by `named`.
+pub(super) fn check_agent(
+    program: &Path,
+    context: &Context<'_>,
+    named: impl FnOnce(&str) -> String,
+) -> Result<(), (String, Option<String>)> {
+    let path = program.to_string_lossy();
+    let result = context.host.program(&path);
+    let result = result.and_then(|()| context.host.may_run(Some(("root", None)), &path, true));
+    result.map_err(|why| {
+        let files = program.parent().map(|directory| context.host.names_in(directory)).unwrap_or_default();
+        let file = program.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+        let near = nearest(file, files.iter().map(String::as_str)).filter(|near| *near != file);
+        (format!("has an agent that cannot run: `{path}` {why}"), near.map(named))
+    })
 }

@@ -17,8 +17,9 @@ pub(super) fn complete(
         let members =
             groups.iter().filter(|group| group.name == *name).flat_map(|group| &group.members.names);
         for member in members {
-            let named = instances.iter_mut().filter(|instance| instance.name == member.value);
-            named.for_each(|instance| require_interface(Arc::make_mut(instance), dev));
+            for instance in instances.iter_mut().filter(|instance| instance.name == member.value) {
+                require_interface(Arc::make_mut(instance), dev);
+            }
         }
     }
     Statics { addresses: draft.addresses, routes: draft.routes, rules: draft.rules }

@@ -5,7 +5,6 @@ use vrrpd_model::units::IfName;
 
 use crate::context::Context;
 use crate::draft::{GlobalDraft, InstanceDraft, Located};
-use crate::problem_kind::ProblemKind;
 
 /// Takes the `lvs_sync_daemon_interface` settings out of the instances, each with its instance name.
 pub(super) fn take_from_instances(instances: &mut [InstanceDraft]) -> Vec<(String, Located<IfName>)> {
@@ -28,8 +27,7 @@ pub(super) fn complete<'i>(
     for (name, Located { value: interface, position }) in old {
         if let Some(known) = daemon {
             let what = format!("comes after another one, for {}, and is left out", known.interface);
-            let keyword = "lvs_sync_daemon_interface";
-            context.problems.add(position, ProblemKind::Remark { keyword, what });
+            context.warn(position, "lvs_sync_daemon_interface", what);
             continue;
         }
         // keepalived uses sync ID 0 here, and the other director may run keepalived.
@@ -41,8 +39,7 @@ pub(super) fn complete<'i>(
         Some(instance) => *id = id.or(Some(instance.vrid.get())),
         None => {
             let what = format!("names `{name}`, which is no vrrp_instance; connections are not synchronised");
-            let problem = ProblemKind::Remark { keyword: "lvs_sync_daemon", what };
-            context.problems.add(global.sync_daemon.unwrap_or_default(), problem);
+            context.warn(global.sync_daemon.unwrap_or_default(), "lvs_sync_daemon", what);
             *daemon = None;
         }
     }
@@ -69,8 +66,8 @@ mod tests {
         let (first, second) = (instance("A", 51, ""), instance("B", 52, line));
         std::fs::write(&file, format!("global_defs {{\n{global}\n}}\n{first}{second}")).unwrap();
         let reading = read(&Request::offline(&file));
-        let remarks = reading.problems.iter().filter(|problem| problem.code == "remark").count();
-        (reading.model.unwrap().global.balancing.sync_daemon, remarks)
+        let warnings = reading.problems.iter().filter(|problem| problem.code == "remark").count();
+        (reading.model.unwrap().global.balancing.sync_daemon, warnings)
     }
 
     #[test]
@@ -89,8 +86,8 @@ mod tests {
             ("", old, Some(on("eth2", Some("B"), Some(0))), 0),
             ("lvs_sync_daemon eth1 inst A", old, Some(on("eth1", Some("A"), Some(51))), 1),
         ];
-        for (global, line, expected, remarks) in cases {
-            assert_eq!(daemon(global, line), (expected, remarks), "{global} {line}");
+        for (global, line, expected, warnings) in cases {
+            assert_eq!(daemon(global, line), (expected, warnings), "{global} {line}");
         }
     }
 }

@@ -139,12 +139,12 @@ fn clear_weights(group: &mut SyncGroupDraft, context: &mut Context<'_>) {
     let others = tracks.files.iter_mut().chain(&mut tracks.processes).chain(&mut tracks.bfds);
     let others = others.map(|t| (t.position, &mut t.value.weight));
     let weighted = interfaces.chain(scripts).chain(others).filter(|(_, weight)| !weight.is_fault());
-    let mut lost: Vec<Position> = Vec::new();
+    let mut cleared = Vec::new();
     for (position, weight) in weighted {
         *weight = Weight::FAULT;
-        lost.push(position);
+        cleared.push(position);
     }
-    for position in lost {
+    for position in cleared {
         report(group, position, "has a member with priority 255; this weight is 0", context);
     }
 }
@@ -161,8 +161,8 @@ fn check_duplicate_interfaces(group: &SyncGroupDraft, member: &VrrpInstance, con
     }
 }
 
-/// Adds the sync group's tracked objects to a member. If both track an object, the group's weight applies,
-/// except that an interface whose failure puts the member in FAULT keeps that effect.
+/// Adds the sync group's tracked objects to a member instance. If both track an object, the group's weight
+/// applies. The exception is an interface that the member tracks with weight 0, which still causes FAULT.
 fn inherit_tracking(group: &SyncGroup, member: &mut VrrpInstance) {
     for tracked in &group.track_interfaces {
         let own = member.interface.as_ref() == Some(&tracked.name) && !member.dont_track_primary;
@@ -182,7 +182,7 @@ fn inherit_tracking(group: &SyncGroup, member: &mut VrrpInstance) {
     merge(&mut member.track_bfds, &group.track_bfds, named);
 }
 
-/// Merges `ours` into `list`, replacing the entries that match.
+/// Merges a sync group's tracking entries, `ours`, into a member's `list`, replacing the entries that match.
 fn merge<T: Clone>(list: &mut Vec<T>, ours: &[T], is_same: impl Fn(&T, &T) -> bool) {
     for entry in ours {
         match list.iter().position(|known| is_same(known, entry)) {

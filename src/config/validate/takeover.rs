@@ -9,12 +9,11 @@ use vrrpd_host::AgentMetadata;
 use vrrpd_model::config::{Agent, LeaseStore, StoreLoss, SyncGroup, VrrpInstance, VrrpService, VrrpTakeover};
 use vrrpd_model::text::nearest;
 
-use super::agent::check_program;
+use super::scripts::check_agent;
 use super::takeover_problem::{report, report_block};
 use super::{etcd_access, fence};
 use crate::context::Context;
 use crate::draft::{LeaseDraft, Located, ServiceDraft, ServiceEntry, TakeoverDraft};
-use crate::problem_kind::ProblemKind;
 use crate::text::Position;
 
 /// Default timeout of an agent action and default monitor interval, if neither the configuration nor the
@@ -126,20 +125,18 @@ fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Conte
     let position = draft.position;
     let here = Located::new(name.value.clone(), position);
     let access = etcd_access::complete(&here, &draft.value, context);
-    let LeaseDraft {
-        has_etcd: knows_store, servers, hosts, has_on_store_loss: knows_loss, on_loss, ttl, ..
-    } = draft.value;
-    if !knows_store {
+    let LeaseDraft { has_etcd, servers, hosts, has_on_store_loss, on_loss, ttl, .. } = draft.value;
+    if !has_etcd {
         report(&here, "has a `lease` without `etcd`, which says where", None, context);
     }
-    if !knows_loss {
+    if !has_on_store_loss {
         let what = "has a `lease` without `on_store_loss`, which selects the behaviour while etcd is down: `release`, \
                     `keep` or `vrrp`";
         report(&here, what, None, context);
     }
     if let Some(short) = ttl.as_ref().filter(|ttl| ttl.value < DEFAULT_TTL) {
-        let what = "is short: while etcd elects a leader the addresses are given up".to_owned();
-        context.problems.add(short.position, ProblemKind::Remark { keyword: "ttl", what });
+        let what = "is short: while etcd elects a leader the addresses are given up";
+        context.warn(short.position, "ttl", what);
     }
     let is_remote = servers.iter().any(|server| !server.ip().is_loopback())
         || hosts.iter().any(|host| host.name.trim_end_matches('.') != "localhost");
@@ -149,8 +146,7 @@ fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Conte
         } else {
             "is not encrypted: any client that reaches etcd can take the VIPs away"
         };
-        let what = what.to_owned();
-        context.problems.add(position, ProblemKind::Remark { keyword: "etcd", what });
+        context.warn(position, "etcd", what);
     }
     let ttl = Duration::from_secs(ttl.map_or(DEFAULT_TTL, |ttl| ttl.value).into());
     Arc::new(LeaseStore { servers, hosts, ttl, on_loss, access })
@@ -168,8 +164,8 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
     if let (Agent::Systemd(_), Some(param)) = (&agent, draft.params.first()) {
         wrong(param.position, "has `params`, which no unit of systemd takes", None);
     }
-    let advice = match query_agent(&agent, context) {
-        Ok(advice) => advice,
+    let metadata = match query_agent(&agent, context) {
+        Ok(metadata) => metadata,
         Err((why, near)) => {
             report_block("vrrp_service", &name.value, position, &why, near, context);
             return None;
@@ -180,26 +176,26 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
         for warning in context.host.unit_warnings(unit) {
             if is_monitored || !warning.concerns_only_monitoring() {
                 let what = format!("names the unit `{unit}`, which {warning}");
-                context.problems.add(position, ProblemKind::Remark { keyword: "agent", what });
+                context.warn(position, "agent", what);
             }
         }
     }
-    if let Some(tool) = advice.pacemaker_tool {
+    if let Some(tool) = metadata.pacemaker_tool {
         let what = format!("calls `{tool}`, which fails without Pacemaker: try whether it starts and stops");
-        context.problems.add(position, ProblemKind::Remark { keyword: "agent", what });
+        context.warn(position, "agent", what);
     }
-    if advice.is_init_script {
+    if metadata.is_init_script {
         let what = "names an LSB init script, which has no `monitor` action, so vrrpd calls `status` instead; check that \
                     `status` exits with 3 while the service is stopped, or use `systemd:UNIT`";
-        context.problems.add(position, ProblemKind::Remark { keyword: "agent", what: what.to_owned() });
+        context.warn(position, "agent", what);
     }
-    if advice.needs_promotion {
+    if metadata.needs_promotion {
         let what = "names a promotable agent, which vrrpd starts but never promotes: check that the service works in its \
                     unpromoted role";
-        context.problems.add(position, ProblemKind::Remark { keyword: "agent", what: what.to_owned() });
+        context.warn(position, "agent", what);
     }
     for Located { value: (param, _), position } in &draft.params {
-        if let Some(known) = &advice.params
+        if let Some(known) = &metadata.params
             && !known.contains(param)
             && !COMMON_PARAMS.contains(&param.as_str())
         {
@@ -209,7 +205,8 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
             report_block("vrrp_service", &name.value, *position, &what, near, context);
         }
     }
-    let missing = advice.required.iter().find(|one| !draft.params.iter().any(|known| known.value.0 == **one));
+    let missing =
+        metadata.required.iter().find(|one| !draft.params.iter().any(|known| known.value.0 == **one));
     if let Some(missing) = missing {
         let what = format!("lacks the parameter `{missing}`, which its agent needs");
         report_block("vrrp_service", &name.value, name.position, &what, None, context);
@@ -218,10 +215,10 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
         name: draft.name.value,
         agent,
         params: draft.params.into_iter().map(|param| param.value).collect(),
-        start_timeout: draft.start_timeout.or(advice.start).unwrap_or(DEFAULT_DURATION),
-        stop_timeout: draft.stop_timeout.or(advice.stop).unwrap_or(DEFAULT_DURATION),
-        timeout: draft.timeout.or(advice.monitor).unwrap_or(DEFAULT_DURATION),
-        interval: draft.interval.or(advice.interval).unwrap_or(DEFAULT_DURATION),
+        start_timeout: draft.start_timeout.or(metadata.start).unwrap_or(DEFAULT_DURATION),
+        stop_timeout: draft.stop_timeout.or(metadata.stop).unwrap_or(DEFAULT_DURATION),
+        timeout: draft.timeout.or(metadata.monitor).unwrap_or(DEFAULT_DURATION),
+        interval: draft.interval.or(metadata.interval).unwrap_or(DEFAULT_DURATION),
         on_fail: draft.on_fail,
     })
 }
@@ -229,7 +226,7 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
 /// Queries the agent's meta-data. The error has a description and an optional suggestion.
 fn query_agent(agent: &Agent, context: &Context<'_>) -> Result<AgentMetadata, (String, Option<String>)> {
     let program = agent.program();
-    check_program(&program, context, |near| match agent {
+    check_agent(&program, context, |near| match agent {
         Agent::Ocf { provider, .. } => format!("ocf:{provider}:{near}"),
         Agent::Systemd(_) | Agent::Program(_) => program.with_file_name(near).display().to_string(),
     })?;

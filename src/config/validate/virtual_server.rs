@@ -6,9 +6,10 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_model::config::virtual_server::{
     Checker, Forwarding, GroupEntry, Protocol, RealServer, Service, SorryServer,
 };
-use vrrpd_model::config::{Command, VirtualServer, VirtualServerGroup};
+use vrrpd_model::config::{Command, Given, VirtualServer, VirtualServerGroup};
 
-use super::scripts::{self, keepalived_tries};
+use super::scripts;
+use super::scripts::keepalived_tries;
 use crate::context::Context;
 use crate::draft::{GlobalDraft, Located, ServerDraft};
 use crate::incremental::ServerUpdate;
@@ -56,8 +57,8 @@ pub(super) fn complete(
     done
 }
 
-/// Removes the health checks that would run one of `commands`, so that only the other checks apply. Checks
-/// with `alpha` stay: in keepalived such a real server never gets traffic, because the check never passes.
+/// Removes each `MISC_CHECK` whose command is in `commands`, the commands that cannot run. A check with
+/// `alpha` stays, so that its real server gets no traffic, as in keepalived.
 fn remove_checks(server: &mut VirtualServer, commands: &[(Command, Position)], context: &mut Context<'_>) {
     if commands.is_empty() {
         return;
@@ -72,7 +73,7 @@ fn remove_checks(server: &mut VirtualServer, commands: &[(Command, Position)], c
                 let waits = check.schedule.alpha.unwrap_or(usual);
                 if waits {
                     let what = format!("cannot run, and {} gets no traffic before it passes", real.address);
-                    context.problems.add(*position, ProblemKind::Remark { keyword: "MISC_CHECK", what });
+                    context.warn(*position, "MISC_CHECK", what);
                 }
                 waits
             }
@@ -81,9 +82,11 @@ fn remove_checks(server: &mut VirtualServer, commands: &[(Command, Position)], c
     }
 }
 
-/// Marks each `MISC_CHECK` that keepalived would disable. Such a check has never run, and if it always failed
-/// it would remove every real server right after a migration. `usable` has the commands that can run, with
-/// the position for one warning each.
+/// Marks each `MISC_CHECK` that keepalived would disable, so that its failures are ignored until its first
+/// success. Otherwise a check that has never worked would remove every real server after a migration to
+/// vrrpd.
+///
+/// `usable` maps each command that can run to the position for its warning.
 fn mark_unproven(
     server: &mut VirtualServer,
     mut usable: FxHashMap<Command, Position>,
@@ -102,7 +105,7 @@ fn mark_unproven(
         check.unproven = true;
         if let Some(position) = usable.remove(&check.command) {
             let what = format!("takes effect only after its first success: keepalived {why}");
-            context.problems.add(position, ProblemKind::Remark { keyword: "MISC_CHECK", what });
+            context.warn(position, "MISC_CHECK", what);
         }
     }
 }
@@ -116,15 +119,15 @@ fn check_command(
     context: &mut Context<'_>,
 ) -> (bool, bool) {
     if scripts::lacks_user(command, global, context) {
-        let what = "has scripts without a user to run as: name one in `script_user`".to_owned();
-        context.problems.add(position, ProblemKind::Adjusted { keyword: "virtual_server", what });
+        let what = "has scripts without a user to run as: name one in `script_user`";
+        context.adjusted(position, "virtual_server", what);
         return (false, false);
     }
     let secure = global.model.script_security;
     let account = command.account.as_ref().or(global.model.script_user.as_ref());
     let account = account.map(|account| (account.user.as_str(), account.group.as_deref()));
     let name = command.argv.first().map_or("", String::as_str);
-    let runs = scripts::check_program(command, secure, context);
+    let runs = scripts::check_program(command, context);
     let allowed = || context.host.may_run(account, name, secure).map_err(|why| (name.to_owned(), why));
     let Err((path, why)) = runs.and_then(|()| allowed()) else { return (true, true) };
     context.problems.add(position, ProblemKind::Script { path, why: why.to_string(), noted: true });
@@ -175,8 +178,7 @@ impl<'b> ServerValidator<'b, '_> {
                 format!("names the group `{name}`, which is of another family, and is left out")
             }
         };
-        let keyword = "virtual_server";
-        self.context.problems.add(self.draft.position, ProblemKind::Remark { keyword, what });
+        self.context.warn(self.draft.position, "virtual_server", what);
         false
     }
 
@@ -271,11 +273,8 @@ impl<'b> ServerValidator<'b, '_> {
         let inhibit = twin.value.defaults.inhibit.or(own).unwrap_or(false);
         if std::mem::replace(&mut sorry.value.inhibit, inhibit) != inhibit {
             let position = sorry.position;
-            self.context.adjusted(
-                position,
-                "sorry_server",
-                "is a real server too; that one's inhibition counts",
-            );
+            let what = "is a real server too; that one's inhibition counts";
+            self.context.adjusted(position, "sorry_server", what);
         }
     }
 
@@ -286,11 +285,8 @@ impl<'b> ServerValidator<'b, '_> {
         if u64::from(self.draft.server.quorum) > sum {
             self.draft.server.quorum = u32::try_from(sum).unwrap_or(u32::MAX);
             let position = self.draft.position_of("quorum");
-            self.context.adjusted(
-                position,
-                "quorum",
-                format!("is more than all real servers weigh; {sum} is used"),
-            );
+            let what = format!("is more than all real servers weigh; {sum} is used");
+            self.context.adjusted(position, "quorum", what);
         }
         let (quorum, hysteresis) = (self.draft.server.quorum, self.draft.server.hysteresis);
         if hysteresis >= quorum {
@@ -298,11 +294,8 @@ impl<'b> ServerValidator<'b, '_> {
             self.draft.server.hysteresis = most;
             let position = self.draft.position_of("hysteresis");
             if quorum > 0 {
-                self.context.adjusted(
-                    position,
-                    "hysteresis",
-                    format!("is less than the quorum; {most} is used"),
-                );
+                let what = format!("is less than the quorum; {most} is used");
+                self.context.adjusted(position, "hysteresis", what);
             }
         }
     }
@@ -361,9 +354,7 @@ impl<'b> ServerValidator<'b, '_> {
                 let what = format!(
                     "{address} has a check without a port, which never passes: `connect_port` gives it one"
                 );
-                self.context
-                    .problems
-                    .add(real.position, ProblemKind::Remark { keyword: "real_server", what });
+                self.context.warn(real.position, "real_server", what);
             }
         }
     }
@@ -374,4 +365,26 @@ fn range_port(entry: &GroupEntry) -> Option<u16> {
         GroupEntry::Range { port, .. } => Some(*port),
         GroupEntry::Fwmark { .. } => None,
     }
+}
+
+/// Assigns one mark per group and protocol, in file order. Groups with `fwmark` entries get none.
+pub(super) fn assign_marks(
+    global: &mut GlobalDraft,
+    servers: &[&VirtualServer],
+    groups: &[VirtualServerGroup],
+) {
+    let marks = &mut global.model.balancing.marks;
+    if marks.table.is_none() {
+        return;
+    }
+    let is_marked = |entry: &GroupEntry| matches!(entry, GroupEntry::Fwmark { .. });
+    let marked = groups.iter().filter(|group| group.entries.iter().any(is_marked));
+    let marked: FxHashSet<&str> = marked.map(|group| group.name.as_str()).collect();
+    let used = servers.iter().filter_map(|server| match &server.service {
+        Service::Group(name) if !marked.contains(&**name) => {
+            Some((name.clone(), server.protocol.unwrap_or(Protocol::Udp)))
+        }
+        Service::Group(_) | Service::Address { .. } | Service::Fwmark(_) => None,
+    });
+    marks.give(used, &Given::new());
 }

@@ -21,7 +21,6 @@ pub enum Kind {
     L2Ipvlan,
     /// An ipvlan of another mode.
     Ipvlan,
-    /// A VRF device.
     Vrf,
     /// Any other interface type.
     Other,

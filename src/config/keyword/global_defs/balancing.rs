@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use vrrpd_model::config::{FirewallMarks, SyncDaemon, TableAtStop};
-use vrrpd_model::units::IfName;
 
 use super::value::names;
 use crate::draft::GlobalDraft;
-use crate::keyword::line::{Line, LineResult, Rejected, address, expected, number};
+use crate::keyword::line::{Line, LineResult, Rejected, address, expected, interface_name, number};
 use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 
@@ -45,10 +44,7 @@ pub(super) fn lvs_flush_on_stop(draft: &mut GlobalDraft, line: &mut Line<'_, '_>
 /// Parses `INTERFACE [inst NAME] [id N] ...`, or the old form `INTERFACE NAME [N]`.
 pub(super) fn lvs_sync_daemon(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     let [interface, options @ ..] = line.arguments() else { return Err(line.missing("an interface")) };
-    let Some(name) = IfName::new(interface) else {
-        return Err(expected(interface, "an interface name of 1 to 15 characters"));
-    };
-    let mut daemon = SyncDaemon::on(name);
+    let mut daemon = SyncDaemon::on(interface_name(interface)?);
     let is_option = |word: &Word| matches!(&**word, "inst" | "id" | "maxlen" | "port" | "ttl" | "group");
     if let Some(instance) = options.first().filter(|word| !is_option(word)) {
         daemon.instance = Some(instance.to_string());
@@ -83,8 +79,7 @@ fn option(daemon: &mut SyncDaemon, pair: &[Word], line: &mut Line<'_, '_>) -> Li
         "port" => daemon.port = Some(number(value, 1, 65_535)?),
         "ttl" => daemon.ttl = Some(number(value, 1, 255)?),
         "inst" if daemon.instance.is_some() => {
-            let problem = ProblemKind::Repeated { keyword: "inst".to_owned() };
-            return Err(Rejected { position: name.position, problem });
+            return Err(Rejected::repeated(name.position, "inst"));
         }
         "inst" => daemon.instance = Some(value.to_string()),
         "group" => match address(value)? {

@@ -6,7 +6,8 @@ use vrrpd_model::config::FirewallTable;
 use super::super::line::{Line, LineResult};
 use super::value::names;
 use crate::draft::GlobalDraft;
-use crate::problem_kind::ProblemKind;
+
+const USES_NFTABLES: &str = "is served by nftables, in a table of its own (`nftables`)";
 
 /// Parses `nftables [<table>]`.
 pub(super) fn table(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
@@ -19,19 +20,15 @@ pub(super) fn table(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineRes
 /// Parses `vrrp_iptables [<in> [<out>]]`.
 pub(super) fn iptables(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     names(line, 27)?;
-    served_by_nftables(line, "vrrp_iptables");
+    line.warn(line.position(), USES_NFTABLES);
     Ok(())
 }
 
 /// Parses `vrrp_ipsets [<set> ...]`.
-pub(super) fn ipsets(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
+pub(super) fn ipsets(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     names(line, 30)?;
-    served_by_nftables(line, "vrrp_ipsets");
+    if !std::mem::replace(&mut draft.has_ipsets, true) {
+        line.warn(line.position(), USES_NFTABLES);
+    }
     Ok(())
-}
-
-fn served_by_nftables(line: &mut Line<'_, '_>, keyword: &'static str) {
-    let what = "is served by nftables, in a table of its own (`nftables`)".to_owned();
-    let position = line.position();
-    line.context.problems.once(position, "global_defs", keyword, ProblemKind::Remark { keyword, what });
 }

@@ -3,27 +3,24 @@
 mod balancing;
 mod firewall;
 mod metrics;
-mod scheduling;
-mod scripts;
 mod value;
 
 use std::time::Duration;
 
-use vrrpd_model::config::{ControlGroup, JsonVersion};
+use vrrpd_model::config::{ControlGroup, JsonVersion, Scheduling};
 use vrrpd_model::units::Version;
 
 use self::balancing::{lvs_flush_on_stop, lvs_sync_daemon, lvs_timeouts, marks_table};
 use self::metrics::{metrics, metrics_names};
-use self::scheduling::{Bfd, Checkers};
-use self::scripts::remember;
 use self::value::{
-    U32, anything, cpus, delay_after_boot, dump_file, dynamic_interfaces, email_from, extra_interval, fifo,
-    include_check, interface_name, max_auto_priority, mcast_group4, mcast_group6, minimise, nothing,
-    old_extra_interval, path, process_name, rlimit_rttime, rt_priority, rx_bufs_policy, script_user,
-    smtp_server, umask, whole,
+    cpus, default_interface, delay_after_boot, dump_file, dynamic_interfaces, email_from, extra_interval,
+    fifo, include_check, max_auto_priority, mcast_group4, mcast_group6, minimise, nice, path, process_name,
+    remember, rt_priority, rttime, rx_bufs_policy, script_user, smtp_server, umask,
 };
+use super::line::U32;
 use super::table::{Keyword, Table};
 use crate::draft::GlobalDraft;
+use crate::keyword::line::number;
 use crate::problem_kind::ProblemKind;
 
 type Row = Keyword<GlobalDraft>;
@@ -31,7 +28,6 @@ type Row = Keyword<GlobalDraft>;
 /// keepalived's limit for delays in seconds: the most that fits in 32 bits of microseconds.
 const MAX_DELAY_SECS: i64 = 4294;
 
-/// The keywords of the `global_defs` block.
 pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
     "global_defs",
     &[
@@ -45,28 +41,22 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.model.process.worker_name = Some("keepalived_vrrp".to_owned());
             g.model.process.bfd.name = Some("keepalived_bfd".to_owned());
         }),
-        Row::words("process_name", "<name>", |g, l| {
-            g.model.process.name = Some(process_name(l)?);
-            Ok(())
-        }),
-        Row::words("vrrp_process_name", "<name>", |g, l| {
-            g.model.process.worker_name = Some(process_name(l)?);
-            Ok(())
-        }),
-        Row::words("checker_process_name", "<name>", scheduling::name::<Checkers>),
-        Row::words("lvs_process_name", "<name>", scheduling::name::<Checkers>),
-        Row::words("bfd_process_name", "<name>", scheduling::name::<Bfd>),
+        Row::words("process_name", "<name>", |g, l| process_name(&mut g.model.process.name, l)),
+        Row::words("vrrp_process_name", "<name>", |g, l| process_name(&mut g.model.process.worker_name, l)),
+        Row::words("checker_process_name", "<name>", |g, l| process_name(&mut checkers(g).name, l)),
+        Row::words("lvs_process_name", "<name>", |g, l| process_name(&mut checkers(g).name, l)),
+        Row::words("bfd_process_name", "<name>", |g, l| process_name(&mut bfd(g).name, l)),
         Row::words("dynamic_interfaces", "[allow_if_changes]", dynamic_interfaces).bare_is_allowed(),
-        Row::words("default_interface", "<interface>", interface_name).bare_is_error(),
+        Row::words("default_interface", "<interface>", default_interface).bare_is_error(),
         // Instances: defaults that an instance may override.
         Row::words("vrrp_version", "2|3", |g, l| {
-            g.version = if l.number::<u8>(2, 3)? == 2 { Version::V2 } else { Version::V3 };
+            g.vrrp.version = if l.number::<u8>(2, 3)? == 2 { Version::V2 } else { Version::V3 };
             Ok(())
         }),
         Row::words("vrrp_mcast_group4", "<address>", mcast_group4),
         Row::words("vrrp_mcast_group6", "<address>", mcast_group6),
         Row::words("vrrp_down_timer_adverts", "<1-100>", |g, l| {
-            g.down_timer_adverts = l.number(1, 100)?;
+            g.vrrp.down_timer_adverts = l.number(1, 100)?;
             Ok(())
         }),
         Row::words("vrrp_garp_master_delay", "<seconds>", |g, l| {
@@ -108,7 +98,9 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             Ok(())
         }),
         Row::words("vrrp_garp_extra_if", "[all] <seconds>", extra_interval).bare_is_error(),
-        Row::words("vrrp_vmac_garp_intvl", "[all] <seconds>", old_extra_interval).bare_is_error(),
+        Row::words("vrrp_vmac_garp_intvl", "[all] <seconds>", extra_interval)
+            .bare_is_error()
+            .deprecated("write `vrrp_garp_extra_if`"),
         Row::boolean("vrrp_lower_prio_no_advert", |g, yes| g.lower_prio_no_advert = yes),
         Row::boolean("vrrp_higher_prio_send_advert", |g, yes| g.higher_prio_send_advert = yes),
         Row::boolean("vrrp_owner_ignore_adverts", |g, yes| g.owner_ignore_adverts = yes),
@@ -124,37 +116,37 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             Ok(())
         }),
         Row::words("vrrp_delay_after_boot", "<seconds>", delay_after_boot),
-        Row::words("vrrp_priority", "<-20..19>", |g, l| {
-            g.model.process.nice = 0;
-            g.model.process.nice = l.number(-20, 19)?;
-            Ok(())
-        })
-        .bare_is_error(),
+        Row::words("vrrp_priority", "<-20..19>", |g, l| nice(&mut g.model.process.nice, l)).bare_is_error(),
         Row::flag("vrrp_no_swap", |g| g.model.process.no_swap = true),
-        Row::words("vrrp_rt_priority", "<1-99>", |g, l| {
-            g.model.process.rt_priority = Some(rt_priority(l)?);
-            Ok(())
-        })
-        .bare_is_error(),
-        Row::words("vrrp_cpu_affinity", "<cpu> ...", |g, l| {
-            g.model.process.cpus = cpus(l)?;
-            Ok(())
-        })
-        .bare_is_error(),
-        Row::words("vrrp_rlimit_rttime", "<microseconds>", rlimit_rttime),
-        Row::words("vrrp_rlimit_rtime", "<microseconds>", rlimit_rttime),
-        Row::words("checker_priority", "<-20..19>", scheduling::nice::<Checkers>).bare_is_error(),
-        Row::flag("checker_no_swap", scheduling::no_swap::<Checkers>),
-        Row::words("checker_rt_priority", "<1-99>", scheduling::realtime::<Checkers>).bare_is_error(),
-        Row::words("checker_cpu_affinity", "<cpu> ...", scheduling::affinity::<Checkers>).bare_is_error(),
-        Row::words("checker_rlimit_rttime", "<microseconds>", scheduling::rlimit_rttime::<Checkers>),
-        Row::words("checker_rlimit_rtime", "<microseconds>", scheduling::rlimit_rttime::<Checkers>),
-        Row::words("bfd_priority", "<-20..19>", scheduling::nice::<Bfd>).bare_is_error(),
-        Row::flag("bfd_no_swap", scheduling::no_swap::<Bfd>),
-        Row::words("bfd_rt_priority", "<1-99>", scheduling::realtime::<Bfd>).bare_is_error(),
-        Row::words("bfd_cpu_affinity", "<cpu> ...", scheduling::affinity::<Bfd>).bare_is_error(),
-        Row::words("bfd_rlimit_rttime", "<microseconds>", scheduling::rlimit_rttime::<Bfd>),
-        Row::words("bfd_rlimit_rtime", "<microseconds>", scheduling::rlimit_rttime::<Bfd>),
+        Row::words("vrrp_rt_priority", "<1-99>", |g, l| rt_priority(&mut g.model.process.rt_priority, l))
+            .bare_is_error(),
+        Row::words("vrrp_cpu_affinity", "<cpu> ...", |g, l| cpus(&mut g.model.process.cpus, l))
+            .bare_is_error(),
+        Row::words("vrrp_rlimit_rttime", "<microseconds>", |g, l| {
+            rttime(&mut g.model.process.rlimit_rttime, l)
+        }),
+        Row::words("vrrp_rlimit_rtime", "<microseconds>", |g, l| {
+            rttime(&mut g.model.process.rlimit_rttime, l)
+        }),
+        Row::words("checker_priority", "<-20..19>", |g, l| nice(&mut checkers(g).nice, l)).bare_is_error(),
+        Row::flag("checker_no_swap", |g| checkers(g).no_swap = true),
+        Row::words("checker_rt_priority", "<1-99>", |g, l| rt_priority(&mut checkers(g).rt_priority, l))
+            .bare_is_error(),
+        Row::words("checker_cpu_affinity", "<cpu> ...", |g, l| cpus(&mut checkers(g).cpus, l))
+            .bare_is_error(),
+        Row::words("checker_rlimit_rttime", "<microseconds>", |g, l| {
+            rttime(&mut checkers(g).rlimit_rttime, l)
+        }),
+        Row::words("checker_rlimit_rtime", "<microseconds>", |g, l| {
+            rttime(&mut checkers(g).rlimit_rttime, l)
+        }),
+        Row::words("bfd_priority", "<-20..19>", |g, l| nice(&mut bfd(g).nice, l)).bare_is_error(),
+        Row::flag("bfd_no_swap", |g| bfd(g).no_swap = true),
+        Row::words("bfd_rt_priority", "<1-99>", |g, l| rt_priority(&mut bfd(g).rt_priority, l))
+            .bare_is_error(),
+        Row::words("bfd_cpu_affinity", "<cpu> ...", |g, l| cpus(&mut bfd(g).cpus, l)).bare_is_error(),
+        Row::words("bfd_rlimit_rttime", "<microseconds>", |g, l| rttime(&mut bfd(g).rlimit_rttime, l)),
+        Row::words("bfd_rlimit_rtime", "<microseconds>", |g, l| rttime(&mut bfd(g).rlimit_rttime, l)),
         Row::words("max_auto_priority", "[<-1..99>]", max_auto_priority).bare_is_allowed(),
         Row::words("min_auto_priority_delay", "<microseconds>", |g, l| {
             let delay = Duration::from_micros(l.number::<u64>(1, 10_000_000)?);
@@ -169,44 +161,38 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::boolean("use_symlink_paths", |g, yes| g.model.symlink_paths = yes),
         Row::script("startup_script", |g, script| remember(g, "startup_script", script)).bare_is_error(),
         Row::words("startup_script_timeout", "<seconds>", |g, l| {
-            g.startup_timeout = Duration::from_secs(l.number::<u64>(1, 1000)?);
+            g.startup_timeout = Some(Duration::from_secs(l.number::<u64>(1, 1000)?));
             Ok(())
         })
         .bare_is_error(),
         Row::script("shutdown_script", |g, script| remember(g, "shutdown_script", script)).bare_is_error(),
         Row::words("shutdown_script_timeout", "<seconds>", |g, l| {
-            g.shutdown_timeout = Duration::from_secs(l.number::<u64>(1, 1000)?);
+            g.shutdown_timeout = Some(Duration::from_secs(l.number::<u64>(1, 1000)?));
             Ok(())
         })
         .bare_is_error(),
-        Row::words("notify_fifo", "<path> [<user> [<group>]]", |g, l| {
+        Row::unique("notify_fifo", "<path> [<user> [<group>]]", |g, l| {
             g.notify.fifo.path = fifo(l)?;
             Ok(())
-        })
-        .non_repeatable()
-        .bare_is_error(),
+        }),
         Row::script("notify_fifo_script", |g, script| {
             remember(g, "notify_fifo_script", script.clone());
             g.notify.fifo.reader = script;
         })
         .bare_is_error(),
-        Row::words("vrrp_notify_fifo", "<path> [<user> [<group>]]", |g, l| {
+        Row::unique("vrrp_notify_fifo", "<path> [<user> [<group>]]", |g, l| {
             g.notify.vrrp_fifo.path = fifo(l)?;
             Ok(())
-        })
-        .non_repeatable()
-        .bare_is_error(),
+        }),
         Row::script("vrrp_notify_fifo_script", |g, script| {
             remember(g, "vrrp_notify_fifo_script", script.clone());
             g.notify.vrrp_fifo.reader = script;
         })
         .bare_is_error(),
-        Row::words("lvs_notify_fifo", "<path> [<user> [<group>]]", |g, l| {
+        Row::unique("lvs_notify_fifo", "<path> [<user> [<group>]]", |g, l| {
             g.notify.lvs_fifo.path = fifo(l)?;
             Ok(())
-        })
-        .non_repeatable()
-        .bare_is_error(),
+        }),
         Row::script("lvs_notify_fifo_script", |g, script| {
             remember(g, "lvs_notify_fifo_script", script.clone());
             g.notify.lvs_fifo.reader = script;
@@ -250,9 +236,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::flag("lvs_flush", |g| g.model.balancing.flush_at_start = true),
         Row::words("lvs_flush_on_stop", "[VS]", lvs_flush_on_stop).bare_is_allowed(),
         Row::words("lvs_flush_onstop", "[VS]", lvs_flush_on_stop).bare_is_allowed(),
-        Row::words("lvs_sync_daemon", "<interface> [inst <name>] ...", lvs_sync_daemon)
-            .non_repeatable()
-            .bare_is_error(),
+        Row::unique("lvs_sync_daemon", "<interface> [inst <name>] ...", lvs_sync_daemon),
         Row::boolean("rs_init_notifies", |g, yes| g.model.balancing.notify_at_start = yes),
         Row::words("nftables_ipvs", "[<table>]", marks_table).non_repeatable().bare_is_allowed(),
         Row::words("nftables_ipvs_priority", "<number>", |g, l| {
@@ -288,7 +272,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             Ok(())
         }),
         // vrrpd always matches interfaces by index, because names can change.
-        Row::flag("nftables_ifindex", nothing),
+        Row::flag("nftables_ifindex", |_| {}),
         Row::flag("nftables_counters", |g| g.model.firewall.counters = true),
         Row::words("vmac_prefix", "<name>", |g, l| {
             g.vmac_prefix = Some(l.first()?.to_string());
@@ -328,13 +312,10 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         })
         .bare_is_error(),
         // SNMP, D-Bus and dump files.
-        Row::words("snmp_socket", "<socket>", |g, l| {
-            l.at_most(1)?;
-            g.model.snmp.socket = Some(l.first()?.to_string());
+        Row::unique("snmp_socket", "<socket>", |g, l| {
+            g.model.snmp.socket = Some(l.only()?.to_string());
             Ok(())
-        })
-        .non_repeatable()
-        .bare_is_error(),
+        }),
         Row::flag("enable_traps", |g| g.model.snmp.traps = true),
         Row::flag("enable_snmp_vrrp", |g| g.model.snmp.vrrp = true),
         Row::flag("enable_snmp_keepalived", |g| g.model.snmp.vrrp = true),
@@ -401,8 +382,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         })
         .bare_is_allowed(),
         Row::words("reload_time_file", "<path>", |g, l| {
-            path(g, l)?;
-            g.model.reload.time_file = Some(l.first()?.to_string().into());
+            g.model.reload.time_file = Some(path(l)?.into());
             Ok(())
         })
         .bare_is_error(),
@@ -418,21 +398,29 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             Ok(())
         }),
         // keepalived's processes read a temporary copy of the configuration. vrrpd's do not.
-        Row::words("tmp_config_directory", "<directory>", anything).non_repeatable().bare_is_error(),
-        Row::words("iproute_usr_dir", "<directory>", |g, l| {
-            path(g, l)?;
-            l.context.defined.iproute.usr = l.context.defined.directory.join(&**l.first()?);
+        Row::unique("tmp_config_directory", "<directory>", |_, _| Ok(())),
+        Row::words("iproute_usr_dir", "<directory>", |_, l| {
+            l.context.defined.iproute.usr = l.context.defined.directory.join(path(l)?);
             Ok(())
         })
         .bare_is_error(),
-        Row::words("iproute_etc_dir", "<directory>", |g, l| {
-            path(g, l)?;
-            l.context.defined.iproute.etc = l.context.defined.directory.join(&**l.first()?);
+        Row::words("iproute_etc_dir", "<directory>", |_, l| {
+            l.context.defined.iproute.etc = l.context.defined.directory.join(path(l)?);
             Ok(())
         })
         .bare_is_error(),
         Row::words("umask", "<mask>", umask),
         // The preprocessor has already applied the seed, so only validate it here.
-        Row::words("random_seed", "<number>", whole::<0, U32>),
+        Row::words("random_seed", "<number>", |_, l| {
+            l.arguments().first().map_or(Ok(()), |seed| number::<u32>(seed, 0, U32).map(drop))
+        }),
     ],
 );
+
+fn checkers(draft: &mut GlobalDraft) -> &mut Scheduling {
+    &mut draft.model.process.checkers
+}
+
+fn bfd(draft: &mut GlobalDraft) -> &mut Scheduling {
+    &mut draft.model.process.bfd
+}

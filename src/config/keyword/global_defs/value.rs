@@ -2,38 +2,25 @@
 
 use std::net::IpAddr;
 
-use vrrpd_model::config::{Account, DynamicInterfaces, MailServer};
-use vrrpd_model::units::IfName;
+use vrrpd_model::config::{Account, Command, DynamicInterfaces, MailServer};
 
-use crate::draft::{FifoPath, GarpDefaults, GlobalDraft, Located, ReceivePolicy};
-use crate::keyword::line::{Line, LineResult, Rejected, expected, number, plain_address};
+use crate::draft::{FifoPath, GarpDefaults, GlobalDraft, GlobalScript, Located, ReceivePolicy};
+use crate::keyword::line::{
+    Line, LineResult, Rejected, U32, expected, interface_name, number, plain_address,
+};
 use crate::keyword::vmac;
 use crate::problem_kind::ProblemKind;
 use crate::source::Strictness;
 
-/// `u32::MAX` as an `i64`, for range checks.
-pub(super) const U32: i64 = 4_294_967_295;
+/// Parses a non-empty path that is the only argument.
+pub(super) fn path(line: &Line<'_, '_>) -> Result<String, Rejected> {
+    let word = line.only()?;
+    if word.is_empty() { Err(expected(word, "a path")) } else { Ok(word.to_string()) }
+}
 
-pub(super) fn nothing(_: &mut GlobalDraft) {}
-
-pub(super) fn anything(_: &mut GlobalDraft, _: &mut Line<'_, '_>) -> LineResult {
+pub(super) fn dump_file(setting: &mut Option<String>, line: &Line<'_, '_>) -> LineResult {
+    *setting = Some(path(line)?);
     Ok(())
-}
-
-pub(super) fn whole<const LOW: i64, const HIGH: i64>(
-    _: &mut GlobalDraft,
-    line: &mut Line<'_, '_>,
-) -> LineResult {
-    match line.arguments().first() {
-        Some(word) => number::<i64>(word, LOW, HIGH).map(drop),
-        None => Ok(()),
-    }
-}
-
-pub(super) fn path(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
-    line.at_most(1)?;
-    let word = line.first()?;
-    if word.is_empty() { Err(expected(word, "a path")) } else { Ok(()) }
 }
 
 /// Applies `vrrp_min_garp`: settings that still have their defaults are reduced to a single announcement.
@@ -50,21 +37,10 @@ pub(super) fn minimise(garp: &mut GarpDefaults) {
     }
 }
 
-/// Parses the path of a dump file.
-pub(super) fn dump_file(path: &mut Option<String>, line: &mut Line<'_, '_>) -> LineResult {
-    line.at_most(1)?;
-    let word = line.first()?;
-    if word.is_empty() {
-        return Err(expected(word, "a path"));
-    }
-    *path = Some(word.to_string());
-    Ok(())
-}
-
 /// Maximum length in bytes of a process name in the kernel.
 const MAX_PROCESS_NAME_LEN: usize = 15;
 
-pub(super) fn process_name(line: &mut Line<'_, '_>) -> Result<String, Rejected> {
+pub(super) fn process_name(setting: &mut Option<String>, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let mut name = word.to_string();
     if name.len() > MAX_PROCESS_NAME_LEN {
@@ -72,13 +48,12 @@ pub(super) fn process_name(line: &mut Line<'_, '_>) -> Result<String, Rejected> 
         let end = (0..=MAX_PROCESS_NAME_LEN).rev().find(|end| name.is_char_boundary(*end));
         name.truncate(end.unwrap_or(0));
     }
-    Ok(name)
+    *setting = Some(name);
+    Ok(())
 }
 
-pub(super) fn interface_name(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
-    let word = line.first()?;
-    let name = IfName::new(word).ok_or_else(|| expected(word, "an interface name of 1 to 15 characters"))?;
-    line.context.defined.default_interface = Some(name);
+pub(super) fn default_interface(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
+    line.context.defined.default_interface = Some(interface_name(line.first()?)?);
     Ok(())
 }
 
@@ -97,7 +72,7 @@ pub(super) fn dynamic_interfaces(draft: &mut GlobalDraft, line: &mut Line<'_, '_
 pub(super) fn mcast_group4(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     match plain_address(word)? {
-        IpAddr::V4(group) if group.is_multicast() => draft.group4 = group,
+        IpAddr::V4(group) if group.is_multicast() => draft.vrrp.group4 = group,
         _ => return Err(expected(word, "an IPv4 multicast address")),
     }
     Ok(())
@@ -105,17 +80,15 @@ pub(super) fn mcast_group4(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> 
 
 pub(super) fn mcast_group6(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
-    let IpAddr::V6(group) = plain_address(word)? else {
-        return Err(expected(word, "an IPv6 multicast address"));
+    let group = match plain_address(word)? {
+        IpAddr::V6(group) if group.is_multicast() => group,
+        _ => return Err(expected(word, "an IPv6 multicast address")),
     };
-    if !group.is_multicast() {
-        return Err(expected(word, "an IPv6 multicast address"));
-    }
     if group.segments()[0] & 0xf != 2 {
         let what = "is no group of link-local scope".to_owned();
         line.report(word.position, ProblemKind::Doubtful { keyword: "vrrp_mcast_group6", what });
     }
-    draft.group6 = group;
+    draft.vrrp.group6 = group;
     Ok(())
 }
 
@@ -128,24 +101,34 @@ pub(super) fn delay_after_boot(draft: &mut GlobalDraft, line: &mut Line<'_, '_>)
     Ok(())
 }
 
-pub(super) fn rt_priority(line: &mut Line<'_, '_>) -> Result<u8, Rejected> {
+pub(super) fn rt_priority(setting: &mut Option<u8>, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let value = number::<i64>(word, i64::from(i32::MIN), i64::from(i32::MAX))?;
     let limited = value.clamp(1, 99);
     if limited != value {
         line.adjusted(word.position, format!("goes from 1 to 99; {limited} is used instead of {value}"));
     }
-    Ok(u8::try_from(limited).unwrap_or(99))
+    *setting = u8::try_from(limited).ok();
+    Ok(())
 }
 
-pub(super) fn cpus(line: &mut Line<'_, '_>) -> Result<Vec<u32>, Rejected> {
-    line.arguments().iter().map(|word| number::<u32>(word, 0, i64::from(i32::MAX))).collect()
+pub(super) fn cpus(setting: &mut Vec<u32>, line: &Line<'_, '_>) -> LineResult {
+    let cpus = line.arguments().iter().map(|word| number(word, 0, i64::from(i32::MAX)));
+    *setting = cpus.collect::<Result<_, _>>()?;
+    Ok(())
 }
 
-/// Parses `vrrp_rlimit_rttime`. The soft limit is half of it, so 1 is raised to 2.
-pub(super) fn rlimit_rttime(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
-    draft.model.process.rlimit_rttime = None;
-    draft.model.process.rlimit_rttime = Some(line.number::<u32>(1, U32)?.max(2));
+/// Parses a nice value. An invalid one resets the setting to its default instead of keeping an earlier value.
+pub(super) fn nice(setting: &mut i8, line: &mut Line<'_, '_>) -> LineResult {
+    *setting = 0;
+    *setting = line.number(-20, 19)?;
+    Ok(())
+}
+
+/// Parses an `RLIMIT_RTTIME` value. The soft limit is half of the value, so 1 is raised to 2.
+pub(super) fn rttime(setting: &mut Option<u32>, line: &mut Line<'_, '_>) -> LineResult {
+    *setting = None;
+    *setting = Some(line.number::<u32>(1, U32)?.max(2));
     Ok(())
 }
 
@@ -172,10 +155,8 @@ pub(super) fn script_user(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> L
         Err(unknown) => draft.unknown_script_user.replace(Located::new(unknown.problem, position)),
     };
     if let Some(unknown) = overruled {
-        line.adjusted(
-            unknown.position,
-            "names an account that does not exist; a later `script_user` overrides it",
-        );
+        let what = "names an account that does not exist; a later `script_user` overrides it";
+        line.adjusted(unknown.position, what);
     }
     Ok(())
 }
@@ -183,12 +164,6 @@ pub(super) fn script_user(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> L
 pub(super) fn extra_interval(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.garp.extra = vmac::extra(line, 1)?;
     Ok(())
-}
-
-pub(super) fn old_extra_interval(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
-    let what = "write `vrrp_garp_extra_if`";
-    line.report(line.position(), ProblemKind::Deprecated { keyword: "vrrp_vmac_garp_intvl", what });
-    extra_interval(draft, line)
 }
 
 /// Parses `HOST [PORT]`. Like keepalived, it resolves a host name while reading the configuration.
@@ -231,16 +206,16 @@ pub(super) fn fifo(line: &mut Line<'_, '_>) -> Result<Option<Located<FifoPath>>,
     let path = line.first()?;
     let mut words = line.arguments().iter().skip(1).map(|word| word.to_string());
     let account = words.next().map(|user| Account { user, group: words.next() });
-    let known = account
+    let exists = account
         .as_ref()
         .is_none_or(|account| line.context.host.account(&account.user, account.group.as_deref()));
-    if path.is_empty() || !known {
-        let what = if known {
+    if path.is_empty() || !exists {
+        let what = if exists {
             "has no path and is left out"
         } else {
             "names no user or group of this host and is left out"
         };
-        line.report(path.position, ProblemKind::Remark { keyword: line.keyword, what: what.to_owned() });
+        line.warn(path.position, what);
         return Ok(None);
     }
     Ok(Some(Located::new((path.to_string(), account), path.position)))
@@ -264,10 +239,7 @@ pub(super) fn rx_bufs_policy(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -
         };
         draft.receive_buffers.policy = policy.max(draft.receive_buffers.policy);
     }
-    match words {
-        [_, second, ..] => Err(line.surplus(second)),
-        _ => Ok(()),
-    }
+    line.at_most(1)
 }
 
 pub(super) fn include_check(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
@@ -313,6 +285,18 @@ fn mask(line: &Line<'_, '_>) -> Result<u16, Rejected> {
     let text: String = line.arguments().iter().map(|word| &**word).collect();
     let bit = |name| BITS.iter().find(|(known, _)| *known == name).map(|(_, bits)| *bits);
     text.split('|').try_fold(0, |mask, name| Some(mask | bit(name)?)).ok_or_else(bad)
+}
+
+/// Records a global script for validation after the whole configuration has been read.
+pub(super) fn remember(
+    draft: &mut GlobalDraft,
+    keyword: &'static str,
+    command: Option<Box<Located<Command>>>,
+) {
+    let Some(command) = command.map(|command| *command) else { return };
+    let unnamed = command.value.account.is_none() && draft.model.script_user.is_none();
+    let lacks_user = draft.model.script_security && unnamed;
+    draft.scripts.push(GlobalScript { keyword, command, lacks_user });
 }
 
 #[cfg(test)]

@@ -1,46 +1,37 @@
 //! The `BFD_CHECK` block: a health check that follows a BFD session.
 
 use vrrpd_model::config::virtual_server::{BfdCheck, Checker, RealServer};
-use vrrpd_model::text::nearest;
 
 use crate::context::Context;
-use crate::draft::Seen;
-use crate::keyword::line::{Line, LineResult, Rejected};
+use crate::keyword::line::{Line, LineResult};
 use crate::keyword::table::{Keyword, Table};
-use crate::problem_kind::ProblemKind;
+use crate::keyword::track::undefined;
 use crate::tree::Statement;
 
 type Row = Keyword<BfdDraft>;
 
-/// The keywords of the `BFD_CHECK` block.
 pub(super) static BFD_CHECK: Table<BfdDraft> = Table::new(
     "virtual_server/real_server/BFD_CHECK",
-    &[
-        Row::words("name", "<bfd_instance>", name).bare_is_error().non_repeatable(),
-        Row::boolean("alpha", |d, yes| d.alpha = Some(yes)),
-    ],
+    &[Row::unique("name", "<bfd_instance>", name), Row::boolean("alpha", |d, yes| d.alpha = Some(yes))],
 );
 
 /// A `BFD_CHECK` block that is being parsed.
 #[derive(Default)]
 pub(super) struct BfdDraft {
     name: Option<String>,
-    /// The `name` keyword is present. An invalid value has already been reported.
+    /// The `name` keyword is present. If its value is invalid, the error has already been reported.
     given: bool,
     alpha: Option<bool>,
 }
 
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
     let mut draft = BfdDraft::default();
-    BFD_CHECK.apply(statement.children(), &mut draft, &mut Seen::new(), context);
+    BFD_CHECK.parse(statement, &mut draft, context);
     let BfdDraft { name, given, alpha } = draft;
     match name {
         Some(bfd_instance) => server.checkers.push(Checker::Bfd(BfdCheck { bfd_instance, alpha })),
         None if given => {}
-        None => {
-            let what = "has no `name` and is left out".to_owned();
-            context.problems.add(statement.position(), ProblemKind::Adjusted { keyword: "BFD_CHECK", what });
-        }
+        None => context.adjusted(statement.position(), "BFD_CHECK", "has no `name` and is left out"),
     }
 }
 
@@ -53,9 +44,7 @@ fn name(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> LineResult {
     let known = &line.context.defined.bfd_instances;
     if !known.get(&**word).is_some_and(|known| known.for_checkers) {
         let names = known.iter().filter(|(_, known)| known.for_checkers).map(|(name, _)| name.as_str());
-        let suggestion = nearest(word, names).map(str::to_owned);
-        let problem = ProblemKind::Undefined { kind: "bfd_instance", name: word.to_string(), suggestion };
-        return Err(Rejected { position: word.position, problem });
+        return Err(undefined("bfd_instance", word, names));
     }
     draft.name = Some(word.to_string());
     Ok(())

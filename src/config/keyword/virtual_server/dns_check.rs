@@ -1,11 +1,9 @@
 //! The `DNS_CHECK` block.
 
-use vrrpd_model::config::virtual_server::{Checker, Connection, DnsCheck, DnsType, RealServer, Schedule};
+use vrrpd_model::config::virtual_server::{Checker, DnsCheck, DnsType, RealServer};
 
-use super::checker::{Draft, Parts, reachable};
-use super::shared::Rows;
+use super::checker::{Draft, reachable};
 use crate::context::Context;
-use crate::draft::Seen;
 use crate::keyword::line::{Line, LineResult, expected};
 use crate::keyword::table::{Keyword, Table};
 use crate::tree::Statement;
@@ -24,7 +22,6 @@ const TYPES: [(&str, DnsType); 9] = [
     ("DNSKEY", DnsType::Dnskey),
 ];
 
-/// The keywords of the `DNS_CHECK` block.
 pub(super) static DNS_CHECK: Table<Draft<DnsCheck>> = Table::new(
     "virtual_server/real_server/DNS_CHECK",
     &[
@@ -32,19 +29,13 @@ pub(super) static DNS_CHECK: Table<Draft<DnsCheck>> = Table::new(
         Row::words("name", "<name>", name).non_repeatable(),
     ],
 )
-.sharing(&[&Rows::<Draft<DnsCheck>>::CONNECTION, &Rows::<Draft<DnsCheck>>::SCHEDULE]);
-
-impl Parts for DnsCheck {
-    fn parts(&mut self) -> (&mut Schedule, &mut Connection) {
-        (&mut self.schedule, &mut self.connection)
-    }
-}
+.sharing(&[&Draft::CONNECTION, &Draft::SCHEDULE]);
 
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
-    let mut draft = Draft::new(Some(server.address));
-    DNS_CHECK.apply(statement.children(), &mut draft, &mut Seen::new(), context);
-    if reachable(&draft.check.connection, server.address, "DNS_CHECK", statement, context) {
-        server.checkers.push(Checker::Dns(draft.check));
+    let Draft { schedule, connection, check, .. } =
+        Draft::parse(&DNS_CHECK, Some(server.address), statement, context);
+    if reachable(&connection, server.address, "DNS_CHECK", statement, context) {
+        server.checkers.push(Checker::Dns(DnsCheck { schedule, connection, ..check }));
     }
 }
 

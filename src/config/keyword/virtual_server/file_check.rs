@@ -1,18 +1,15 @@
 //! The `FILE_CHECK` block: a health check that takes a weight from a tracked file.
 
 use vrrpd_model::config::virtual_server::{Checker, FileCheck, RealServer};
-use vrrpd_model::text::nearest;
 
 use crate::context::Context;
-use crate::draft::Seen;
-use crate::keyword::line::{Line, LineResult, Rejected, number};
+use crate::keyword::line::{Line, LineResult, number};
 use crate::keyword::table::{Keyword, Table};
-use crate::problem_kind::ProblemKind;
+use crate::keyword::track::undefined;
 use crate::tree::Statement;
 
 type Row = Keyword<FileDraft>;
 
-/// The keywords of the `FILE_CHECK` block.
 pub(super) static FILE_CHECK: Table<FileDraft> = Table::new(
     "virtual_server/real_server/FILE_CHECK",
     &[
@@ -25,7 +22,7 @@ pub(super) static FILE_CHECK: Table<FileDraft> = Table::new(
 #[derive(Default)]
 pub(super) struct FileDraft {
     track_file: Option<String>,
-    /// The `track_file` keyword is present. An invalid value has already been reported.
+    /// The `track_file` keyword is present. If its value is invalid, the error has already been reported.
     given: bool,
     weight: Option<i32>,
     reverse: bool,
@@ -33,15 +30,12 @@ pub(super) struct FileDraft {
 
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
     let mut draft = FileDraft::default();
-    FILE_CHECK.apply(statement.children(), &mut draft, &mut Seen::new(), context);
+    FILE_CHECK.parse(statement, &mut draft, context);
     let FileDraft { track_file, given, weight, reverse } = draft;
     match track_file {
         Some(track_file) => server.checkers.push(Checker::File(FileCheck { track_file, weight, reverse })),
         None if given => {}
-        None => {
-            let what = "has no `track_file` and is left out".to_owned();
-            context.problems.add(statement.position(), ProblemKind::Adjusted { keyword: "FILE_CHECK", what });
-        }
+        None => context.adjusted(statement.position(), "FILE_CHECK", "has no `track_file` and is left out"),
     }
 }
 
@@ -51,9 +45,7 @@ fn track_file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.given = true;
     if !line.context.defined.files.contains_key(&**word) {
         let names = line.context.defined.files.keys().map(String::as_str);
-        let suggestion = nearest(word, names).map(str::to_owned);
-        let problem = ProblemKind::Undefined { kind: "track_file", name: word.to_string(), suggestion };
-        return Err(Rejected { position: word.position, problem });
+        return Err(undefined("track_file", word, names));
     }
     draft.track_file = Some(word.to_string());
     Ok(())

@@ -3,69 +3,47 @@
 use vrrpd_model::config::virtual_server::{Checksum, Forwarding, Tunnel};
 
 use crate::keyword::line::{Line, Rejected, expected, number};
-use crate::text::Word;
 
 /// The syntax of a forwarding method, for the documentation.
 pub(super) const USAGE: &str = "NAT|DR|TUN [type ipip|gue|gre] [port <port>] [nocsum|csum|remcsum]";
 
-/// The tunnel options of a forwarding method.
-#[derive(Default)]
-struct Options<'w> {
-    kind: Option<&'w str>,
-    port: Option<u16>,
-    checksum: Checksum,
-}
-
 /// Parses a forwarding method. The tunnel options are validated even if the method is not `TUN`.
 pub(super) fn forwarding(line: &Line<'_, '_>) -> Result<Forwarding, Rejected> {
-    let word = line.first()?;
-    let options = options(line)?;
-    let tunnel = tunnel(&options).ok_or_else(|| bad_combination(line, word))?;
-    match &**word {
-        "NAT" => Ok(Forwarding::Nat),
-        "DR" => Ok(Forwarding::Direct),
-        "TUN" => Ok(Forwarding::Tunnel(tunnel)),
-        _ => Err(expected(word, "NAT, DR or TUN")),
-    }
+    line.first()?;
+    let methods =
+        [("NAT", Forwarding::Nat), ("DR", Forwarding::Direct), ("TUN", Forwarding::Tunnel(tunnel(line)?))];
+    line.choice(&methods, "NAT, DR or TUN")
 }
 
-fn options<'l>(line: &Line<'l, '_>) -> Result<Options<'l>, Rejected> {
-    let mut options = Options::default();
+fn tunnel(line: &Line<'_, '_>) -> Result<Tunnel, Rejected> {
+    let (mut kind, mut port, mut checksum) = ("ipip", None, Checksum::None);
     let mut words = line.arguments().iter().skip(1);
     while let Some(word) = words.next() {
         match &**word {
             "type" => {
-                let kind = words.next().ok_or_else(|| line.missing("ipip, gue or gre after `type`"))?;
-                if !matches!(&**kind, "ipip" | "gue" | "gre") {
-                    return Err(expected(kind, "ipip, gue or gre"));
+                let value = words.next().ok_or_else(|| line.missing("ipip, gue or gre after `type`"))?;
+                if !matches!(&**value, "ipip" | "gue" | "gre") {
+                    return Err(expected(value, "ipip, gue or gre"));
                 }
-                options.kind = Some(kind);
+                kind = value;
             }
             "port" => {
-                let port = words.next().ok_or_else(|| line.missing("a port after `port`"))?;
-                options.port = Some(number(port, 1, 65_535)?);
+                let value = words.next().ok_or_else(|| line.missing("a port after `port`"))?;
+                port = Some(number(value, 1, 65_535)?);
             }
-            "nocsum" => options.checksum = Checksum::None,
-            "csum" => options.checksum = Checksum::Full,
-            "remcsum" => options.checksum = Checksum::Remote,
+            "nocsum" => checksum = Checksum::None,
+            "csum" => checksum = Checksum::Full,
+            "remcsum" => checksum = Checksum::Remote,
             _ => return Err(line.unknown_option(word)),
         }
     }
-    Ok(options)
-}
-
-/// Builds the tunnel settings. Returns `None` for an invalid combination of options.
-fn tunnel(options: &Options<'_>) -> Option<Tunnel> {
-    let checksum = options.checksum;
-    match (options.kind, options.port, checksum) {
-        (Some("gue"), Some(port), _) => Some(Tunnel::Gue { port, checksum }),
-        (Some("gre"), None, Checksum::None | Checksum::Full) => Some(Tunnel::Gre { checksum }),
-        (None | Some("ipip"), None, Checksum::None) => Some(Tunnel::Ipip),
-        _ => None,
+    match (kind, port, checksum) {
+        ("gue", Some(port), _) => Ok(Tunnel::Gue { port, checksum }),
+        ("gre", None, Checksum::None | Checksum::Full) => Ok(Tunnel::Gre { checksum }),
+        ("ipip", None, Checksum::None) => Ok(Tunnel::Ipip),
+        _ => {
+            let word = line.arguments().get(1).unwrap_or(line.first()?);
+            Err(expected(word, "a port with gue and only there, no checksum with ipip, no remcsum with gre"))
+        }
     }
-}
-
-fn bad_combination(line: &Line<'_, '_>, first: &Word) -> Rejected {
-    let word = line.arguments().get(1).unwrap_or(first);
-    expected(word, "a port with gue and only there, no checksum with ipip, no remcsum with gre")
 }

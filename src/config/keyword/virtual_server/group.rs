@@ -7,10 +7,10 @@ use vrrpd_model::config::VirtualServerGroup;
 use vrrpd_model::config::virtual_server::GroupEntry;
 use vrrpd_model::units::Family;
 
-use super::shared::{U32, port};
+use super::shared::port;
 use crate::context::Context;
 use crate::draft::{Draft, Located};
-use crate::keyword::line::{Line, Rejected, address, expected, number, plain_address};
+use crate::keyword::line::{Line, Rejected, U32, address, expected, number, plain_address};
 use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 use crate::tree::Statement;
@@ -37,7 +37,7 @@ pub(in crate::keyword) fn group(draft: &mut Draft, statement: &Statement, contex
     }
     if let Some(what) = unusable(&entries) {
         let what = format!("`{}` {what} and is left out", &**name);
-        return context.problems.add(name.position, ProblemKind::Adjusted { keyword, what });
+        return context.adjusted(name.position, keyword, what);
     }
     let made = VirtualServerGroup { name: name.to_string(), entries };
     draft.virtual_server_groups.push(Located::new(made, name.position));
@@ -69,13 +69,8 @@ fn entry(line: &Line<'_, '_>) -> Result<GroupEntry, Rejected> {
 }
 
 fn fwmark(line: &Line<'_, '_>, first: &Word) -> Result<GroupEntry, Rejected> {
-    let Some(mark) = line.all().get(1) else {
-        let (keyword, what) = ("fwmark".to_owned(), "a number");
-        return Err(Rejected {
-            position: first.position,
-            problem: ProblemKind::MissingWord { keyword, what, early: false },
-        });
-    };
+    let mark =
+        line.all().get(1).ok_or_else(|| Rejected::missing_word(first.position, "fwmark", "a number"))?;
     let mark = number(mark, 0, U32)?;
     let family = match line.all().get(2).map(|word| (&**word, word)) {
         None => None,

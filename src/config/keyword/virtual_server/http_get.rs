@@ -1,15 +1,13 @@
 //! The `HTTP_GET` and `SSL_GET` blocks.
 
-use vrrpd_model::config::virtual_server::{Checker, Connection, HttpGet, HttpProtocol, RealServer, Schedule};
+use vrrpd_model::config::virtual_server::{Checker, HttpGet, HttpProtocol, RealServer};
 
-use super::checker::{Draft, Parts, reachable};
-use super::shared::{Rows, U32, set_string};
+use super::checker::{Draft, reachable};
+use super::shared::set_string;
 use super::url::{HTTP_URL, SSL_URL, UrlDraft};
 use crate::context::Context;
-use crate::draft::Seen;
-use crate::keyword::line::{Line, LineResult, expected};
+use crate::keyword::line::{Line, LineResult, U32, expected};
 use crate::keyword::table::{Keyword, Table};
-use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
 
 type HttpDraft = Draft<HttpGet>;
@@ -21,21 +19,18 @@ const COMMON: [Row; 5] = [
     Row::boolean("enable_sni", |d, yes| d.check.sni = yes),
     Row::boolean("fast_recovery", |d, yes| d.check.fast_recovery = yes),
     Row::words("nb_get_retry", "<0-4294967295>", |d, l| {
-        let what = "write `retry`";
-        l.report(l.position(), ProblemKind::Deprecated { keyword: "nb_get_retry", what });
-        d.check.schedule.retry = Some(l.number(0, U32)?);
+        d.schedule.retry = Some(l.number(0, U32)?);
         Ok(())
-    }),
+    })
+    .deprecated("write `retry`"),
 ];
 
-/// The keywords of the `HTTP_GET` block.
 pub(super) static HTTP_GET: Table<HttpDraft> = Table::new(
     "virtual_server/real_server/HTTP_GET",
     &[Row::opens("url", "{ ... }", &HTTP_URL, |d, s, c| url(&HTTP_URL, d, s, c))],
 )
-.sharing(&[&COMMON, &Rows::<HttpDraft>::CONNECTION, &Rows::<HttpDraft>::SCHEDULE]);
+.sharing(&[&COMMON, &Draft::CONNECTION, &Draft::SCHEDULE]);
 
-/// The keywords of the `SSL_GET` block.
 pub(super) static SSL_GET: Table<HttpDraft> = Table::new(
     "virtual_server/real_server/SSL_GET",
     &[
@@ -44,13 +39,7 @@ pub(super) static SSL_GET: Table<HttpDraft> = Table::new(
         Row::words("sni_name", "<name>", |d, l| set_string(&mut d.check.sni_name, l)).bare_is_error(),
     ],
 )
-.sharing(&[&COMMON, &Rows::<HttpDraft>::CONNECTION, &Rows::<HttpDraft>::SCHEDULE]);
-
-impl Parts for HttpGet {
-    fn parts(&mut self) -> (&mut Schedule, &mut Connection) {
-        (&mut self.schedule, &mut self.connection)
-    }
-}
+.sharing(&[&COMMON, &Draft::CONNECTION, &Draft::SCHEDULE]);
 
 pub(super) fn http(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
     open(&HTTP_GET, "HTTP_GET", server, statement, context);
@@ -67,15 +56,15 @@ fn open(
     statement: &Statement,
     context: &mut Context<'_>,
 ) {
-    let mut draft = HttpDraft::new(Some(server.address));
-    draft.check.tls = keyword == "SSL_GET";
-    table.apply(statement.children(), &mut draft, &mut Seen::new(), context);
-    if draft.check.urls.is_empty() {
-        let what = "has no url that can be asked for and is left out".to_owned();
-        return context.problems.add(statement.position(), ProblemKind::Adjusted { keyword, what });
+    let Draft { schedule, connection, check, .. } =
+        Draft::parse(table, Some(server.address), statement, context);
+    let tls = keyword == "SSL_GET";
+    if check.urls.is_empty() {
+        let what = "has no url that can be asked for and is left out";
+        return context.adjusted(statement.position(), keyword, what);
     }
-    if reachable(&draft.check.connection, server.address, keyword, statement, context) {
-        server.checkers.push(Checker::Http(draft.check));
+    if reachable(&connection, server.address, keyword, statement, context) {
+        server.checkers.push(Checker::Http(HttpGet { schedule, connection, tls, ..check }));
     }
 }
 
@@ -86,13 +75,10 @@ fn url(
     context: &mut Context<'_>,
 ) {
     let mut url = UrlDraft::default();
-    table.apply(statement.children(), &mut url, &mut Seen::new(), context);
+    table.parse(statement, &mut url, context);
     match url.finish() {
         Some(url) => draft.check.urls.push(url),
-        None => {
-            let what = "has no `path` and is left out".to_owned();
-            context.problems.add(statement.position(), ProblemKind::Adjusted { keyword: "url", what });
-        }
+        None => context.adjusted(statement.position(), "url", "has no `path` and is left out"),
     }
 }
 

@@ -3,7 +3,6 @@
 
 mod bfd_check;
 mod checker;
-mod commands;
 mod dns_check;
 mod file_check;
 mod forwarding;
@@ -53,5 +52,5 @@ pub(super) fn block_of_keyword(word: &str) -> Option<&'static str> {
         (VIRTUAL_SERVER.contains(word), "virtual_server"),
         (real_server::REAL_SERVER.contains(word), "virtual_server/real_server"),
     ];
-    tables.into_iter().find(|(knows, _)| *knows).map(|(_, block)| block)
+    tables.into_iter().find(|(contains, _)| *contains).map(|(_, block)| block)
 }

@@ -5,28 +5,25 @@ use std::net::IpAddr;
 use vrrpd_model::config::virtual_server::{Checkers, Defaults, RealServer};
 use vrrpd_model::units::Family;
 
-use super::bfd_check::{self, BFD_CHECK};
-use super::commands::commands;
+use super::bfd_check::BFD_CHECK;
 use super::dns_check::DNS_CHECK;
-use super::file_check::{self, FILE_CHECK};
+use super::file_check::FILE_CHECK;
 use super::forwarding::{USAGE, forwarding};
-use super::http_get::{self, HTTP_GET, SSL_GET};
-use super::misc_check::{self, MISC_CHECK};
-use super::shared::{HasDefaults, Rows, U32, port};
-use super::smtp_check::{self, SMTP_CHECK};
+use super::http_get::{HTTP_GET, SSL_GET};
+use super::misc_check::MISC_CHECK;
+use super::shared::{HasDefaults, Rows, commands, port};
+use super::smtp_check::SMTP_CHECK;
 use super::tcp_check::{PING_CHECK, TCP_CHECK};
-use super::udp_check::{self, UDP_CHECK};
-use super::{dns_check, tcp_check};
+use super::udp_check::UDP_CHECK;
+use super::{bfd_check, dns_check, file_check, http_get, misc_check, smtp_check, tcp_check, udp_check};
 use crate::context::Context;
 use crate::draft::{Located, Seen, ServerDraft};
-use crate::keyword::line::{Line, Rejected, plain_address};
+use crate::keyword::line::{Line, Rejected, U32, plain_address};
 use crate::keyword::table::{Keyword, Table};
-use crate::problem_kind::ProblemKind;
 use crate::tree::{Statement, Tree};
 
 type Row = Keyword<RealServer>;
 
-/// The keywords of the `real_server` block.
 pub(super) static REAL_SERVER: Table<RealServer> = Table::new(
     "virtual_server/real_server",
     &[
@@ -83,9 +80,7 @@ pub(super) fn open(draft: &mut ServerDraft, statement: &Statement, context: &mut
     server.forwarding = server.forwarding.or(draft.server.forwarding);
     if !draft.accepts(server.forwarding, Family::of(address)) {
         let what = format!("{address} is not of the virtual server's family and is left out");
-        return context
-            .problems
-            .add(statement.position(), ProblemKind::Adjusted { keyword: "real_server", what });
+        return context.adjusted(statement.position(), "real_server", what);
     }
     draft.real_servers.push(Located::new(server, statement.position()));
 }
@@ -94,8 +89,8 @@ pub(super) fn open(draft: &mut ServerDraft, statement: &Statement, context: &mut
 fn read(address: IpAddr, statement: &Statement, context: &mut Context<'_>) -> RealServer {
     // For a link-local address, the validity of the body depends on the address, so bypass the cache.
     let is_local = matches!(address, IpAddr::V6(address) if address.is_unicast_link_local());
-    let alike = statement.block.as_ref().and_then(|block| block.shared_body);
-    let text = alike.map(|alike| alike.text).filter(|_| !is_local);
+    let shared = statement.block.as_ref().and_then(|block| block.shared_body);
+    let text = shared.map(|shared| shared.text).filter(|_| !is_local);
     let known = text.and_then(|text| context.defined.real_servers.get(&text));
     if let Some(known) = known.filter(|known| Family::of(known.address) == Family::of(address)) {
         return RealServer { address, ..known.clone() };
@@ -112,11 +107,11 @@ fn read(address: IpAddr, statement: &Statement, context: &mut Context<'_>) -> Re
         notify_down: None,
         checkers: Checkers::default(),
     };
-    let skipped = alike.filter(|_| statement.children().is_empty());
-    let skipped = skipped.map(|alike| Tree::parse_body(context.lines, alike, &REAL_SERVER));
+    let skipped = shared.filter(|_| statement.children().is_empty());
+    let skipped = skipped.map(|shared| Tree::parse_body(context.lines, shared, &REAL_SERVER));
     let statements = skipped.as_deref().unwrap_or(statement.children());
     let problems = context.problems.count();
-    REAL_SERVER.apply(statements, &mut server, &mut Seen::new(), context);
+    REAL_SERVER.apply(statements, &mut server, &mut Seen::default(), context);
     if let Some(text) = text.filter(|_| context.problems.count() == problems) {
         context.defined.real_servers.insert(text, server.clone());
     }

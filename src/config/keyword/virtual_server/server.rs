@@ -5,29 +5,26 @@ use std::time::Duration;
 use vrrpd_model::config::virtual_server::{Defaults, Forwarding, Protocol, Service, SorryServer};
 use vrrpd_model::units::Family;
 
-use super::commands::commands;
 use super::forwarding::{USAGE, forwarding};
-use super::real_server::{self, REAL_SERVER};
-use super::shared::{HasDefaults, Rows, U32, port};
+use super::real_server;
+use super::real_server::REAL_SERVER;
+use super::shared::{HasDefaults, Rows, commands, port};
 use crate::context::Context;
-use crate::draft::{Draft, Located, Seen, ServerDraft};
-use crate::keyword::line::{Line, LineResult, Rejected, expected, number, plain_address};
+use crate::draft::{Draft, Located, ServerDraft};
+use crate::keyword::line::{Line, LineResult, Rejected, U32, expected, number, plain_address};
 use crate::keyword::table::{Keyword, Table};
-use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 use crate::tree::Statement;
 
 type Row = Keyword<ServerDraft>;
 
-/// The schedulers of IPVS.
+/// The names of the IPVS schedulers that `lb_algo` accepts.
 const SCHEDULERS: [&str; 14] =
     ["rr", "wrr", "lc", "wlc", "lblc", "sh", "mh", "dh", "fo", "ovf", "lblcr", "sed", "nq", "twos"];
-/// Default persistence timeout.
 const PERSISTENCE: Duration = Duration::from_secs(360);
 /// Longest name of a persistence engine in bytes.
 const MAX_ENGINE_LEN: usize = 16;
 
-/// The keywords of the `virtual_server` block.
 pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
     "virtual_server",
     &[
@@ -37,12 +34,10 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
         Row::words("lb_algo", "<scheduler>", scheduler),
         Row::words("lvs_sched", "<scheduler>", scheduler),
         Row::words("hashed", "", |d, l| hash_option(d, l, "sh", usize::MAX)).bare_is_allowed(),
-        Row::words("ops", "", |d, l| {
+        Row::flag_at("ops", |d, at| {
             d.server.one_packet = true;
-            d.remember(l.keyword, l.position());
-            Ok(())
-        })
-        .bare_is_allowed(),
+            d.remember("ops", at);
+        }),
         Row::flag("flag-1", |d| d.server.scheduler_flags[0] = true),
         Row::flag("flag-2", |d| d.server.scheduler_flags[1] = true),
         Row::flag("flag-3", |d| d.server.scheduler_flags[2] = true),
@@ -65,12 +60,10 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
         Row::flag("alpha", |d| d.server.defaults.alpha = Some(true)),
         Row::flag("omega", |d| d.server.omega = true),
         Row::flag("inhibit_on_failure", |d| d.server.defaults.inhibit = Some(true)),
-        Row::words("ha_suspend", "", |d, l| {
+        Row::flag_at("ha_suspend", |d, at| {
             d.server.ha_suspend = true;
-            d.remember(l.keyword, l.position());
-            Ok(())
-        })
-        .bare_is_allowed(),
+            d.remember("ha_suspend", at);
+        }),
         Row::words("weight", "<1-2147483647>", |d, l| {
             d.server.weight = l.number(1, i64::from(i32::MAX))?;
             Ok(())
@@ -100,9 +93,7 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
         Row::words("sorry_server_lvs_method", USAGE, |d, l| {
             sorry(d, l)?;
             if l.arguments().is_empty() {
-                let (keyword, what) = (l.keyword.to_owned(), "a method");
-                let problem = ProblemKind::MissingWord { keyword, what, early: false };
-                return Err(Rejected { position: l.position(), problem });
+                return Err(Rejected::missing_word(l.position(), l.keyword, "a method"));
             }
             let method = forwarding(l)?;
             sorry(d, l)?.forwarding = Some(method);
@@ -137,12 +128,10 @@ pub(in crate::keyword) fn open(draft: &mut Draft, statement: &Statement, context
     block.commands = commands(statements);
     let real_servers = statements.iter().filter(|statement| statement.keyword() == "real_server");
     block.real_servers.reserve_exact(real_servers.count());
-    VIRTUAL_SERVER.apply(statements, &mut block, &mut Seen::new(), context);
+    VIRTUAL_SERVER.parse(statement, &mut block, context);
     if block.real_servers.is_empty() {
-        let what = "has no real server and is left out".to_owned();
-        return context
-            .problems
-            .add(statement.position(), ProblemKind::Adjusted { keyword: "virtual_server", what });
+        let what = "has no real server and is left out";
+        return context.adjusted(statement.position(), "virtual_server", what);
     }
     let wrong_family = block.sorry.as_ref().is_some_and(|sorry| {
         let tunnel = matches!(sorry.value.forwarding, Some(Forwarding::Tunnel(_)));
@@ -150,8 +139,8 @@ pub(in crate::keyword) fn open(draft: &mut Draft, statement: &Statement, context
         !tunnel && block.server.family.is_some_and(|own| own != family)
     });
     if let Some(sorry) = block.sorry.take_if(|_| wrong_family) {
-        let what = "is not of the virtual server's family and is left out".to_owned();
-        context.problems.add(sorry.position, ProblemKind::Adjusted { keyword: "sorry_server", what });
+        let what = "is not of the virtual server's family and is left out";
+        context.adjusted(sorry.position, "sorry_server", what);
     }
     draft.virtual_servers.push(block);
 }
@@ -160,11 +149,8 @@ fn service(line: &Line<'_, '_>) -> Result<Service, Rejected> {
     let first = line.first()?;
     let second = line.arguments().get(1);
     // keepalived crashes if the second argument is missing.
-    let needed = |what| {
-        let problem =
-            ProblemKind::MissingWord { keyword: format!("virtual_server {}", &**first), what, early: false };
-        second.ok_or(Rejected { position: first.position, problem })
-    };
+    let keyword = || format!("virtual_server {}", &**first);
+    let needed = |what| second.ok_or_else(|| Rejected::missing_word(first.position, &keyword(), what));
     match &**first {
         "fwmark" => Ok(Service::Fwmark(number(needed("a number")?, 0, U32)?)),
         "group" => Ok(Service::Group(needed("a name")?.to_string())),
@@ -174,11 +160,7 @@ fn service(line: &Line<'_, '_>) -> Result<Service, Rejected> {
 
 fn ip_family(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
-    let family = match &**word {
-        "inet" => Family::V4,
-        "inet6" => Family::V6,
-        _ => return Err(expected(word, "inet or inet6")),
-    };
+    let family = line.choice(&[("inet", Family::V4), ("inet6", Family::V6)], "inet or inet6")?;
     if *draft.server.family.get_or_insert(family) != family {
         line.adjusted(word.position, "is not the family of the virtual server and is left out");
     }
@@ -277,10 +259,6 @@ fn sorry_server(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult 
 }
 
 fn sorry<'d>(draft: &'d mut ServerDraft, line: &Line<'_, '_>) -> Result<&'d mut SorryServer, Rejected> {
-    let what = "needs `sorry_server` before it and is left out".to_owned();
-    let rejected = Rejected {
-        position: line.position(),
-        problem: ProblemKind::Adjusted { keyword: line.keyword, what },
-    };
+    let rejected = line.ignored(line.position(), "needs `sorry_server` before it and is left out");
     draft.sorry.as_mut().map(|sorry| &mut sorry.value).ok_or(rejected)
 }

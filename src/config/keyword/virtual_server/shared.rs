@@ -1,23 +1,25 @@
-//! Value parsers and keyword rows that several virtual server blocks share.
+//! Value parsers and keyword rows that several virtual server blocks share, and the source positions of their
+//! scripts.
 
 use std::marker::PhantomData;
 use std::time::Duration;
 
 use vrrpd_model::config::virtual_server::Defaults;
 
-use crate::keyword::line::{Line, LineResult, Rejected, number};
+use crate::draft::{Commands, Located};
+use crate::keyword::line::{Line, LineResult, Rejected, U32, number};
+use crate::keyword::script::{Lexed, command};
 use crate::keyword::table::Keyword;
 use crate::text::Word;
+use crate::tree::Statement;
 
-/// `u32::MAX` as an `i64`, for range checks.
-pub(super) const U32: i64 = 4_294_967_295;
 /// Maximum delay in microseconds, about 30,000 years.
 const MAX_MICROS: i64 = 999_999_999_999_000_000;
 
-/// A list of keywords that several blocks share, each with settings of type `D`.
+/// Namespace for the keyword rows that several block types share. `D` is the block's settings type.
 pub(super) struct Rows<D>(PhantomData<D>);
 
-/// A partly parsed block whose settings are inherited by its nested blocks.
+/// A `virtual_server` or `real_server` block that is being parsed, whose settings its nested blocks inherit.
 pub(super) trait HasDefaults {
     fn defaults(&mut self) -> &mut Defaults;
 }
@@ -87,4 +89,27 @@ pub(super) fn set_string(name: &mut Option<String>, line: &mut Line<'_, '_>) -> 
         line.adjusted(line.position(), "is given again; the last one counts");
     }
     Ok(())
+}
+
+/// The virtual server keywords whose argument is a script to run.
+const SCRIPT_KEYWORDS: [&str; 5] = ["quorum_up", "quorum_down", "notify_up", "notify_down", "misc_path"];
+
+/// Returns the arguments and source position of each script in these statements and their nested blocks.
+pub(super) fn commands(statements: &[Statement]) -> Commands {
+    let mut found = Vec::new();
+    collect(statements, &mut found);
+    Commands(found)
+}
+
+fn collect(statements: &[Statement], found: &mut Vec<Located<Vec<String>>>) {
+    for statement in statements {
+        if SCRIPT_KEYWORDS.contains(&statement.keyword())
+            && let Lexed::Words(Some(made)) = command(&statement.rest)
+        {
+            found.push(Located::new(made.argv, statement.rest.position));
+        }
+        if let Some(block) = &statement.block {
+            collect(&block.statements, found);
+        }
+    }
 }

@@ -1,42 +1,40 @@
 //! The `SMTP_CHECK` block and its deprecated `host` blocks.
 
-use vrrpd_model::config::virtual_server::{Checker, Connection, RealServer, Schedule, SmtpCheck};
+use vrrpd_model::config::virtual_server::{Checker, RealServer, SmtpCheck};
 
-use super::checker::{Draft, Parts, reachable};
-use super::shared::{Rows, set_string};
+use super::checker::{Draft, reachable};
+use super::shared::set_string;
 use crate::context::Context;
-use crate::draft::Seen;
 use crate::keyword::table::{Keyword, Table};
-use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
 
-type Row = Keyword<Draft<SmtpCheck>>;
+type Row = Keyword<Draft<SmtpDraft>>;
 
-/// The keywords of the `SMTP_CHECK` block.
-pub(super) static SMTP_CHECK: Table<Draft<SmtpCheck>> = Table::new(
+pub(super) static SMTP_CHECK: Table<Draft<SmtpDraft>> = Table::new(
     "virtual_server/real_server/SMTP_CHECK",
     &[
         Row::words("helo_name", "<name>", |d, l| set_string(&mut d.check.helo_name, l)).bare_is_error(),
         Row::opens("host", "{ ... }", &HOST, host),
     ],
 )
-.sharing(&[&Rows::<Draft<SmtpCheck>>::CONNECTION, &Rows::<Draft<SmtpCheck>>::SCHEDULE]);
+.sharing(&[&Draft::CONNECTION, &Draft::SCHEDULE]);
 
 /// The keywords of the `host` block in `SMTP_CHECK`.
-pub(super) static HOST: Table<Draft<SmtpCheck>> =
-    Table::new("virtual_server/real_server/SMTP_CHECK/host", &[])
-        .sharing(&[&Rows::<Draft<SmtpCheck>>::CONNECTION, &Rows::<Draft<SmtpCheck>>::SCHEDULE]);
+pub(super) static HOST: Table<Draft<()>> = Table::new("virtual_server/real_server/SMTP_CHECK/host", &[])
+    .sharing(&[&Draft::CONNECTION, &Draft::SCHEDULE]);
 
-impl Parts for SmtpCheck {
-    fn parts(&mut self) -> (&mut Schedule, &mut Connection) {
-        (&mut self.schedule, &mut self.connection)
-    }
+/// The settings that are specific to an `SMTP_CHECK` block that is being parsed.
+#[derive(Default)]
+pub(super) struct SmtpDraft {
+    helo_name: Option<String>,
+    /// The `host` blocks. Each becomes a separate health check.
+    hosts: Vec<SmtpCheck>,
 }
 
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
-    let mut draft = Draft::<SmtpCheck>::new(None);
-    SMTP_CHECK.apply(statement.children(), &mut draft, &mut Seen::new(), context);
-    let checks = if draft.hosts.is_empty() { vec![draft.check] } else { draft.hosts };
+    let Draft { schedule, connection, check, .. } = Draft::parse(&SMTP_CHECK, None, statement, context);
+    let SmtpDraft { helo_name, hosts } = check;
+    let checks = if hosts.is_empty() { vec![SmtpCheck { schedule, connection, helo_name }] } else { hosts };
     for check in checks {
         if reachable(&check.connection, server.address, "SMTP_CHECK", statement, context) {
             server.checkers.push(Checker::Smtp(check));
@@ -45,10 +43,11 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
 }
 
 /// Parses a `host` block, which inherits the settings that precede it.
-fn host(draft: &mut Draft<SmtpCheck>, statement: &Statement, context: &mut Context<'_>) {
-    let what = "is deprecated: write one `SMTP_CHECK` for each host".to_owned();
-    context.problems.add(statement.position(), ProblemKind::Remark { keyword: "host", what });
-    let mut host = Draft { server: None, check: draft.check.clone(), hosts: Vec::new() };
-    HOST.apply(statement.children(), &mut host, &mut Seen::new(), context);
-    draft.hosts.push(host.check);
+fn host(draft: &mut Draft<SmtpDraft>, statement: &Statement, context: &mut Context<'_>) {
+    context.warn(statement.position(), "host", "is deprecated: write one `SMTP_CHECK` for each host");
+    let (schedule, connection) = (draft.schedule.clone(), draft.connection.clone());
+    let mut host = Draft { server: None, schedule, connection, check: () };
+    HOST.parse(statement, &mut host, context);
+    let helo_name = draft.check.helo_name.clone();
+    draft.check.hosts.push(SmtpCheck { schedule: host.schedule, connection: host.connection, helo_name });
 }

@@ -1,19 +1,15 @@
 //! The `UDP_CHECK` block.
 
-use vrrpd_model::config::virtual_server::{Checker, Connection, RealServer, Schedule, UdpCheck};
+use vrrpd_model::config::virtual_server::{Checker, RealServer, UdpCheck};
 
-use super::checker::{Draft, Parts, reachable};
-use super::shared::Rows;
+use super::checker::{Draft, reachable};
 use crate::context::Context;
-use crate::draft::Seen;
 use crate::keyword::line::{Line, LineResult, expected};
 use crate::keyword::table::{Keyword, Table};
-use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
 
 type Row = Keyword<Draft<UdpCheck>>;
 
-/// The keywords of the `UDP_CHECK` block.
 pub(super) static UDP_CHECK: Table<Draft<UdpCheck>> = Table::new(
     "virtual_server/real_server/UDP_CHECK",
     &[
@@ -29,25 +25,18 @@ pub(super) static UDP_CHECK: Table<Draft<UdpCheck>> = Table::new(
         }),
     ],
 )
-.sharing(&[&Rows::<Draft<UdpCheck>>::CONNECTION, &Rows::<Draft<UdpCheck>>::SCHEDULE]);
-
-impl Parts for UdpCheck {
-    fn parts(&mut self) -> (&mut Schedule, &mut Connection) {
-        (&mut self.schedule, &mut self.connection)
-    }
-}
+.sharing(&[&Draft::CONNECTION, &Draft::SCHEDULE]);
 
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
-    let mut draft = Draft::new(Some(server.address));
-    UDP_CHECK.apply(statement.children(), &mut draft, &mut Seen::new(), context);
-    let check: UdpCheck = draft.check;
+    let Draft { schedule, connection, check, .. } =
+        Draft::parse(&UDP_CHECK, Some(server.address), statement, context);
     if check.min_reply > check.max_reply {
         let (least, most) = (check.min_reply, check.max_reply);
         let what = format!("always fails: a reply has at least {least} and at most {most} bytes");
-        context.problems.add(statement.position(), ProblemKind::Adjusted { keyword: "UDP_CHECK", what });
+        context.adjusted(statement.position(), "UDP_CHECK", what);
     }
-    if reachable(&check.connection, server.address, "UDP_CHECK", statement, context) {
-        server.checkers.push(Checker::Udp(check));
+    if reachable(&connection, server.address, "UDP_CHECK", statement, context) {
+        server.checkers.push(Checker::Udp(UdpCheck { schedule, connection, ..check }));
     }
 }
 

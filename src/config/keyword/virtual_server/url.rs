@@ -6,7 +6,6 @@ use super::shared::set_string;
 use crate::keyword::line::{Line, LineResult, Rejected, expected, number};
 use crate::keyword::script::{Lexed, words};
 use crate::keyword::table::{Keyword, Table};
-use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 
 type Row = Keyword<UrlDraft>;
@@ -118,8 +117,7 @@ fn numbers<const COUNT: usize>(line: &mut Line<'_, '_>) -> Option<[u32; COUNT]> 
     let found: Vec<u32> = given.filter_map(|word| number(word, 0, i64::from(u32::MAX)).ok()).collect();
     let found = found.try_into().ok();
     if found.is_none() {
-        let what = "needs numbers; the line is left out".to_owned();
-        line.report(line.position(), ProblemKind::Remark { keyword: line.keyword, what });
+        line.warn(line.position(), "needs numbers; the line is left out");
     }
     found
 }

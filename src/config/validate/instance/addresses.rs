@@ -8,7 +8,6 @@ use super::basics::Basics;
 use super::packets::{mtu, overhead};
 use crate::context::Context;
 use crate::draft::InstanceDraft;
-use crate::problem_kind::ProblemKind;
 
 /// Checks that IPv6 multicast adverts start with a link-local address, and moves VIPs that do not fit in
 /// an advert to the excluded list.
@@ -24,16 +23,12 @@ pub(super) fn fit_into_advert(
     if let (Some((IpAddr::V6(address), position)), true) = (first, multicast)
         && !address.is_unicast_link_local()
     {
-        let what = "should begin with a link-local address (RFC 9568 section 5.2.9)".to_owned();
-        let keyword = "virtual_ipaddress";
-        context.problems.add(
-            position,
-            if basics.strict {
-                ProblemKind::Adjusted { keyword, what }
-            } else {
-                ProblemKind::Remark { keyword, what }
-            },
-        );
+        let what = "should begin with a link-local address (RFC 9568 section 5.2.9)";
+        if basics.strict {
+            context.adjusted(position, "virtual_ipaddress", what);
+        } else {
+            context.warn(position, "virtual_ipaddress", what);
+        }
     }
     let max = max_addresses(basics, authentication, mtu(draft, context));
     if draft.addresses.len() > max {

@@ -11,8 +11,8 @@ use crate::draft::{GarpDefaults, GarpDraft};
 /// advert.
 pub(super) fn schedule(draft: GarpDraft, global: &GarpDefaults, strict: bool) -> AnnounceSchedule {
     let seconds = |value: u32| Duration::from_secs(u64::from(value));
-    let lower_repeat = if strict { 0 } else { global.lower_prio_repeat.unwrap_or(global.repeat) };
-    let lower_delay = if strict { 0 } else { global.lower_prio_delay.unwrap_or(global.delay) };
+    let lower_repeat = global.lower_prio_repeat.unwrap_or(global.repeat);
+    let lower_delay = global.lower_prio_delay.unwrap_or(global.delay);
     AnnounceSchedule {
         repeat: NonZeroU32::new(draft.repeat.unwrap_or(global.repeat)).unwrap_or(NonZeroU32::MIN),
         delay: seconds(draft.delay.unwrap_or(global.delay)),

@@ -8,7 +8,6 @@ use vrrpd_model::units::{AdvertInterval, Family, Version};
 use super::basics::Basics;
 use crate::context::Context;
 use crate::draft::{AuthType, HmacDraft, InstanceDraft};
-use crate::problem_kind::ProblemKind;
 
 /// Returns the instance's authentication, or `None` if its `auth_hmac` is unusable. `auth_hmac` replaces
 /// `authentication`.
@@ -32,8 +31,8 @@ pub(super) fn resolve(
 fn resolve_legacy(draft: &InstanceDraft, basics: Basics, context: &mut Context<'_>) -> Authentication {
     let Some((kind, position)) = draft.auth_type.as_ref().map(|kind| (kind.value, kind.position)) else {
         if let Some(password) = &draft.auth_pass {
-            let what = "has no effect without a valid `auth_type`: adverts are not authenticated".to_owned();
-            context.problems.add(password.position, ProblemKind::Remark { keyword: "auth_pass", what });
+            let what = "has no effect without a valid `auth_type`: adverts are not authenticated";
+            context.warn(password.position, "auth_pass", what);
         }
         return Authentication::None;
     };

@@ -26,7 +26,7 @@ impl Basics {
         let mut version = match (given, family) {
             (Some((version, _)), _) => version,
             (None, Family::V6) => Version::V3,
-            (None, Family::V4) => global.version,
+            (None, Family::V4) => global.vrrp.version,
         };
         if let (Some((Version::V2, position)), Family::V6, true) = (given, family, strict) {
             context.adjusted(position, "version", "2 has no IPv6 in strict mode; 3 is used");

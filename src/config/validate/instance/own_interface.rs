@@ -127,8 +127,8 @@ fn has_ipv6_vip(draft: &InstanceDraft, here: impl Fn(&VirtualAddress) -> bool) -
     all.map(|placed| &placed.value).any(|address| address.prefix.family() == Family::V6 && here(address))
 }
 
-/// Returns the extra VMACs for VIPs with `use_vmac`: one per parent interface and family that the instance's
-/// own VMAC does not cover.
+/// Returns the additional VMAC interfaces for VIPs that have `use_vmac`. There is one per parent interface
+/// and address family, unless the instance's own VMAC already covers that pair.
 fn address_interfaces(
     draft: &InstanceDraft,
     own: Option<&OwnInterface>,

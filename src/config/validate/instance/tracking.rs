@@ -53,11 +53,8 @@ fn check_interfaces(draft: &mut InstanceDraft, why: Option<&'static str>, contex
                 continue;
             }
             Some(OWNER) => {
-                context.adjusted(
-                    tracked.position,
-                    "track_interface",
-                    format!("{OWNER}; the line is left out"),
-                );
+                let what = format!("{OWNER}; the line is left out");
+                context.adjusted(tracked.position, "track_interface", what);
                 continue;
             }
             Some(why) => context.adjusted(tracked.position, "track_interface", why),

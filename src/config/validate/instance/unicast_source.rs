@@ -8,18 +8,16 @@ use vrrpd_model::units::Family;
 
 use crate::context::Context;
 use crate::draft::InstanceDraft;
-use crate::problem_kind::ProblemKind;
-use crate::text::Position;
 
 /// Warns about a source address that peers may not accept or reach. The peers' own configurations cannot
 /// be checked here.
 pub(super) fn check(draft: &InstanceDraft, family: Family, transport: &Transport, context: &mut Context<'_>) {
     let Transport::Unicast(unicast) = transport else { return };
-    let known = context.host.own_addresses();
+    let own_addresses = context.host.own_addresses();
     match draft.source.as_ref().map(|source| (source.value, source.position)) {
-        Some((source, position)) if known.is_some_and(|known| !known.contains(source)) => {
+        Some((source, position)) if own_addresses.is_some_and(|own| !own.contains(source)) => {
             let what = format!("{source} is no address of this host: answers to it go to another one");
-            warn(position, what, context);
+            context.warn(position, "unicast_src_ip", what);
         }
         Some(_) => {}
         None => check_default_source(draft, family, unicast, context),
@@ -38,26 +36,22 @@ fn check_default_source(
     if family == Family::V6 && unicast.peers.iter().any(|peer| is_global(peer.address)) {
         let what = "is not given: adverts leave from the link-local address, which no router passes on, and which \
                     a peer with `check_unicast_src` or a keepalived does not take for this host";
-        return warn(position, what.to_owned(), context);
+        return context.warn(position, "unicast_src_ip", what);
     }
-    let (Some(known), Some(interface)) = (context.host.own_addresses(), &draft.interface) else {
+    let (Some(own_addresses), Some(interface)) = (context.host.own_addresses(), &draft.interface) else {
         return;
     };
     let is_virtual = |address: IpAddr| {
         let all = draft.addresses.iter().chain(&draft.excluded);
         all.into_iter().any(|one| one.value.prefix.address() == address)
     };
-    let count = known.on(&interface.value, family).filter(|own| !is_virtual(*own)).count();
+    let count = own_addresses.on(&interface.value, family).filter(|own| !is_virtual(*own)).count();
     if unicast.check_source && count > 1 {
         let what = format!(
             "is not given, and `{}` has {count} addresses: peers with `check_unicast_src` hear this host only if they \
              name the first one",
             interface.value
         );
-        warn(position, what, context);
+        context.warn(position, "unicast_src_ip", what);
     }
-}
-
-fn warn(position: Position, what: String, context: &mut Context<'_>) {
-    context.problems.add(position, ProblemKind::Remark { keyword: "unicast_src_ip", what });
 }

@@ -13,7 +13,7 @@ use super::basics::Basics;
 use super::interval::{centiseconds, whole_seconds};
 use super::{addresses, announce, authentication, own_interface, packets, tracking, unicast_source};
 use crate::context::Context;
-use crate::draft::{GlobalDraft, InstanceDraft};
+use crate::draft::{GlobalDraft, InstanceDraft, Located};
 use crate::problem_kind::ProblemKind;
 use crate::validate::notification;
 
@@ -119,22 +119,18 @@ impl InstanceValidator<'_, '_> {
     }
 
     fn transport(&mut self, family: Family) -> Transport {
-        if let Some(ttl) = self.draft.unicast_ttl.as_ref().filter(|_| self.draft.peers.is_empty()) {
-            let position = ttl.position;
-            self.context.adjusted(position, "unicast_ttl", "is left out without `unicast_peer`");
-            self.draft.unicast_ttl = None;
+        if let Some(ttl) = self.draft.unicast_ttl.take_if(|_| self.draft.peers.is_empty()) {
+            self.context.adjusted(ttl.position, "unicast_ttl", "is left out without `unicast_peer`");
         }
-        let alone = self.draft.peers.is_empty() && self.draft.unicast_fault_no_peer;
-        if !self.draft.peers.is_empty() || alone {
+        let has_no_peer = self.draft.peers.is_empty() && self.draft.unicast_fault_no_peer;
+        if !self.draft.peers.is_empty() || has_no_peer {
             if let Some(group) = self.draft.mcast_dst_ip.take() {
                 self.context.adjusted(group.position, "mcast_dst_ip", "is left out beside `unicast_peer`");
             }
-            if alone {
+            if has_no_peer {
                 let position = self.draft.unicast.unwrap_or(self.draft.name.position);
-                let what = "holds this instance in FAULT: it has no peers".to_owned();
-                self.context
-                    .problems
-                    .add(position, ProblemKind::Remark { keyword: "unicast_fault_no_peer", what });
+                let what = "holds this instance in FAULT: it has no peers";
+                self.context.warn(position, "unicast_fault_no_peer", what);
             }
             return Transport::Unicast(UnicastPeers {
                 peers: std::mem::take(&mut self.draft.peers),
@@ -148,8 +144,8 @@ impl InstanceValidator<'_, '_> {
             self.context.problems.add(position, ProblemKind::Deprecated { keyword: "unicast", what });
         }
         let default = match family {
-            Family::V4 => IpAddr::V4(self.global.group4),
-            Family::V6 => IpAddr::V6(self.global.group6),
+            Family::V4 => IpAddr::V4(self.global.vrrp.group4),
+            Family::V6 => IpAddr::V6(self.global.vrrp.group6),
         };
         Transport::Multicast { group: self.draft.mcast_dst_ip.as_ref().map_or(default, |group| group.value) }
     }
@@ -183,12 +179,10 @@ impl InstanceValidator<'_, '_> {
     fn preemption(&mut self) -> Preemption {
         let basics = self.basics;
         let mut never = self.draft.nopreempt;
-        if let Some(position) = never.filter(|_| basics.priority.is_owner()) {
+        if let Some(position) = never.take_if(|_| basics.priority.is_owner()) {
             self.context.adjusted(position, "nopreempt", "is left out: the instance has priority 255");
-            never = None;
-        } else if let Some(position) = never.filter(|_| basics.state == InitialState::Master) {
+        } else if let Some(position) = never.take_if(|_| basics.state == InitialState::Master) {
             self.context.adjusted(position, "nopreempt", "is left out: the instance has `state MASTER`");
-            never = None;
         }
         let delay = self.draft.preempt_delay.as_ref().map(|delay| (delay.value, delay.position));
         let Some((delay, position)) = delay.filter(|(delay, _)| !delay.is_zero()) else {
@@ -206,7 +200,7 @@ impl InstanceValidator<'_, '_> {
 
     fn down_timer_adverts(&mut self) -> u8 {
         const STANDARD: u8 = 3;
-        let adverts = self.draft.down_timer_adverts.unwrap_or(self.global.down_timer_adverts);
+        let adverts = self.draft.down_timer_adverts.unwrap_or(self.global.vrrp.down_timer_adverts);
         if self.basics.strict && adverts != STANDARD {
             self.context.adjusted(self.draft.name.position, "down_timer_adverts", "is 3 in strict mode");
             return STANDARD;
@@ -243,29 +237,23 @@ impl InstanceValidator<'_, '_> {
     fn accept(&mut self) -> bool {
         let basics = self.basics;
         let owner = basics.priority.is_owner();
-        let asked = self.draft.accept.as_ref().map(|accept| (accept.position, accept.value));
+        let configured = self.draft.accept.as_ref().map(|accept| (accept.position, accept.value));
         if let Some((position, true)) =
-            asked.filter(|_| self.basics.strict && basics.version == Version::V2 && !owner)
+            configured.filter(|_| self.basics.strict && basics.version == Version::V2 && !owner)
         {
-            self.context.adjusted(
-                position,
-                "accept",
-                "is taken back in strict mode, which keeps to RFC 3768",
-            );
+            let what = "is taken back in strict mode, which keeps to RFC 3768";
+            self.context.adjusted(position, "accept", what);
             return false;
         }
-        asked.map_or(!self.basics.strict || owner, |(_, accepts)| accepts)
+        configured.map_or(!self.basics.strict || owner, |(_, accepts)| accepts)
     }
 
     fn owner_ignore_adverts(&mut self, priority: Priority) -> bool {
         let given = self.draft.owner_ignore_adverts.as_ref().map(|given| (given.value, given.position));
         match (given, priority.is_owner()) {
             (Some((true, position)), false) => {
-                self.context.adjusted(
-                    position,
-                    "owner_ignore_adverts",
-                    "is for priority 255 only and left out",
-                );
+                let what = "is for priority 255 only and left out";
+                self.context.adjusted(position, "owner_ignore_adverts", what);
                 false
             }
             (Some((false, position)), true) => {
@@ -298,21 +286,19 @@ impl InstanceValidator<'_, '_> {
         if let Some(position) = self.draft.vmac_xmit_base.filter(|_| self.draft.vmac.is_none()) {
             self.context.adjusted(position, "vmac_xmit_base", "needs `use_vmac` and is left out");
         }
-        if let Some(position) = self.draft.promote_secondaries.filter(|_| self.draft.vmac.is_some()) {
+        if let Some(position) = self.draft.promote_secondaries.take_if(|_| self.draft.vmac.is_some()) {
             self.context.adjusted(position, "promote_secondaries", "is implied by `use_vmac`");
-            self.draft.promote_secondaries = None;
         }
-        if let (Some(vrf), None) = (&self.draft.vrf, self.draft.unicast) {
+        if let Some(vrf) = self.draft.vrf.take_if(|_| self.draft.unicast.is_none()) {
             self.context.adjusted(vrf.position, "vrf", "needs unicast peers and is left out");
-            self.draft.vrf = None;
         }
     }
 
     /// Resolves `old_unicast_checksum`, which applies only to VRRPv3 over IPv4.
     fn old_checksum(&self) -> OldChecksum {
         match self.draft.old_unicast_checksum {
-            None => OldChecksum::Accepted(self.global.group4),
-            Some(true) => OldChecksum::Sent(self.global.group4),
+            None => OldChecksum::Accepted(self.global.vrrp.group4),
+            Some(true) => OldChecksum::Sent(self.global.vrrp.group4),
             Some(false) => OldChecksum::Never,
         }
     }
@@ -331,29 +317,19 @@ impl InstanceValidator<'_, '_> {
     /// Drops VIPs that have no interface. Returns whether the instance can run with the remaining ones.
     fn check_addresses(&mut self, version: Version) -> bool {
         if self.draft.interface.is_none() && self.draft.unicast.is_some() {
-            let lacks_interface = |address: &VirtualAddress| address.dev.is_none();
-            let mut dropped = Vec::new();
-            for list in [&mut self.draft.addresses, &mut self.draft.excluded] {
-                dropped.extend(
-                    list.iter()
-                        .filter(|address| lacks_interface(&address.value))
-                        .map(|address| address.position),
-                );
-                list.retain(|address| !lacks_interface(&address.value));
-            }
-            for position in dropped {
-                self.context.adjusted(
-                    position,
-                    "virtual_ipaddress",
-                    "needs `dev` without `interface`; the line is left out",
-                );
+            let lacks_interface = |address: &mut Located<VirtualAddress>| address.value.dev.is_none();
+            let addresses = self.draft.addresses.extract_if(.., lacks_interface);
+            for Located { position, .. } in
+                addresses.chain(self.draft.excluded.extract_if(.., lacks_interface))
+            {
+                let what = "needs `dev` without `interface`; the line is left out";
+                self.context.adjusted(position, "virtual_ipaddress", what);
             }
         }
         let mut may_be_empty = self.draft.no_virtual_ipaddress;
-        if let Some(position) = may_be_empty.filter(|_| self.basics.strict) {
+        if let Some(position) = may_be_empty.take_if(|_| self.basics.strict) {
             let (keyword, what) = ("no_virtual_ipaddress", "is left out in strict mode".to_owned());
             self.context.problems.add(position, ProblemKind::Doubtful { keyword, what });
-            may_be_empty = None;
         }
         if !self.draft.addresses.is_empty() || may_be_empty.is_some() {
             return true;

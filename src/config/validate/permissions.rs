@@ -2,16 +2,17 @@
 //!
 //! Scripts that no user could run, and scripts without a user, are reported later during validation.
 
+use super::scripts::lacks_user;
 use vrrpd_host::{BadProgram, Identity};
 use vrrpd_model::config::{Command, Test};
 
-use super::context::Context;
-use super::draft::{Draft, GlobalDraft, Located, NotifyDraft};
-use super::problem_kind::ProblemKind;
-use super::text::Position;
+use crate::context::Context;
+use crate::draft::{Draft, GlobalDraft, Located, NotifyDraft};
+use crate::problem_kind::ProblemKind;
+use crate::text::Position;
 
 /// Reports and removes the scripts that their user may not run.
-pub(super) fn check(draft: &mut Draft, context: &mut Context<'_>) {
+pub(crate) fn check_script_permissions(draft: &mut Draft, context: &mut Context<'_>) {
     let Draft { global, scripts, instances, sync_groups, .. } = draft;
     scripts.retain(|script| match &script.value.test {
         Test::Run(command) => is_kept(command, script.position, false, global, context),
@@ -25,8 +26,8 @@ pub(super) fn check(draft: &mut Draft, context: &mut Context<'_>) {
     let (mut global_scripts, mut removed) = (std::mem::take(&mut global.scripts), Vec::new());
     global_scripts.retain(|script| {
         let Located { value: command, position } = &script.command;
-        let lacks_user = script.lacks_user && !context.host.account(Identity::DEFAULT_USER, None);
-        let stays = lacks_user || is_kept(command, *position, true, global, context);
+        let has_no_user = script.lacks_user && !context.host.account(Identity::DEFAULT_USER, None);
+        let stays = has_no_user || is_kept(command, *position, true, global, context);
         removed.extend((!stays).then_some(script.keyword));
         stays
     });
@@ -49,9 +50,8 @@ fn is_kept(
     // keepalived keeps such a script and only fails at run time.
     let is_kept_anyway = why == BadProgram::NotExecutable;
     let path = command.argv.first().cloned().unwrap_or_default();
-    context
-        .problems
-        .add(position, ProblemKind::Script { path, why: why.to_string(), noted: noted || is_kept_anyway });
+    let noted = noted || is_kept_anyway;
+    context.problems.add(position, ProblemKind::Script { path, why: why.to_string(), noted });
     is_kept_anyway
 }
 
@@ -59,11 +59,8 @@ fn is_kept(
 fn permission_error(command: &Command, global: &GlobalDraft, context: &Context<'_>) -> Option<BadProgram> {
     let secure = global.model.script_security;
     let account = command.account.as_ref().or(global.model.script_user.as_ref());
-    let no_default_user =
-        || secure && account.is_none() && !context.host.account(Identity::DEFAULT_USER, None);
-    let unknown = command.account.is_none() && global.unknown_script_user.is_some();
     let program = command.argv.first()?;
-    if unknown || no_default_user() || context.host.program(program, secure).is_err() {
+    if lacks_user(command, global, context) || context.host.program(program).is_err() {
         return None;
     }
     let account = account.map(|account| (account.user.as_str(), account.group.as_deref()));
