@@ -10,6 +10,7 @@
 pub mod cli;
 pub mod daemon;
 pub mod dump;
+pub mod exit;
 
 pub use vrrpd_model::units;
 pub use vrrpd_proto::packet;
@@ -62,20 +63,20 @@ pub fn main(mut args: impl Iterator<Item = OsString>) -> ExitCode {
         let _version = args.next();
         return ExitCode::from(daemon::run_candidate(name, args));
     }
-    ExitCode::from(if daemon::has_role() { daemon::run_role(name) } else { run_command_line(name, args) })
+    if daemon::has_role() { daemon::run_role(name).into() } else { run_command_line(name, args) }
 }
 
-fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>) -> u8 {
+fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>) -> ExitCode {
     let invocation = match cli::parse(name, args) {
         Ok(invocation) => invocation,
-        Err(outcome) => return outcome.print(),
+        Err(outcome) => return outcome.print().into(),
     };
     let (options, warnings) = (&invocation.options, &invocation.warnings);
     if invocation.action != cli::Action::Run {
         daemon::let_signals_through();
     }
-    match &invocation.action {
-        cli::Action::Run => daemon::run(options, warnings),
+    let status = match &invocation.action {
+        cli::Action::Run => return daemon::run(options, warnings),
         cli::Action::ConfigTest { log } => {
             cli::warn(warnings);
             cli::config_test(options, invocation.options_status, log.as_deref())
@@ -99,7 +100,8 @@ fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>
             cli::warn(warnings);
             let (out, err) =
                 vrrpd_sys::checker::genhash(&arguments.target, &arguments.probe, arguments.verbose);
-            cli::Outcome { out, err, status: cli::Exit::Success.code() }.print()
+            cli::Outcome { out, err, status: exit::Exit::Success }.print()
         }
-    }
+    };
+    status.into()
 }

@@ -14,21 +14,22 @@ use vrrpd_model::text::visible;
 use super::lint_policy::locate;
 use super::message::{self, MessageFormat};
 use super::outcome::print;
-use super::{Exit, Options, patterns};
+use super::{Options, patterns};
+use crate::exit::Exit;
 
 /// Runs `-t`, which checks the configuration against this host. `options_status` is the exit status caused by
 /// invalid options alone.
 ///
 /// Problems go to stderr or are appended to `log`, which is created with mode 0600 and must not be a symlink.
 /// The default format is keepalived's, because tools parse it.
-pub fn config_test(options: &Options, options_status: Exit, log: Option<&Path>) -> u8 {
+pub fn config_test(options: &Options, options_status: Exit, log: Option<&Path>) -> Exit {
     let mut to: Box<dyn Write> = match log.map(open_log).transpose() {
         Ok(Some(file)) => Box::new(file),
         Ok(None) => Box::new(io::stderr()),
         Err(error) => {
             let path = log.unwrap_or(Path::new("")).display();
             print(&mut io::stderr(), &format!("Unable to open config-test log file {path}: {error}\n"));
-            return Exit::Failure.code();
+            return Exit::Failure;
         }
     };
     let request = request(options, &options.file, Level::Host);
@@ -38,29 +39,29 @@ pub fn config_test(options: &Options, options_status: Exit, log: Option<&Path>) 
     problems.extend(locate(&request, patterns.iter()));
     let terminal = log.is_none() && io::stderr().is_terminal();
     print_problems(&mut to, terminal, MessageFormat::Log, options, &problems);
-    let status = reading.exit_status();
+    let status = Exit::from(reading.exit_status());
     let is_overridden =
-        options_status == Exit::Reported && [Exit::Success.code(), Exit::Permission.code()].contains(&status);
-    if is_overridden { Exit::Reported.code() } else { status }
+        options_status == Exit::Reported && [Exit::Success, Exit::Permission].contains(&status);
+    if is_overridden { Exit::Reported } else { status }
 }
 
 /// Runs `--check-config`, which checks each file separately without inspecting this host. Returns the highest
 /// exit status.
-pub fn check_config(options: &Options, files: &[PathBuf]) -> u8 {
+pub fn check_config(options: &Options, files: &[PathBuf]) -> Exit {
     let (status, found) = check_files(options, files);
     report(options, &found);
     status
 }
 
 /// Checks each configuration file separately. Returns the exit status and the problems found.
-pub(super) fn check_files(options: &Options, files: &[PathBuf]) -> (u8, Vec<Problem>) {
-    let (mut status, mut found) = (Exit::Success.code(), Vec::new());
+pub(super) fn check_files(options: &Options, files: &[PathBuf]) -> (Exit, Vec<Problem>) {
+    let (mut status, mut found) = (Exit::Success, Vec::new());
     for file in files {
         let request = request(options, file, Level::Offline);
         let reading = read(&request);
         let mut problems = reading.problems.clone();
         options.lint_policy.run_lints(&request, reading.model.as_ref(), &mut problems);
-        status = status.max(options.lint_policy.status(reading.exit_status(), &problems));
+        status = status.max(options.lint_policy.status(Exit::from(reading.exit_status()), &problems));
         found.extend(problems);
     }
     (status, found)
@@ -68,7 +69,7 @@ pub(super) fn check_files(options: &Options, files: &[PathBuf]) -> (u8, Vec<Prob
 
 /// Runs `--check-config --cluster`, which checks the nodes' files separately and against each other. Also
 /// prints the expected master of each instance, unless the output format is machine-readable.
-pub fn check_cluster(options: &Options, nodes: &[(String, PathBuf)]) -> u8 {
+pub fn check_cluster(options: &Options, nodes: &[(String, PathBuf)]) -> Exit {
     let (status, problems, roles) = check_nodes(options, nodes);
     report(options, &problems);
     if !options.message_format.is_some_and(|format| format.is_for_ci() || format == MessageFormat::Json) {
@@ -79,8 +80,8 @@ pub fn check_cluster(options: &Options, nodes: &[(String, PathBuf)]) -> u8 {
 
 /// Returns the exit status and the problems of a cluster's files, and a description of each instance's
 /// expected master.
-pub(super) fn check_nodes(options: &Options, nodes: &[(String, PathBuf)]) -> (u8, Vec<Problem>, String) {
-    let (mut status, mut problems, mut models) = (Exit::Success.code(), Vec::new(), Vec::new());
+pub(super) fn check_nodes(options: &Options, nodes: &[(String, PathBuf)]) -> (Exit, Vec<Problem>, String) {
+    let (mut status, mut problems, mut models) = (Exit::Success, Vec::new(), Vec::new());
     let options_of = |name: &str| Options { config_id: name.to_owned(), ..options.clone() };
     for (name, file) in nodes {
         let options = options_of(name);
@@ -91,7 +92,7 @@ pub(super) fn check_nodes(options: &Options, nodes: &[(String, PathBuf)]) -> (u8
         // The lint `weight-too-small` guesses the peers' priorities. The cluster check repeats it with the
         // real ones.
         found.retain(|problem| problem.code != "weight-too-small");
-        status = status.max(reading.exit_status());
+        status = status.max(Exit::from(reading.exit_status()));
         problems.push(found);
         models.extend(reading.model);
     }

@@ -10,8 +10,9 @@ use vrrpd_control::client::{self, ClientError};
 use vrrpd_control::text::escape;
 use vrrpd_control::{COMMAND_SOCKET, ControlCommand};
 
+use super::Outcome;
 use super::outcome::print;
-use super::{Exit, Outcome};
+use crate::exit::Exit;
 
 /// Sends `command` to the daemon whose read-only socket is `read_socket`, and returns the text to print.
 pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> Outcome {
@@ -24,7 +25,7 @@ pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> 
         Ok(reply) => {
             let exit = if reply.value.done { Exit::Success } else { Exit::Failure };
             if json {
-                return Outcome { status: exit.code(), ..Outcome::output(reply.json) };
+                return Outcome { status: exit, ..Outcome::output(reply.json) };
             }
             (reply.value.message, exit)
         }
@@ -38,7 +39,7 @@ pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> 
     if exit == Exit::Success {
         Outcome::output(text)
     } else {
-        Outcome { out: String::new(), err: text, status: exit.code() }
+        Outcome { out: String::new(), err: text, status: exit }
     }
 }
 

@@ -11,7 +11,8 @@ use vrrpd_config::{format, read_file};
 use vrrpd_model::text::{visible, visible_path};
 use vrrpd_model::units::any_bytes::text_of;
 
-use super::{Exit, Options, Outcome, getopt};
+use super::{Options, Outcome, getopt};
+use crate::exit::Exit;
 
 /// The file name that means standard input.
 const STDIN: &str = "-";
@@ -97,23 +98,23 @@ pub fn format_config(arguments: &FormatArgs) -> Outcome {
     outcome
 }
 
-fn format_file(file: &Path, how: Mode, outcome: &mut Outcome) -> Result<(), (u8, String)> {
+fn format_file(file: &Path, how: Mode, outcome: &mut Outcome) -> Result<(), (Exit, String)> {
     let before = if is_input(file) {
         read_stdin().map_err(|error| error.to_string())
     } else {
         read_file(file).map_err(|error| error.to_string())
     };
-    let before = before.map_err(|reason| (Exit::Permission.code(), reason))?;
-    let after = format(before.clone()).map_err(|reason| (Exit::Reported.code(), reason.to_string()))?;
+    let before = before.map_err(|reason| (Exit::Permission, reason))?;
+    let after = format(before.clone()).map_err(|reason| (Exit::Reported, reason.to_string()))?;
     match how {
         Mode::Print => outcome.out.push_str(&text_of(after)),
         Mode::Check if before != after => {
             outcome.out += &format!("{}\n", visible_path(file));
-            outcome.status = outcome.status.max(Exit::Failure.code());
+            outcome.status = outcome.status.max(Exit::Failure);
         }
         Mode::Write if before != after => {
             replace(file, &after)
-                .map_err(|error| (Exit::Permission.code(), format!("cannot be written: {error}")))?;
+                .map_err(|error| (Exit::Permission, format!("cannot be written: {error}")))?;
         }
         Mode::Check | Mode::Write => {}
     }
@@ -174,7 +175,10 @@ mod tests {
         std::os::unix::fs::symlink("a.conf", &link).unwrap();
         assert_eq!(run(&[], &file), Outcome { out: GOOD.to_owned(), ..Outcome::default() });
         let named = format!("{}\n", file.display());
-        assert_eq!(run(&["--check"], &file), Outcome { out: named, status: 1, ..Outcome::default() });
+        assert_eq!(
+            run(&["--check"], &file),
+            Outcome { out: named, status: Exit::Failure, ..Outcome::default() }
+        );
         assert_eq!(fs::read_to_string(&file).unwrap(), BAD);
         assert_eq!(run(&["--write"], &link), Outcome::default());
         assert_eq!(fs::read_to_string(&file).unwrap(), GOOD);
@@ -191,11 +195,11 @@ mod tests {
         fs::write(&file, "a {\n  b {\n}\n").unwrap();
         let outcome = run(&["--write"], &file);
         let reason = format!("{}: a block that begins in line 1 is never closed\n", file.display());
-        assert_eq!((outcome.status, outcome.err), (5, reason));
+        assert_eq!((outcome.status.code(), outcome.err), (5, reason));
         assert_eq!(fs::read_to_string(&file).unwrap(), "a {\n  b {\n}\n");
-        assert_eq!(run(&[], &directory.path().join("none")).status, 4);
-        assert_eq!(run(&["--write", "--check"], &file).status, 2);
-        assert_eq!(run(&["--write"], Path::new("-")).status, 2);
+        assert_eq!(run(&[], &directory.path().join("none")).status.code(), 4);
+        assert_eq!(run(&["--write", "--check"], &file).status.code(), 2);
+        assert_eq!(run(&["--write"], Path::new("-")).status.code(), 2);
         assert!(run(&["--wrote"], &file).err.contains("did you mean --write?"));
     }
 }

@@ -10,7 +10,8 @@ use clap::{CommandFactory, Parser};
 use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
 use vrrpd_proto::balancer::{HttpProbe, Target};
 
-use super::{Exit, Outcome, getopt};
+use super::{Outcome, getopt};
+use crate::exit::Exit;
 
 /// The parsed arguments of `--genhash`: the page whose digest is to be printed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,7 +76,7 @@ pub(super) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Genhash,
     read(args).map_err(|message| {
         let usage = Flags::command().render_help();
         let err = if message.is_empty() { usage.to_string() } else { format!("{message}\n{usage}") };
-        Outcome { err, status: Exit::Failure.code(), ..Outcome::default() }
+        Outcome { err, status: Exit::Failure, ..Outcome::default() }
     })
 }
 

@@ -8,8 +8,9 @@ use nix::sys::utsname::uname;
 use vrrpd_config::{keywords, lint};
 
 use super::getopt::Item;
-use super::{Exit, Outcome, ProgramName, definition};
+use super::{Outcome, ProgramName, definition};
 use crate::dump::Dump;
+use crate::exit::Exit;
 
 /// Returns the output of the first informational option, preceded by the errors found before it. Later
 /// arguments are ignored, as in keepalived.
@@ -41,7 +42,7 @@ fn output_for(name: ProgramName, option: &str, value: Option<&OsStr>) -> Option<
 }
 
 fn on_stderr(err: String, exit: Exit) -> Outcome {
-    Outcome { out: String::new(), err, status: exit.code() }
+    Outcome { out: String::new(), err, status: exit }
 }
 
 /// Returns the version text in keepalived's format, because exporters search it for features such as

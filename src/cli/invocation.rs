@@ -11,10 +11,9 @@ use super::effect::{self, Effect};
 use super::flags::Flags;
 use super::getopt::{self, Item};
 use super::subcommand::{self, Query, Subcommand};
-use super::{
-    Exit, FormatArgs, Genhash, LintPolicy, MessageFormat, Options, Outcome, ProgramName, Simulation,
-};
+use super::{FormatArgs, Genhash, LintPolicy, MessageFormat, Options, Outcome, ProgramName, Simulation};
 use super::{format, genhash, info, nodes, simulate};
+use crate::exit::Exit;
 
 /// A parsed command line.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -27,7 +27,7 @@ fn output(files: &[(&str, &str)]) -> String {
         }
         _ => check_nodes(&options(), &nodes),
     };
-    assert_eq!(status, 0, "lints do not change the exit status");
+    assert_eq!(status.code(), 0, "lints do not change the exit status");
     let text = render_problems(&problems, MessageFormat::Human, false) + &roles;
     text.replace(&format!("{}/", directory.path().display()), "")
 }

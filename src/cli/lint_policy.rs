@@ -13,7 +13,8 @@ use vrrpd_config::{Outline, Problem, ProblemKind, Request, Severity};
 use vrrpd_model::config::{Authentication, Model};
 use vrrpd_model::text::nearest;
 
-use super::{Exit, patterns};
+use super::patterns;
+use crate::exit::Exit;
 
 /// The argument of `--deny` that matches every warning.
 const WARNINGS: &str = "warnings";
@@ -89,16 +90,12 @@ impl LintPolicy {
 
     /// Returns the exit status after `--deny`: 5 if `status` is 0 and a denied problem is present, else
     /// `status`.
-    pub(super) fn status(&self, status: u8, problems: &[Problem]) -> u8 {
+    pub(super) fn status(&self, status: Exit, problems: &[Problem]) -> Exit {
         let is_denied = |problem: &Problem| {
             let is_warning = problem.severity == Severity::Warning;
             self.denied.iter().any(|code| code == problem.code || (is_warning && code == WARNINGS))
         };
-        if status == Exit::Success.code() && problems.iter().any(is_denied) {
-            Exit::Reported.code()
-        } else {
-            status
-        }
+        if status == Exit::Success && problems.iter().any(is_denied) { Exit::Reported } else { status }
     }
 }
 
@@ -185,7 +182,7 @@ mod tests {
         judging.run_lints(&request, reading.model.as_ref(), &mut problems);
         let places =
             problems.iter().map(|problem| format!("{}:{}:{}", problem.line, problem.column, problem.code));
-        (places.collect(), judging.status(reading.exit_status(), &problems))
+        (places.collect(), judging.status(Exit::from(reading.exit_status()), &problems).code())
     }
 
     #[test]

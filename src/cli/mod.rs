@@ -7,7 +7,6 @@ mod check;
 mod command;
 mod duration;
 mod effect;
-pub mod exit;
 mod flags;
 mod format;
 mod genhash;
@@ -33,7 +32,6 @@ mod tests;
 
 pub use check::{check_cluster, check_config, config_test, warn};
 pub use command::run_command;
-pub use exit::Exit;
 pub use format::{FormatArgs, format_config};
 pub use genhash::Genhash;
 pub use invocation::{Action, Invocation, implied_option, parse};

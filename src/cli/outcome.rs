@@ -3,10 +3,9 @@
 use std::fmt::Display;
 use std::io::{self, Write};
 
+use crate::exit::Exit;
 use vrrpd_model::text::visible;
 use vrrpd_model::units::any_bytes::bytes_of;
-
-use super::Exit;
 
 /// Text for stdout and stderr, and the exit status.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -15,7 +14,7 @@ pub struct Outcome {
     pub out: String,
     /// Text for stderr.
     pub err: String,
-    pub status: u8,
+    pub status: Exit,
 }
 
 impl Outcome {
@@ -26,7 +25,7 @@ impl Outcome {
 
     /// Creates an outcome with `message` and a newline on stderr.
     pub(super) fn error(exit: Exit, message: impl Display) -> Self {
-        Self { out: String::new(), err: format!("{message}\n"), status: exit.code() }
+        Self { out: String::new(), err: format!("{message}\n"), status: exit }
     }
 
     /// Creates a usage error. Control characters are escaped, because `message` may quote arguments.
@@ -36,7 +35,7 @@ impl Outcome {
 
     /// Like `print`, but always writes valid UTF-8, as JSON requires. `print` reproduces the invalid bytes of
     /// a configuration file.
-    pub fn print_utf8(&self) -> u8 {
+    pub fn print_utf8(&self) -> Exit {
         // Write errors are ignored, as in `print`.
         drop(io::stdout().write_all(self.out.as_bytes()));
         drop(io::stderr().write_all(self.err.as_bytes()));
@@ -44,7 +43,7 @@ impl Outcome {
     }
 
     /// Writes the text for stdout and stderr, and returns the exit status.
-    pub fn print(&self) -> u8 {
+    pub fn print(&self) -> Exit {
         print(&mut io::stdout().lock(), &self.out);
         print(&mut io::stderr().lock(), &self.err);
         self.status

@@ -9,7 +9,8 @@ use vrrpd_control::api::{self, Change, Node};
 use vrrpd_control::client::{self, ClientError, Reply, Written};
 use vrrpd_control::{matches_server_name, text};
 
-use super::{Exit, Outcome, Query};
+use super::{Outcome, Query};
+use crate::exit::Exit;
 
 /// How long `watch` waits before it reconnects to a daemon that has stopped.
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
@@ -30,7 +31,7 @@ pub fn run_query(query: &Query, socket: &Path) -> Outcome {
         Query::Wait { name, state, timeout, json } => {
             client::wait(socket, name, state, *timeout).map(|reply| {
                 let exit = if reply.status == 200 { Exit::Success } else { Exit::Failure };
-                Outcome { status: exit.code(), ..Outcome::output(table(reply, *json)) }
+                Outcome { status: exit, ..Outcome::output(table(reply, *json)) }
             })
         }
         Query::Watch { names, json } => watch(socket, names, *json).map(|()| Outcome::default()),
@@ -51,13 +52,13 @@ fn check(socket: &Path, names: &[String], expected: &[(String, String)]) -> Outc
         Ok(reply) => text::check(&reply.value, expected),
         Err(error) => (format!("UNKNOWN - {}\n", describe(&error, socket)), Exit::Unreachable.code()),
     };
-    Outcome { status, ..Outcome::output(line) }
+    Outcome { status: status.into(), ..Outcome::output(line) }
 }
 
 fn metrics(socket: &Path, output: Option<&Path>) -> Outcome {
     match client::write_metrics(socket, output, &mut io::stdout()) {
         Ok(Written::DaemonDown) if output.is_none() => {
-            Outcome { status: Exit::Unreachable.code(), ..Outcome::default() }
+            Outcome { status: Exit::Unreachable, ..Outcome::default() }
         }
         // Writing a metrics file that reports the daemon as down counts as success.
         Ok(Written::Metrics | Written::DaemonDown) => Outcome::default(),

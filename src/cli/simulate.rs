@@ -10,7 +10,8 @@ use vrrpd_simulate::scenario::{Kind, Node, Plan, Report, run_scenario};
 
 use super::message::{MessageFormat, render_problems};
 use super::nodes::name_nodes;
-use super::{Exit, Outcome, getopt};
+use super::{Outcome, getopt};
+use crate::exit::Exit;
 
 /// The parsed arguments of `--simulate`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -138,15 +139,13 @@ pub fn simulate(arguments: &Simulation) -> Outcome {
         Ok(report) => report,
         Err(error) => return Outcome::usage(error),
     };
-    let status = if report.is_met() { Exit::Success.code() } else { Exit::Failure.code() };
+    let status = if report.is_met() { Exit::Success } else { Exit::Failure };
     let out = if arguments.json { report.json() } else { report.text() };
     let written = arguments.output.as_ref().map_or(Ok(()), |path| write(path, &report));
     match (written, &arguments.output) {
-        (Err(error), Some(path)) => Outcome {
-            out,
-            err: format!("cannot write {}: {error}\n", path.display()),
-            status: Exit::Failure.code(),
-        },
+        (Err(error), Some(path)) => {
+            Outcome { out, err: format!("cannot write {}: {error}\n", path.display()), status: Exit::Failure }
+        }
         _ => Outcome { out, err: String::new(), status },
     }
 }
@@ -164,11 +163,11 @@ fn node((name, file): &(String, PathBuf)) -> Result<Node, Outcome> {
         vrrp_only: false,
         namespace: None,
     });
-    let status = reading.exit_status();
+    let status = Exit::from(reading.exit_status());
     let problems = render_problems(&reading.problems, MessageFormat::Short, false);
     reading.for_start().map(|model| Node { name: name.clone(), model }).map_err(|refusal| Outcome {
         err: problems,
-        status: status.max(refusal.status),
+        status: status.max(refusal.status.into()),
         ..Outcome::default()
     })
 }

@@ -15,7 +15,8 @@ use vrrpd_model::text::{nearest, visible};
 use vrrpd_proto::engine::ServiceAction;
 
 use super::flags::Flags;
-use super::{Exit, Outcome, ProgramName, duration};
+use super::{Outcome, ProgramName, duration};
+use crate::exit::Exit;
 
 /// Subcommands that exist only under the name `vrrpd`. keepalived ignores these arguments and starts.
 const BUILTINS: [&str; 2] = ["help", "version"];

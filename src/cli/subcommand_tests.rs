@@ -26,14 +26,14 @@ fn command(line: &str) -> ControlCommand {
 /// Asserts that `line` is a usage error, and returns the message.
 fn usage_error(line: &str) -> String {
     let outcome = parse_as(Vrrpd, line).expect_err(line);
-    assert_eq!((outcome.status, outcome.out.as_str()), (2, ""), "{line}: {}", outcome.err);
+    assert_eq!((outcome.status.code(), outcome.out.as_str()), (2, ""), "{line}: {}", outcome.err);
     outcome.err
 }
 
 /// Asserts that `line` succeeds without running anything, and returns its stdout.
 fn output(line: &str) -> String {
     let outcome = parse_as(Vrrpd, line).expect_err(line);
-    assert_eq!((outcome.status, outcome.err.as_str()), (0, ""), "{line}");
+    assert_eq!((outcome.status.code(), outcome.err.as_str()), (0, ""), "{line}");
     outcome.out
 }
 

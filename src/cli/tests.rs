@@ -8,6 +8,7 @@ use vrrpd_sys::log::Facility;
 
 use super::flags::Flags;
 use super::*;
+use crate::exit::Exit;
 
 fn args(line: &str) -> Vec<OsString> {
     line.split_whitespace().map(OsString::from).collect()
@@ -101,7 +102,7 @@ fn a_config_test_takes_its_log_only_attached() {
 fn a_misspelt_subcommand_starts_no_daemon() {
     let outcome = stopped("-n stauts");
     assert_eq!(outcome.err, "there is no `stauts`; did you mean `vrrpd status`?\n");
-    assert_eq!(outcome.status, Exit::Usage.code());
+    assert_eq!(outcome.status, Exit::Usage);
     assert_eq!(run("-n FILE").action, Action::Run, "as with keepalived");
 }
 
@@ -110,7 +111,7 @@ fn the_fenced_option_takes_one_node_and_no_subcommand() {
     assert!(matches!(run("--fenced node1").action, Action::Command { .. }));
     for more in ["--fenced node2", "status", "node2"] {
         let outcome = stopped(&format!("--fenced node1 {more}"));
-        assert_eq!(outcome.status, Exit::Usage.code(), "{more}");
+        assert_eq!(outcome.status, Exit::Usage, "{more}");
         assert!(outcome.err.contains("vrrpd fenced NODE..."), "{}", outcome.err);
     }
 }
@@ -128,7 +129,7 @@ fn check_config_takes_files_as_operands_and_defaults_to_f() {
 fn every_invalid_option_is_reported_with_status_1() {
     let outcome = stopped("-Z --bogus -n -f");
     assert_eq!(outcome.err, "Unknown option -Z\nUnknown option --bogus\nMissing parameter for option -f\n");
-    assert_eq!((outcome.out.as_str(), outcome.status), ("", Exit::Failure.code()));
+    assert_eq!((outcome.out.as_str(), outcome.status), ("", Exit::Failure));
 }
 
 #[test]
@@ -158,10 +159,7 @@ fn signum_prints_the_numbers_that_scripts_send() {
     }
     for name in ["data", "TDUMP", "1"] {
         let outcome = stopped(&format!("--signum={name}"));
-        assert_eq!(
-            (outcome.err, outcome.status),
-            (format!("Unknown sigfunc {name}\n"), Exit::Failure.code())
-        );
+        assert_eq!((outcome.err, outcome.status), (format!("Unknown sigfunc {name}\n"), Exit::Failure));
     }
     assert_eq!(stopped("--signum").err, "Missing parameter for option --signum\n");
 }
@@ -170,17 +168,17 @@ fn signum_prints_the_numbers_that_scripts_send() {
 fn version_and_help_options_print_to_stderr_and_end_parsing() {
     let version = stopped("-v -Z");
     assert!(version.err.starts_with(concat!("vrrpd v", env!("CARGO_PKG_VERSION"), "\n")), "{}", version.err);
-    assert_eq!((version.out.as_str(), version.status), ("", Exit::Success.code()));
+    assert_eq!((version.out.as_str(), version.status), ("", Exit::Success));
     let after_fault = stopped("-Zv");
     assert!(after_fault.err.starts_with("Unknown option -Z\nvrrpd v"), "{}", after_fault.err);
-    assert_eq!(after_fault.status, Exit::Success.code());
+    assert_eq!(after_fault.status, Exit::Success);
     let help = stopped("-nh");
     assert!(
         help.err.contains("-f, --use-file <FILE>") && help.err.contains("--check-config"),
         "{}",
         help.err
     );
-    assert_eq!((help.out.as_str(), help.status), ("", Exit::Success.code()));
+    assert_eq!((help.out.as_str(), help.status), ("", Exit::Success));
 }
 
 #[test]
@@ -244,7 +242,7 @@ fn genhash_errors_have_keepalived_s_wording() {
         let outcome = stopped(line);
         assert!(outcome.err.starts_with(want), "{line}: {}", outcome.err);
         assert!(outcome.err.contains("Usage: vrrpd --genhash"), "{line}: {}", outcome.err);
-        assert_eq!(outcome.status, Exit::Failure.code(), "{line}");
+        assert_eq!(outcome.status, Exit::Failure, "{line}");
     }
 }
 
@@ -305,8 +303,8 @@ fn the_list_of_keywords_is_json_on_stdout() {
     };
     assert_eq!(of("vrrp_instance", "priority")["status"], "works");
     assert!(of("/", "bfd_instance")["refusal"].is_null());
-    assert_eq!((outcome.err.as_str(), outcome.status), ("", Exit::Success.code()));
-    assert_eq!(stopped("--list-keywords yaml").status, Exit::Failure.code());
+    assert_eq!((outcome.err.as_str(), outcome.status), ("", Exit::Success));
+    assert_eq!(stopped("--list-keywords yaml").status, Exit::Failure);
 }
 
 #[test]
@@ -314,19 +312,16 @@ fn the_format_of_messages_is_one_of_three() {
     assert_eq!(run("--check-config --message-format json").options.message_format, Some(MessageFormat::Json));
     assert_eq!(run("-t --message-format=human").options.message_format, Some(MessageFormat::Human));
     assert_eq!(run("-t").options.message_format, None);
-    assert_eq!(stopped("-t --message-format xml").status, Exit::Failure.code());
+    assert_eq!(stopped("-t --message-format xml").status, Exit::Failure);
 }
 
 #[test]
 fn each_code_that_a_check_prints_is_explained() {
     for code in ["weight-too-small", "unknown-keyword"] {
         let answer = stopped(&format!("--explain {code}"));
-        assert!(
-            answer.out.starts_with(&format!("{code}: ")) && answer.status == Exit::Success.code(),
-            "{answer:?}"
-        );
+        assert!(answer.out.starts_with(&format!("{code}: ")) && answer.status == Exit::Success, "{answer:?}");
     }
-    assert_eq!(stopped("--explain nothing").status, Exit::Failure.code());
+    assert_eq!(stopped("--explain nothing").status, Exit::Failure);
 }
 
 #[test]

@@ -8,7 +8,8 @@ use nix::unistd::Pid;
 use super::process::pid_file;
 use super::process::pid_paths::PidPaths;
 use super::workers::config_reader::CommandLine;
-use crate::cli::{Options, Outcome, exit};
+use crate::cli::{Options, Outcome};
+use crate::exit::Exit;
 
 /// Implements `--alive`: succeeds if the pid files of the supervisor and the VRRP process are locked and name
 /// running processes.
@@ -20,7 +21,7 @@ pub fn alive(options: &Options) -> Outcome {
     for path in [&paths.daemon, &paths.worker] {
         if !pid_file::holder(path).is_some_and(is_running) {
             let err = format!("no daemon runs that is named in {}\n", path.display());
-            return Outcome { err, status: exit::FATAL, ..Outcome::default() };
+            return Outcome { err, status: Exit::Failure, ..Outcome::default() };
         }
     }
     Outcome::default()
@@ -49,17 +50,17 @@ mod tests {
         let args = ["--alive".into(), "-p".into(), daemon.clone().into(), "-r".into(), worker.clone().into()];
         let parsed = parse(ProgramName::Vrrpd, args).unwrap();
         let status = || alive(&parsed.options).status;
-        assert_eq!(status(), exit::FATAL, "no daemon has run");
+        assert_eq!(status(), Exit::Failure, "no daemon has run");
         let (daemon, worker) = (PidFile::acquire(&daemon).unwrap(), PidFile::acquire(&worker).unwrap());
         daemon.write(std::process::id());
-        assert_eq!(status(), exit::FATAL, "no worker has started");
+        assert_eq!(status(), Exit::Failure, "no worker has started");
         worker.write(std::process::id());
-        assert_eq!(status(), exit::OK);
+        assert_eq!(status(), Exit::Success);
         // Larger than any pid that the kernel assigns.
         worker.write(i32::MAX.unsigned_abs());
-        assert_eq!(status(), exit::FATAL, "the worker is dead");
+        assert_eq!(status(), Exit::Failure, "the worker is dead");
         worker.write(std::process::id());
         drop(daemon);
-        assert_eq!(status(), exit::FATAL, "the supervisor is gone");
+        assert_eq!(status(), Exit::Failure, "the supervisor is gone");
     }
 }

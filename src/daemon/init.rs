@@ -1,16 +1,17 @@
-//! The duties of pid 1 in a container.
+//! Runs as pid 1 in a container.
 //!
 //! Pid 1 inherits orphaned processes and must reap them, or every notify script that starts a background job
 //! leaves a zombie. The daemon therefore runs as a child of pid 1, which forwards signals to it and exits
 //! with its status.
 
+use std::process::ExitCode;
+
+use crate::exit::Exit;
 use nix::errno::Errno;
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, alarm, getpid};
 use tracing::error;
 use vrrpd_sys::os::{self, Forked};
-
-use crate::cli::exit;
 
 /// Seconds that pid 1 stays alive after the supervisor was killed, so that the VRRP process can release its
 /// VIPs before the container ends.
@@ -18,7 +19,7 @@ const RELEASE_SECONDS: u32 = 5;
 
 /// If this process is pid 1, forks, reaps processes until the child exits and returns the child's exit
 /// status. Returns `None` in the child and in any process other than pid 1.
-pub(super) fn run_as_init() -> Option<u8> {
+pub(super) fn run_as_init() -> Option<ExitCode> {
     if getpid() != Pid::from_raw(1) {
         return None;
     }
@@ -27,12 +28,12 @@ pub(super) fn run_as_init() -> Option<u8> {
         Ok(Forked::Child) => None,
         Err(error) => {
             error!("cannot start a process: {error}");
-            Some(exit::FATAL)
+            Some(Exit::Failure.into())
         }
     }
 }
 
-fn reap_until_exit(daemon: Pid) -> u8 {
+fn reap_until_exit(daemon: Pid) -> ExitCode {
     let mut status = None;
     loop {
         let signal = os::next_signal();
@@ -46,7 +47,7 @@ fn reap_until_exit(daemon: Pid) -> u8 {
         loop {
             match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
                 Ok(WaitStatus::Exited(pid, code)) if pid == daemon => {
-                    return u8::try_from(code).unwrap_or(exit::FATAL);
+                    return u8::try_from(code).unwrap_or(Exit::Failure.code()).into();
                 }
                 Ok(WaitStatus::Signaled(pid, signal, _)) if pid == daemon => {
                     status = u8::try_from(128 + signal as i32).ok();
@@ -55,9 +56,9 @@ fn reap_until_exit(daemon: Pid) -> u8 {
                 Ok(WaitStatus::StillAlive) => break,
                 Ok(_) | Err(Errno::EINTR) => {}
                 // No children are left.
-                Err(_) => return status.unwrap_or(exit::FATAL),
+                Err(_) => return status.unwrap_or(Exit::Failure.code()).into(),
             }
         }
     }
-    status.unwrap_or(exit::FATAL)
+    status.unwrap_or(Exit::Failure.code()).into()
 }

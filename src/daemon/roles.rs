@@ -3,11 +3,12 @@
 use super::process::role::Role;
 use super::supervisor::upgrade::rollback;
 use super::workers::{bfd, checker, config_reader, control, etcd, vrrp};
-use crate::cli::{ProgramName, exit};
+use crate::cli::ProgramName;
+use crate::exit::Exit;
 
 /// Runs this process as the kind of child that its parent has requested, and returns the exit status. `name`
 /// is the program name on the command line.
-pub fn run_role(name: ProgramName) -> u8 {
+pub fn run_role(name: ProgramName) -> Exit {
     match Role::receive() {
         Ok(Role::Vrrp(log)) => vrrp::run(name, &log),
         Ok(Role::Checker(log)) => checker::run(name, &log),
@@ -17,6 +18,6 @@ pub fn run_role(name: ProgramName) -> u8 {
         Ok(Role::ConfigReader) => config_reader::run(),
         Ok(Role::Rollback { supervisor, version }) => rollback::run(supervisor, &version),
         // The parent has exited.
-        Err(_) => exit::FATAL,
+        Err(_) => Exit::Failure,
     }
 }

@@ -4,6 +4,7 @@
 use std::io::{self, IsTerminal};
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::time::Duration;
 
 use tracing::{error, info, warn};
@@ -26,16 +27,17 @@ use super::supervisor::reload::Reader;
 use super::supervisor::upgrade::{InheritedState, PreparedConfig};
 use super::supervisor::{Logs, Startup, Supervisor, global_script};
 use super::workers::config_reader::{CommandLine, LoadedConfig, ReadRequest, ReadResult};
-use crate::cli::{Options, exit};
+use crate::cli::Options;
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::background::{self, Caller};
+use crate::exit::Exit;
 
 /// Grace period after SIGTERM for a configuration read in progress. Most reads finish by then, and a shutdown
 /// can clean up more if it has the configuration.
 const READ_GRACE: Duration = Duration::from_millis(500);
 
 /// Runs the daemon until it is stopped, and returns its exit status.
-pub fn run(options: &Options, warnings: &[String]) -> u8 {
+pub fn run(options: &Options, warnings: &[String]) -> ExitCode {
     if let Some(status) = init::run_as_init() {
         return status;
     }
@@ -60,13 +62,10 @@ pub fn run(options: &Options, warnings: &[String]) -> u8 {
         Ok(Some(inherited)) => take_over(options, handle.as_ref(), inherited),
         Err(error) => {
             error!("{error}");
-            Err(exit::FATAL)
+            Err(Exit::Failure)
         }
     };
-    match result {
-        Ok(()) => exit::OK,
-        Err(status) => status,
-    }
+    result.err().unwrap_or(Exit::Success).into()
 }
 
 fn log_settings(options: &Options, ident: String) -> LogSettings {
@@ -103,7 +102,7 @@ fn configure_logs(options: &Options, handle: Option<&LogHandle>, place: &Place) 
     }
 }
 
-fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), u8> {
+fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), Exit> {
     let Some(mut findings) = read_configuration(options)? else { return Ok(()) };
     // The global settings that concern the process apply before the whole configuration is known to be
     // usable.
@@ -120,11 +119,11 @@ fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), u8> {
                 if let Some(handle) = handle {
                     handle.write_to_caller(&error.to_string());
                 }
-                exit::OK
+                Exit::Success
             }
             PidFileError::Unwritable(..) => {
                 error!("{error}");
-                exit::FATAL
+                Exit::Failure
             }
         })?;
     shm_owner::remove_abandoned_files();
@@ -173,7 +172,11 @@ fn adopt_lvs_files(vrrp: &Path, worker: &Path) {
 
 /// Starts the supervisor in a process whose previous binary has executed this one in an upgrade or a
 /// rollback.
-fn take_over(options: &Options, handle: Option<&LogHandle>, mut inherited: InheritedState) -> Result<(), u8> {
+fn take_over(
+    options: &Options,
+    handle: Option<&LogHandle>,
+    mut inherited: InheritedState,
+) -> Result<(), Exit> {
     // The binary was executed as `/proc/self/fd/N`, which has made the process name a number.
     let _ = nix::sys::prctl::set_name(options.name.process_name());
     let directory = std::env::current_dir().ok();
@@ -184,7 +187,7 @@ fn take_over(options: &Options, handle: Option<&LogHandle>, mut inherited: Inher
     let opened = inherited.configuration().and_then(|found| Ok((found, inherited.pid_files(options)?)));
     let (found, pid_files) = opened.map_err(|error| {
         inherited.roll_back(&error.to_string());
-        exit::FATAL
+        Exit::Failure
     })?;
     if inherited.is_rollback() {
         // The rollback process, which has another pid, may have become the supervisor.
@@ -203,7 +206,7 @@ fn take_over(options: &Options, handle: Option<&LogHandle>, mut inherited: Inher
     })
 }
 
-fn run_supervisor(options: &Options, begin: impl FnOnce() -> io::Result<Startup>) -> Result<(), u8> {
+fn run_supervisor(options: &Options, begin: impl FnOnce() -> io::Result<Startup>) -> Result<(), Exit> {
     runtime()?.block_on(async {
         let supervisor = begin().and_then(|startup| Supervisor::new(options, startup));
         let supervisor = supervisor.map_err(|error| fatal("cannot start the worker", &error))?;
@@ -212,7 +215,7 @@ fn run_supervisor(options: &Options, begin: impl FnOnce() -> io::Result<Startup>
 }
 
 /// Reads the configuration in a child process. Returns `None` if the daemon is asked to stop meanwhile.
-fn read_configuration(options: &Options) -> Result<Option<ReadResult>, u8> {
+fn read_configuration(options: &Options) -> Result<Option<ReadResult>, Exit> {
     let found = runtime()?.block_on(async {
         let stopping = async {
             stop_requested().await;
@@ -226,7 +229,7 @@ fn read_configuration(options: &Options) -> Result<Option<ReadResult>, u8> {
     });
     let found = found.map_err(|error| {
         error!("{error}");
-        exit::FATAL
+        Exit::Failure
     })?;
     if found.is_none() {
         info!("Stopping");
@@ -269,11 +272,11 @@ fn log_file_with_suffix(file: &Path, suffix: &str) -> PathBuf {
     file.with_file_name(name)
 }
 
-fn to_background() -> Result<Caller, u8> {
+fn to_background() -> Result<Caller, Exit> {
     background::to_background().map_err(|error| fatal("cannot go to the background", &error))
 }
 
-fn runtime() -> Result<tokio::runtime::Runtime, u8> {
+fn runtime() -> Result<tokio::runtime::Runtime, Exit> {
     // Only the main thread may receive signals: one that another thread caught just before an upgrade would
     // be lost.
     blocking::on_thread_start(signals::block_all);
@@ -281,23 +284,23 @@ fn runtime() -> Result<tokio::runtime::Runtime, u8> {
     runtime.map_err(|error| fatal("no runtime", &error))
 }
 
-fn enter_namespace(place: &Place) -> Result<(), u8> {
+fn enter_namespace(place: &Place) -> Result<(), Exit> {
     let Some(name) = &place.net_namespace else { return Ok(()) };
     kernel::enter_network_namespace(name).map_err(|error| {
         error!("cannot enter network namespace {name}: {error}");
-        exit::FATAL
+        Exit::Failure
     })
 }
 
 /// Runs the `startup_script`, and returns whether there is one.
-fn run_startup_script(findings: &mut ReadResult) -> Result<bool, u8> {
+fn run_startup_script(findings: &mut ReadResult) -> Result<bool, Exit> {
     let Some((script, permissions)) = findings.startup_script() else { return Ok(false) };
     let run = global_script::run("startup_script", script, permissions, stop_requested());
     runtime()?.block_on(run);
     Ok(true)
 }
 
-fn fatal(context: &str, error: &io::Error) -> u8 {
+fn fatal(context: &str, error: &io::Error) -> Exit {
     error!("{context}: {error}");
-    exit::FATAL
+    Exit::Failure
 }

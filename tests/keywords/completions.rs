@@ -39,7 +39,7 @@ fn completed_values_are_accepted() {
             let option = format!("--{}={word}", id.replace('_', "-"));
             let refused = parse(ProgramName::Vrrpd, [OsString::from(&option), "-t".into()])
                 .err()
-                .is_some_and(|answer| answer.status != 0);
+                .is_some_and(|answer| answer.status.code() != 0);
             assert!(!refused, "{option}");
         }
     }

@@ -12,7 +12,7 @@ use vrrpd_sys::log::LogHandle;
 use vrrpd_sys::os::{Forked, fork_process};
 
 use super::signals;
-use crate::cli::exit;
+use crate::exit::Exit;
 
 /// A handle to the foreground process that launched the daemon and waits for the result of its startup.
 #[derive(Default)]
@@ -42,15 +42,15 @@ impl Caller {
 
     /// Makes the foreground process exit with `status`; only the first call has an effect. Returns false if
     /// that process has been killed.
-    pub(in crate::daemon) fn report_status(&mut self, status: u8) -> bool {
+    pub(in crate::daemon) fn report_status(&mut self, status: Exit) -> bool {
         if let Some(log) = self.log.take() {
             log.detach_caller();
         }
         self.socket.take().is_none_or(|caller| Self::send_status(caller, status).unwrap_or(false))
     }
 
-    fn send_status(mut caller: UnixStream, status: u8) -> io::Result<bool> {
-        caller.write_all(&[status])?;
+    fn send_status(mut caller: UnixStream, status: Exit) -> io::Result<bool> {
+        caller.write_all(&[status.code()])?;
         let mut acknowledgement = [PollFd::new(caller.as_fd(), PollFlags::POLLIN)];
         let is_suspended =
             ppoll(&mut acknowledgement, Some(Self::ACK_TIMEOUT.into()), Some(SigSet::all()))? == 0;
@@ -64,7 +64,7 @@ pub(in crate::daemon) fn to_background() -> io::Result<Caller> {
     let (ours, theirs) = UnixStream::pair()?;
     if let Forked::Parent(_) = fork_process()? {
         drop(ours);
-        std::process::exit(wait_for_status(theirs).unwrap_or(exit::FATAL).into());
+        std::process::exit(wait_for_status(theirs).unwrap_or(Exit::Failure.code()).into());
     }
     drop(theirs);
     daemon(false, false)?;
@@ -78,7 +78,7 @@ pub(in crate::daemon) fn to_background() -> io::Result<Caller> {
 fn wait_for_status(mut daemon: UnixStream) -> io::Result<u8> {
     let mut readable = [PollFd::new(daemon.as_fd(), PollFlags::POLLIN)];
     ppoll(&mut readable, None, Some(signals::all_but_termination()))?;
-    let mut status = [exit::FATAL];
+    let mut status = [Exit::Failure.code()];
     daemon.read_exact(&mut status)?;
     // A write error means that the daemon has stopped waiting for the acknowledgement.
     let _ignored = daemon.write_all(&[0]);

@@ -8,7 +8,8 @@ use vrrpd_sys::log::{LogHandle, LogSettings, start_log};
 use vrrpd_sys::os;
 use vrrpd_sys::script::{disable_huge_pages, raise_open_file_limit};
 
-use crate::cli::{ProgramName, exit};
+use crate::cli::ProgramName;
+use crate::exit::Exit;
 
 /// Runs `work` on a single-threaded runtime and returns the exit status. `what` names the process in the log.
 pub(in crate::daemon) fn run_child<W: Future<Output = io::Result<()>>>(
@@ -16,7 +17,7 @@ pub(in crate::daemon) fn run_child<W: Future<Output = io::Result<()>>>(
     name: ProgramName,
     log: &LogSettings,
     work: impl FnOnce(Option<LogHandle>) -> W,
-) -> u8 {
+) -> Exit {
     // Done first, before much memory has been allocated.
     disable_huge_pages();
     // This fails only if it is called twice in one process.
@@ -29,11 +30,11 @@ pub(in crate::daemon) fn run_child<W: Future<Output = io::Result<()>>>(
     blocking::on_thread_start(move || os::renice(level));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let result = runtime.and_then(|runtime| runtime.block_on(work(log)));
-    let Err(error) = result else { return exit::OK };
+    let Err(error) = result else { return Exit::Success };
     error!("the {what} cannot go on: {}", shortage::describe(&error));
     match error.kind() {
-        io::ErrorKind::PermissionDenied => exit::PERMISSION,
-        _ if shortage::is_shortage(&error) => exit::SHORTAGE,
-        _ => exit::FATAL,
+        io::ErrorKind::PermissionDenied => Exit::Permission,
+        _ if shortage::is_shortage(&error) => Exit::Shortage,
+        _ => Exit::Failure,
     }
 }

@@ -65,14 +65,14 @@ pub(crate) enum Event<M> {
     /// The active process has missed its heartbeat and has been killed. [`Self::Exited`] follows.
     Hung,
     /// The active process or the standby has exited. No restart has been scheduled yet.
-    Exited(Exit),
+    Exited(ChildExit),
     /// The delay before the next start has passed.
     RestartDue,
 }
 
 /// How a supervised process exited, and how long it had run.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Exit {
+pub(crate) struct ChildExit {
     pub(crate) status: ExitStatus,
     pub(crate) lifetime: Duration,
 }
@@ -224,7 +224,7 @@ impl<W: WorkerKind> Supervised<W> {
 
     fn exit_event(child: Option<Process<W>>, status: ExitStatus) -> Event<W::FromWorker> {
         let lifetime = child.map_or(Duration::ZERO, |child| kernel::now().since(child.started()));
-        Event::Exited(Exit { status, lifetime })
+        Event::Exited(ChildExit { status, lifetime })
     }
 
     /// Kills the active process if its heartbeat is overdue, and returns whether it was.

@@ -24,17 +24,18 @@ use super::service_status::ServiceStatus;
 use super::upgrade::{
     Handover, InheritedState, NewBinary, OpenFifo, PreparedConfig, Step, Upgrade, UpgradeError,
 };
-use crate::cli::{Options, exit};
+use crate::cli::Options;
 use crate::daemon::ipc::vrrp::{FromVrrp, Start, StoredConfig, ToVrrp, WorkerConfig};
 use crate::daemon::process::background::Caller;
 use crate::daemon::process::exec::InheritableFds;
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::signals::{self, Signalled, Signals};
-use crate::daemon::process::supervised::Exit;
+use crate::daemon::process::supervised::ChildExit;
 use crate::daemon::workers::config_reader::LoadedConfig;
 use crate::daemon::{dumps, systemd};
 use crate::dump::{Dump, DumpFile, DumpWriter};
+use crate::exit::Exit;
 
 /// Number of VRRP processes that are started, one after another, to finish stopping services after a crash at shutdown.
 const STOP_ATTEMPTS: usize = 3;
@@ -164,7 +165,7 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Runs until the daemon is stopped or gives up, then sends the remaining notifications. An error is the exit status.
-    pub(crate) async fn supervise(mut self) -> Result<(), u8> {
+    pub(crate) async fn supervise(mut self) -> Result<(), Exit> {
         let result = self.run().await;
         if let Some(inherited) = self.upgrade.inherited() {
             inherited.dismiss_rollback_process();
@@ -181,11 +182,11 @@ impl<'a> Supervisor<'a> {
         // The children hold their own pid files, which must be removed before the daemon's.
         drop(self.children);
         drop(self.pid_files);
-        self.caller.report_status(result.err().unwrap_or(exit::OK));
+        self.caller.report_status(result.err().unwrap_or(Exit::Success));
         result
     }
 
-    async fn run(&mut self) -> Result<(), u8> {
+    async fn run(&mut self) -> Result<(), Exit> {
         self.start_children().await;
         loop {
             tokio::select! {
@@ -238,7 +239,7 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Handles an event of a child process. An error is the exit status with which the daemon gives up.
-    async fn handle_child(&mut self, event: ChildrenEvent) -> Result<(), u8> {
+    async fn handle_child(&mut self, event: ChildrenEvent) -> Result<(), Exit> {
         match event {
             ChildrenEvent::Report(report) => self.handle_report(report),
             ChildrenEvent::StatesChanged => self.service.states_changed(),
@@ -419,7 +420,7 @@ impl<'a> Supervisor<'a> {
             os::trim_heap();
         }
         systemd::ready();
-        if !self.caller.report_status(exit::OK) {
+        if !self.caller.report_status(Exit::Success) {
             signals::raise_sigterm();
         }
         self.service.show(self.recovery.summary());
@@ -430,7 +431,7 @@ impl<'a> Supervisor<'a> {
         self.start_queued_reload();
     }
 
-    async fn vrrp_exited(&mut self, exit: Exit) -> Result<(), u8> {
+    async fn vrrp_exited(&mut self, exit: ChildExit) -> Result<(), Exit> {
         self.roll_back(&format!("its worker ended ({})", exit.status)).await;
         self.commands.vrrp_exited();
         match self.children.vrrp_mut().handle_exit(exit, !self.options.dont_respawn) {
@@ -445,7 +446,7 @@ impl<'a> Supervisor<'a> {
 
     /// Starts a new VRRP process that resumes `past`. If that fails, removes the VIPs and retries later. An error is the exit
     /// status with which the daemon gives up.
-    fn restart_vrrp(&mut self, past: Vec<ResumeState>, is_stopping: bool) -> Result<(), u8> {
+    fn restart_vrrp(&mut self, past: Vec<ResumeState>, is_stopping: bool) -> Result<(), Exit> {
         if let Some(config) = self.reload.take_applying() {
             // The previous process may have applied any part of the reload, so the new configuration takes effect.
             let mut new = config.unpack();

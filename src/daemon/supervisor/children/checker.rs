@@ -31,7 +31,7 @@ use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::respawn::Restart;
 use crate::daemon::process::role::Role;
 use crate::daemon::process::run_files::RunFile;
-use crate::daemon::process::supervised::{Event, Exit, Supervised, WorkerKind};
+use crate::daemon::process::supervised::{ChildExit, Event, Supervised, WorkerKind};
 use crate::daemon::supervisor::upgrade::{CheckerState, Handover};
 use crate::daemon::systemd;
 use crate::dump::Dump;
@@ -375,7 +375,7 @@ impl CheckerProcess {
         None
     }
 
-    fn handle_exit(&mut self, Exit { status, lifetime }: Exit) {
+    fn handle_exit(&mut self, ChildExit { status, lifetime }: ChildExit) {
         self.lost_commands.append(&mut self.pending_commands);
         // `-I` keeps the table only at shutdown, not after `ToChecker::RemoveAll`.
         if status.success() && (!self.keeps_table || self.config.is_none()) {

@@ -15,7 +15,7 @@ use super::vrrp::{AfterExit, VrrpProcess};
 use crate::daemon::ipc::control::ToControl;
 use crate::daemon::ipc::vrrp::{FromVrrp, ToVrrp, WorkerConfig};
 use crate::daemon::process::exec::InheritableFds;
-use crate::daemon::process::supervised::{Event, Exit};
+use crate::daemon::process::supervised::{ChildExit, Event};
 use crate::daemon::supervisor::upgrade::{Handover, OpenFiles};
 use crate::dump::Dump;
 
@@ -35,7 +35,7 @@ pub(crate) enum ChildrenEvent {
     Report(FromVrrp),
     /// VRRP instances have changed their state.
     StatesChanged,
-    VrrpExited(Exit),
+    VrrpExited(ChildExit),
     /// The delay before the restart of the VRRP process has passed.
     VrrpRestartDue,
     /// The control process must be started.

@@ -13,7 +13,6 @@ use vrrpd_model::units::Instant;
 use vrrpd_sys::kernel::DeadlineTimer;
 use vrrpd_sys::log::LogSettings;
 
-use crate::cli::exit;
 use crate::daemon::ipc::state_file::StateFile;
 use crate::daemon::ipc::vrrp::{FromVrrp, ToVrrp};
 use crate::daemon::process::child::Child;
@@ -21,9 +20,10 @@ use crate::daemon::process::exec::InheritableFds;
 use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::respawn::{Restart, RestartPolicy};
 use crate::daemon::process::role::Role;
-use crate::daemon::process::supervised::{Event, Exit, KILL_TIMEOUT, Supervised, WorkerKind};
+use crate::daemon::process::supervised::{ChildExit, Event, KILL_TIMEOUT, Supervised, WorkerKind};
 use crate::daemon::supervisor::upgrade::OpenFiles;
 use crate::daemon::systemd;
+use crate::exit::Exit;
 
 /// Time that the VRRP process gets at shutdown beyond the timeouts of its notify scripts.
 const STOP_GRACE: Duration = Duration::from_secs(1);
@@ -80,7 +80,7 @@ pub(crate) enum AfterExit {
     StartClean,
     /// Remove the VIPs, because peers receive no adverts and will take over. With `Ok` a delayed restart has been scheduled;
     /// an error is the exit status with which the daemon gives up.
-    Release(Result<(), u8>),
+    Release(Result<(), Exit>),
 }
 
 impl VrrpProcess {
@@ -112,23 +112,28 @@ impl VrrpProcess {
     }
 
     /// Decides what follows an exit of the process. `may_restart` is false with `--dont-respawn`.
-    pub(crate) fn handle_exit(&mut self, Exit { status, lifetime }: Exit, may_restart: bool) -> AfterExit {
+    pub(crate) fn handle_exit(
+        &mut self,
+        ChildExit { status, lifetime }: ChildExit,
+        may_restart: bool,
+    ) -> AfterExit {
         if std::mem::take(&mut self.is_being_replaced) {
             return AfterExit::Resume;
         }
         Supervised::<Kind>::log_unexpected_exit(status);
-        let code = status.code().and_then(|code| u8::try_from(code).ok());
-        match code {
+        match status.code().and_then(Exit::from_code) {
             // The first process could not start and has logged why.
-            Some(code @ (1 | 2 | 4)) if !self.has_been_ready => AfterExit::Release(Err(code)),
-            Some(exit::SHORTAGE) if !self.has_been_ready => AfterExit::Release(Err(exit::FATAL)),
+            Some(exit @ (Exit::Failure | Exit::Usage | Exit::Permission)) if !self.has_been_ready => {
+                AfterExit::Release(Err(exit))
+            }
+            Some(Exit::Shortage) if !self.has_been_ready => AfterExit::Release(Err(Exit::Failure)),
             _ if !may_restart => {
                 error!("the worker is not started again");
-                AfterExit::Release(Err(exit::FATAL))
+                AfterExit::Release(Err(Exit::Failure))
             }
-            Some(exit::SHORTAGE) => self.wait_for_resources(),
+            Some(Exit::Shortage) => self.wait_for_resources(),
             // The process was sent SIGTERM, and has released its VIPs and run its notify scripts.
-            Some(exit::OK) => self.after_crash(lifetime, AfterExit::StartClean),
+            Some(Exit::Success) => self.after_crash(lifetime, AfterExit::StartClean),
             _ => self.after_crash(lifetime, AfterExit::Resume),
         }
     }
@@ -137,7 +142,7 @@ impl VrrpProcess {
         match self.process.schedule_restart(lifetime) {
             Restart::Now => immediately,
             Restart::After(_) => AfterExit::Release(Ok(())),
-            Restart::Never => AfterExit::Release(Err(exit::FATAL)),
+            Restart::Never => AfterExit::Release(Err(Exit::Failure)),
         }
     }
 

@@ -25,10 +25,11 @@ use vrrpd_sys::notify::Envelope;
 use vrrpd_sys::script::ScriptPermissions;
 
 use super::handover::{Handover, HandoverError, VERSION};
-use crate::cli::{self, Action, ProgramName, exit};
+use crate::cli::{self, Action, ProgramName};
 use crate::daemon::ipc::vrrp::PackedServers;
 use crate::daemon::process::exec;
 use crate::daemon::workers::config_reader::{self, LoadedConfig, ReadRequest, Rejection};
+use crate::exit::Exit;
 
 /// The arguments that make a binary run the preflight check of an upgrade. A binary that does not know
 /// `__upgrade` exits because of `--version`, instead of starting a daemon.
@@ -227,10 +228,10 @@ enum Refusal {
 }
 
 /// Runs the new binary's side of the preflight check and returns the exit status. `args` is the daemon's command line.
-pub fn run_candidate(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> u8 {
+pub fn run_candidate(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Exit {
     config_reader::limit_resources(READ_TIMEOUT);
     // A write error means that the supervisor no longer waits for the result.
-    if report(&mut io::stdout(), || prepare(name, args)).is_ok() { exit::OK } else { exit::FATAL }
+    if report(&mut io::stdout(), || prepare(name, args)).is_ok() { Exit::Success } else { Exit::Failure }
 }
 
 fn report(

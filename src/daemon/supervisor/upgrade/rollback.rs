@@ -18,7 +18,6 @@ use nix::unistd::{Pid, dup2_stdout};
 use vrrpd_sys::os::{self, Forked};
 
 use super::handover::Handover;
-use crate::cli::exit;
 use crate::daemon::ipc::channel;
 use crate::daemon::ipc::vrrp::DISMISS_ROLLBACK;
 use crate::daemon::process::child::has_hung_up;
@@ -26,6 +25,7 @@ use crate::daemon::process::exec;
 use crate::daemon::process::role::{self, Role};
 use crate::daemon::process::signals::raise_sigterm;
 use crate::daemon::systemd;
+use crate::exit::Exit;
 
 /// Timeout for the start of the rollback process.
 const START_TIMEOUT: Duration = Duration::from_secs(5);
@@ -64,19 +64,19 @@ pub(super) fn dismiss(socket: OwnedFd) {
 }
 
 /// Runs the rollback process for the upgrade of the process `supervisor` to `version`, and returns the exit status.
-pub(crate) fn run(supervisor: i32, version: &str) -> u8 {
+pub(crate) fn run(supervisor: i32, version: &str) -> Exit {
     match os::fork_process() {
         Ok(Forked::Child) => {}
-        Ok(Forked::Parent(_)) => return exit::OK,
-        Err(_) => return exit::FATAL,
+        Ok(Forked::Parent(_)) => return Exit::Success,
+        Err(_) => return Exit::Failure,
     }
-    let Some(handover) = exec::read_handover(io::stdout()) else { return exit::FATAL };
+    let Some(handover) = exec::read_handover(io::stdout()) else { return Exit::Failure };
     let result =
         role::supervisor().and_then(|socket| wait(socket, &handover, Pid::from_raw(supervisor), version));
-    let Ok(Some(reason)) = result else { return exit::OK };
+    let Ok(Some(reason)) = result else { return Exit::Success };
     // This returns only on failure. The VRRP process has then lost its last supervisor, and shuts down in order.
     drop(take_over(&handover, &reason));
-    exit::FATAL
+    Exit::Failure
 }
 
 /// Waits for the end of the upgrade. Returns the reason if it has failed, or `None` if this process has been dismissed.

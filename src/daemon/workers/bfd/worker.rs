@@ -35,6 +35,7 @@ use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::Signalled;
 use crate::daemon::process::{heartbeat, role};
 use crate::dump::{Dump, DumpFile, DumpSource, DumpWriter};
+use crate::exit::Exit;
 
 /// Maximum number of packets read from a socket before timers are checked, so that a flood cannot stop
 /// transmission.
@@ -50,7 +51,7 @@ const STALL_LOG_INTERVAL: Duration = Duration::from_secs(60);
 const DUMP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the BFD process until it is stopped or the supervisor exits. Returns the exit status.
-pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
+pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> Exit {
     run_child("BFD process", name, log, async |log| {
         let enclosed = os::receive_descriptors(io::stdin())?;
         let mut socket = role::supervisor()?;

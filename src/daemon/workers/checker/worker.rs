@@ -37,6 +37,7 @@ use crate::daemon::process::other_daemon::wait_for_exit;
 use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::{Signalled, Signals};
 use crate::daemon::process::{heartbeat, role};
+use crate::exit::Exit;
 
 /// Interval between attempts to open IPVS.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
@@ -48,7 +49,7 @@ const SERVERS_PER_MESSAGE: usize = 128;
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the checker process until it is stopped or the supervisor exits. Returns the exit status.
-pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
+pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> Exit {
     run_child("healthcheck process", name, log, work)
 }
 

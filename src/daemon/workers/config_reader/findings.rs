@@ -12,6 +12,7 @@ use vrrpd_sys::script::ScriptPermissions;
 
 use crate::daemon::ipc::split_model::SplitModel;
 use crate::daemon::ipc::vrrp::{PackedServer, PackedServers};
+use crate::exit::Exit;
 
 /// A configuration that may run, with the results of its lookups on this host.
 #[derive(Debug, Serialize, Deserialize)]
@@ -119,11 +120,11 @@ impl ReadResult {
     }
 
     /// Logs the problems and accepts the configuration for a start if keepalived would. An error is the exit status.
-    pub(crate) fn for_start(self) -> Result<LoadedConfig, u8> {
+    pub(crate) fn for_start(self) -> Result<LoadedConfig, Exit> {
         self.log();
         if let Some((_, status)) = self.refusal {
             error!("the configuration cannot be run (exit status {status})");
-            return Err(status);
+            return Err(status.into());
         }
         Ok(self.complete(&[]))
     }

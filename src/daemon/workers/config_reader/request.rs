@@ -20,8 +20,9 @@ use vrrpd_sys::os;
 
 use super::command_line::CommandLine;
 use super::findings::{ReadResult, Refusal, Rejection};
-use crate::cli::{MessageFormat, Options, exit, render_problems};
+use crate::cli::{MessageFormat, Options, render_problems};
 use crate::daemon::ipc::vrrp::StoredConfig;
+use crate::exit::Exit;
 
 /// Timeout for reading the configuration in a reload. 50,000 instances take a few seconds, an unresponsive
 /// name service most of a minute.
@@ -122,7 +123,7 @@ impl ReadRequest {
         let mut result = self.validate(reading, &mut messages);
         if let Some(cause) = shortage {
             // An agent or an interface that could not be queried would be treated as missing.
-            result = Err((Rejection::Shortage(cause.to_string()), exit::FATAL));
+            result = Err((Rejection::Shortage(cause.to_string()), Exit::Failure.code()));
         }
         before_lookups();
         let (model, servers, refusal) = match result {

@@ -12,9 +12,9 @@ use vrrpd_sys::script::disable_huge_pages;
 
 use super::findings::ReadResult;
 use super::request::ReadRequest;
-use crate::cli::exit;
 use crate::daemon::ipc::channel;
 use crate::daemon::process::role;
+use crate::exit::Exit;
 
 /// Memory limit of the reader process: many times what 50,000 instances need.
 const MAX_MEMORY: u64 = 2 << 30;
@@ -30,10 +30,10 @@ pub(crate) enum FromReader {
 }
 
 /// Serves one request from the supervisor and returns the exit status.
-pub(crate) fn run() -> u8 {
+pub(crate) fn run() -> Exit {
     disable_huge_pages();
     // An error means that the supervisor no longer waits for the result.
-    if serve().is_ok() { exit::OK } else { exit::FATAL }
+    if serve().is_ok() { Exit::Success } else { Exit::Failure }
 }
 
 fn serve() -> io::Result<()> {

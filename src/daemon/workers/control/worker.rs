@@ -30,6 +30,7 @@ use crate::daemon::process::heartbeat;
 use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;
 use crate::daemon::process::unprivileged::{drop_privileges, fallback_user};
+use crate::exit::Exit;
 
 /// The process exits after this time without a client. It is slightly longer than Prometheus's default scrape
 /// interval.
@@ -40,7 +41,7 @@ const USERS: [&str; 2] = ["vrrpd", "nobody"];
 
 /// Runs the control process until it is idle, and returns the exit status. Its listening sockets are passed
 /// over standard output.
-pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
+pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> Exit {
     run_child("control process", name, log, async |_log| {
         drop_privileges(control_user)?;
         LocalSet::new().run_until(work()).await

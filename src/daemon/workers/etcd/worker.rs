@@ -13,11 +13,11 @@ use super::client::Client;
 use super::resolver::Resolver;
 use super::secrets::{FileWatch, Secrets};
 use super::transport::Transport;
-use crate::cli::exit;
 use crate::daemon::ipc::channel;
 use crate::daemon::ipc::etcd::{Report, Request};
 use crate::daemon::process::role;
 use crate::daemon::process::unprivileged::{drop_privileges, fallback_user};
+use crate::exit::Exit;
 
 /// The etcd client process exits after this time without a query. Every periodic access test thus gets a new
 /// process, which reads the credential files, logs in and learns the cluster ID again, as it would in a
@@ -36,10 +36,10 @@ const REREAD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Runs etcd queries until the process is idle. Termination signals stay blocked, so that the VRRP process
 /// can still revoke its lease.
-pub(in crate::daemon) fn run() -> u8 {
+pub(in crate::daemon) fn run() -> Exit {
     match work() {
-        Ok(()) => exit::OK,
-        Err(_) => exit::FATAL,
+        Ok(()) => Exit::Success,
+        Err(_) => Exit::Failure,
     }
 }
 

@@ -39,6 +39,7 @@ use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::{Signalled, Signals};
 use crate::dump::{Dump, DumpWriter};
+use crate::exit::Exit;
 
 /// Time spent on queued address and route changes before packets and timers are handled again.
 const BACKLOG_BUDGET: Duration = Duration::from_millis(2);
@@ -50,7 +51,7 @@ const DUMP_TIMEOUT: Duration = Duration::from_secs(1);
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the VRRP process until it is stopped or the supervisor exits. Returns the exit status.
-pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
+pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> Exit {
     run_child("worker", name, log, |log| work(log.map(LogHandle::defer)))
 }
 
