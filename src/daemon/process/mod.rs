@@ -3,7 +3,7 @@
 
 pub(super) mod background;
 pub(super) mod child;
-pub(super) mod doing;
+pub(super) mod context;
 pub(super) mod exec;
 pub(super) mod heartbeat;
 pub(super) mod other_daemon;

@@ -30,7 +30,7 @@ use crate::cli::ProgramName;
 use crate::daemon::ipc::bfd::{Config, DESCRIPTOR_COUNT, STANDBY_HEARTBEAT, ToBfd};
 use crate::daemon::ipc::channel;
 use crate::daemon::ipc::state_file::StateWriter;
-use crate::daemon::process::doing::Context;
+use crate::daemon::process::context::Context;
 use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::Signalled;
 use crate::daemon::process::{heartbeat, role};

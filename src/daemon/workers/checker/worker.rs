@@ -32,7 +32,7 @@ use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::checker::{FromChecker, Start, ToChecker};
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::ipc::vrrp::WorkerConfig;
-use crate::daemon::process::doing::Context;
+use crate::daemon::process::context::Context;
 use crate::daemon::process::other_daemon::wait_for_exit;
 use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::{Signalled, Signals};

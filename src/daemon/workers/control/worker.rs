@@ -25,7 +25,7 @@ use crate::cli::ProgramName;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::control::{FromControl, Peer, Start, ToControl};
 use crate::daemon::ipc::state_file::StateWriter;
-use crate::daemon::process::doing::Context;
+use crate::daemon::process::context::Context;
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;

@@ -19,7 +19,7 @@ use super::auto_priority::AutoPriority;
 use super::burst::Burst;
 use super::send_errors::SendErrors;
 use crate::daemon::ipc::state_file::StateWriter;
-use crate::daemon::process::doing::Context;
+use crate::daemon::process::context::Context;
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::wall_clock::{ClockStep, WallClock};
 

@@ -25,7 +25,7 @@ use super::etcd_clients::EtcdClients;
 use super::job::Slice;
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::ipc::vrrp::{FromVrrp, select_fifos};
-use crate::daemon::process::doing::Context;
+use crate::daemon::process::context::Context;
 
 /// How long a VIP waits for its `no_accept` firewall rules: about as long as a BACKUP waits for a silent MASTER.
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(3);

@@ -34,7 +34,7 @@ use crate::daemon::ipc::bfd_listener::Listener;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::ipc::vrrp::{FromVrrp, Start, ToVrrp, WorkerConfig};
-use crate::daemon::process::doing::Context;
+use crate::daemon::process::context::Context;
 use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::{Signalled, Signals};
