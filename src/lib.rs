@@ -37,6 +37,8 @@ pub mod script {
 use std::ffi::OsString;
 use std::process::ExitCode;
 
+use crate::cli::Action;
+
 /// Runs vrrpd with the command line `args`, whose first element is the program name.
 ///
 /// The daemon executes its own binary to start child processes and scripts. A program that embeds it must therefore call this
@@ -44,17 +46,17 @@ use std::process::ExitCode;
 /// `args` as in the parent if [`daemon::has_role`] returns true.
 pub fn main(mut args: impl Iterator<Item = OsString>) -> ExitCode {
     // Block signals first, so that one sent during startup is handled later instead of killing the daemon.
-    daemon::hold_signals_back();
+    daemon::block_all_signals();
     let first = args.next();
     let name = cli::ProgramName::of(first.as_deref());
     let mut args = cli::implied_option(first.as_deref()).into_iter().chain(args).peekable();
     if args.next_if(|arg| arg == script::SCRIPT_ROLE).is_some() {
         // The script would inherit the blocked signals.
-        daemon::let_signals_through();
+        daemon::unblock_all_signals();
         return ExitCode::from(vrrpd_sys::script::script_role(args));
     }
     if args.next_if(|arg| arg == vrrpd_sys::script::SYSTEMD_ROLE).is_some() {
-        daemon::let_signals_through();
+        daemon::unblock_all_signals();
         return ExitCode::from(vrrpd_sys::script::systemd_role(args));
     }
     if args.next_if(|arg| arg == daemon::CANDIDATE_ROLE[0]).is_some() {
@@ -71,37 +73,32 @@ fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>
         Ok(invocation) => invocation,
         Err(outcome) => return outcome.print().into(),
     };
-    let (options, warnings) = (&invocation.options, &invocation.warnings);
-    if invocation.action != cli::Action::Run {
-        daemon::let_signals_through();
+    let cli::Invocation { action, options, warnings, options_status } = &invocation;
+    if *action != Action::Run {
+        daemon::unblock_all_signals();
     }
-    let status = match &invocation.action {
-        cli::Action::Run => return daemon::run(options, warnings),
-        cli::Action::ConfigTest { log } => {
-            cli::warn(warnings);
-            cli::config_test(options, invocation.options_status, log.as_deref())
-        }
-        cli::Action::CheckConfig { files } => {
-            cli::warn(warnings);
-            cli::check_config(options, files)
-        }
-        cli::Action::CheckCluster { nodes } => {
-            cli::warn(warnings);
-            cli::check_cluster(options, nodes)
-        }
-        cli::Action::Alive => daemon::alive(options).print(),
-        cli::Action::Query(query) => cli::run_query(query, &daemon::control_socket(options)).print_utf8(),
-        cli::Action::Command { command, json } => {
+    if matches!(
+        action,
+        Action::ConfigTest { .. }
+            | Action::CheckConfig { .. }
+            | Action::CheckCluster { .. }
+            | Action::Genhash(_)
+    ) {
+        cli::warn(warnings);
+    }
+    let status = match action {
+        Action::Run => return daemon::run(options, warnings),
+        Action::ConfigTest { log } => cli::config_test(options, *options_status, log.as_deref()),
+        Action::CheckConfig { files } => cli::check_config(options, files),
+        Action::CheckCluster { nodes } => cli::check_cluster(options, nodes),
+        Action::Alive => daemon::alive(options).print(),
+        Action::Query(query) => cli::run_query(query, &daemon::control_socket(options)).print_utf8(),
+        Action::Command { command, json } => {
             cli::run_command(command, *json, &daemon::control_socket(options)).print_utf8()
         }
-        cli::Action::Simulate(arguments) => cli::simulate(arguments).print(),
-        cli::Action::Format(arguments) => cli::format_config(arguments).print(),
-        cli::Action::Genhash(arguments) => {
-            cli::warn(warnings);
-            let (out, err) =
-                vrrpd_sys::checker::genhash(&arguments.target, &arguments.probe, arguments.verbose);
-            cli::Outcome { out, err, status: exit::Exit::Success }.print()
-        }
+        Action::Simulate(arguments) => cli::simulate(arguments).print(),
+        Action::Format(arguments) => cli::format_config(arguments).print(),
+        Action::Genhash(arguments) => arguments.run().print(),
     };
     status.into()
 }

@@ -9,12 +9,13 @@ use std::path::{Path, PathBuf};
 
 use vrrpd_config::lint::{Member, lint_cluster};
 use vrrpd_config::{Level, Problem, Request, Severity, read};
+use vrrpd_model::config::Model;
 use vrrpd_model::text::visible;
 
-use super::lint_policy::locate;
-use super::message::{self, MessageFormat};
+use super::lint_policy::{invalid_patterns, locate};
+use super::message::{MessageFormat, render_problems};
 use super::outcome::print;
-use super::{Options, patterns};
+use super::{Options, Outcome};
 use crate::exit::Exit;
 
 /// Runs `-t`, which checks the configuration against this host. `options_status` is the exit status caused by
@@ -23,26 +24,24 @@ use crate::exit::Exit;
 /// Problems go to stderr or are appended to `log`, which is created with mode 0600 and must not be a symlink.
 /// The default format is keepalived's, because tools parse it.
 pub fn config_test(options: &Options, options_status: Exit, log: Option<&Path>) -> Exit {
-    let mut to: Box<dyn Write> = match log.map(open_log).transpose() {
-        Ok(Some(file)) => Box::new(file),
-        Ok(None) => Box::new(io::stderr()),
-        Err(error) => {
-            let path = log.unwrap_or(Path::new("")).display();
-            print(&mut io::stderr(), &format!("Unable to open config-test log file {path}: {error}\n"));
-            return Exit::Failure;
+    let mut to: Box<dyn Write> = match log.map(|path| (path.display(), open_log(path))) {
+        None => Box::new(io::stderr()),
+        Some((_, Ok(file))) => Box::new(file),
+        Some((path, Err(error))) => {
+            return Outcome::failure(format!("Unable to open config-test log file {path}: {error}")).print();
         }
     };
     let request = request(options, &options.file, Level::Host);
     let reading = read(&request);
     let mut problems = reading.problems.clone();
-    let patterns = reading.model.as_ref().map(patterns::findings).unwrap_or_default();
+    let patterns = reading.model.as_ref().map(invalid_patterns).unwrap_or_default();
     problems.extend(locate(&request, patterns.iter()));
     let terminal = log.is_none() && io::stderr().is_terminal();
-    print_problems(&mut to, terminal, MessageFormat::Log, options, &problems);
-    let status = Exit::from(reading.exit_status());
-    let is_overridden =
-        options_status == Exit::Reported && [Exit::Success, Exit::Permission].contains(&status);
-    if is_overridden { Exit::Reported } else { status }
+    print_problems(&mut to, terminal, options.message_format.unwrap_or(MessageFormat::Log), &problems);
+    match Exit::from(reading.exit_status()) {
+        Exit::Success | Exit::Permission if options_status == Exit::Reported => Exit::Reported,
+        status => status,
+    }
 }
 
 /// Runs `--check-config`, which checks each file separately without inspecting this host. Returns the highest
@@ -57,14 +56,19 @@ pub fn check_config(options: &Options, files: &[PathBuf]) -> Exit {
 pub(super) fn check_files(options: &Options, files: &[PathBuf]) -> (Exit, Vec<Problem>) {
     let (mut status, mut found) = (Exit::Success, Vec::new());
     for file in files {
-        let request = request(options, file, Level::Offline);
-        let reading = read(&request);
-        let mut problems = reading.problems.clone();
-        options.lint_policy.run_lints(&request, reading.model.as_ref(), &mut problems);
-        status = status.max(options.lint_policy.status(Exit::from(reading.exit_status()), &problems));
+        let (file_status, problems, _) = check_file(options, &request(options, file, Level::Offline));
+        status = status.max(options.lint_policy.status(file_status, &problems));
         found.extend(problems);
     }
     (status, found)
+}
+
+/// Reads and lints one configuration file. The returned exit status does not reflect `--deny` yet.
+fn check_file(options: &Options, request: &Request<'_>) -> (Exit, Vec<Problem>, Option<Model>) {
+    let mut reading = read(request);
+    let status = reading.exit_status().into();
+    options.lint_policy.run_lints(request, reading.model.as_ref(), &mut reading.problems);
+    (status, reading.problems, reading.model)
 }
 
 /// Runs `--check-config --cluster`, which checks the nodes' files separately and against each other. Also
@@ -82,33 +86,27 @@ pub fn check_cluster(options: &Options, nodes: &[(String, PathBuf)]) -> Exit {
 /// expected master.
 pub(super) fn check_nodes(options: &Options, nodes: &[(String, PathBuf)]) -> (Exit, Vec<Problem>, String) {
     let (mut status, mut problems, mut models) = (Exit::Success, Vec::new(), Vec::new());
-    let options_of = |name: &str| Options { config_id: name.to_owned(), ..options.clone() };
-    for (name, file) in nodes {
-        let options = options_of(name);
-        let request = request(&options, file, Level::Offline);
-        let reading = read(&request);
-        let mut found = reading.problems.clone();
-        options.lint_policy.run_lints(&request, reading.model.as_ref(), &mut found);
+    let requests = nodes
+        .iter()
+        .map(|(name, file)| Request { config_id: name, ..request(options, file, Level::Offline) });
+    for request in requests.clone() {
+        let (file_status, mut found, model) = check_file(options, &request);
         // The lint `weight-too-small` guesses the peers' priorities. The cluster check repeats it with the
         // real ones.
         found.retain(|problem| problem.code != "weight-too-small");
-        status = status.max(Exit::from(reading.exit_status()));
+        status = status.max(file_status);
         problems.push(found);
-        models.extend(reading.model);
+        models.extend(model);
     }
     let mut roles = String::new();
     if models.len() == nodes.len() {
         let members = nodes.iter().zip(&models).map(|((name, _), model)| Member { name, model });
         let cluster = lint_cluster(&members.collect::<Vec<_>>());
-        for (node, (name, file)) in nodes.iter().enumerate() {
+        for (node, request) in requests.enumerate() {
             let findings = cluster.findings.iter().filter(|(of, _)| *of == node).map(|(_, finding)| finding);
-            options.lint_policy.add_findings(
-                &request(&options_of(name), file, Level::Offline),
-                findings,
-                &mut problems[node],
-            );
+            options.lint_policy.add_findings(&request, findings, &mut problems[node]);
         }
-        cluster.roles.iter().for_each(|role| roles.extend([&visible(role), "\n"]));
+        roles.extend(cluster.roles.iter().map(|role| format!("{}\n", visible(role))));
     }
     let problems = problems.concat();
     (options.lint_policy.status(status, &problems), problems, roles)
@@ -116,20 +114,18 @@ pub(super) fn check_nodes(options: &Options, nodes: &[(String, PathBuf)]) -> (Ex
 
 fn report(options: &Options, found: &[Problem]) {
     let terminal = io::stderr().is_terminal();
-    let default_format = if terminal { MessageFormat::Human } else { MessageFormat::Short };
+    let format =
+        options.message_format.unwrap_or(if terminal { MessageFormat::Human } else { MessageFormat::Short });
     // CI formats go to stdout, so that they can be redirected to a file. Diagnostics for people and editors
     // go to stderr.
-    let is_document = options.message_format.is_some_and(MessageFormat::is_for_ci);
-    let mut to: Box<dyn Write> = if is_document { Box::new(io::stdout()) } else { Box::new(io::stderr()) };
-    print_problems(&mut to, terminal, default_format, options, found);
-    if [MessageFormat::Human, MessageFormat::Short]
-        .contains(&options.message_format.unwrap_or(default_format))
-    {
-        print(&mut to, &summary(found));
+    let to: &mut dyn Write = if format.is_for_ci() { &mut io::stdout() } else { &mut io::stderr() };
+    print_problems(to, terminal, format, found);
+    if matches!(format, MessageFormat::Human | MessageFormat::Short) {
+        print(to, &summary(found));
     }
 }
 
-/// Returns a line with the number of errors and warnings, or an empty string if there are only a few.
+/// Returns a line that counts the errors and warnings in a configuration, or an empty string if there are at most 20.
 fn summary(found: &[Problem]) -> String {
     const MANY: usize = 20;
     if found.len() <= MANY {
@@ -153,26 +149,14 @@ fn request<'a>(options: &'a Options, file: &'a Path, level: Level) -> Request<'a
     }
 }
 
-fn print_problems(
-    to: &mut dyn Write,
-    terminal: bool,
-    default_format: MessageFormat,
-    options: &Options,
-    problems: &[Problem],
-) {
-    let format = options.message_format.unwrap_or(default_format);
+fn print_problems(to: &mut dyn Write, is_terminal: bool, format: MessageFormat, problems: &[Problem]) {
     // An empty NO_COLOR counts as unset, see no-color.org.
-    let colours = terminal && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    print(to, &message::render_problems(problems, format, colours));
+    let colours = is_terminal && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
+    print(to, &render_problems(problems, format, colours));
 }
 
 fn open_log(path: &Path) -> io::Result<std::fs::File> {
     OpenOptions::new().append(true).create(true).mode(0o600).custom_flags(libc::O_NOFOLLOW).open(path)
-}
-
-/// Prints warnings about the command line to stderr.
-pub fn warn(warnings: &[String]) {
-    warnings.iter().for_each(|line| print(&mut io::stderr(), &format!("{line}\n")));
 }
 
 #[cfg(test)]

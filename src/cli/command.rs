@@ -36,10 +36,9 @@ pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> 
         Err(error) => describe(&error, &socket),
     };
     let text: String = message.lines().map(|line| escape(line) + "\n").collect();
-    if exit == Exit::Success {
-        Outcome::output(text)
-    } else {
-        Outcome { out: String::new(), err: text, status: exit }
+    match exit {
+        Exit::Success => Outcome::output(text),
+        status => Outcome { err: text, status, ..Outcome::default() },
     }
 }
 

@@ -6,6 +6,10 @@ use std::ffi::OsString;
 
 use clap::{ArgAction, Parser, ValueHint};
 
+/// keepalived's options that vrrpd accepts and ignores. None of them affects packets, traffic or elections.
+pub(super) const IGNORED_OPTIONS: [&str; 5] =
+    ["address-monitoring", "core-dump", "core-dump-pattern", "config-fd", "ignore-sigint"];
+
 // A doc comment here would become the first line of `--help`. Values are validated later, because keepalived continues
 // after an invalid one and clap would not.
 #[derive(Debug, Default, Parser)]
@@ -163,4 +167,23 @@ pub(super) struct Flags {
     /// Files of --check-config
     #[arg(hide = true, value_hint = ValueHint::FilePath)]
     pub(super) operands: Vec<OsString>,
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    #[test]
+    fn the_help_marks_options_without_effect() {
+        for arg in Flags::command().get_arguments().filter(|arg| !arg.is_hide_set()) {
+            let (long, help) = (arg.get_long().unwrap(), arg.get_help().unwrap().to_string());
+            if IGNORED_OPTIONS.contains(&long) {
+                assert!(help.contains("(no effect"), "{long}: {help}");
+            } else {
+                assert!(!help.contains("(refused)"), "{long}: {help}");
+            }
+        }
+    }
 }

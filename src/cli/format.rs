@@ -64,7 +64,7 @@ pub(super) fn parse(
     if flags.help {
         return Err(Outcome::output(Flags::command().render_help().to_string()));
     }
-    let how = match (flags.write, flags.check) {
+    let mode = match (flags.write, flags.check) {
         (true, true) => return Err(Outcome::usage("--write and --check exclude each other")),
         (true, false) => Mode::Write,
         (false, true) => Mode::Check,
@@ -74,17 +74,17 @@ pub(super) fn parse(
     if files.is_empty() {
         files.push(default_file.map_or_else(|| Options::FILE.into(), PathBuf::from));
     }
-    if how == Mode::Write && files.iter().any(|file| is_input(file)) {
+    if mode == Mode::Write && files.iter().any(|file| is_input(file)) {
         return Err(Outcome::usage("--write: standard input is no file"));
     }
-    Ok(FormatArgs { files, mode: how })
+    Ok(FormatArgs { files, mode })
 }
 
 fn is_input(file: &Path) -> bool {
     file == Path::new(STDIN)
 }
 
-/// Formats the files. The exit status is 1 if `--check` finds an unformatted file, 4 if a file cannot be read
+/// Formats configuration files. The exit status is 1 if `--check` finds an unformatted file, 4 if a file cannot be read
 /// or written, and 5 if its braces are unbalanced. Such a file is left unchanged, and the others are still
 /// processed.
 pub fn format_config(arguments: &FormatArgs) -> Outcome {
@@ -98,7 +98,7 @@ pub fn format_config(arguments: &FormatArgs) -> Outcome {
     outcome
 }
 
-fn format_file(file: &Path, how: Mode, outcome: &mut Outcome) -> Result<(), (Exit, String)> {
+fn format_file(file: &Path, mode: Mode, outcome: &mut Outcome) -> Result<(), (Exit, String)> {
     let before = if is_input(file) {
         read_stdin().map_err(|error| error.to_string())
     } else {
@@ -106,7 +106,7 @@ fn format_file(file: &Path, how: Mode, outcome: &mut Outcome) -> Result<(), (Exi
     };
     let before = before.map_err(|reason| (Exit::Permission, reason))?;
     let after = format(before.clone()).map_err(|reason| (Exit::Reported, reason.to_string()))?;
-    match how {
+    match mode {
         Mode::Print => outcome.out.push_str(&text_of(after)),
         Mode::Check if before != after => {
             outcome.out += &format!("{}\n", visible_path(file));
@@ -139,8 +139,8 @@ fn replace(file: &Path, bytes: &[u8]) -> io::Result<()> {
     let new = file.with_file_name(name);
     let mut to = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
     let written = (|| {
-        let made = to.metadata()?;
-        if (made.uid(), made.gid()) != (before.uid(), before.gid()) {
+        let created = to.metadata()?;
+        if (created.uid(), created.gid()) != (before.uid(), before.gid()) {
             fchown(&to, Some(before.uid()), Some(before.gid()))?;
         }
         to.write_all(bytes)?;
@@ -161,9 +161,9 @@ mod tests {
     const BAD: &str = "a {\nb  1\n}\n";
     const GOOD: &str = "a {\n    b 1\n}\n";
 
-    fn run(words: &[&str], file: &Path) -> Outcome {
-        let words = words.iter().map(OsString::from).chain([file.into()]);
-        parse(words, None).map_or_else(|outcome| outcome, |arguments| format_config(&arguments))
+    fn run(args: &[&str], file: &Path) -> Outcome {
+        let args = args.iter().map(OsString::from).chain([file.into()]);
+        parse(args, None).map_or_else(|outcome| outcome, |arguments| format_config(&arguments))
     }
 
     #[test]

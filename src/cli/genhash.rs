@@ -1,6 +1,6 @@
 //! Parses the options that follow `-T` or `--genhash`, which are those of keepalived's `genhash`.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fmt::Display;
 use std::net::IpAddr;
 use std::str::FromStr;
@@ -16,12 +16,18 @@ use crate::exit::Exit;
 /// The parsed arguments of `--genhash`: the page whose digest is to be printed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Genhash {
-    /// The server to connect to.
     pub target: Target,
-    /// The HTTP request to send.
     pub probe: HttpProbe,
     /// Also print the server's response.
     pub verbose: bool,
+}
+
+impl Genhash {
+    /// Fetches the web page and returns its MD5 digest as the text to print.
+    pub fn run(&self) -> Outcome {
+        let (out, err) = vrrpd_sys::checker::genhash(&self.target, &self.probe, self.verbose);
+        Outcome { out, err, status: Exit::Success }
+    }
 }
 
 // A doc comment here would become the first line of the help.
@@ -83,21 +89,20 @@ pub(super) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Genhash,
 fn read(args: impl IntoIterator<Item = OsString>) -> Result<Genhash, String> {
     let flags: Flags = getopt::parse(args).map_err(|error| error.to_string())?;
     if !flags.operands.is_empty() {
-        let args: Vec<String> = flags.operands.iter().map(|word| word.display().to_string()).collect();
-        return Err(format!("Unexpected argument(s): {}", args.join(" ")));
+        return Err(format!("Unexpected argument(s): {}", flags.operands.join(OsStr::new(" ")).display()));
     }
     let (Some(server), Some(port), Some(url), false) = (flags.server, flags.port, flags.url, flags.help)
     else {
         return Err(String::new());
     };
-    let address: IpAddr = value(&server, |word| format!("server should be an IP, not {word}"))?;
-    let port = value(&port, |word| format!("invalid port number '{word}'"))?;
+    let address: IpAddr = value(&server, |arg| format!("server should be an IP, not {arg}"))?;
+    let port = value(&port, |arg| format!("invalid port number '{arg}'"))?;
     if port == 0 {
         return Err("invalid port number '0'".to_owned());
     }
-    let mark = flags.fwmark.map(|mark| value(&mark, |word| format!("invalid fwmark '{word}'")));
-    let timeout = flags.timeout.map(|time| value(&time, |word| format!("invalid timeout '{word}'")));
-    let protocol = match flags.protocol.as_ref().map(|word| word.to_string_lossy()).as_deref() {
+    let mark = flags.fwmark.map(|mark| value(&mark, |arg| format!("invalid fwmark '{arg}'")));
+    let timeout = flags.timeout.map(|time| value(&time, |arg| format!("invalid timeout '{arg}'")));
+    let protocol = match flags.protocol.as_ref().map(|arg| arg.to_string_lossy()).as_deref() {
         None | Some("1.0") => HttpProtocol::V1_0,
         Some("1.0c" | "1.0C") => HttpProtocol::V1_0Close,
         Some("1.1") => HttpProtocol::V1_1,
@@ -124,7 +129,7 @@ fn read(args: impl IntoIterator<Item = OsString>) -> Result<Genhash, String> {
     Ok(Genhash { target, probe, verbose: flags.verbose })
 }
 
-fn value<T: FromStr>(word: &OsString, message: impl Fn(&dyn Display) -> String) -> Result<T, String> {
-    let value = word.to_str().and_then(|word| word.parse().ok());
-    value.ok_or_else(|| message(&word.display()))
+fn value<T: FromStr>(arg: &OsString, message: impl Fn(&dyn Display) -> String) -> Result<T, String> {
+    let value = arg.to_str().and_then(|arg| arg.parse().ok());
+    value.ok_or_else(|| message(&arg.display()))
 }

@@ -10,7 +10,7 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use clap::{Arg, Command, Parser};
 use vrrpd_model::text::nearest;
 
-/// Options that select another mode. All arguments after them are parsed with that mode's options.
+/// Long names of the options that have options of their own: `--genhash`, `--simulate` and `--format-config`.
 pub(super) const GENHASH: &str = "genhash";
 pub(super) const SIMULATE: &str = "simulate";
 pub(super) const FORMAT: &str = "format-config";
@@ -19,6 +19,9 @@ pub(super) const FORMAT: &str = "format-config";
 /// options ambiguous.
 const UNABBREVIATED: [&str; 7] = ["allow", "cluster", "deny", "explain", "fenced", FORMAT, SIMULATE];
 
+/// The command line arguments that have not been read yet.
+type Arguments = std::vec::IntoIter<OsString>;
+
 /// One element of a command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Item {
@@ -26,8 +29,24 @@ pub(super) enum Item {
     Option(String, Option<OsString>),
     /// An argument that belongs to no option.
     Operand(OsString),
-    /// An invalid option.
     Error(OptionError),
+}
+
+impl Item {
+    /// Whether this item is the option with the long name `long`.
+    pub(super) fn is_option(&self, long: &str) -> bool {
+        matches!(self, Self::Option(name, _) if name == long)
+    }
+}
+
+/// Iterates over the command line arguments that belong to no option.
+pub(super) fn operands(items: &[Item]) -> impl Iterator<Item = OsString> {
+    items.iter().filter_map(|item| if let Item::Operand(arg) = item { Some(arg.clone()) } else { None })
+}
+
+/// Iterates over the invalid options of a command line.
+pub(super) fn errors(items: &[Item]) -> impl Iterator<Item = &OptionError> {
+    items.iter().filter_map(|item| if let Item::Error(error) = item { Some(error) } else { None })
 }
 
 /// An invalid option, with its name as it was typed.
@@ -56,7 +75,7 @@ pub(super) enum ParseError {
 /// Parses `args` into `F`, a clap definition of options.
 pub(super) fn parse<F: Parser>(args: impl IntoIterator<Item = OsString>) -> Result<F, ParseError> {
     let items = read(&mut F::command(), args);
-    if let Some(Item::Error(error)) = items.iter().find(|item| matches!(item, Item::Error(_))) {
+    if let Some(error) = errors(&items).next() {
         return Err(ParseError::Option(error.clone()));
     }
     Ok(F::try_parse_from(canonical(&items))?)
@@ -76,7 +95,7 @@ pub(super) fn read_to_subcommand(
 ) -> (Vec<Item>, Vec<OsString>) {
     command.build();
     let table: Vec<Opt> = command.get_arguments().filter_map(Opt::of).collect();
-    let mut args = args.into_iter();
+    let mut args = args.into_iter().collect::<Vec<_>>().into_iter();
     let mut items = Vec::new();
     while let Some(argument) = args.next() {
         match argument.as_bytes() {
@@ -85,15 +104,15 @@ pub(super) fn read_to_subcommand(
             [b'-', cluster @ ..] if !cluster.is_empty() => {
                 read_cluster(&table, cluster, &mut args, &mut items)
             }
-            _ if is_subcommand(&argument, &items)
-                && !items.iter().any(|item| matches!(item, Item::Operand(_))) =>
-            {
+            _ if is_subcommand(&argument, &items) && operands(&items).next().is_none() => {
                 return (items, std::iter::once(argument).chain(args).collect());
             }
             _ => items.push(Item::Operand(argument)),
         }
         // The remaining arguments belong to the selected mode.
-        if matches!(items.last(), Some(Item::Option(name, _)) if [GENHASH, SIMULATE, FORMAT].contains(&name.as_str()))
+        if items
+            .last()
+            .is_some_and(|item| [GENHASH, SIMULATE, FORMAT].iter().any(|mode| item.is_option(mode)))
         {
             items.extend(args.by_ref().map(Item::Operand));
         }
@@ -104,24 +123,13 @@ pub(super) fn read_to_subcommand(
 /// Converts items to an unambiguous command line for clap: `--name=value` options, then `--`, then the
 /// operands.
 pub(super) fn canonical(items: &[Item]) -> Vec<OsString> {
-    let options = items.iter().filter_map(|item| match item {
-        Item::Option(name, value) => Some(long_option(name, value.as_deref())),
-        Item::Operand(_) | Item::Error(_) => None,
+    let options = items.iter().filter_map(|item| {
+        let Item::Option(name, value) = item else { return None };
+        let mut argument = OsString::from(format!("--{name}"));
+        argument.extend(value.iter().flat_map(|value| [OsStr::new("="), value.as_os_str()]));
+        Some(argument)
     });
-    let operands = items.iter().filter_map(|item| match item {
-        Item::Operand(argument) => Some(argument.clone()),
-        Item::Option(..) | Item::Error(_) => None,
-    });
-    options.chain([OsString::from("--")]).chain(operands).collect()
-}
-
-fn long_option(name: &str, value: Option<&OsStr>) -> OsString {
-    let mut argument = OsString::from(format!("--{name}"));
-    if let Some(value) = value {
-        argument.push("=");
-        argument.push(value);
-    }
-    argument
+    options.chain([OsString::from("--")]).chain(operands(items)).collect()
 }
 
 /// Whether an option takes an argument. An optional argument must be attached to its option.
@@ -151,30 +159,27 @@ impl Opt {
     }
 }
 
-fn read_long(table: &[Opt], typed: &[u8], rest: &mut impl Iterator<Item = OsString>) -> Item {
+fn read_long(table: &[Opt], typed: &[u8], rest: &mut Arguments) -> Item {
     let (name, attached) = match typed.iter().position(|byte| *byte == b'=') {
         Some(at) => (&typed[..at], Some(OsString::from_vec(typed[at + 1..].to_vec()))),
         None => (typed, None),
     };
-    let shown = || format!("--{}", String::from_utf8_lossy(name));
+    let shown = |text: &[u8]| format!("--{}", String::from_utf8_lossy(text));
     let Some(option) = find_long(table, name) else {
-        let shown = format!("--{}", String::from_utf8_lossy(typed));
         let names = table.iter().map(|option| option.long.as_str());
         return Item::Error(match nearest(&String::from_utf8_lossy(name), names) {
-            Some(suggestion) => OptionError::Mistyped(shown, suggestion.to_owned()),
-            None => OptionError::Unknown(shown),
+            Some(suggestion) => OptionError::Mistyped(shown(typed), suggestion.to_owned()),
+            None => OptionError::Unknown(shown(typed)),
         });
     };
     let value = match (option.takes, attached) {
-        (Takes::Nothing, Some(_)) => {
-            return Item::Error(OptionError::Unknown(format!("--{}", String::from_utf8_lossy(typed))));
-        }
+        (Takes::Nothing, Some(_)) => return Item::Error(OptionError::Unknown(shown(typed))),
         (Takes::Always, None) => rest.next(),
         (_, attached) => attached,
     };
     // keepalived accepts an empty argument for a short option, but not for a long one.
     if option.takes == Takes::Always && value.as_ref().is_none_or(|value| value.is_empty()) {
-        return Item::Error(OptionError::Missing(shown()));
+        return Item::Error(OptionError::Missing(shown(name)));
     }
     Item::Option(option.long.clone(), value)
 }
@@ -191,12 +196,7 @@ fn find_long<'a>(table: &'a [Opt], name: &[u8]) -> Option<&'a Opt> {
     longer.next().is_none().then_some(found)
 }
 
-fn read_cluster(
-    table: &[Opt],
-    cluster: &[u8],
-    rest: &mut impl Iterator<Item = OsString>,
-    items: &mut Vec<Item>,
-) {
+fn read_cluster(table: &[Opt], cluster: &[u8], rest: &mut Arguments, items: &mut Vec<Item>) {
     let mut letters = cluster;
     while let [letter, after @ ..] = letters {
         letters = after;
@@ -231,8 +231,8 @@ mod tests {
     /// Splits `line` at spaces and shows the items as `name`, `name=value`, `(operand)` or `!error!`.
     fn items_of(line: &str) -> String {
         let items = read(&mut Flags::command(), line.split(' ').map(OsString::from));
-        let words: Vec<String> = items.iter().map(show).collect();
-        words.join(" ")
+        let shown: Vec<String> = items.iter().map(show).collect();
+        shown.join(" ")
     }
 
     fn show(item: &Item) -> String {
@@ -240,7 +240,7 @@ mod tests {
             Item::Option(name, None) => name.clone(),
             Item::Option(name, Some(value)) => format!("{name}={}", value.display()),
             Item::Operand(argument) => format!("({})", argument.display()),
-            Item::Error(fault) => format!("!{fault}!"),
+            Item::Error(error) => format!("!{error}!"),
         }
     }
 

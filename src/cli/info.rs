@@ -10,18 +10,17 @@ use vrrpd_config::{keywords, lint};
 use super::getopt::Item;
 use super::{Outcome, ProgramName, definition};
 use crate::dump::Dump;
-use crate::exit::Exit;
 
-/// Returns the output of the first informational option, preceded by the errors found before it. Later
-/// arguments are ignored, as in keepalived.
+/// Returns the output of the first option such as `-v` or `-h`, preceded by the errors about earlier options. Later arguments
+/// are ignored, as in keepalived.
 pub(super) fn first_output(name: ProgramName, items: &[Item]) -> Option<Outcome> {
     let mut errors = String::new();
     for item in items {
         match item {
             Item::Error(error) => errors.extend([error.to_string().as_str(), "\n"]),
             Item::Option(option, value) => {
-                if let Some(answer) = output_for(name, option, value.as_deref()) {
-                    return Some(Outcome { err: errors + &answer.err, ..answer });
+                if let Some(output) = output_for(name, option, value.as_deref().unwrap_or_default()) {
+                    return Some(Outcome { err: errors + &output.err, ..output });
                 }
             }
             Item::Operand(_) => {}
@@ -30,19 +29,16 @@ pub(super) fn first_output(name: ProgramName, items: &[Item]) -> Option<Outcome>
     None
 }
 
-fn output_for(name: ProgramName, option: &str, value: Option<&OsStr>) -> Option<Outcome> {
+fn output_for(name: ProgramName, option: &str, value: &OsStr) -> Option<Outcome> {
+    let on_stderr = |err| Outcome { err, ..Outcome::default() };
     match option {
-        "version" => Some(on_stderr(version(name), Exit::Success)),
-        "help" => Some(on_stderr(definition(name).render_help().to_string(), Exit::Success)),
-        "signum" => Some(signum(value.unwrap_or_default())),
-        "explain" => Some(explain(value.unwrap_or_default())),
-        "list-keywords" => Some(list_keywords(value.unwrap_or_default())),
+        "version" => Some(on_stderr(version(name))),
+        "help" => Some(on_stderr(definition(name).render_help().to_string())),
+        "signum" => Some(signum(value)),
+        "explain" => Some(explain(value)),
+        "list-keywords" => Some(list_keywords(value)),
         _ => None,
     }
-}
-
-fn on_stderr(err: String, exit: Exit) -> Outcome {
-    Outcome { out: String::new(), err, status: exit }
 }
 
 /// Returns the version text in keepalived's format, because exporters search it for features such as
@@ -71,25 +67,19 @@ fn explain(code: &OsStr) -> Outcome {
     let text = code.to_string_lossy();
     let Some(lint) = lint::find(&text) else {
         let codes: Vec<&str> = lint::ALL.iter().chain(lint::READING).map(|lint| lint.code).collect();
-        return on_stderr(
-            format!("--explain: no code `{text}`; there are {}\n", codes.join(", ")),
-            Exit::Failure,
-        );
+        return Outcome::failure(format!("--explain: no code `{text}`; there are {}", codes.join(", ")));
     };
     let lint::Lint { code, title, why, example, remedy } = lint;
-    Outcome { out: format!("{code}: {title}\n\n{why}\n\n{example}\n\n{remedy}\n"), ..Outcome::default() }
+    Outcome::output(format!("{code}: {title}\n\n{why}\n\n{example}\n\n{remedy}\n"))
 }
 
-/// Prints a JSON array with one keyword on each line, which suits both `jq` and `grep`.
+/// Lists the configuration keywords as a JSON array with one keyword on each line, which suits both `jq` and `grep`.
 fn list_keywords(format: &OsStr) -> Outcome {
     if format != "json" {
-        return on_stderr(
-            format!("--list-keywords: no format `{}`; there is json\n", format.display()),
-            Exit::Failure,
-        );
+        return Outcome::failure(format!("--list-keywords: no format `{}`; there is json", format.display()));
     }
     let rows: Vec<String> = keywords().iter().filter_map(|row| serde_json::to_string(row).ok()).collect();
-    Outcome { out: format!("[\n{}\n]\n", rows.join(",\n")), ..Outcome::default() }
+    Outcome::output(format!("[\n{}\n]\n", rows.join(",\n")))
 }
 
 fn signum(name: &OsStr) -> Outcome {
@@ -100,7 +90,7 @@ fn signum(name: &OsStr) -> Outcome {
         Some("STATS") => Dump::Stats.signal(),
         Some("STATS_CLEAR") => Dump::StatsThenClear.signal(),
         Some("JSON") => Dump::Json.signal(),
-        _ => return on_stderr(format!("Unknown sigfunc {}\n", name.display()), Exit::Failure),
+        _ => return Outcome::failure(format!("Unknown sigfunc {}", name.display())),
     };
-    Outcome { out: format!("{number}\n"), ..Outcome::default() }
+    Outcome::output(format!("{number}\n"))
 }

@@ -7,9 +7,8 @@ use clap::{CommandFactory, FromArgMatches};
 use vrrpd_control::ControlCommand;
 use vrrpd_model::text::visible;
 
-use super::effect::{self, Effect};
-use super::flags::Flags;
-use super::getopt::{self, Item};
+use super::flags::{Flags, IGNORED_OPTIONS};
+use super::getopt::{self, Item, operands};
 use super::subcommand::{self, Query, Subcommand};
 use super::{FormatArgs, Genhash, LintPolicy, MessageFormat, Options, Outcome, ProgramName, Simulation};
 use super::{format, genhash, info, nodes, simulate};
@@ -31,31 +30,18 @@ pub struct Invocation {
 pub enum Action {
     /// Run the daemon.
     Run,
-    /// `-t`: check the configuration against this host.
-    ConfigTest {
-        /// The file that receives the problems instead of stderr.
-        log: Option<PathBuf>,
-    },
-    /// `--check-config`: check each file separately, without inspecting this host.
-    CheckConfig {
-        /// The files to check. Never empty.
-        files: Vec<PathBuf>,
-    },
-    /// `--check-config --cluster`: check the nodes' files against each other.
-    CheckCluster {
-        /// The name and configuration file of each node.
-        nodes: Vec<(String, PathBuf)>,
-    },
+    /// `-t`: check the configuration against this host. Problems are written to `log` if given, else to stderr.
+    ConfigTest { log: Option<PathBuf> },
+    /// `--check-config`: check each file separately, without inspecting this host. `files` is never empty.
+    CheckConfig { files: Vec<PathBuf> },
+    /// `--check-config --cluster`: check the nodes' files against each other. Each node has a name and a file.
+    CheckCluster { nodes: Vec<(String, PathBuf)> },
     /// `--alive`: exit with status 0 if the daemon is running.
     Alive,
     /// A subcommand that reads the state of the running daemon.
     Query(Query),
-    /// A subcommand that changes the state of the running daemon.
-    Command {
-        command: ControlCommand,
-        /// Print the daemon's reply as JSON.
-        json: bool,
-    },
+    /// A subcommand that changes the state of the running daemon. With `json`, the reply is printed as JSON.
+    Command { command: ControlCommand, json: bool },
     /// `--genhash`: print the digest of a web page.
     Genhash(Box<Genhash>),
     /// `--simulate`: simulate a failure scenario.
@@ -87,14 +73,17 @@ pub fn parse(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Res
         return Err(output);
     }
     if let Some(position) = position_of(getopt::GENHASH, &items) {
-        let action = Action::Genhash(Box::new(genhash::parse(args_after(&items, position))?));
+        let action = Action::Genhash(Box::new(genhash::parse(operands(&items[position..]))?));
         let ignored = "Warning -- `-T` not used as first option, previous options ignored";
         let warnings = (position > 0).then(|| ignored.to_owned()).into_iter().collect();
         return Ok(Invocation { warnings, ..without_options(name, action) });
     }
-    reject_invalid_options(&items)?;
+    let errors: Vec<String> = getopt::errors(&items).map(ToString::to_string).collect();
+    if !errors.is_empty() {
+        return Err(Outcome::failure(errors.join("\n")));
+    }
     if let Some(position) = position_of(getopt::SIMULATE, &items) {
-        let simulation = simulate::parse(args_after(&items, position))?;
+        let simulation = simulate::parse(operands(&items[position..]))?;
         return Ok(without_options(name, Action::Simulate(Box::new(simulation))));
     }
     if let Some(position) = position_of(getopt::FORMAT, &items) {
@@ -102,16 +91,15 @@ pub fn parse(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Res
             Item::Option(name, file) if name == "use-file" => file.clone(),
             _ => None,
         });
-        let formatting = format::parse(args_after(&items, position), default_file)?;
+        let formatting = format::parse(operands(&items[position..]), default_file)?;
         return Ok(without_options(name, Action::Format(formatting)));
     }
     let flags = command
         .try_get_matches_from(getopt::canonical(&items))
         .and_then(|matches| Flags::from_arg_matches(&matches))
-        .map_err(|error| Outcome::error(Exit::Failure, error.to_string().trim_end()))?;
+        .map_err(|error| Outcome::failure(error.to_string().trim_end()))?;
     if let Some(node) = &flags.fenced {
-        let is_fenced = |item: &&Item| matches!(item, Item::Option(name, _) if name == "fenced");
-        let is_repeated = items.iter().filter(is_fenced).count() > 1;
+        let is_repeated = items.iter().filter(|item| item.is_option("fenced")).count() > 1;
         if is_repeated || !subcommand_args.is_empty() || !flags.operands.is_empty() {
             // If a node were dropped silently, a takeover would keep waiting for that node to be fenced.
             return Err(Outcome::usage(
@@ -123,10 +111,7 @@ pub fn parse(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Res
     let action =
         (!subcommand_args.is_empty()).then(|| subcommand_action(name, &subcommand_args)).transpose()?;
     let invocation = from_flags(name, &flags, &items)?;
-    Ok(match action {
-        Some(action) => Invocation { action, ..invocation },
-        None => invocation,
-    })
+    Ok(Invocation { action: action.unwrap_or(invocation.action), ..invocation })
 }
 
 fn subcommand_action(name: ProgramName, args: &[OsString]) -> Result<Action, Outcome> {
@@ -141,15 +126,7 @@ fn subcommand_action(name: ProgramName, args: &[OsString]) -> Result<Action, Out
 }
 
 fn position_of(option: &str, items: &[Item]) -> Option<usize> {
-    items.iter().position(|item| matches!(item, Item::Option(name, _) if name == option))
-}
-
-/// Returns the unparsed arguments after the option at `position`, which selects a mode with its own options.
-fn args_after(items: &[Item], position: usize) -> impl Iterator<Item = OsString> {
-    items[position + 1..].iter().filter_map(|item| match item {
-        Item::Operand(arg) => Some(arg.clone()),
-        Item::Option(..) | Item::Error(_) => None,
-    })
+    items.iter().position(|item| item.is_option(option))
 }
 
 /// Builds the [`Invocation`] for a mode that ignores the daemon's options.
@@ -158,27 +135,17 @@ fn without_options(name: ProgramName, action: Action) -> Invocation {
     Invocation { action, options, warnings: Vec::new(), options_status: Exit::Success }
 }
 
-fn reject_invalid_options(items: &[Item]) -> Result<(), Outcome> {
-    let message = |item: &Item| match item {
-        Item::Error(error) => Some(error.to_string()),
-        Item::Option(..) | Item::Operand(_) => None,
-    };
-    let messages: Vec<String> = items.iter().filter_map(message).collect();
-    if messages.is_empty() { Ok(()) } else { Err(Outcome::error(Exit::Failure, messages.join("\n"))) }
-}
-
 fn from_flags(name: ProgramName, flags: &Flags, items: &[Item]) -> Result<Invocation, Outcome> {
-    if let Some(format) =
-        flags.message_format.as_ref().filter(|format| MessageFormat::from_name(format).is_none())
+    if let Some(format) = &flags.message_format
+        && MessageFormat::from_name(format).is_none()
     {
-        let known = "human, short, json, log, sarif, github and gitlab";
-        let message = format!("--message-format: no format `{}`; there are {known}", format.display());
-        return Err(Outcome::error(Exit::Failure, message));
+        let valid = "human, short, json, log, sarif, github and gitlab";
+        let message = format!("--message-format: no format `{}`; there are {valid}", format.display());
+        return Err(Outcome::failure(message));
     }
     let mut warnings = Vec::new();
-    let judging =
-        LintPolicy::new(&flags.allow, &flags.deny).map_err(|error| Outcome::error(Exit::Failure, error))?;
-    let options = Options { lint_policy: judging, ..Options::new(name, flags, &mut warnings) };
+    let lint_policy = LintPolicy::new(&flags.allow, &flags.deny).map_err(Outcome::failure)?;
+    let options = Options { lint_policy, ..Options::new(name, flags, &mut warnings) };
     let has_bad_facility =
         flags.log_facility.is_some() && warnings.iter().any(|line| line.contains("facility"));
     warn_about_ignored_options(items, &mut warnings);
@@ -193,9 +160,8 @@ fn from_flags(name: ProgramName, flags: &Flags, items: &[Item]) -> Result<Invoca
 
 /// Rejects stray operands, so that `vrrpd stop` does not start a daemon, as keepalived would.
 ///
-/// Service units written for keepalived must still start. An operand therefore only causes a warning with
-/// `-t`, with `--dont-fork` unless the operand is a misspelt subcommand, or if the operand is empty, as a
-/// quoted empty variable is.
+/// Service units written for keepalived must still start, so an operand causes only a warning in three cases: with `-t`; with
+/// `--dont-fork`, unless the operand is a misspelt subcommand; and if the operand is empty, like a quoted empty variable.
 fn reject_unknown_subcommand(flags: &Flags) -> Result<(), Outcome> {
     if flags.check_config || flags.config_test.is_some() {
         return Ok(());
@@ -213,32 +179,25 @@ fn reject_unknown_subcommand(flags: &Flags) -> Result<(), Outcome> {
 fn select_action(flags: &Flags, options: &Options, warnings: &mut Vec<String>) -> Result<Action, Outcome> {
     if flags.check_config && flags.cluster {
         if flags.operands.is_empty() {
-            return Err(Outcome::error(Exit::Failure, "--cluster: expected the configurations of its nodes"));
+            return Err(Outcome::failure("--cluster: expected the configurations of its nodes"));
         }
         let nodes = nodes::name_nodes(&flags.operands)
-            .map_err(|error| Outcome::error(Exit::Failure, format!("--cluster: {error}")))?;
+            .map_err(|error| Outcome::failure(format!("--cluster: {error}")))?;
         return Ok(Action::CheckCluster { nodes });
     }
     if flags.check_config {
         let files: Vec<PathBuf> = flags.operands.iter().map(PathBuf::from).collect();
-        return Ok(Action::CheckConfig {
-            files: if files.is_empty() { vec![options.file.clone()] } else { files },
-        });
+        let files = if files.is_empty() { vec![options.file.clone()] } else { files };
+        return Ok(Action::CheckConfig { files });
     }
     if flags.alive {
         return Ok(Action::Alive);
     }
     if !flags.operands.is_empty() {
-        let operands: Vec<String> =
-            flags.operands.iter().map(|operand| operand.display().to_string()).collect();
-        warnings.push(format!("Unexpected argument(s): {}", operands.join(" ")));
+        warnings.push(format!("Unexpected argument(s): {}", flags.operands.join(OsStr::new(" ")).display()));
     }
-    Ok(match &flags.config_test {
-        Some(log) => {
-            Action::ConfigTest { log: log.as_ref().filter(|log| !log.is_empty()).map(PathBuf::from) }
-        }
-        None => Action::Run,
-    })
+    let Some(log) = &flags.config_test else { return Ok(Action::Run) };
+    Ok(Action::ConfigTest { log: log.as_ref().filter(|log| !log.is_empty()).map(PathBuf::from) })
 }
 
 /// Adds one warning for each distinct option that has no effect.
@@ -246,7 +205,7 @@ fn warn_about_ignored_options(items: &[Item], warnings: &mut Vec<String>) {
     for item in items {
         let Item::Option(name, _) = item else { continue };
         let warning = format!("--{name}: understood, no effect yet");
-        if effect::of(name) == Effect::None && !warnings.contains(&warning) {
+        if IGNORED_OPTIONS.contains(&name.as_str()) && !warnings.contains(&warning) {
             warnings.push(warning);
         }
     }

@@ -8,12 +8,13 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use vrrpd_config::lint::{self, Finding};
+use vrrpd_config::lint::{self, Finding, name_of_service};
 use vrrpd_config::{Outline, Problem, ProblemKind, Request, Severity};
-use vrrpd_model::config::{Authentication, Model};
+use vrrpd_model::config::virtual_server::Checker;
+use vrrpd_model::config::{Authentication, Model, VrrpInstance};
 use vrrpd_model::text::nearest;
+use vrrpd_sys::checker::pattern_error;
 
-use super::patterns;
 use crate::exit::Exit;
 
 /// The argument of `--deny` that matches every warning.
@@ -59,7 +60,7 @@ impl LintPolicy {
         problems: &mut Vec<Problem>,
     ) {
         let mut findings = model.map(lint::lint).unwrap_or_default();
-        findings.extend(model.into_iter().flat_map(patterns::findings));
+        findings.extend(model.into_iter().flat_map(invalid_patterns));
         let is_exposed = model.is_some_and(has_password) && request.file.starts_with(SYSTEM_CONFIG_DIR);
         if is_exposed {
             let outline = Outline::of(request);
@@ -99,22 +100,43 @@ impl LintPolicy {
     }
 }
 
-/// Splits the arguments of `option` into codes. `extra` lists what it accepts besides diagnostic and lint codes.
+/// Splits the arguments of `option` into codes. `extra` lists the values that the option accepts besides diagnostic and lint codes.
 fn parse_codes(
     option: &'static str,
     args: &[OsString],
     extra: &[&'static str],
 ) -> Result<Vec<String>, UnknownCode> {
-    let known =
+    let valid =
         || ProblemKind::CODES.iter().chain(extra).copied().chain(lint::ALL.iter().map(|lint| lint.code));
     let mut codes = Vec::new();
     for arg in args {
         codes.extend(arg.to_string_lossy().split(',').map(str::to_owned));
     }
-    match codes.iter().find(|code| known().all(|known| known != *code)) {
-        Some(code) => Err(UnknownCode { option, code: code.clone(), similar: nearest(code, known()) }),
+    match codes.iter().find(|code| valid().all(|other| other != *code)) {
+        Some(code) => Err(UnknownCode { option, code: code.clone(), similar: nearest(code, valid()) }),
         None => Ok(codes),
     }
+}
+
+/// Returns a lint warning for each `regex` of an `HTTP_GET` that does not compile. This lint is separate from the others
+/// because it needs the regex library; without that library it reports nothing.
+pub(super) fn invalid_patterns(model: &Model) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for server in &model.virtual_servers {
+        for real in &server.real_servers {
+            for checker in &real.checkers {
+                let Checker::Http(check) = checker else { continue };
+                findings.extend(check.urls.iter().filter_map(pattern_error).map(|reason| Finding {
+                    code: "unusable-regex",
+                    block: "virtual_server",
+                    name: name_of_service(&server.service),
+                    keyword: "real_server",
+                    text: format!("{reason}: this page says nothing of {} {}", real.address, real.port),
+                }));
+            }
+        }
+    }
+    findings
 }
 
 /// Converts lint findings to warnings with file and line.
@@ -129,7 +151,7 @@ pub(super) fn locate<'f>(request: &Request<'_>, findings: impl Iterator<Item = &
 }
 
 fn has_password(model: &Model) -> bool {
-    let is_secret = |instance: &Arc<vrrpd_model::config::VrrpInstance>| {
+    let is_secret = |instance: &Arc<VrrpInstance>| {
         matches!(instance.authentication, Authentication::Pass(_) | Authentication::Ah(_))
     };
     // Fence agents use several names for the password parameter. `password_script` holds a path, not a
@@ -172,17 +194,17 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("keepalived.conf");
         fs::write(&file, text).unwrap();
-        let words = |words: &str| {
-            words.split(' ').filter(|word| !word.is_empty()).map(OsString::from).collect::<Vec<_>>()
+        let codes = |codes: &str| {
+            codes.split(' ').filter(|code| !code.is_empty()).map(OsString::from).collect::<Vec<_>>()
         };
-        let judging = LintPolicy::new(&words(allowed), &words(denied)).unwrap();
+        let policy = LintPolicy::new(&codes(allowed), &codes(denied)).unwrap();
         let request = Request::offline(&file);
         let reading = read(&request);
         let mut problems = reading.problems.clone();
-        judging.run_lints(&request, reading.model.as_ref(), &mut problems);
+        policy.run_lints(&request, reading.model.as_ref(), &mut problems);
         let places =
             problems.iter().map(|problem| format!("{}:{}:{}", problem.line, problem.column, problem.code));
-        (places.collect(), judging.status(Exit::from(reading.exit_status()), &problems).code())
+        (places.collect(), policy.status(Exit::from(reading.exit_status()), &problems).code())
     }
 
     #[test]

@@ -6,7 +6,6 @@
 mod check;
 mod command;
 mod duration;
-mod effect;
 mod flags;
 mod format;
 mod genhash;
@@ -20,7 +19,6 @@ mod message;
 mod nodes;
 mod options;
 mod outcome;
-mod patterns;
 mod program_name;
 mod query;
 mod simulate;
@@ -30,7 +28,7 @@ mod subcommand_tests;
 #[cfg(test)]
 mod tests;
 
-pub use check::{check_cluster, check_config, config_test, warn};
+pub use check::{check_cluster, check_config, config_test};
 pub use command::run_command;
 pub use format::{FormatArgs, format_config};
 pub use genhash::Genhash;
@@ -38,7 +36,7 @@ pub use invocation::{Action, Invocation, implied_option, parse};
 pub use lint_policy::LintPolicy;
 pub use message::{MessageFormat, render_problems};
 pub use options::Options;
-pub use outcome::Outcome;
+pub use outcome::{Outcome, warn};
 pub use program_name::ProgramName;
 pub use query::run_query;
 pub use simulate::{Simulation, simulate};

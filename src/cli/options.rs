@@ -1,16 +1,13 @@
 //! The daemon's command line options, converted to typed values.
 
 use std::ffi::{OsStr, OsString};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use nix::unistd::gethostname;
 use vrrpd_sys::log::Facility;
 
 use super::flags::Flags;
-use super::getopt;
-use super::lint_policy::LintPolicy;
-use super::message::MessageFormat;
-use super::program_name::ProgramName;
+use super::{LintPolicy, MessageFormat, ProgramName, getopt};
 
 /// The daemon's settings from the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +32,7 @@ pub struct Options {
     pub log_console: bool,
     /// `-g`: log to this file too.
     pub log_file: Option<PathBuf>,
-    /// `-D`: how often the option was given, at most 2.
+    /// `-D`: the level of detail in the log, from 0 to 2.
     pub log_detail: u8,
     /// `-S`: the syslog facility.
     pub facility: Facility,
@@ -90,6 +87,7 @@ impl Options {
     /// default.
     pub(super) fn new(name: ProgramName, flags: &Flags, warnings: &mut Vec<String>) -> Self {
         let testing = flags.config_test.is_some();
+        let text = |arg: &Option<OsString>| arg.as_ref().map(|arg| arg.to_string_lossy().into_owned());
         Self {
             name,
             file: flags.file.as_deref().unwrap_or(OsStr::new(Self::FILE)).into(),
@@ -111,21 +109,19 @@ impl Options {
             vrrp_pid_file: flags.vrrp_pid.as_deref().and_then(path),
             checkers_pid_file: flags.checkers_pid.as_deref().and_then(path),
             bfd_pid_file: flags.bfd_pid.as_deref().and_then(path),
-            config_id: flags
-                .config_id
-                .as_ref()
-                .map_or_else(node_name, |id| id.to_string_lossy().into_owned()),
+            config_id: text(&flags.config_id).unwrap_or_else(node_name),
             strict_includes: flags.all_config,
-            namespace: flags.namespace.as_ref().map(|name| name.to_string_lossy().into_owned()),
+            namespace: text(&flags.namespace),
             snmp: flags.snmp,
-            snmp_socket: flags.snmp_agent_socket.as_ref().map(|path| path.to_string_lossy().into_owned()),
+            snmp_socket: text(&flags.snmp_agent_socket),
             umask: flags.umask.as_deref().and_then(|arg| umask(arg, warnings)),
             message_format: flags.message_format.as_deref().and_then(MessageFormat::from_name),
             lint_policy: LintPolicy::default(),
         }
     }
 
-    /// Parses the arguments of another process. Paths stay as written, because its working directory is unknown.
+    /// Parses the command line of another keepalived or vrrpd process. Paths stay as written, because the working directory
+    /// of that process is unknown.
     pub(crate) fn of_other_process(args: impl IntoIterator<Item = OsString>) -> Option<Self> {
         let flags = getopt::parse::<Flags>(args).ok()?;
         Some(Self::new(ProgramName::Keepalived, &flags, &mut Vec::new()))
@@ -133,16 +129,16 @@ impl Options {
 
     /// Makes every path absolute, because the daemon changes its working directory to `/`.
     pub(super) fn with_absolute_paths(mut self) -> Self {
-        self.file = absolute(&self.file);
-        let files = [
-            &mut self.log_file,
+        let pid_files = [
             &mut self.pid_file,
             &mut self.vrrp_pid_file,
             &mut self.checkers_pid_file,
             &mut self.bfd_pid_file,
         ];
-        for file in files.into_iter().flatten() {
-            *file = absolute(file);
+        for file in pid_files.into_iter().flatten().chain(&mut self.log_file).chain([&mut self.file]) {
+            if let Ok(absolute) = std::path::absolute(&file) {
+                *file = absolute;
+            }
         }
         self
     }
@@ -155,10 +151,6 @@ fn path(arg: &OsStr) -> Option<PathBuf> {
 
 fn log_file(arg: Option<&OsStr>) -> PathBuf {
     arg.and_then(path).unwrap_or_else(|| Options::LOG_FILE.into())
-}
-
-fn absolute(path: &Path) -> PathBuf {
-    std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }
 
 fn facility(arg: &OsStr, warnings: &mut Vec<String>) -> Facility {
@@ -187,9 +179,7 @@ fn number(arg: &str) -> Option<u16> {
 }
 
 fn node_name() -> String {
-    let name: OsString = gethostname().unwrap_or_default();
-    let name = name.to_string_lossy();
-    name.split('.').next().unwrap_or_default().to_owned()
+    gethostname().unwrap_or_default().to_string_lossy().split('.').next().unwrap_or_default().to_owned()
 }
 
 #[cfg(test)]

@@ -7,12 +7,10 @@ use crate::exit::Exit;
 use vrrpd_model::text::visible;
 use vrrpd_model::units::any_bytes::bytes_of;
 
-/// Text for stdout and stderr, and the exit status.
+/// The result of a command: its text for stdout and stderr, and its exit status.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
-    /// Text for stdout.
     pub out: String,
-    /// Text for stderr.
     pub err: String,
     pub status: Exit,
 }
@@ -28,13 +26,17 @@ impl Outcome {
         Self { out: String::new(), err: format!("{message}\n"), status: exit }
     }
 
+    /// Creates an outcome with exit status 1, and `message` and a newline on stderr.
+    pub(crate) fn failure(message: impl Display) -> Self {
+        Self::error(Exit::Failure, message)
+    }
+
     /// Creates a usage error. Control characters are escaped, because `message` may quote arguments.
     pub(super) fn usage(message: impl Display) -> Self {
         Self::error(Exit::Usage, visible(message.to_string().trim_end()))
     }
 
-    /// Like `print`, but always writes valid UTF-8, as JSON requires. `print` reproduces the invalid bytes of
-    /// a configuration file.
+    /// Writes the text for stdout and stderr as valid UTF-8, which JSON requires, and returns the exit status.
     pub fn print_utf8(&self) -> Exit {
         // Write errors are ignored, as in `print`.
         drop(io::stdout().write_all(self.out.as_bytes()));
@@ -42,11 +44,19 @@ impl Outcome {
         self.status
     }
 
-    /// Writes the text for stdout and stderr, and returns the exit status.
+    /// Writes the text for stdout and stderr, and returns the exit status. Bytes from a configuration file that are not valid
+    /// UTF-8 are reproduced unchanged.
     pub fn print(&self) -> Exit {
         print(&mut io::stdout().lock(), &self.out);
         print(&mut io::stderr().lock(), &self.err);
         self.status
+    }
+}
+
+/// Prints warnings about the command line to stderr.
+pub fn warn(warnings: &[String]) {
+    for line in warnings {
+        print(&mut io::stderr(), &format!("{line}\n"));
     }
 }
 

@@ -55,14 +55,14 @@ mod tests {
 
     #[test]
     fn the_name_is_the_last_component_of_argv0() {
-        for (word, want) in [
+        for (argv0, want) in [
             ("keepalived", ProgramName::Keepalived),
             ("/usr/sbin/keepalived", ProgramName::Keepalived),
             ("/opt/keepalived/vrrpd", ProgramName::Vrrpd),
             ("keepalived-2", ProgramName::Vrrpd),
             ("", ProgramName::Vrrpd),
         ] {
-            assert_eq!(ProgramName::of(Some(OsStr::new(word))), want, "{word}");
+            assert_eq!(ProgramName::of(Some(OsStr::new(argv0))), want, "{argv0}");
         }
         assert_eq!(ProgramName::of(None), ProgramName::Vrrpd);
     }

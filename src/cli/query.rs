@@ -17,9 +17,8 @@ const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs `query` against the daemon at `socket`. `watch` and `metrics` print their output directly.
 pub fn run_query(query: &Query, socket: &Path) -> Outcome {
-    let table = |reply: Reply<Node>, json: bool| {
-        if json { reply.json } else { text::table(&reply.value, Utc::now()) }
-    };
+    let table =
+        |reply: Reply<Node>, json| if json { reply.json } else { text::table(&reply.value, Utc::now()) };
     let outcome = match query {
         Query::Status { names, check: true, expect, .. } => return check(socket, names, expect),
         Query::Status { names, json, .. } => {
@@ -37,12 +36,9 @@ pub fn run_query(query: &Query, socket: &Path) -> Outcome {
         Query::Watch { names, json } => watch(socket, names, *json).map(|()| Outcome::default()),
         Query::Metrics { output } => return metrics(socket, output.as_deref()),
     };
-    outcome.unwrap_or_else(|error| {
-        let is_unknown_name = matches!(error, ClientError::Rejected(404, _));
-        Outcome::error(
-            if is_unknown_name { Exit::Usage } else { Exit::Unreachable },
-            describe(&error, socket),
-        )
+    outcome.unwrap_or_else(|error| match error {
+        ClientError::Rejected(404, _) => Outcome::error(Exit::Usage, describe(&error, socket)),
+        _ => Outcome::error(Exit::Unreachable, describe(&error, socket)),
     })
 }
 
@@ -62,7 +58,7 @@ fn metrics(socket: &Path, output: Option<&Path>) -> Outcome {
         }
         // Writing a metrics file that reports the daemon as down counts as success.
         Ok(Written::Metrics | Written::DaemonDown) => Outcome::default(),
-        Err(error) => Outcome::error(Exit::Failure, format!("cannot write what Prometheus reads: {error}")),
+        Err(error) => Outcome::failure(format!("cannot write what Prometheus reads: {error}")),
     }
 }
 
@@ -95,7 +91,7 @@ fn watch(socket: &Path, names: &[String], json: bool) -> Result<(), ClientError>
     }
 }
 
-/// Formats one line of the event stream. Returns `None` if it does not concern any of `names`.
+/// Formats one line of the daemon's event stream for `vrrpd watch`. Returns `None` if the event concerns none of `names`.
 fn format_event(line: &str, names: &[String], json: bool) -> Option<String> {
     let is_wanted =
         |name: &String| names.is_empty() || names.iter().any(|wanted| matches_server_name(name, wanted));

@@ -1,12 +1,12 @@
 //! `--simulate`, which runs a failure scenario on the given nodes' configurations. It has its own options.
 
 use std::ffi::OsString;
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use clap::{CommandFactory, Parser};
-use vrrpd_config::{Level, Request, read};
-use vrrpd_simulate::scenario::{Kind, Node, Plan, Report, run_scenario};
+use vrrpd_config::{Request, read};
+use vrrpd_simulate::scenario::{Kind, Node, Plan, run_scenario};
 
 use super::message::{MessageFormat, render_problems};
 use super::nodes::name_nodes;
@@ -19,7 +19,7 @@ pub struct Simulation {
     /// The name and configuration file of each node.
     nodes: Vec<(String, PathBuf)>,
     plan: Plan,
-    /// The file for the report. Its extension selects SVG or JSON.
+    /// The file to which the simulation report is written. Its extension selects SVG or JSON.
     output: Option<PathBuf>,
     json: bool,
 }
@@ -82,7 +82,7 @@ pub(super) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Simulati
     if flags.help {
         return Err(Outcome::output(Flags::command().render_help().to_string()));
     }
-    let text = |word: OsString| word.to_string_lossy().into_owned();
+    let text = |arg: OsString| arg.to_string_lossy().into_owned();
     let lists = [
         (Kind::Kill, flags.kill),
         (Kind::Crash, flags.crash),
@@ -94,7 +94,7 @@ pub(super) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Simulati
         (Kind::Server, flags.server),
     ];
     let events =
-        lists.into_iter().flat_map(|(kind, args)| args.into_iter().map(move |word| (kind, text(word))));
+        lists.into_iter().flat_map(|(kind, args)| args.into_iter().map(move |arg| (kind, text(arg))));
     let plan = Plan {
         events: events.collect(),
         length: flags.length.map(text),
@@ -106,26 +106,18 @@ pub(super) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Simulati
         ));
     }
     let output = flags.output.map(PathBuf::from);
-    if let Some(path) = output.as_ref().filter(|path| !is_picture(path) && !has_extension(path, "json")) {
-        return Err(Outcome::usage(format!(
-            "--output {}: expected a name that ends in .svg or .json",
-            path.display()
-        )));
+    if let Some(path) =
+        output.as_ref().filter(|path| !has_extension(path, "svg") && !has_extension(path, "json"))
+    {
+        let message = format!("--output {}: expected a name that ends in .svg or .json", path.display());
+        return Err(Outcome::usage(message));
     }
-    Ok(Simulation {
-        nodes: name_nodes(&flags.operands).map_err(Outcome::usage)?,
-        plan,
-        output,
-        json: flags.json,
-    })
+    let nodes = name_nodes(&flags.operands).map_err(Outcome::usage)?;
+    Ok(Simulation { nodes, plan, output, json: flags.json })
 }
 
 fn has_extension(path: &Path, wanted: &str) -> bool {
     path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case(wanted))
-}
-
-fn is_picture(path: &Path) -> bool {
-    has_extension(path, "svg")
 }
 
 /// Runs the simulation. The exit status is 0 if all expectations hold, 1 if not, 2 for a usage error, and
@@ -141,33 +133,23 @@ pub fn simulate(arguments: &Simulation) -> Outcome {
     };
     let status = if report.is_met() { Exit::Success } else { Exit::Failure };
     let out = if arguments.json { report.json() } else { report.text() };
-    let written = arguments.output.as_ref().map_or(Ok(()), |path| write(path, &report));
-    match (written, &arguments.output) {
-        (Err(error), Some(path)) => {
-            Outcome { out, err: format!("cannot write {}: {error}\n", path.display()), status: Exit::Failure }
-        }
-        _ => Outcome { out, err: String::new(), status },
+    if let Some(path) = &arguments.output
+        && let Err(error) =
+            fs::write(path, if has_extension(path, "svg") { report.svg() } else { report.json() })
+    {
+        return Outcome { out, ..Outcome::failure(format!("cannot write {}: {error}", path.display())) };
     }
-}
-
-fn write(path: &Path, report: &Report) -> io::Result<()> {
-    fs::write(path, if is_picture(path) { report.svg() } else { report.json() })
+    Outcome { status, ..Outcome::output(out) }
 }
 
 fn node((name, file): &(String, PathBuf)) -> Result<Node, Outcome> {
-    let reading = read(&Request {
-        file,
-        config_id: name,
-        strict_includes: false,
-        level: Level::Offline,
-        vrrp_only: false,
-        namespace: None,
-    });
+    let reading = read(&Request { config_id: name, ..Request::offline(file) });
     let status = Exit::from(reading.exit_status());
     let problems = render_problems(&reading.problems, MessageFormat::Short, false);
-    reading.for_start().map(|model| Node { name: name.clone(), model }).map_err(|refusal| Outcome {
+    let model = reading.for_start().map_err(|refusal| Outcome {
         err: problems,
         status: status.max(refusal.status.into()),
         ..Outcome::default()
-    })
+    })?;
+    Ok(Node { name: name.clone(), model })
 }

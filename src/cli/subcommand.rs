@@ -297,19 +297,18 @@ impl CommandArgs {
             Self::Service { name, action, lasts, json } => {
                 (ControlCommand::Service { name, action, lasts: lasts.map(u64::from) }, json)
             }
-            Self::Switchover { instances: Instances { names, all }, back, release, force, lasts, json } => (
-                ControlCommand::Switchover { names, all, release, force, back, lasts: lasts.map(u64::from) },
-                json,
-            ),
+            Self::Switchover { instances: Instances { names, all }, back, release, force, lasts, json } => {
+                let lasts = lasts.map(u64::from);
+                (ControlCommand::Switchover { names, all, release, force, back, lasts }, json)
+            }
             Self::Maintenance { mode, instances, reason, lasts, until_boot, release, force, json } => {
                 let Instances { names, all } = instances;
                 let on = mode == MaintenanceMode::On;
                 let reason = reason.unwrap_or_default();
                 let lasts = lasts.map(u64::from);
-                (
-                    ControlCommand::Maintenance { on, names, all, reason, lasts, until_boot, release, force },
-                    json,
-                )
+                let command =
+                    ControlCommand::Maintenance { on, names, all, reason, lasts, until_boot, release, force };
+                (command, json)
             }
             Self::Server { virtual_server, real_server, action, weight, seconds, reason, json } => {
                 let task = match (action, weight) {
@@ -318,16 +317,8 @@ impl CommandArgs {
                     (ServerAction::Weight, Some(weight)) => RealServerAction::Weight(weight),
                     _ => return Err(Outcome::usage("error: only `weight` takes a number")),
                 };
-                (
-                    ControlCommand::Server(RealServerCommand {
-                        virtual_server,
-                        real_server,
-                        task,
-                        seconds,
-                        reason,
-                    }),
-                    json,
-                )
+                let command = RealServerCommand { virtual_server, real_server, task, seconds, reason };
+                (ControlCommand::Server(command), json)
             }
         };
         let command = command.validate().map_err(|error| Outcome::usage(format!("error: {error}")))?;
@@ -350,9 +341,8 @@ pub fn definition(name: ProgramName) -> clap::Command {
     }
 }
 
-/// Adapts the definition to the name `keepalived`, under which no command line that earlier releases accepted may fail.
-///
-/// In those releases, each query accepted and ignored the options of the other queries.
+/// Adapts the subcommands for a program started as `keepalived`, which must accept every command line that earlier releases
+/// accepted. In those releases, each read-only subcommand ignored the options of the other read-only subcommands.
 fn for_keepalived(command: clap::Command) -> clap::Command {
     let flags = ["json", "check"].map(|id| Arg::new(id).long(id).action(ArgAction::SetTrue));
     let options = ["expect", "timeout", "output"].map(|id| Arg::new(id).long(id));

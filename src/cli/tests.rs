@@ -65,7 +65,7 @@ fn the_options_of_a_service_unit_reach_the_daemon() {
 }
 
 #[test]
-fn without_options_it_is_a_daemon_with_the_file_of_keepalived() {
+fn without_options_the_daemon_runs_with_keepalived_s_configuration() {
     let parsed = run("");
     assert_eq!(parsed.action, Action::Run);
     assert_eq!(parsed.options.file, PathBuf::from("/etc/keepalived/keepalived.conf"));
@@ -74,7 +74,7 @@ fn without_options_it_is_a_daemon_with_the_file_of_keepalived() {
 }
 
 #[test]
-fn the_file_of_a_daemon_is_absolute_and_that_of_a_check_stays_as_typed() {
+fn paths_are_made_absolute_for_the_daemon_but_not_for_a_check() {
     let here = std::env::current_dir().unwrap();
     assert_eq!(run("-f a.conf").options.file, here.join("a.conf"));
     assert_eq!(run("-p x.pid").options.pid_file, Some(here.join("x.pid")));
@@ -169,9 +169,9 @@ fn version_and_help_options_print_to_stderr_and_end_parsing() {
     let version = stopped("-v -Z");
     assert!(version.err.starts_with(concat!("vrrpd v", env!("CARGO_PKG_VERSION"), "\n")), "{}", version.err);
     assert_eq!((version.out.as_str(), version.status), ("", Exit::Success));
-    let after_fault = stopped("-Zv");
-    assert!(after_fault.err.starts_with("Unknown option -Z\nvrrpd v"), "{}", after_fault.err);
-    assert_eq!(after_fault.status, Exit::Success);
+    let after_error = stopped("-Zv");
+    assert!(after_error.err.starts_with("Unknown option -Z\nvrrpd v"), "{}", after_error.err);
+    assert_eq!(after_error.status, Exit::Success);
     let help = stopped("-nh");
     assert!(
         help.err.contains("-f, --use-file <FILE>") && help.err.contains("--check-config"),
@@ -182,7 +182,7 @@ fn version_and_help_options_print_to_stderr_and_end_parsing() {
 }
 
 #[test]
-fn under_keepalived_s_name_tools_find_the_version_and_the_builds_that_they_look_for() {
+fn under_keepalived_s_name_the_version_and_build_options_match_keepalived() {
     let version = parse(ProgramName::Keepalived, args("-v")).unwrap_err();
     let mut first = version.err.split(' ');
     assert_eq!((first.next(), first.next()), (Some("Keepalived"), Some("v2.4.3")), "{}", version.err);
@@ -192,7 +192,7 @@ fn under_keepalived_s_name_tools_find_the_version_and_the_builds_that_they_look_
 }
 
 #[test]
-fn the_version_lists_features_in_keepalived_s_words() {
+fn the_version_lists_features_by_keepalived_s_names() {
     let version = parse(ProgramName::Vrrpd, args("-v")).unwrap_err().err;
     for (label, features) in [
         ("configure options:", "--enable-bfd --enable-snmp --enable-snmp-rfc --enable-dbus --enable-regex"),
@@ -200,7 +200,7 @@ fn the_version_lists_features_in_keepalived_s_words() {
     ] {
         let line = version.lines().find_map(|line| line.strip_prefix(label)).unwrap();
         for feature in features.split(' ') {
-            assert!(line.split(' ').any(|word| word == feature), "{feature}: {line}");
+            assert!(line.split(' ').any(|listed| listed == feature), "{feature}: {line}");
         }
     }
 }
@@ -308,7 +308,7 @@ fn the_list_of_keywords_is_json_on_stdout() {
 }
 
 #[test]
-fn the_format_of_messages_is_one_of_three() {
+fn the_message_format_is_validated() {
     assert_eq!(run("--check-config --message-format json").options.message_format, Some(MessageFormat::Json));
     assert_eq!(run("-t --message-format=human").options.message_format, Some(MessageFormat::Human));
     assert_eq!(run("-t").options.message_format, None);
@@ -318,8 +318,11 @@ fn the_format_of_messages_is_one_of_three() {
 #[test]
 fn each_code_that_a_check_prints_is_explained() {
     for code in ["weight-too-small", "unknown-keyword"] {
-        let answer = stopped(&format!("--explain {code}"));
-        assert!(answer.out.starts_with(&format!("{code}: ")) && answer.status == Exit::Success, "{answer:?}");
+        let outcome = stopped(&format!("--explain {code}"));
+        assert!(
+            outcome.out.starts_with(&format!("{code}: ")) && outcome.status == Exit::Success,
+            "{outcome:?}"
+        );
     }
     assert_eq!(stopped("--explain nothing").status, Exit::Failure);
 }

@@ -9,7 +9,6 @@ use super::process::pid_file;
 use super::process::pid_paths::PidPaths;
 use super::workers::config_reader::CommandLine;
 use crate::cli::{Options, Outcome};
-use crate::exit::Exit;
 
 /// Implements `--alive`: succeeds if the pid files of the supervisor and the VRRP process are locked and name
 /// running processes.
@@ -19,9 +18,8 @@ pub fn alive(options: &Options) -> Outcome {
     let global = CommandLine::global_defs(options);
     let paths = PidPaths::of_running(options, &global);
     for path in [&paths.daemon, &paths.worker] {
-        if !pid_file::holder(path).is_some_and(is_running) {
-            let err = format!("no daemon runs that is named in {}\n", path.display());
-            return Outcome { err, status: Exit::Failure, ..Outcome::default() };
+        if !pid_file::locked_pid(path).is_some_and(is_running) {
+            return Outcome::failure(format!("no daemon runs that is named in {}", path.display()));
         }
     }
     Outcome::default()
@@ -42,6 +40,7 @@ mod tests {
     use super::*;
     use crate::cli::{ProgramName, parse};
     use crate::daemon::process::pid_file::PidFile;
+    use crate::exit::Exit;
 
     #[test]
     fn the_probe_succeeds_only_while_both_processes_run() {

@@ -13,7 +13,7 @@ mod workers;
 
 pub use alive::{alive, control_socket};
 pub use process::role::has_role;
-pub use process::signals::{block_all as hold_signals_back, unblock_all as let_signals_through};
+pub use process::signals::{block_all as block_all_signals, unblock_all as unblock_all_signals};
 pub use roles::run_role;
 pub use startup::run;
 pub use supervisor::upgrade::{CANDIDATE_ROLE, run_candidate};

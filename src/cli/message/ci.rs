@@ -1,42 +1,32 @@
 //! The formats for CI systems: SARIF 2.1.0, GitHub annotations and GitLab Code Quality reports.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::env;
-use std::fmt::Write;
 
 use md5::{Digest, Md5};
 use serde_json::{Value, json};
-use vrrpd_config::lint;
-use vrrpd_config::{Problem, Severity};
+use vrrpd_config::{Problem, Severity, lint};
 use vrrpd_model::text::visible_path;
 
 /// Returns the problem's path relative to the working directory. It is never absolute, so that reports do not
 /// depend on the machine.
 fn path(problem: &Problem) -> String {
     let file = &*problem.file;
-    let here = env::current_dir().ok().and_then(|here| file.strip_prefix(here).ok());
-    visible_path(here.unwrap_or(file).strip_prefix("/").unwrap_or_else(|_| here.unwrap_or(file)))
+    let relative = env::current_dir().ok().and_then(|here| file.strip_prefix(here).ok()).unwrap_or(file);
+    visible_path(relative.strip_prefix("/").unwrap_or(relative))
 }
 
-fn level(problem: &Problem) -> &'static str {
-    match problem.severity {
-        Severity::Warning => "warning",
-        Severity::Error => "error",
-    }
-}
-
-fn text(problem: &Problem) -> String {
+/// Returns the message of a configuration problem, followed by its "did you mean" suggestion if it has one.
+pub(super) fn text(problem: &Problem) -> String {
     match &problem.suggestion {
-        Some(word) => format!("{}; did you mean `{word}`?", problem.text),
+        Some(similar) => format!("{}; did you mean `{similar}`?", problem.text),
         None => problem.text.clone(),
     }
 }
 
-/// Renders a SARIF log.
+/// Renders configuration problems as a SARIF log.
 pub(super) fn sarif(problems: &[Problem]) -> String {
-    let mut codes: Vec<&str> = problems.iter().map(|problem| problem.code).collect();
-    codes.sort_unstable();
-    codes.dedup();
+    let codes: BTreeSet<&str> = problems.iter().map(|problem| problem.code).collect();
     let rule = |code: &&str| match lint::find(code) {
         Some(lint) => json!({
             "id": code, "shortDescription": {"text": lint.title}, "fullDescription": {"text": lint.why},
@@ -50,7 +40,7 @@ pub(super) fn sarif(problems: &[Problem]) -> String {
             location["region"] = json!({"startLine": problem.line, "startColumn": problem.column});
         }
         json!({
-            "ruleId": problem.code, "level": level(problem), "message": {"text": text(problem)},
+            "ruleId": problem.code, "level": problem.severity.to_string(), "message": {"text": text(problem)},
             "locations": [{"physicalLocation": location}],
         })
     };
@@ -70,16 +60,10 @@ pub(super) fn sarif(problems: &[Problem]) -> String {
 
 /// Percent-encodes a path as a URI reference (RFC 3986).
 fn uri(path: &str) -> String {
-    let mut uri = String::new();
-    for byte in path.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte) {
-            uri.push(char::from(byte));
-        } else {
-            // Writing to a string cannot fail.
-            let _ = write!(uri, "%{byte:02X}");
-        }
-    }
-    uri
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte);
+    let encode =
+        |byte: u8| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };
+    path.bytes().map(encode).collect()
 }
 
 /// Renders one GitHub Actions workflow command for each problem.
@@ -92,7 +76,7 @@ pub(super) fn github(problems: &[Problem]) -> String {
             line => format!(",line={line},col={}", problem.column),
         };
         let (file, text) = (property(&path(problem)), escaped(&text(problem)));
-        format!("::{} file={file}{location},title={}::{text}\n", level(problem), problem.code)
+        format!("::{} file={file}{location},title={}::{text}\n", problem.severity, problem.code)
     };
     problems.iter().map(line).collect()
 }

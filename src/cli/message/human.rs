@@ -1,5 +1,7 @@
 //! The `human` format: shows the source line with the error underlined, and any related location.
 
+use std::path::Path;
+
 use annotate_snippets::renderer::DecorStyle;
 use annotate_snippets::{Annotation, AnnotationKind, Group, Level, Origin, Renderer, Snippet};
 use vrrpd_config::{Excerpt, Problem, Severity};
@@ -22,31 +24,22 @@ fn group(problem: &Problem) -> Group<'_> {
         Severity::Warning => Level::WARNING,
     };
     let group = Group::with_title(level.primary_title(problem.text.as_str()).id(problem.code));
-    let path = visible_path(&problem.file);
+
     let group = match &problem.excerpt {
         Some(excerpt) => {
-            let label = problem.suggestion.as_ref().map(|word| format!("did you mean `{word}`?"));
+            let label = problem.suggestion.as_ref().map(|similar| format!("did you mean `{similar}`?"));
             let mark = AnnotationKind::Primary.span(excerpt.span.clone()).label(label);
-            group.element(snippet(path, problem.line, excerpt, mark))
+            group.element(snippet(&problem.file, problem.line, excerpt).annotation(mark))
         }
-        None => group.element(Origin::path(path)),
+        None => group.element(Origin::path(visible_path(&problem.file))),
     };
-    match &problem.related {
-        Some(related) => {
-            let mark = AnnotationKind::Context.span(related.excerpt.span.clone()).label(related.label);
-            group.element(snippet(visible_path(&related.file), related.line, &related.excerpt, mark))
-        }
-        None => group,
-    }
+    let Some(related) = &problem.related else { return group };
+    let mark = AnnotationKind::Context.span(related.excerpt.span.clone()).label(related.label);
+    group.element(snippet(&related.file, related.line, &related.excerpt).annotation(mark))
 }
 
-fn snippet<'p>(
-    path: String,
-    line: u32,
-    excerpt: &'p Excerpt,
-    mark: Annotation<'p>,
-) -> Snippet<'p, Annotation<'p>> {
-    Snippet::source(excerpt.line.as_str()).line_start(line as usize).path(path).annotation(mark)
+fn snippet<'p>(file: &Path, line: u32, excerpt: &'p Excerpt) -> Snippet<'p, Annotation<'p>> {
+    Snippet::source(excerpt.line.as_str()).line_start(line as usize).path(visible_path(file))
 }
 
 #[cfg(test)]
@@ -136,7 +129,7 @@ vrrp_instance VI_2 {
     }
 
     #[test]
-    fn a_word_where_a_number_belongs_is_underlined() {
+    fn a_non_numeric_value_is_underlined() {
         let text = shown(
             "vrrp_instance VI_1 {
     interface eth0
@@ -159,7 +152,7 @@ vrrp_instance VI_2 {
     }
 
     #[test]
-    fn what_is_defined_twice_shows_the_first_one() {
+    fn a_redefinition_shows_the_first_definition() {
         let one = "vrrp_instance VI_1 {
     interface eth0
     virtual_router_id 51

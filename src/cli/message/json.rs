@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use serde::Serialize;
-use vrrpd_config::{Problem, Related};
+use vrrpd_config::Problem;
 use vrrpd_model::text::visible;
 
 #[derive(Serialize)]
@@ -37,15 +37,20 @@ pub(super) fn render(problem: &Problem) -> String {
         code: problem.code,
         message: &problem.text,
         suggestion: problem.suggestion.as_deref(),
-        related: problem.related.as_ref().map(related_location),
+        related: problem.related.as_ref().map(|related| RelatedLocation {
+            file: related.file.display().to_string(),
+            line: related.line,
+            column: related.column,
+            message: related.label,
+        }),
     };
     // Strings and numbers always serialize.
     let text = serde_json::to_string(&message).unwrap_or_default();
     escaped(&text) + "\n"
 }
 
-/// Replaces characters that a terminal would interpret with `\uXXXX` escapes. They can only occur inside JSON
-/// strings, so the value is unchanged.
+/// Replaces characters that a terminal would interpret with `\uXXXX` escapes. Such characters occur only
+/// inside JSON strings, so the decoded value is unchanged.
 fn escaped(text: &str) -> String {
     let mut units = [0; 2];
     let mut shown = String::with_capacity(text.len());
@@ -58,15 +63,6 @@ fn escaped(text: &str) -> String {
         }
     }
     shown
-}
-
-fn related_location(related: &Related) -> RelatedLocation<'_> {
-    RelatedLocation {
-        file: related.file.display().to_string(),
-        line: related.line,
-        column: related.column,
-        message: related.label,
-    }
 }
 
 #[cfg(test)]

@@ -5,17 +5,18 @@ mod ci;
 mod common_errors_tests;
 mod human;
 mod json;
-mod log;
-mod short;
 
 use std::ffi::OsStr;
 
-use vrrpd_config::Problem;
+use clap::ValueEnum;
+use vrrpd_config::{Problem, Severity};
+use vrrpd_model::text::visible_path;
 
 /// The output format for configuration problems, selected with `--message-format`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[value(rename_all = "lower")]
 pub enum MessageFormat {
-    /// The source line, with the error underlined.
+    /// Shows the line of the configuration file, with the error underlined.
     Human,
     /// `file:line:column: error|warning: message`.
     Short,
@@ -38,28 +39,28 @@ impl MessageFormat {
     }
 
     pub(super) fn from_name(name: &OsStr) -> Option<Self> {
-        match name.to_str() {
-            Some("human") => Some(Self::Human),
-            Some("short") => Some(Self::Short),
-            Some("json") => Some(Self::Json),
-            Some("log") => Some(Self::Log),
-            Some("sarif") => Some(Self::Sarif),
-            Some("github") => Some(Self::GitHub),
-            Some("gitlab") => Some(Self::GitLab),
-            _ => None,
-        }
+        Self::from_str(name.to_str()?, false).ok()
     }
 }
 
-/// Renders `problems`. `colours` only affects [`MessageFormat::Human`].
+/// Renders configuration errors and warnings in the given format. `colours` only affects [`MessageFormat::Human`].
 pub fn render_problems(problems: &[Problem], format: MessageFormat, colours: bool) -> String {
     match format {
         MessageFormat::Human => human::render(problems, colours),
-        MessageFormat::Short => problems.iter().map(short::render).collect(),
+        MessageFormat::Short => problems.iter().map(|problem| format!("{problem}\n")).collect(),
         MessageFormat::Json => problems.iter().map(json::render).collect(),
-        MessageFormat::Log => problems.iter().map(log::render).collect(),
+        MessageFormat::Log => problems.iter().map(log_line).collect(),
         MessageFormat::Sarif => ci::sarif(problems),
         MessageFormat::GitHub => ci::github(problems),
         MessageFormat::GitLab => ci::gitlab(problems),
     }
+}
+
+/// Renders one configuration problem in the format of keepalived's `-t`, which tools parse. If tools search for keepalived's
+/// wording of the problem, that wording precedes vrrpd's.
+fn log_line(problem: &Problem) -> String {
+    let line = if problem.line > 0 { format!(": Line {}", problem.line) } else { String::new() };
+    let severity = if problem.severity == Severity::Warning { "WARNING - " } else { "" };
+    let keepalived = problem.keepalived.as_ref().map(|text| format!("{text} - ")).unwrap_or_default();
+    format!("({}{line}) {severity}{keepalived}{}\n", visible_path(&problem.file), ci::text(problem))
 }
