@@ -24,7 +24,9 @@ pub(super) fn run_as_init() -> Option<ExitCode> {
         return None;
     }
     match os::fork_process() {
-        Ok(Forked::Parent(daemon)) => Some(reap_until_exit(daemon)),
+        Ok(Forked::Parent(daemon)) => {
+            Some(reap_until_exit(daemon).map_or(Exit::Failure.into(), ExitCode::from))
+        }
         Ok(Forked::Child) => None,
         Err(error) => {
             error!("cannot start a process: {error}");
@@ -33,22 +35,22 @@ pub(super) fn run_as_init() -> Option<ExitCode> {
     }
 }
 
-fn reap_until_exit(daemon: Pid) -> ExitCode {
+/// Forwards signals to the daemon and reaps all processes. Returns the daemon's exit status, or 128 plus the number of the
+/// signal that killed it.
+fn reap_until_exit(daemon: Pid) -> Option<u8> {
     let mut status = None;
     loop {
         let signal = os::next_signal();
         if signal != libc::SIGCHLD {
             if status.is_some() && signal == libc::SIGALRM {
-                break;
+                return status;
             }
             os::send_signal(signal, daemon);
             continue;
         }
         loop {
             match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
-                Ok(WaitStatus::Exited(pid, code)) if pid == daemon => {
-                    return u8::try_from(code).unwrap_or(Exit::Failure.code()).into();
-                }
+                Ok(WaitStatus::Exited(pid, code)) if pid == daemon => return u8::try_from(code).ok(),
                 Ok(WaitStatus::Signaled(pid, signal, _)) if pid == daemon => {
                     status = u8::try_from(128 + signal as i32).ok();
                     alarm::set(RELEASE_SECONDS);
@@ -56,9 +58,8 @@ fn reap_until_exit(daemon: Pid) -> ExitCode {
                 Ok(WaitStatus::StillAlive) => break,
                 Ok(_) | Err(Errno::EINTR) => {}
                 // No children are left.
-                Err(_) => return status.unwrap_or(Exit::Failure.code()).into(),
+                Err(_) => return status,
             }
         }
     }
-    status.unwrap_or(Exit::Failure.code()).into()
 }

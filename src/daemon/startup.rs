@@ -1,6 +1,7 @@
 //! The daemon's startup, from the parsed command line to a running supervisor: logging, the first read of the
 //! configuration, the network namespace, pid files and daemonizing.
 
+use std::fmt::Display;
 use std::io::{self, IsTerminal};
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
@@ -15,8 +16,6 @@ use vrrpd_sys::log::{LogHandle, LogSettings, start_log};
 use vrrpd_sys::notify::FifoFiles;
 use vrrpd_sys::os;
 
-use super::dumps;
-use super::init;
 use super::process::pid_file::{self, PidFileError};
 use super::process::pid_files::PidFiles;
 use super::process::pid_paths::PidPaths;
@@ -27,13 +26,14 @@ use super::supervisor::reload::Reader;
 use super::supervisor::upgrade::{InheritedState, PreparedConfig};
 use super::supervisor::{Logs, Startup, Supervisor, global_script};
 use super::workers::config_reader::{CommandLine, LoadedConfig, ReadRequest, ReadResult};
+use super::{dumps, init};
 use crate::cli::Options;
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::background::{self, Caller};
 use crate::exit::Exit;
 
-/// Grace period after SIGTERM for a configuration read in progress. Most reads finish by then, and a shutdown
-/// can clean up more if it has the configuration.
+/// How long a starting daemon keeps reading its configuration after SIGTERM. Most reads finish in this time, and the shutdown
+/// can remove more leftover VIPs and routes if the configuration is available.
 const READ_GRACE: Duration = Duration::from_millis(500);
 
 /// Runs the daemon until it is stopped, and returns its exit status.
@@ -56,14 +56,13 @@ pub fn run(options: &Options, warnings: &[String]) -> ExitCode {
         }
     }
     info!("Starting {}", options.name.with_version());
-    warnings.iter().for_each(|line| warn!("{line}"));
+    for line in warnings {
+        warn!("{line}");
+    }
     let result = match inherited {
         Ok(None) => start(options, handle.as_ref()),
-        Ok(Some(inherited)) => take_over(options, handle.as_ref(), inherited),
-        Err(error) => {
-            error!("{error}");
-            Err(Exit::Failure)
-        }
+        Ok(Some(inherited)) => resume_after_exec(options, handle.as_ref(), inherited),
+        Err(error) => Err(fatal(error)),
     };
     result.err().unwrap_or(Exit::Success).into()
 }
@@ -85,12 +84,9 @@ fn configure_logs(options: &Options, handle: Option<&LogHandle>, place: &Place) 
     if let Some(handle) = handle {
         handle.rename(format!("{program}{suffix}"));
     }
+    let file = options.log_file.as_deref();
     let child = |name: &str, file_suffix: Option<&str>| LogSettings {
-        file: options
-            .log_file
-            .as_deref()
-            .zip(file_suffix)
-            .map(|(file, suffix)| log_file_with_suffix(file, suffix)),
+        file: file.zip(file_suffix).map(|(file, suffix)| log_file_with_suffix(file, suffix)),
         ..log_settings(options, format!("{program}_{name}{suffix}"))
     };
     Logs {
@@ -103,10 +99,10 @@ fn configure_logs(options: &Options, handle: Option<&LogHandle>, place: &Place) 
 }
 
 fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), Exit> {
-    let Some(mut findings) = read_configuration(options)? else { return Ok(()) };
+    let Some(mut read_result) = read_configuration(options)? else { return Ok(()) };
     // The global settings that concern the process apply before the whole configuration is known to be
     // usable.
-    let global = findings.global();
+    let global = read_result.global();
     let logs = configure_logs(options, handle, &global.place);
     // The namespace must be entered before any socket is opened.
     enter_namespace(&global.place)?;
@@ -121,22 +117,20 @@ fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), Exit> {
                 }
                 Exit::Success
             }
-            PidFileError::Unwritable(..) => {
-                error!("{error}");
-                Exit::Failure
-            }
+            PidFileError::Unwritable(..) => fatal(error),
         })?;
     shm_owner::remove_abandoned_files();
     if options.without_vrrp {
         adopt_lvs_files(&PidPaths::with_vrrp(options, global).worker, &pid_files.paths().worker);
     }
     os::prepare_supervisor(&global.process, options.umask);
-    if run_startup_script(&mut findings)? {
+    if let Some((script, permissions)) = read_result.startup_script() {
+        runtime()?.block_on(global_script::run("startup_script", script, permissions, stop_requested()));
         // The script may have created interfaces or files that the configuration names.
         let Some(read_again) = read_configuration(options)? else { return Ok(()) };
-        findings = read_again;
+        read_result = read_again;
     }
-    let LoadedConfig { model, pools, permissions, envelope } = findings.for_start()?;
+    let LoadedConfig { model, pools, permissions, envelope } = read_result.for_start()?;
     let model = model.unpack();
     if options.dump_conf {
         dumps::log_configuration(model.without_servers(), handle);
@@ -153,9 +147,9 @@ fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), Exit> {
     })
 }
 
-/// Migrates the server overrides and the IPVS undo log of a checker-only daemon (`-C`) from beside the pid
-/// file `vrrp`, where earlier releases kept them, to beside `worker`. Does nothing if a running daemon holds
-/// `vrrp`.
+/// Moves the real server overrides and the IPVS undo log of a checker-only daemon (`-C`) to their current paths. Earlier releases
+/// kept these files beside the pid file `vrrp`; they now belong beside the pid file `worker`. Does nothing if a running daemon
+/// has locked `vrrp`.
 fn adopt_lvs_files(vrrp: &Path, worker: &Path) {
     if pid_file::is_locked(vrrp) {
         return;
@@ -172,7 +166,7 @@ fn adopt_lvs_files(vrrp: &Path, worker: &Path) {
 
 /// Starts the supervisor in a process whose previous binary has executed this one in an upgrade or a
 /// rollback.
-fn take_over(
+fn resume_after_exec(
     options: &Options,
     handle: Option<&LogHandle>,
     mut inherited: InheritedState,
@@ -184,8 +178,8 @@ fn take_over(
         // The previous binary left `/` only for the `execve`.
         drop(std::env::set_current_dir("/"));
     }
-    let opened = inherited.configuration().and_then(|found| Ok((found, inherited.pid_files(options)?)));
-    let (found, pid_files) = opened.map_err(|error| {
+    let opened = inherited.configuration().and_then(|config| Ok((config, inherited.pid_files(options)?)));
+    let (prepared, pid_files) = opened.map_err(|error| {
         inherited.roll_back(&error.to_string());
         Exit::Failure
     })?;
@@ -193,8 +187,10 @@ fn take_over(
         // The rollback process, which has another pid, may have become the supervisor.
         pid_files.write_daemon_pid();
     }
-    found.warnings.iter().for_each(|line| warn!("{line}"));
-    let PreparedConfig { model, pools, permissions, envelope, .. } = found;
+    for line in &prepared.warnings {
+        warn!("{line}");
+    }
+    let PreparedConfig { model, pools, permissions, envelope, .. } = prepared;
     let logs = configure_logs(options, handle, &model.global().place);
     os::prepare_supervisor(&model.global().process, options.umask);
     run_supervisor(options, || {
@@ -206,40 +202,37 @@ fn take_over(
     })
 }
 
-fn run_supervisor(options: &Options, begin: impl FnOnce() -> io::Result<Startup>) -> Result<(), Exit> {
+fn run_supervisor(options: &Options, prepare: impl FnOnce() -> io::Result<Startup>) -> Result<(), Exit> {
     runtime()?.block_on(async {
-        let supervisor = begin().and_then(|startup| Supervisor::new(options, startup));
-        let supervisor = supervisor.map_err(|error| fatal("cannot start the worker", &error))?;
+        let supervisor = prepare().and_then(|startup| Supervisor::new(options, startup));
+        let supervisor = supervisor.map_err(|error| fatal(format!("cannot start the worker: {error}")))?;
         supervisor.supervise().await
     })
 }
 
 /// Reads the configuration in a child process. Returns `None` if the daemon is asked to stop meanwhile.
 fn read_configuration(options: &Options) -> Result<Option<ReadResult>, Exit> {
-    let found = runtime()?.block_on(async {
+    let result = runtime()?.block_on(async {
         let stopping = async {
             stop_requested().await;
             tokio::time::sleep(READ_GRACE).await;
         };
         let read = async { Reader::start(&ReadRequest::for_start(options))?.result().await };
         tokio::select! {
-            found = read => found.map(Some),
+            result = read => result.map(Some),
             () = stopping => Ok(None),
         }
     });
-    let found = found.map_err(|error| {
-        error!("{error}");
-        Exit::Failure
-    })?;
-    if found.is_none() {
+    let result = result.map_err(fatal)?;
+    if result.is_none() {
         info!("Stopping");
         clean_up_without_configuration(options);
     }
-    Ok(found)
+    Ok(result)
 }
 
-/// Removes what a killed daemon has left, when this one stops before it has a configuration. The runtime
-/// files are located from the command line alone.
+/// Removes the VIPs, routes and runtime files that a killed daemon has left. Used when the new daemon is stopped before it has
+/// read its configuration, so the runtime files are located from the command line alone.
 fn clean_up_without_configuration(options: &Options) {
     let global = CommandLine::global_defs(options);
     if options.keep_at_stop || options.without_vrrp || enter_namespace(&global.place).is_err() {
@@ -273,7 +266,7 @@ fn log_file_with_suffix(file: &Path, suffix: &str) -> PathBuf {
 }
 
 fn to_background() -> Result<Caller, Exit> {
-    background::to_background().map_err(|error| fatal("cannot go to the background", &error))
+    background::to_background().map_err(|error| fatal(format!("cannot go to the background: {error}")))
 }
 
 fn runtime() -> Result<tokio::runtime::Runtime, Exit> {
@@ -281,26 +274,17 @@ fn runtime() -> Result<tokio::runtime::Runtime, Exit> {
     // be lost.
     blocking::on_thread_start(signals::block_all);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.map_err(|error| fatal("no runtime", &error))
+    runtime.map_err(|error| fatal(format!("no runtime: {error}")))
 }
 
 fn enter_namespace(place: &Place) -> Result<(), Exit> {
     let Some(name) = &place.net_namespace else { return Ok(()) };
-    kernel::enter_network_namespace(name).map_err(|error| {
-        error!("cannot enter network namespace {name}: {error}");
-        Exit::Failure
-    })
+    kernel::enter_network_namespace(name)
+        .map_err(|error| fatal(format!("cannot enter network namespace {name}: {error}")))
 }
 
-/// Runs the `startup_script`, and returns whether there is one.
-fn run_startup_script(findings: &mut ReadResult) -> Result<bool, Exit> {
-    let Some((script, permissions)) = findings.startup_script() else { return Ok(false) };
-    let run = global_script::run("startup_script", script, permissions, stop_requested());
-    runtime()?.block_on(run);
-    Ok(true)
-}
-
-fn fatal(context: &str, error: &io::Error) -> Exit {
-    error!("{context}: {error}");
+/// Logs an error that ends the daemon's startup, and returns the exit status for it.
+fn fatal(error: impl Display) -> Exit {
+    error!("{error}");
     Exit::Failure
 }

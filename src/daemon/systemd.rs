@@ -5,10 +5,11 @@ use std::time::Duration;
 use sd_notify::{NotifyState, notify};
 use tracing::debug;
 
-/// Added to each timeout extension to cover the time between two steps.
+/// Added to each `EXTEND_TIMEOUT_USEC=` for systemd, to cover the time between two steps of a start, reload or stop.
 const MARGIN: Duration = Duration::from_secs(5);
 
 /// Whether a service manager listens for notifications.
+//=> is_listening
 pub(super) fn started_us() -> bool {
     std::env::var_os("NOTIFY_SOCKET").is_some()
 }
@@ -53,7 +54,7 @@ pub(super) fn set_main_pid(pid: u32) {
     send(&[NotifyState::MainPid(pid)]);
 }
 
-/// Sends a watchdog ping.
+/// Sends `WATCHDOG=1` to systemd.
 pub(super) fn ping_watchdog() {
     send(&[NotifyState::Watchdog]);
 }

@@ -16,7 +16,7 @@ use crate::exit::Exit;
 
 /// A handle to the foreground process that launched the daemon and waits for the result of its startup.
 #[derive(Default)]
-pub(in crate::daemon) struct Caller {
+pub(crate) struct Caller {
     /// The socket to the foreground process, if the daemon has forked into the background.
     socket: Option<UnixStream>,
     /// The log, which copies errors to the launching terminal until the startup is complete.
@@ -29,12 +29,12 @@ impl Caller {
     const ACK_TIMEOUT: Duration = Duration::from_secs(1);
 
     /// Sets the log whose errors are copied to the launching terminal during the startup.
-    pub(in crate::daemon) fn with_log(self, log: Option<&LogHandle>) -> Self {
+    pub(crate) fn with_log(self, log: Option<&LogHandle>) -> Self {
         Self { log: log.cloned(), ..self }
     }
 
     /// Prints a startup error on the launching terminal. Another process has already logged it.
-    pub(in crate::daemon) fn show_error(&self, message: &str) {
+    pub(crate) fn show_error(&self, message: &str) {
         if let Some(log) = &self.log {
             log.write_to_caller(message);
         }
@@ -42,7 +42,7 @@ impl Caller {
 
     /// Makes the foreground process exit with `status`; only the first call has an effect. Returns false if
     /// that process has been killed.
-    pub(in crate::daemon) fn report_status(&mut self, status: Exit) -> bool {
+    pub(crate) fn report_status(&mut self, status: Exit) -> bool {
         if let Some(log) = self.log.take() {
             log.detach_caller();
         }
@@ -60,7 +60,7 @@ impl Caller {
 
 /// Forks into the background and returns in the child, which has no terminal. The parent waits for the status
 /// of the startup and exits with it.
-pub(in crate::daemon) fn to_background() -> io::Result<Caller> {
+pub(crate) fn to_background() -> io::Result<Caller> {
     let (ours, theirs) = UnixStream::pair()?;
     if let Forked::Parent(_) = fork_process()? {
         drop(ours);

@@ -33,7 +33,7 @@ pub(crate) struct Child<Out, In> {
     heartbeat: Option<(Heartbeat, Arc<StateFile>)>,
     sender: Sender<Out>,
     receiver: Receiver<In>,
-    /// Set once the process has been reaped. Unread messages may remain.
+    /// The exit status, once the child process has been reaped. Unread messages from the child may remain.
     status: Option<ExitStatus>,
     is_killed: bool,
 }
@@ -73,15 +73,8 @@ impl<Out: Serialize, In: DeserializeOwned> Child<Out, In> {
     /// Wraps a process that holds the other end of `socket`.
     pub(super) fn new(process: process::Child, socket: UnixStream) -> io::Result<Self> {
         let (receiver, sender) = channel::open(socket)?;
-        Ok(Self {
-            process,
-            started: kernel::now(),
-            heartbeat: None,
-            sender,
-            receiver,
-            status: None,
-            is_killed: false,
-        })
+        let started = kernel::now();
+        Ok(Self { process, started, heartbeat: None, sender, receiver, status: None, is_killed: false })
     }
 
     /// Enables hang detection with the heartbeats that the child writes to `file`.
@@ -162,7 +155,7 @@ impl<Out: Serialize, In: DeserializeOwned> Child<Out, In> {
         }
     }
 
-    /// Sends SIGKILL.
+    /// Sends SIGKILL to the child process.
     pub(super) fn kill(&mut self) {
         self.is_killed = true;
         // An error means that the child is already dead.

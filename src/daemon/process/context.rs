@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::io;
 
 /// Adds the failed operation to the message of an I/O error.
-pub(in crate::daemon) trait Context<T> {
+pub(crate) trait Context<T> {
     /// Prefixes the error's message with "cannot `operation`". The error kind is preserved.
     fn context(self, operation: impl Display) -> io::Result<T>;
 }

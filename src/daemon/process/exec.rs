@@ -21,7 +21,7 @@ const DELETED_SUFFIX: &[u8] = b" (deleted)";
 const WATCHDOG: &str = "WATCHDOG_PID";
 
 /// Returns the path of the installed binary, which a restart of the daemon would execute.
-pub(in crate::daemon) fn installed_binary() -> io::Result<PathBuf> {
+pub(crate) fn installed_binary() -> io::Result<PathBuf> {
     // systemd passes an absolute path. If that is a symlink it may point to a newer version by now, so it
     // takes precedence over `/proc/self/exe`.
     let argv0 = std::env::args_os().next().map(PathBuf::from).filter(|path| path.is_absolute());
@@ -35,11 +35,11 @@ pub(in crate::daemon) fn installed_binary() -> io::Result<PathBuf> {
 
 /// File descriptors that stay open across `execve`. All others are close-on-exec.
 #[derive(Debug, Default)]
-pub(in crate::daemon) struct InheritableFds(Vec<OwnedFd>);
+pub(crate) struct InheritableFds(Vec<OwnedFd>);
 
 impl InheritableFds {
     /// Duplicates `descriptor` without `FD_CLOEXEC` and returns the number of the duplicate.
-    pub(in crate::daemon) fn add(&mut self, descriptor: impl AsFd) -> io::Result<RawFd> {
+    pub(crate) fn add(&mut self, descriptor: impl AsFd) -> io::Result<RawFd> {
         let copy = dup(descriptor)?;
         let number = copy.as_raw_fd();
         self.0.push(copy);
@@ -47,45 +47,45 @@ impl InheritableFds {
     }
 
     /// Removes the descriptor with this number from the set and returns it.
-    pub(in crate::daemon) fn take(&mut self, number: RawFd) -> Option<OwnedFd> {
+    pub(crate) fn take(&mut self, number: RawFd) -> Option<OwnedFd> {
         let index = self.0.iter().position(|open| open.as_raw_fd() == number)?;
         Some(self.0.swap_remove(index))
     }
 }
 
 /// Sets whether `descriptor` stays open across `execve`.
-pub(in crate::daemon) fn keep_open(descriptor: impl AsFd, inherit: bool) -> io::Result<()> {
+pub(crate) fn keep_open(descriptor: impl AsFd, inherit: bool) -> io::Result<()> {
     let flags = if inherit { FdFlag::empty() } else { FdFlag::FD_CLOEXEC };
     Ok(fcntl(descriptor, FcntlArg::F_SETFD(flags)).map(drop)?)
 }
 
 /// Returns a path that executes an open binary. The descriptor must stay open across `execve`, because the
 /// interpreter of a script opens the path again.
-pub(in crate::daemon) fn path_of(program: RawFd) -> String {
+pub(crate) fn path_of(program: RawFd) -> String {
     format!("/proc/self/fd/{program}")
 }
 
 /// Creates an anonymous in-memory file with this content.
-pub(in crate::daemon) fn memory_file(text: &[u8]) -> io::Result<File> {
+pub(crate) fn memory_file(text: &[u8]) -> io::Result<File> {
     let mut file = File::from(memfd_create(c"vrrpd upgrade", MFdFlags::MFD_CLOEXEC)?);
     file.write_all(text)?;
     Ok(file)
 }
 
 /// Creates the handover file for a new binary: the magic bytes followed by `text`.
-pub(in crate::daemon) fn handover_file(text: &[u8]) -> io::Result<File> {
+pub(crate) fn handover_file(text: &[u8]) -> io::Result<File> {
     let file = memory_file(MAGIC)?;
     file.write_all_at(text, MAGIC.len() as u64)?;
     Ok(file)
 }
 
-/// Returns the content of the handover file on standard input, if there is one.
-pub(in crate::daemon) fn read_handover_from_stdin() -> Option<Vec<u8>> {
+/// Returns the state that the previous binary has passed on standard input in an upgrade, if there is any.
+pub(crate) fn read_handover_from_stdin() -> Option<Vec<u8>> {
     read_handover(io::stdin())
 }
 
-/// Returns the content of `file` if it is a handover file.
-pub(in crate::daemon) fn read_handover(file: impl AsFd) -> Option<Vec<u8>> {
+/// Returns the content of `file` after the magic bytes, if `file` is the handover file of an upgrade.
+pub(crate) fn read_handover(file: impl AsFd) -> Option<Vec<u8>> {
     let input = File::from(file.as_fd().try_clone_to_owned().ok()?);
     let mut magic = [0; MAGIC.len()];
     // `pread` fails on a terminal or a pipe, so this neither blocks nor consumes input.
@@ -97,13 +97,13 @@ pub(in crate::daemon) fn read_handover(file: impl AsFd) -> Option<Vec<u8>> {
 }
 
 /// Replaces the handover file on standard input with `/dev/null`.
-pub(in crate::daemon) fn close_handover_file() -> io::Result<()> {
+pub(crate) fn close_handover_file() -> io::Result<()> {
     Ok(dup2_stdin(File::open("/dev/null")?)?)
 }
 
 /// Executes the open binary `program` with this process's command line and the handover file as standard
 /// input. Signals must be blocked. Returns only on failure.
-pub(in crate::daemon) fn execute(program: RawFd, handover: &File) -> io::Error {
+pub(crate) fn execute(program: RawFd, handover: &File) -> io::Error {
     let attempt = || {
         let args: Vec<CString> =
             std::env::args_os().map(|arg| CString::new(arg.as_bytes())).collect::<Result<_, _>>()?;

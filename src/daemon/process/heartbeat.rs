@@ -6,41 +6,41 @@ use std::time::Duration;
 use vrrpd_model::units::Instant;
 
 /// Maximum time between two heartbeats, and therefore the longest that a worker may sleep.
-pub(in crate::daemon) const INTERVAL: Duration = Duration::from_secs(2);
+pub(crate) const INTERVAL: Duration = Duration::from_secs(2);
 /// A worker without a heartbeat for this long counts as hung. At the usual advert interval its peers have
 /// taken over by then, so this limits how long two nodes hold the same VIPs.
-pub(in crate::daemon) const TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for a worker's first heartbeat. At its start it loads the configuration and reads the kernel's
 /// state.
-pub(in crate::daemon) const START_TIMEOUT: Duration = Duration::from_secs(60);
-/// If a check runs this much later than planned, the whole machine is assumed to have been paused.
+pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// If a heartbeat check runs this much later than planned, the whole machine is assumed to have been paused.
 const PAUSE_THRESHOLD: Duration = Duration::from_millis(250);
 
 /// The hang detector for one worker process.
 #[derive(Debug)]
-pub(in crate::daemon) struct Heartbeat {
+pub(crate) struct Heartbeat {
     /// Missing heartbeats are counted from this time at the earliest.
     from: Instant,
-    /// When the next check is due.
+    /// When the next heartbeat check is due.
     next: Instant,
     /// The worker has sent its first heartbeat.
     has_started: bool,
 }
 
 impl Heartbeat {
-    /// Creates the detector for a worker that was started at `now`.
-    pub(in crate::daemon) fn new(now: Instant) -> Self {
+    /// Creates the hang detector for a worker that was started at `now`.
+    pub(crate) fn new(now: Instant) -> Self {
         Self { from: now, next: now + TIMEOUT, has_started: false }
     }
 
-    /// Returns the time of the next check.
-    pub(in crate::daemon) fn next(&self) -> Instant {
+    /// Returns the time of the next heartbeat check.
+    pub(crate) fn next(&self) -> Instant {
         self.next
     }
 
     /// Returns whether the worker is hung at `now`, given the time of its `last` heartbeat, and schedules the
     /// next check.
-    pub(in crate::daemon) fn is_hung(&mut self, now: Instant, last: Option<Instant>) -> bool {
+    pub(crate) fn is_hung(&mut self, now: Instant, last: Option<Instant>) -> bool {
         // A worker may postpone the supervisor's timer with each heartbeat.
         let planned = last.map_or(self.next, |last| self.next.max(last + TIMEOUT));
         if now.since(planned) > PAUSE_THRESHOLD {
@@ -49,11 +49,11 @@ impl Heartbeat {
         }
         self.has_started |= last.is_some();
         let timeout = if self.has_started { TIMEOUT } else { START_TIMEOUT };
-        let silent_since = last.unwrap_or(Instant::ZERO).max(self.from);
-        let hangs = now.since(silent_since) >= timeout;
+        let last_alive = last.unwrap_or(Instant::ZERO).max(self.from);
+        let is_hung = now.since(last_alive) >= timeout;
         // A worker that has been killed but does not exit is checked again.
-        self.next = if hangs { now + TIMEOUT } else { silent_since + timeout };
-        hangs
+        self.next = if is_hung { now + TIMEOUT } else { last_alive + timeout };
+        is_hung
     }
 }
 
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_is_noticed_in_time() {
+    fn a_missing_heartbeat_is_detected_in_time() {
         let mut heartbeat = Heartbeat::new(at(0));
         assert!(!heartbeat.is_hung(at(5_000), Some(at(4_900))));
         assert_eq!(heartbeat.next(), at(9_900));
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_is_noticed_in_time_after_postponed_checks() {
+    fn a_missing_heartbeat_is_detected_in_time_after_postponed_checks() {
         let mut heartbeat = Heartbeat::new(at(0));
         assert!(!heartbeat.is_hung(at(5_000), Some(at(4_900))));
         // The worker's previous heartbeat has postponed this check.
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_stood_still_has_no_hung_worker() {
+    fn a_paused_machine_has_no_hung_worker() {
         let mut heartbeat = Heartbeat::new(at(0));
         assert!(!heartbeat.is_hung(at(5_000), Some(at(4_900))));
         // The machine was paused for a minute, and the supervisor runs first.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tracing::warn;
 
 use super::pid_file;
-use super::procfs::{ProcessId, Stat};
+use super::procfs::Stat;
 use crate::cli::Options;
 
 /// Interval between checks whether a process has exited.
@@ -19,20 +19,16 @@ const TIMESTAMP_RESOLUTION: Duration = Duration::from_secs(1);
 
 /// The kind of process that a pid file names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::daemon) enum Role {
-    /// The main process.
+pub(crate) enum Role {
     Daemon,
-    /// The VRRP process.
     Vrrp,
-    /// The checker process.
     Checker,
-    /// The BFD process.
     Bfd,
 }
 
 impl Role {
     /// Whether a daemon with these command-line options may run this kind of process.
-    pub(in crate::daemon) const fn is_enabled(self, options: &Options) -> bool {
+    pub(crate) const fn is_enabled(self, options: &Options) -> bool {
         match self {
             Self::Daemon => true,
             Self::Vrrp => !options.without_vrrp,
@@ -54,16 +50,16 @@ impl Role {
 
 /// A running keepalived or vrrpd process.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::daemon) struct OtherDaemon {
-    pub(in crate::daemon) pid: i32,
-    pub(in crate::daemon) program: String,
+pub(crate) struct OtherDaemon {
+    pub(crate) pid: i32,
+    pub(crate) program: String,
 }
 
 impl OtherDaemon {
     /// Returns the daemon process that a pid file names. Returns `None` if the file is empty or stale, or
     /// names a process that does not conflict with this daemon.
-    pub(in crate::daemon) fn named_in(path: &Path, role: Role) -> Option<Self> {
-        let process = Process::of(pid_file::read_pid(path)?)?;
+    pub(crate) fn named_in(path: &Path, role: Role) -> Option<Self> {
+        let process = Stat::running(pid_file::read_pid(path)?)?;
         let program = process.program()?;
         // Pids in a container are small and soon reused, so the file may name an ancestor of this process.
         if process.is_our_ancestor() {
@@ -73,48 +69,36 @@ impl OtherDaemon {
         if role != Role::Daemon && process.is_orphan() {
             return None;
         }
-        process.owns(path, role).then_some(Self { pid: process.pid, program })
+        process.owns(path, role).then_some(Self { pid: process.id.pid, program })
     }
 }
 
-/// Returns the checker process that a pid file names if its supervisor has exited. It may still be removing its services.
-pub(in crate::daemon) fn orphan_named_in(path: &Path) -> Option<i32> {
-    let process = Process::of(pid_file::read_pid(path)?)?;
+/// Returns the pid of the checker process in a pid file, if that process has lost its supervisor. Such an orphan may still be
+/// removing its IPVS services.
+pub(crate) fn orphan_named_in(path: &Path) -> Option<i32> {
+    let process = Stat::running(pid_file::read_pid(path)?)?;
     let is_ours = process.program().is_some() && !process.is_our_ancestor();
-    (is_ours && process.is_orphan() && process.owns(path, Role::Checker)).then_some(process.pid)
+    (is_ours && process.is_orphan() && process.owns(path, Role::Checker)).then_some(process.id.pid)
 }
 
 /// Waits at most `timeout` for an orphaned daemon process to exit.
-pub(in crate::daemon) async fn wait_for_exit(orphan: i32, timeout: Duration) {
-    let gone = async {
-        while Process::of(orphan).is_some_and(|process| process.program().is_some()) {
+pub(crate) async fn wait_for_exit(orphan: i32, timeout: Duration) {
+    let exited = async {
+        while Stat::running(orphan).is_some_and(|process| process.program().is_some()) {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    if tokio::time::timeout(timeout, gone).await.is_err() {
+    if tokio::time::timeout(timeout, exited).await.is_err() {
         warn!("process {orphan} of a daemon that was killed still runs");
     }
 }
 
-/// A process as described by `/proc`.
-struct Process {
-    pid: i32,
-    parent: i32,
-    name: String,
-    id: ProcessId,
-}
-
-impl Process {
-    /// The process with this pid, unless it has exited.
-    fn of(pid: i32) -> Option<Self> {
-        let Stat { id, name, parent, .. } = Stat::running(pid)?;
-        Some(Self { pid, parent, name, id })
-    }
-
+impl Stat {
     /// Whether the pid file at `path`, which contains this process's pid, was written for it. After a crash or a reboot,
     /// the pid may have been reused by a process of another daemon.
     fn owns(&self, path: &Path, role: Role) -> bool {
-        let Some(options) = self.options() else { return !self.is_newer_than(path) };
+        let options = Options::of_other_process(self.id.arguments().into_iter().skip(1));
+        let Some(options) = options else { return !self.is_newer_than(path) };
         if !role.is_enabled(&options) {
             return false;
         }
@@ -127,10 +111,10 @@ impl Process {
         }
     }
 
-    /// Whether the path `own`, resolved in the other process's mount namespace, is the same file as `path` in
-    /// ours.
+    /// Whether the path `own`, resolved in the mount namespace of the inspected process, is the same file as `path` in the
+    /// caller's mount namespace.
     fn is_same_file(&self, own: &Path, path: &Path) -> bool {
-        let root = PathBuf::from(format!("/proc/{}/root", self.pid));
+        let root = PathBuf::from(format!("/proc/{}/root", self.id.pid));
         let inode = |path: &Path| fs::metadata(path).map(|file| (file.dev(), file.ino()));
         match (inode(&root.join(own.strip_prefix("/").unwrap_or(own))), inode(path)) {
             (Ok(theirs), Ok(ours)) => theirs == ours,
@@ -148,7 +132,7 @@ impl Process {
     /// Returns the name of the process's binary if that is keepalived or vrrpd. The executable is checked
     /// rather than the process name, which `process_name` changes and which a script may share.
     fn program(&self) -> Option<String> {
-        let file = fs::read_link(format!("/proc/{}/exe", self.pid)).ok();
+        let file = fs::read_link(format!("/proc/{}/exe", self.id.pid)).ok();
         let file = file.as_deref().and_then(Path::file_name).map(|name| name.to_string_lossy().into_owned());
         let name = file.unwrap_or_else(|| self.name.clone());
         // The binary has been replaced by a package upgrade.
@@ -158,23 +142,12 @@ impl Process {
 
     /// Whether the process's parent is neither keepalived nor vrrpd.
     fn is_orphan(&self) -> bool {
-        Self::of(self.parent).and_then(|parent| parent.program()).is_none()
+        Self::running(self.parent).and_then(|parent| parent.program()).is_none()
     }
 
     fn is_our_ancestor(&self) -> bool {
-        let mut pid = i32::try_from(std::process::id()).unwrap_or_default();
-        while pid > 0 {
-            if pid == self.pid {
-                return true;
-            }
-            pid = Self::of(pid).map_or(0, |process| process.parent);
-        }
-        false
-    }
-
-    /// Parses the process's command line, if it is valid.
-    fn options(&self) -> Option<Options> {
-        Options::of_other_process(self.id.arguments().into_iter().skip(1))
+        let parent = |pid: &i32| Some(Self::running(*pid)?.parent);
+        std::iter::successors(Some(std::process::id().cast_signed()), parent).any(|pid| pid == self.id.pid)
     }
 }
 
@@ -218,6 +191,12 @@ mod tests {
                 .stdin(Stdio::piped())
                 .spawn()
                 .unwrap();
+            // `spawn` can return while `/proc` still shows the binary and arguments of this test, or no arguments.
+            let started = std::time::Instant::now();
+            while !fs::read(format!("/proc/{}/cmdline", child.id())).unwrap().starts_with(b"keepalived\0") {
+                assert!(started.elapsed() < Duration::from_secs(60), "{name} was not executed");
+                std::thread::sleep(Duration::from_millis(1));
+            }
             Self { child, _temp_dir: temp_dir }
         }
 
@@ -266,12 +245,12 @@ mod tests {
         let pid = orphan.pid();
         fs::write(&path, format!("{pid}\n")).unwrap();
         assert_eq!(orphan_named_in(&path), Some(pid));
-        let begun = std::time::Instant::now();
+        let started = std::time::Instant::now();
         wait_for_exit(pid, POLL_INTERVAL).await;
-        assert!(begun.elapsed() >= POLL_INTERVAL, "it runs");
+        assert!(started.elapsed() >= POLL_INTERVAL, "it runs");
         drop(orphan);
         wait_for_exit(pid, Duration::from_secs(60)).await;
-        assert!(begun.elapsed() < Duration::from_secs(60));
+        assert!(started.elapsed() < Duration::from_secs(60));
         assert_eq!(orphan_named_in(&path), None);
     }
 
@@ -316,10 +295,6 @@ mod tests {
             let mut arguments = vec!["-s", "namespace"];
             arguments.extend(own.iter().flat_map(|own| ["-p", own.to_str().unwrap()]));
             let other = Running::copy_of("/bin/sh", "keepalived", &arguments);
-            // The kernel publishes the arguments shortly after `spawn` returns.
-            while fs::read(format!("/proc/{}/cmdline", other.pid())).unwrap().is_empty() {
-                std::thread::yield_now();
-            }
             fs::write(&ours, format!("{}\n", other.pid())).unwrap();
             fs::File::open(&ours).unwrap().set_modified(std::time::SystemTime::now() - age).unwrap();
             assert_eq!(OtherDaemon::named_in(&ours, Role::Daemon).is_some(), is_running, "{own:?} {age:?}");

@@ -9,41 +9,39 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A value serialized with postcard. Clones share the bytes.
 #[derive(Clone, Debug)]
-pub(in crate::daemon) struct Packed<T> {
+pub(crate) struct Packed<T> {
     bytes: Arc<[u8]>,
     kind: PhantomData<T>,
 }
 
 impl<T: Serialize + DeserializeOwned> Packed<T> {
-    /// Serializes `value`.
-    pub(in crate::daemon) fn of(value: &T) -> Self {
+    pub(crate) fn of(value: &T) -> Self {
         Self { bytes: pack(value).into(), kind: PhantomData }
     }
 
     /// Whether both values have identical bytes.
-    pub(in crate::daemon) fn has_same_bytes(&self, other: &Self) -> bool {
+    pub(crate) fn has_same_bytes(&self, other: &Self) -> bool {
         self.bytes == other.bytes
     }
 
-    /// Deserializes the value.
-    pub(in crate::daemon) fn unpack(&self) -> T {
+    pub(crate) fn unpack(&self) -> T {
         unpack(&self.bytes)
     }
 }
 
 /// Deserializes bytes that a process of the same binary has serialized.
-pub(in crate::daemon) fn unpack<T: DeserializeOwned>(bytes: &[u8]) -> T {
+pub(crate) fn unpack<T: DeserializeOwned>(bytes: &[u8]) -> T {
     postcard::from_bytes(bytes).expect("the same executable packed it")
 }
 
 /// A list of serialized values in one allocation, each prefixed with its length.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
-pub(in crate::daemon) struct PackedList<T>(Packed<Vec<T>>);
+pub(crate) struct PackedList<T>(Packed<Vec<T>>);
 
 impl<T: Serialize> PackedList<T> {
     /// Serializes the values, dropping each one at once to limit peak memory.
-    pub(in crate::daemon) fn of(values: Vec<Arc<T>>) -> Self {
+    pub(crate) fn of(values: Vec<Arc<T>>) -> Self {
         let mut bytes = Vec::new();
         for value in values {
             let one = pack(&*value);
@@ -54,11 +52,11 @@ impl<T: Serialize> PackedList<T> {
     }
 
     /// Iterates over the bytes of each value, which [`unpack`] decodes.
-    pub(in crate::daemon) fn iter(&self) -> impl Iterator<Item = &[u8]> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &[u8]> {
         let mut rest = &self.0.bytes[..];
         std::iter::from_fn(move || {
-            let (length, behind) = rest.split_first_chunk()?;
-            rest = behind;
+            let (length, tail) = rest.split_first_chunk()?;
+            rest = tail;
             rest.split_off(..usize::from_ne_bytes(*length))
         })
     }

@@ -14,34 +14,34 @@ use tracing::warn;
 
 /// Maximum number of bytes read from a pid file.
 const MAX_LENGTH: u64 = 32;
-/// How long a killed daemon may keep its locks: the kernel releases its other resources first.
-pub(in crate::daemon) const LOCK_RELEASE_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long to wait for the pid file locks of a killed daemon. The kernel releases the other resources of a process first.
+pub(crate) const LOCK_RELEASE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Interval between attempts to take a lock.
 const RETRY_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A locked pid file, removed when dropped.
-pub(in crate::daemon) struct PidFile {
+pub(crate) struct PidFile {
     path: PathBuf,
     file: File,
 }
 
 /// Why a pid file could not be acquired.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::daemon) enum PidFileError {
-    /// Another process holds the lock.
+pub(crate) enum PidFileError {
+    /// Another process holds the lock on the pid file.
     #[error("daemon is already running ({0} is locked)")]
     AlreadyRunning(PathBuf),
-    /// Another daemon is running without holding the lock.
+    /// Another daemon is running without holding a lock on its pid file.
     #[error("daemon is already running ({path} names {program}, pid {pid})")]
     Running { path: PathBuf, program: String, pid: i32 },
-    /// The file cannot be created or locked.
+    /// The pid file cannot be created or locked.
     #[error("cannot write pid file {0}: {1}")]
     Unwritable(PathBuf, #[source] io::Error),
 }
 
 impl PidFile {
-    /// Creates or reuses the file and locks it, without writing a pid yet.
-    pub(in crate::daemon) fn acquire(path: &Path) -> Result<Self, PidFileError> {
+    /// Creates or reuses a pid file and locks it, without writing a pid yet.
+    pub(crate) fn acquire(path: &Path) -> Result<Self, PidFileError> {
         let unwritable = |error| PidFileError::Unwritable(path.to_owned(), error);
         loop {
             let file = OpenOptions::new()
@@ -53,53 +53,41 @@ impl PidFile {
                 .custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK)
                 .open(path)
                 .map_err(unwritable)?;
-            match lock_within(&file, libc::F_WRLCK, LOCK_RELEASE_TIMEOUT) {
-                Ok(()) => {}
-                Err(Errno::EAGAIN | Errno::EACCES) => {
-                    return Err(PidFileError::AlreadyRunning(path.to_owned()));
-                }
-                Err(error) => return Err(unwritable(error.into())),
-            }
+            lock_within(&file, libc::F_WRLCK, LOCK_RELEASE_TIMEOUT).map_err(|error| match error {
+                Errno::EAGAIN | Errno::EACCES => PidFileError::AlreadyRunning(path.to_owned()),
+                _ => unwritable(error.into()),
+            })?;
             // A daemon that exited between the open and the lock has unlinked the file.
-            if is_still_there(&file, path) {
+            if is_linked_at(&file, path) {
                 return Ok(Self { path: path.to_owned(), file });
             }
         }
     }
 
     /// Adopts a pid file inherited through an upgrade, or creates a new one if the file has been unlinked.
-    pub(in crate::daemon) fn inherit(path: &Path, file: OwnedFd) -> Result<Self, PidFileError> {
+    pub(crate) fn inherit(path: &Path, file: OwnedFd) -> Result<Self, PidFileError> {
         let file = File::from(file);
-        if is_still_there(&file, path) {
-            Ok(Self { path: path.to_owned(), file })
-        } else {
-            Self::acquire(path)
-        }
+        if is_linked_at(&file, path) { Ok(Self { path: path.to_owned(), file }) } else { Self::acquire(path) }
     }
 
-    /// Replaces the content of the file with `pid`.
-    pub(in crate::daemon) fn write(&self, pid: u32) {
+    /// Replaces the content of the pid file with `pid`.
+    pub(crate) fn write(&self, pid: u32) {
         self.write_or_warn(&format!("{pid}\n"));
     }
 
-    /// Empties the file after the process has exited, so that no tool signals a reused pid.
-    pub(in crate::daemon) fn clear(&self) {
+    /// Empties the pid file after the process has exited, so that no tool signals a reused pid.
+    pub(crate) fn clear(&self) {
         self.write_or_warn("");
     }
 
     fn write_or_warn(&self, text: &str) {
-        if let Err(error) = self.replace(text) {
+        if let Err(error) = self.file.set_len(0).and_then(|()| self.file.write_all_at(text.as_bytes(), 0)) {
             warn!("cannot write pid file {}: {error}", self.path.display());
         }
     }
-
-    fn replace(&self, text: &str) -> io::Result<()> {
-        self.file.set_len(0)?;
-        self.file.write_all_at(text.as_bytes(), 0)
-    }
 }
 
-/// The lock belongs to the open file description, so a duplicate of this descriptor keeps it.
+/// The lock on a pid file belongs to the open file description, so a duplicate of this descriptor keeps the lock.
 impl AsFd for PidFile {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.file.as_fd()
@@ -108,7 +96,7 @@ impl AsFd for PidFile {
 
 impl Drop for PidFile {
     fn drop(&mut self) {
-        if is_still_there(&self.file, &self.path)
+        if is_linked_at(&self.file, &self.path)
             && let Err(error) = fs::remove_file(&self.path)
         {
             warn!("cannot remove pid file {}: {error}", self.path.display());
@@ -116,18 +104,19 @@ impl Drop for PidFile {
     }
 }
 
-/// Returns the pid in the file, whether or not that process runs.
-pub(in crate::daemon) fn read_pid(path: &Path) -> Option<i32> {
-    parse_pid(open(path)?)
+/// Returns the pid in a pid file, whether or not that process runs.
+pub(crate) fn read_pid(path: &Path) -> Option<i32> {
+    let text = io::read_to_string(open(path)?.take(MAX_LENGTH)).ok()?;
+    text.trim().parse().ok().filter(|pid| *pid > 0)
 }
 
-/// Returns the pid in the file if the file is locked.
-pub(in crate::daemon) fn holder(path: &Path) -> Option<i32> {
+/// Returns the pid in a pid file if a process has locked that file.
+pub(crate) fn locked_pid(path: &Path) -> Option<i32> {
     read_pid(path).filter(|_| is_locked(path))
 }
 
 /// Whether any process holds a lock on the file.
-pub(in crate::daemon) fn is_locked(path: &Path) -> bool {
+pub(crate) fn is_locked(path: &Path) -> bool {
     let mut held = whole_file(libc::F_WRLCK);
     open(path).is_some_and(|file| fcntl(&file, FcntlArg::F_OFD_GETLK(&mut held)).is_ok())
         && i32::from(held.l_type) != libc::F_UNLCK
@@ -138,35 +127,25 @@ fn open(path: &Path) -> Option<File> {
     OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(path).ok()
 }
 
-fn parse_pid(file: File) -> Option<i32> {
-    let mut text = String::new();
-    file.take(MAX_LENGTH).read_to_string(&mut text).ok()?;
-    text.trim().parse().ok().filter(|pid| *pid > 0)
-}
-
-/// Tries to lock the file until `timeout` has passed.
-pub(in crate::daemon) fn lock_within(file: &File, kind: i32, timeout: Duration) -> nix::Result<()> {
+/// Tries to lock a whole file until `timeout` has passed. It takes an open file description lock, as keepalived does, so that
+/// each daemon detects the other.
+pub(crate) fn lock_within(file: &File, kind: i32, timeout: Duration) -> nix::Result<()> {
     let deadline = Instant::now() + timeout;
     loop {
-        match lock(file, kind) {
+        match fcntl(file, FcntlArg::F_OFD_SETLK(&whole_file(kind))).map(drop) {
             Err(Errno::EAGAIN | Errno::EACCES) if Instant::now() < deadline => thread::sleep(RETRY_INTERVAL),
             result => return result,
         }
     }
 }
 
-/// Takes an open file description lock, as keepalived does, so that each daemon detects the other.
-fn lock(file: &File, kind: i32) -> nix::Result<()> {
-    fcntl(file, FcntlArg::F_OFD_SETLK(&whole_file(kind))).map(drop)
-}
-
 fn whole_file(kind: i32) -> libc::flock {
     libc::flock { l_type: kind as i16, l_whence: libc::SEEK_SET as i16, l_start: 0, l_len: 0, l_pid: 0 }
 }
 
-fn is_still_there(file: &File, path: &Path) -> bool {
+fn is_linked_at(file: &File, path: &Path) -> bool {
     match (file.metadata(), fs::symlink_metadata(path)) {
-        (Ok(ours), Ok(there)) => (ours.dev(), ours.ino()) == (there.dev(), there.ino()),
+        (Ok(ours), Ok(linked)) => (ours.dev(), ours.ino()) == (linked.dev(), linked.ino()),
         _ => false,
     }
 }
@@ -183,7 +162,7 @@ mod tests {
         first.write(42);
         assert!(matches!(PidFile::acquire(&path), Err(PidFileError::AlreadyRunning(_))));
         assert_eq!(fs::read_to_string(&path).unwrap(), "42\n");
-        assert_eq!(holder(&path), Some(42));
+        assert_eq!(locked_pid(&path), Some(42));
         drop(first);
         assert!(!path.exists());
         PidFile::acquire(&path).unwrap();
@@ -194,7 +173,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("pid");
         fs::write(&path, "123456789\n").unwrap();
-        assert_eq!(holder(&path), None, "the file is not locked");
+        assert_eq!(locked_pid(&path), None, "the file is not locked");
         PidFile::acquire(&path).unwrap().write(7);
         assert!(!path.exists());
     }
@@ -204,7 +183,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("fifo");
         nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRUSR).unwrap();
-        assert_eq!([read_pid(&path), holder(&path), read_pid(dir.path())], [None; 3]);
+        assert_eq!([read_pid(&path), locked_pid(&path), read_pid(dir.path())], [None; 3]);
     }
 
     #[test]

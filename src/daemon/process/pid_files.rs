@@ -23,11 +23,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The locked pid files of the supervisor and the VRRP process. The order of the fields is the order of their removal.
 pub(crate) struct PidFiles {
-    /// Marks this daemon as the owner of its files in `/dev/shm`. Dropped first, while the locks still keep
-    /// the next daemon from starting.
+    /// Marks this daemon as the owner of its files in `/dev/shm`. It is dropped first, while the pid file locks
+    /// still keep the next daemon from starting.
     _shm_owner: Option<ShmOwner>,
-    /// Whether this daemon writes the checker pid file. With `-P` it does not: its checker process only runs
-    /// `lvs_sync_daemon`, and the file belongs to another daemon.
+    /// Whether this daemon writes the checker pid file. A VRRP-only daemon (`-P`) does not: its checker process
+    /// only runs `lvs_sync_daemon`, and the pid file belongs to another daemon.
     writes_checker: bool,
     vrrp: Arc<PidFile>,
     /// The checker pid file that an upgrade has handed over, until [`Self::take_checker`].
@@ -108,10 +108,8 @@ impl PidFiles {
         if !self.writes_checker {
             return ChildPidFile::default();
         }
-        ChildPidFile {
-            storage: Storage::Temporary(self.paths().others[0].clone(), self.checker.take()),
-            pid: None,
-        }
+        let storage = Storage::Temporary(self.paths().others[0].clone(), self.checker.take());
+        ChildPidFile { storage, pid: None }
     }
 
     /// Returns the pid file for the BFD process.
@@ -144,7 +142,8 @@ enum Storage {
 }
 
 impl ChildPidFile {
-    /// Records the pid of the running process, or that there is none. Does nothing if that has not changed.
+    /// Writes the pid of the child to its pid file, or clears the file if no child runs.
+    /// Does nothing if the pid is unchanged.
     pub(super) fn update(&mut self, pid: Option<u32>) {
         if std::mem::replace(&mut self.pid, pid) == pid {
             return;
@@ -174,16 +173,12 @@ impl ChildPidFile {
 fn wait_for_other_daemon(paths: &PidPaths, options: &Options, timeout: Duration) -> Result<(), PidFileError> {
     let deadline = kernel::now() + timeout;
     let mut should_log = timeout != LOCK_RELEASE_TIMEOUT;
-    while let Some((path, other)) = find_other_daemon(paths, options) {
+    while let Some((path, OtherDaemon { pid, program })) = find_other_daemon(paths, options) {
         if kernel::now() >= deadline {
-            return Err(PidFileError::Running {
-                path: path.to_owned(),
-                program: other.program,
-                pid: other.pid,
-            });
+            return Err(PidFileError::Running { path: path.to_owned(), program, pid });
         }
         if std::mem::take(&mut should_log) {
-            info!("{} still runs (pid {}); waiting for its end", other.program, other.pid);
+            info!("{program} still runs (pid {pid}); waiting for its end");
         }
         signals::interruptible_sleep(POLL_INTERVAL);
     }

@@ -25,11 +25,11 @@ const CONTROL_DIRECTORY: &str = "/run/vrrpd";
 /// The paths of all pid files, and the directories that are created for them. Part of the upgrade handover
 /// format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::daemon) struct PidPaths {
-    pub(in crate::daemon) daemon: PathBuf,
-    pub(in crate::daemon) worker: PathBuf,
+pub(crate) struct PidPaths {
+    pub(crate) daemon: PathBuf,
+    pub(crate) worker: PathBuf,
     /// The pid files of the checker process and the BFD process.
-    pub(in crate::daemon) others: [PathBuf; 2],
+    pub(crate) others: [PathBuf; 2],
     /// Directories to create, outermost first.
     #[serde(rename = "folders")]
     directories: Vec<PathBuf>,
@@ -37,7 +37,7 @@ pub(in crate::daemon) struct PidPaths {
 
 impl PidPaths {
     /// Returns the paths for a daemon that starts with these options and global settings.
-    pub(in crate::daemon) fn of(options: &Options, global: &GlobalDefs) -> Self {
+    pub(crate) fn of(options: &Options, global: &GlobalDefs) -> Self {
         if options.without_vrrp {
             Self::without_vrrp(options, global)
         } else {
@@ -47,7 +47,7 @@ impl PidPaths {
 
     /// Returns the pid file paths of the running daemon that these options refer to. With neither `-P` (VRRP
     /// only) nor `-C` (checker only), a `-C` daemon is selected if no VRRP daemon has a pid file.
-    pub(in crate::daemon) fn of_running(options: &Options, global: &GlobalDefs) -> Self {
+    pub(crate) fn of_running(options: &Options, global: &GlobalDefs) -> Self {
         let (vrrp, lvs) = (Self::with_vrrp(options, global), Self::without_vrrp(options, global));
         let is_lvs = if options.without_vrrp {
             // A `-C` daemon that an earlier release started keeps the VRRP pid file across upgrades.
@@ -61,7 +61,7 @@ impl PidPaths {
     }
 
     /// Returns the pid file paths of a daemon that runs VRRP (no `-C`).
-    pub(in crate::daemon) fn with_vrrp(options: &Options, global: &GlobalDefs) -> Self {
+    pub(crate) fn with_vrrp(options: &Options, global: &GlobalDefs) -> Self {
         let Options { pid_file, vrrp_pid_file, checkers_pid_file, bfd_pid_file, .. } = options;
         Self::named([pid_file, vrrp_pid_file, checkers_pid_file, bfd_pid_file].map(Option::as_ref), global)
     }
@@ -77,7 +77,7 @@ impl PidPaths {
     }
 
     /// Returns the paths that apply when no command-line option overrides them.
-    pub(in crate::daemon) fn defaults(global: &GlobalDefs) -> Self {
+    pub(crate) fn defaults(global: &GlobalDefs) -> Self {
         Self::named([None; 4], global)
     }
 
@@ -104,7 +104,7 @@ impl PidPaths {
     }
 
     /// Creates missing directories. A failure is only logged, because creating the pid file then fails too.
-    pub(in crate::daemon) fn create_directories(&self) {
+    pub(crate) fn create_directories(&self) {
         for directory in &self.directories {
             match fs::DirBuilder::new().mode(0o755).create(directory) {
                 Err(error) if !directory.is_dir() => warn!("cannot make {}: {error}", directory.display()),
@@ -115,7 +115,7 @@ impl PidPaths {
 
     /// Returns the path of the read-only control socket: in `/run/vrrpd`, or in a directory next to a
     /// non-default VRRP pid file.
-    pub(in crate::daemon) fn control_socket(&self) -> PathBuf {
+    pub(crate) fn control_socket(&self) -> PathBuf {
         let directory = if self.worker == Path::new(Options::VRRP_PID_FILE) {
             PathBuf::from(CONTROL_DIRECTORY)
         } else {
@@ -127,7 +127,7 @@ impl PidPaths {
     }
 
     /// Removes the pid file directories if they are empty.
-    pub(in crate::daemon) fn remove_directories(&self) {
+    pub(crate) fn remove_directories(&self) {
         for directory in self.directories.iter().rev() {
             // Another daemon on this host may have files there.
             let _ = fs::remove_dir(directory);

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 /// Identifies a process even after its pid has been reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::daemon) struct ProcessId {
-    pub(in crate::daemon) pid: i32,
+pub(crate) struct ProcessId {
+    pub(crate) pid: i32,
     /// Start time in clock ticks since boot.
     started: u64,
 }
@@ -26,19 +26,19 @@ impl ProcessId {
     }
 
     /// Whether the process has not exited yet.
-    pub(in crate::daemon) fn is_running(self) -> bool {
+    pub(crate) fn is_running(self) -> bool {
         self.stat().is_some_and(|stat| !stat.is_zombie)
     }
 
     /// The exit status of a process that has exited but has not been reaped.
-    pub(in crate::daemon) fn zombie_status(self) -> Option<ExitStatus> {
+    pub(crate) fn zombie_status(self) -> Option<ExitStatus> {
         let status = self.stat().filter(|stat| stat.is_zombie)?.exit_code?;
         // Without ptrace access the kernel reports 0 instead of the status. This file needs the same access.
         fs::read(format!("/proc/{}/io", self.pid)).is_ok().then(|| ExitStatus::from_raw(status))
     }
 
     /// Time since the process started.
-    pub(in crate::daemon) fn age(self) -> Option<Duration> {
+    pub(crate) fn age(self) -> Option<Duration> {
         let ticks_per_second = u32::try_from(sysconf(SysconfVar::CLK_TCK).ok()??).ok()?;
         let started = Duration::from_secs(self.started).checked_div(ticks_per_second)?;
         let uptime = Duration::from(clock_gettime(ClockId::CLOCK_BOOTTIME).ok()?);
@@ -46,12 +46,12 @@ impl ProcessId {
     }
 
     /// The command line, including the program name.
-    pub(in crate::daemon) fn arguments(self) -> Vec<OsString> {
+    pub(crate) fn arguments(self) -> Vec<OsString> {
         self.strings("cmdline")
     }
 
     /// The value that an environment variable had when the program was executed.
-    pub(in crate::daemon) fn variable(self, name: &str) -> Option<String> {
+    pub(crate) fn variable(self, name: &str) -> Option<String> {
         self.strings("environ").iter().find_map(|entry| {
             let value = entry.as_bytes().strip_prefix(name.as_bytes())?.strip_prefix(b"=")?;
             Some(String::from_utf8_lossy(value).into_owned())
@@ -66,24 +66,24 @@ impl ProcessId {
 }
 
 /// Fields of proc_pid_stat(5).
-pub(in crate::daemon) struct Stat {
-    pub(in crate::daemon) id: ProcessId,
-    pub(in crate::daemon) name: String,
-    pub(in crate::daemon) parent: i32,
-    pub(in crate::daemon) group: i32,
-    pub(in crate::daemon) session: i32,
+pub(crate) struct Stat {
+    pub(crate) id: ProcessId,
+    pub(crate) name: String,
+    pub(crate) parent: i32,
+    pub(crate) group: i32,
+    pub(crate) session: i32,
     is_zombie: bool,
     exit_code: Option<i32>,
 }
 
 impl Stat {
     /// Reads the status of the process with this pid. Returns `None` if it has exited.
-    pub(in crate::daemon) fn running(pid: i32) -> Option<Self> {
+    pub(crate) fn running(pid: i32) -> Option<Self> {
         Self::read(pid).filter(|stat| !stat.is_zombie)
     }
 
     /// All processes that have not exited.
-    pub(in crate::daemon) fn all_running() -> impl Iterator<Item = Self> {
+    pub(crate) fn all_running() -> impl Iterator<Item = Self> {
         let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
         entries.filter_map(|entry| Self::running(entry.file_name().to_str()?.parse().ok()?))
     }

@@ -12,7 +12,7 @@ use crate::cli::ProgramName;
 use crate::exit::Exit;
 
 /// Runs `work` on a single-threaded runtime and returns the exit status. `what` names the process in the log.
-pub(in crate::daemon) fn run_child<W: Future<Output = io::Result<()>>>(
+pub(crate) fn run_child<W: Future<Output = io::Result<()>>>(
     what: &str,
     name: ProgramName,
     log: &LogSettings,

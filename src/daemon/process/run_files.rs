@@ -26,7 +26,7 @@ const MAX_SIZE: u64 = 1 << 30;
 
 /// The path of a file on a tmpfs that a later process or daemon may read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::daemon) struct RunFile(pub(super) PathBuf);
+pub(crate) struct RunFile(pub(super) PathBuf);
 
 impl fmt::Display for RunFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -37,11 +37,10 @@ impl fmt::Display for RunFile {
 impl RunFile {
     /// Returns the runtime file with this extension for the given VRRP pid file, or `None` if no tmpfs is
     /// available.
-    pub(in crate::daemon) fn beside(pid_file: &Path, extension: &str) -> Option<Self> {
+    pub(crate) fn beside(pid_file: &Path, extension: &str) -> Option<Self> {
         let directory = pid_file.parent()?;
-        let mut name = pid_file.as_os_str().to_owned();
-        name.push(format!(".{extension}"));
-        let name = PathBuf::from(name);
+        let mut name = pid_file.to_owned();
+        name.as_mut_os_string().push(format!(".{extension}"));
         if is_tmpfs(directory) {
             return Some(Self(name));
         }
@@ -51,17 +50,16 @@ impl RunFile {
     }
 
     /// Returns the runtime file of the same daemon with another extension.
-    pub(in crate::daemon) fn sibling(&self, extension: &str) -> Self {
+    pub(crate) fn sibling(&self, extension: &str) -> Self {
         Self(self.0.with_extension(extension))
     }
 
-    /// Reads the file. Returns `None` if it does not exist.
+    /// Reads the runtime file. Returns `None` if it does not exist.
     ///
     /// # Errors
     /// The file cannot be read, or another user could have written it.
-    pub(in crate::daemon) fn read(&self) -> io::Result<Option<Vec<u8>>> {
-        let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
-        let file = match OpenOptions::new().read(true).custom_flags(flags).open(&self.0) {
+    pub(crate) fn read(&self) -> io::Result<Option<Vec<u8>>> {
+        let file = match self.open() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened?,
         };
@@ -77,22 +75,18 @@ impl RunFile {
 
     /// Waits at most `timeout` until no process holds the lock that [`Self::replace`] took on the file.
     /// Returns the file if it is still locked then.
-    pub(in crate::daemon) fn still_held_after(&self, timeout: Duration) -> Option<File> {
-        let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
-        let file = OpenOptions::new().read(true).custom_flags(flags).open(&self.0).ok()?;
+    pub(crate) fn still_held_after(&self, timeout: Duration) -> Option<File> {
+        let file = self.open().ok()?;
         lock_within(&file, libc::F_RDLCK, timeout).is_err().then_some(file)
     }
 
-    /// Replaces the file atomically. The returned file is locked for as long as any process has it open.
-    pub(in crate::daemon) fn replace(&self, text: &[u8]) -> io::Result<File> {
+    /// Replaces the runtime file atomically. The returned file is locked for as long as any process has it open.
+    pub(crate) fn replace(&self, text: &[u8]) -> io::Result<File> {
         self.replace_with(|mut file| file.write_all(text))
     }
 
     /// Like [`Self::replace`], but streams content that is too large to build in memory.
-    pub(in crate::daemon) fn replace_with(
-        &self,
-        write: impl FnOnce(&File) -> io::Result<()>,
-    ) -> io::Result<File> {
+    pub(crate) fn replace_with(&self, write: impl FnOnce(&File) -> io::Result<()>) -> io::Result<File> {
         let mut new = self.0.clone().into_os_string();
         new.push(".new");
         // Left over if a previous daemon was killed at this point.
@@ -104,13 +98,16 @@ impl RunFile {
         Ok(file)
     }
 
-    /// Opens the file for appending.
-    pub(in crate::daemon) fn open_for_append(&self) -> io::Result<File> {
+    fn open(&self) -> io::Result<File> {
+        OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(&self.0)
+    }
+
+    pub(crate) fn open_for_append(&self) -> io::Result<File> {
         OpenOptions::new().append(true).custom_flags(libc::O_NOFOLLOW).open(&self.0)
     }
 
-    /// Removes the file, ignoring errors.
-    pub(in crate::daemon) fn remove(&self) {
+    /// Removes the runtime file, ignoring errors.
+    pub(crate) fn remove(&self) {
         // A file that cannot be removed soon becomes too old to be used.
         drop(fs::remove_file(&self.0));
     }

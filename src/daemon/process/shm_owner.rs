@@ -25,7 +25,7 @@ const KINDS: [&str; 5] = ["state", "takeovers", "inventory", "servers", "balanci
 /// stale.
 #[derive(Serialize, Deserialize)]
 struct Record {
-    /// Device and inode of `/`. A container that shares `/dev/shm` cannot check the paths of another one.
+    /// Device and inode of `/`. Containers may share `/dev/shm`, but cannot check each other's paths.
     root: (u64, u64),
     /// Paths that must exist for the daemon to be restarted.
     requires: Vec<PathBuf>,
@@ -60,17 +60,14 @@ impl Drop for ShmOwner {
     }
 }
 
-/// Removes the files of all daemons that are not running and cannot be restarted.
-pub(in crate::daemon) fn remove_abandoned_files() {
+/// Removes from `/dev/shm` the runtime files of all daemons that are not running and cannot be restarted.
+pub(crate) fn remove_abandoned_files() {
     let Ok(entries) = fs::read_dir(SHARED_MEMORY) else { return };
     let entries = entries.flatten().filter(|entry| entry.file_name().to_string_lossy().starts_with(PREFIX));
     for owner in entries.map(|entry| entry.path()).filter(|path| path.extension() == Some(OWNER.as_ref())) {
         let Some(missing) = missing_path(&owner) else { continue };
-        info!(
-            "Removing {}: its daemon is not running, and {} no longer exists",
-            owner.with_extension("*").display(),
-            missing.display()
-        );
+        let (files, missing) = (owner.with_extension("*"), missing.display());
+        info!("Removing {}: its daemon is not running, and {missing} no longer exists", files.display());
         for kind in KINDS.into_iter().chain([OWNER]) {
             RunFile(owner.with_extension(format!("{kind}.new"))).remove();
             RunFile(owner.with_extension(kind)).remove();
@@ -78,7 +75,8 @@ pub(in crate::daemon) fn remove_abandoned_files() {
     }
 }
 
-/// Returns a required path that no longer exists, unless the owner is running or its file cannot be trusted.
+/// Returns a path that the daemon with this owner file needs for a restart and that no longer exists. Returns `None` if that
+/// daemon is running or its owner file cannot be trusted.
 fn missing_path(owner: &Path) -> Option<PathBuf> {
     // The state file stays locked during an upgrade, and after a rollback to a release without owner files.
     if is_locked(owner) || is_locked(&owner.with_extension("state")) {

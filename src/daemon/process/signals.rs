@@ -1,7 +1,9 @@
 //! Signal handling shared by the daemon's processes. Unused signals are caught too, so that they cannot
 //! terminate or suspend a daemon that holds VIPs.
 
+use std::future::poll_fn;
 use std::io;
+use std::task::Poll;
 use std::time::Duration;
 
 use nix::poll::ppoll;
@@ -14,12 +16,9 @@ use crate::dump::Dump;
 
 /// A signal that the daemon acts on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::daemon) enum Signalled {
-    /// SIGTERM.
+pub(crate) enum Signalled {
     Terminate,
-    /// SIGINT.
     Interrupt,
-    /// SIGHUP.
     Hangup,
     /// A signal that requests a dump file.
     Dump(Dump),
@@ -27,10 +26,13 @@ pub(in crate::daemon) enum Signalled {
 
 impl Signalled {
     /// Converts a signal number. Returns `None` if the daemon does not act on the signal.
-    pub(in crate::daemon) fn of(number: u32) -> Option<Self> {
+    pub(crate) fn of(number: u32) -> Option<Self> {
+        Self::all().find(|signalled| u32::try_from(signalled.number()) == Ok(number))
+    }
+
+    fn all() -> impl Iterator<Item = Self> {
         let dumps = [Dump::Data, Dump::Stats, Dump::StatsThenClear, Dump::Json].map(Self::Dump);
-        let mut all = [Self::Terminate, Self::Interrupt, Self::Hangup].into_iter().chain(dumps);
-        all.find(|signalled| u32::try_from(signalled.number()) == Ok(number))
+        [Self::Terminate, Self::Interrupt, Self::Hangup].into_iter().chain(dumps)
     }
 
     fn number(self) -> i32 {
@@ -58,7 +60,7 @@ pub fn block_all() {
 ///
 /// The child inherits the mask of this thread. Setting it in `pre_exec` would force a real `fork`, which
 /// copies the page tables.
-pub(in crate::daemon) fn with_all_blocked<T>(start: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+pub(crate) fn with_all_blocked<T>(start: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     let before = SigSet::all().thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
     let started = start();
     // This fails only for an invalid argument.
@@ -71,88 +73,71 @@ pub fn unblock_all() {
     let _ = SigSet::all().thread_unblock();
 }
 
-/// Returns a mask that blocks all signals except SIGTERM and SIGINT, for waits during which there is nothing
-/// to clean up.
-pub(in crate::daemon) fn all_but_termination() -> SigSet {
+/// Returns a mask that blocks all signals except SIGTERM and SIGINT, for waits during which the daemon may be
+/// terminated without any cleanup.
+pub(crate) fn all_but_termination() -> SigSet {
     let mut others = SigSet::all();
-    termination_signals().iter().for_each(|signal| others.remove(signal));
+    others.remove(Number::SIGTERM);
+    others.remove(Number::SIGINT);
     others
 }
 
 /// Sleeps for `pause` with SIGTERM and SIGINT unblocked, so that they terminate the process.
-pub(in crate::daemon) fn interruptible_sleep(pause: Duration) {
+pub(crate) fn interruptible_sleep(pause: Duration) {
     // An error means that a signal interrupted the sleep.
     let _ = ppoll(&mut [], Some(pause.into()), Some(all_but_termination()));
 }
 
 /// Waits until a blocked SIGTERM or SIGINT is pending, and leaves it pending for [`Signals`]. Requires a
 /// tokio runtime.
-pub(in crate::daemon) async fn termination_pending() -> io::Result<()> {
-    os::signal_pending(&termination_signals()).await
+pub(crate) async fn termination_pending() -> io::Result<()> {
+    os::signal_pending(&(Number::SIGTERM | Number::SIGINT)).await
 }
 
 /// Raises SIGTERM, which starts an orderly shutdown.
-pub(in crate::daemon) fn raise_sigterm() {
+pub(crate) fn raise_sigterm() {
     // This fails only for an invalid signal number.
     let _ = raise(Number::SIGTERM);
 }
 
 /// Sends SIGHUP to this process. While signals are blocked it stays pending, even across `execve`.
-pub(in crate::daemon) fn raise_sighup() {
+pub(crate) fn raise_sighup() {
     os::send_signal(libc::SIGHUP, Pid::this());
 }
 
-fn termination_signals() -> SigSet {
-    [Number::SIGTERM, Number::SIGINT].into_iter().collect()
-}
-
 /// The streams of all signals that the daemon handles.
-pub(in crate::daemon) struct Signals {
-    terminate: Signal,
-    interrupt: Signal,
-    hangup: Signal,
-    data: Signal,
-    stats: Signal,
-    stats_then_clear: Signal,
-    json: Signal,
+pub(crate) struct Signals {
+    handled: Vec<(Signalled, Signal)>,
     _ignored: Vec<Signal>,
 }
 
 impl Signals {
     /// Installs the handlers and unblocks all signals. Requires a tokio runtime.
-    pub(in crate::daemon) fn new() -> io::Result<Self> {
-        let dump_signal = |dump: Dump| signal(SignalKind::from_raw(dump.signal()));
-        let signals = Self {
-            terminate: signal(SignalKind::terminate())?,
-            interrupt: signal(SignalKind::interrupt())?,
-            hangup: signal(SignalKind::hangup())?,
-            data: dump_signal(Dump::Data)?,
-            stats: dump_signal(Dump::Stats)?,
-            stats_then_clear: dump_signal(Dump::StatsThenClear)?,
-            json: dump_signal(Dump::Json)?,
-            _ignored: ignored()
-                .map(|number| signal(SignalKind::from_raw(number)))
-                .collect::<io::Result<_>>()?,
-        };
+    pub(crate) fn new() -> io::Result<Self> {
+        let listen = |number| signal(SignalKind::from_raw(number));
+        let handled = Signalled::all().map(|signalled| Ok((signalled, listen(signalled.number())?)));
+        let handled = handled.collect::<io::Result<_>>()?;
+        let _ignored = ignored().map(listen).collect::<io::Result<_>>()?;
         SigSet::all().thread_unblock()?;
-        Ok(signals)
+        Ok(Self { handled, _ignored })
     }
 
-    pub(in crate::daemon) async fn next(&mut self) -> Signalled {
-        tokio::select! {
-            _ = self.terminate.recv() => Signalled::Terminate,
-            _ = self.interrupt.recv() => Signalled::Interrupt,
-            _ = self.hangup.recv() => Signalled::Hangup,
-            _ = self.data.recv() => Signalled::Dump(Dump::Data),
-            _ = self.stats.recv() => Signalled::Dump(Dump::Stats),
-            _ = self.stats_then_clear.recv() => Signalled::Dump(Dump::StatsThenClear),
-            _ = self.json.recv() => Signalled::Dump(Dump::Json),
-        }
+    /// Waits for the next signal that the daemon acts on. SIGTERM precedes other pending signals. Cancel-safe.
+    pub(crate) async fn next(&mut self) -> Signalled {
+        poll_fn(|context| {
+            for (signalled, stream) in &mut self.handled {
+                if stream.poll_recv(context).is_ready() {
+                    return Poll::Ready(*signalled);
+                }
+            }
+            Poll::Pending
+        })
+        .await
     }
 
     /// Blocks signals and raises again those that were caught but not handled, so that they stay pending for
     /// the binary that is executed next.
-    pub(in crate::daemon) async fn requeue_for_exec(&mut self) {
+    pub(crate) async fn requeue_for_exec(&mut self) {
         block_all();
         let own_pid = Pid::this();
         while let Ok(signalled) = tokio::time::timeout(DELIVERY_TIMEOUT, self.next()).await {

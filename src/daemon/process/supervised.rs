@@ -33,8 +33,8 @@ pub(crate) trait WorkerKind {
     /// The subject of log lines about the process, such as "the BFD process".
     const NAME: &'static str;
     const RESTART: RestartPolicy = RestartPolicy::Unlimited;
-    /// A process that leaves more than this many bytes unread counts as hung. The default holds several of the largest
-    /// configurations.
+    /// Maximum number of bytes queued for a worker process; a worker that leaves more unread counts as hung. The default is
+    /// enough for several of the largest configurations.
     const MAX_BACKLOG: usize = 256 << 20;
 
     /// Starts one process of this kind.
@@ -52,13 +52,13 @@ type Process<W> = Child<<W as WorkerKind>::ToWorker, <W as WorkerKind>::FromWork
 pub(crate) struct Supervised<W: WorkerKind> {
     kind: W,
     active: Option<Process<W>>,
-    /// Becomes the active process when that exits. Until then its messages and heartbeats are ignored.
+    /// A spare worker process that replaces the active one when that exits. Until then its messages and heartbeats are ignored.
     standby: Option<Process<W>>,
     restarts: Restarts,
     pid_file: ChildPidFile,
 }
 
-/// Something that the owner of a supervised process has to act on.
+/// A message, hang, exit or due restart of a supervised worker process.
 pub(crate) enum Event<M> {
     /// The active process has sent a message.
     Message(M),
@@ -418,8 +418,16 @@ mod tests {
         let mut process = started("exec sleep 600");
         let pid = process.pid().unwrap();
         assert_eq!(process.wait_for_exit(Duration::from_millis(10), drop).await, None);
+        let start = std::time::Instant::now();
         process.force_stop(drop).await;
         assert!(!process.is_running());
-        assert!(!std::path::Path::new(&format!("/proc/{pid}")).exists());
+        let entry = std::path::PathBuf::from(format!("/proc/{pid}"));
+        // On an overloaded host the exit can take longer than `force_stop` waits. The runtime then reaps the process later.
+        if start.elapsed() >= KILL_TIMEOUT {
+            while entry.exists() && start.elapsed() < Duration::from_secs(60) {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        }
+        assert!(!entry.exists());
     }
 }

@@ -6,7 +6,7 @@ use nix::unistd::{Gid, Uid, geteuid, setgid, setgroups, setuid};
 use tracing::debug;
 
 /// Switches to the user that `user` returns if this process runs as root, and drops all capabilities permanently.
-pub(in crate::daemon) fn drop_privileges(user: fn() -> (Uid, Gid)) -> io::Result<()> {
+pub(crate) fn drop_privileges(user: fn() -> (Uid, Gid)) -> io::Result<()> {
     if geteuid().is_root()
         && let Err(error) = switch_user(user())
     {
@@ -21,7 +21,7 @@ pub(in crate::daemon) fn drop_privileges(user: fn() -> (Uid, Gid)) -> io::Result
 }
 
 /// The IDs of the user `nobody`. The name is not looked up, because the directory service may be behind a failed network.
-pub(in crate::daemon) fn fallback_user() -> (Uid, Gid) {
+pub(crate) fn fallback_user() -> (Uid, Gid) {
     (Uid::from_raw(65_534), Gid::from_raw(65_534))
 }
 

@@ -12,7 +12,7 @@ const MIN_STEP: Duration = Duration::from_millis(10);
 
 /// The clock readings that were last reported to the protocol code.
 #[derive(Debug, Default)]
-pub(in crate::daemon) struct WallClock {
+pub(crate) struct WallClock {
     reported: Option<Duration>,
     /// Total time that the system had been suspended at the last report.
     asleep: Option<Duration>,
@@ -20,25 +20,25 @@ pub(in crate::daemon) struct WallClock {
 
 /// A step of the wall clock that has not been reported yet.
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::daemon) struct ClockStep {
+pub(crate) struct ClockStep {
     /// The Unix time that corresponds to [`Instant::ZERO`].
-    pub(in crate::daemon) unix_at_zero: Duration,
+    pub(crate) unix_at_zero: Duration,
     /// Duration of the system suspend that caused the step, if any.
-    pub(in crate::daemon) slept: Option<Duration>,
+    pub(crate) slept: Option<Duration>,
 }
 
 impl WallClock {
     /// Returns the clock step since the last call, if there was one.
-    pub(in crate::daemon) fn take_step(&mut self) -> Option<ClockStep> {
+    pub(crate) fn take_step(&mut self) -> Option<ClockStep> {
         let unix_at_zero = self.compare(kernel::unix_time(), kernel::now())?;
-        // A suspend also steps the wall clock. Only then is the third clock read, which needs a system call
+        // A suspend also steps the wall clock. The suspended time is read only after a step, because that needs a system call
         // on old kernels.
         Some(ClockStep { unix_at_zero, slept: self.slept(kernel::time_asleep()) })
     }
 
     /// Whether the wall clock has been stepped since the last report. `now` must be the current time.
     #[inline]
-    pub(in crate::daemon) fn has_stepped(&self, now: Instant) -> bool {
+    pub(crate) fn has_stepped(&self, now: Instant) -> bool {
         self.step_at(kernel::unix_time(), now).is_some()
     }
 
