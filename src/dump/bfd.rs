@@ -1,15 +1,13 @@
 //! `keepalived_bfd.data`: the settings and state of each BFD session.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use vrrpd_proto::bfd::{PacketError, Session};
 use vrrpd_proto::engine::Snapshot;
 
 use super::global::write_global;
 use super::page::Page;
-use super::scripts::Scripts;
-use super::values::date_time;
+use super::values::{date_time, micros};
 
 /// Renders `keepalived_bfd.data`. `discarded` counts the dropped packets by reason.
 pub(super) fn bfd_data(
@@ -17,19 +15,20 @@ pub(super) fn bfd_data(
     sessions: &[Session],
     discarded: &BTreeMap<PacketError, u64>,
 ) -> String {
-    let mut page = Page::default();
-    let mut scripts = Scripts::new(&snapshot.model);
-    write_global(&mut page, &mut scripts, snapshot);
+    let mut page = Page::new(snapshot);
+    write_global(&mut page);
     page.section("BFD Topology");
-    sessions.iter().for_each(|session| write_session(&mut page, snapshot, session));
-    if !discarded.is_empty() {
-        page.section("BFD Discarded packets");
-        discarded.iter().for_each(|(fault, count)| page.object(&fault.to_string(), count));
+    for session in sessions {
+        write_session(&mut page, session);
     }
+
+    page.section_with("BFD Discarded packets", discarded, |page, (error, count)| {
+        page.object(&error.to_string(), count)
+    });
     page.into_text()
 }
 
-fn write_session(page: &mut Page, snapshot: &Snapshot, session: &Session) {
+fn write_session(page: &mut Page, session: &Session) {
     let (block, peer) = (session.config(), session.peer());
     page.object("BFD Instance", &block.name);
     page.field("Neighbor IP", block.neighbor);
@@ -41,8 +40,8 @@ fn write_session(page: &mut Page, snapshot: &Snapshot, session: &Session) {
     page.field(if block.neighbor.is_ipv4() { "TTL" } else { "hoplimit" }, block.ttl);
     page.field("max_hops", block.max_hops);
     page.field("passive", block.passive);
-    page.field("send event to VRRP process", capital(block.for_vrrp));
-    page.field("send event to checker process", capital(block.for_checkers));
+    page.field("send event to VRRP process", yes_or_no(block.for_vrrp));
+    page.field("send event to checker process", yes_or_no(block.for_checkers));
     page.field("local state", session.state());
     page.field("remote state", peer.state);
     page.field("local discriminator", format_args!("0x{:x}", session.discriminator()));
@@ -60,16 +59,9 @@ fn write_session(page: &mut Page, snapshot: &Snapshot, session: &Session) {
     page.field("remote tx intv", micros(theirs));
     page.field("local detection time", micros(session.detection_time()));
     page.field("remote detection time", micros(ours * u32::from(block.multiplier.get())));
-    if let Some(heard) = session.last_received() {
-        let date = date_time(snapshot, heard);
-        page.field("last seen", date);
-    }
+    page.optional_field("last seen", &session.last_received().map(|at| date_time(page.snapshot(), at)));
 }
 
-fn micros(interval: Duration) -> String {
-    format!("{} us", interval.as_micros())
-}
-
-fn capital(holds: bool) -> &'static str {
-    if holds { "Yes" } else { "No" }
+fn yes_or_no(value: bool) -> &'static str {
+    if value { "Yes" } else { "No" }
 }

@@ -46,9 +46,11 @@ fn create_beside(path: &Path) -> io::Result<(PathBuf, File)> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::fd::AsFd;
     use std::os::unix::fs::{PermissionsExt, symlink};
-    use std::sync::atomic::{AtomicBool, Ordering};
+    use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+    use nix::poll::{PollFd, PollFlags, poll};
     use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
 
     use super::*;
@@ -69,6 +71,8 @@ mod tests {
         inotify.add_watch(directory.path(), AddWatchFlags::IN_CLOSE_WRITE).unwrap();
         for text in ["first", "second"] {
             replace(&path, text).unwrap();
+            // A process that another test has just forked may hold the file open, which delays the event until its `execve`.
+            poll(&mut [PollFd::new(inotify.as_fd(), PollFlags::POLLIN)], 60_000u16).unwrap();
             let events = inotify.read_events().unwrap();
             let closed: Vec<_> = events.into_iter().filter_map(|event| event.name).collect();
             assert_eq!(closed, ["keepalived.json"]);
@@ -82,26 +86,29 @@ mod tests {
         let path = directory.path().join("keepalived.data");
         let texts = ["a", "b"].map(|letter| letter.repeat(300_000));
         replace(&path, &texts[0]).unwrap();
-        let done = AtomicBool::new(false);
+        let (done, reads) = (AtomicBool::new(false), AtomicUsize::new(0));
         std::thread::scope(|scope| {
             let reader = scope.spawn(|| {
-                let mut reads = 0;
                 while !done.load(Ordering::Relaxed) {
                     let found = fs::read_to_string(&path).unwrap();
                     assert!(texts.contains(&found), "{} bytes", found.len());
-                    reads += 1;
+                    reads.fetch_add(1, Ordering::Relaxed);
                 }
-                reads
             });
-            (0..200).for_each(|turn| replace(&path, &texts[turn % 2]).unwrap());
+            // On a loaded host the reader may start late, so the writes continue until it has read the file.
+            let is_waiting = || reads.load(Ordering::Relaxed) == 0 && !reader.is_finished();
+            for turn in (0..).take_while(|turn| *turn < 200 || is_waiting()) {
+                replace(&path, &texts[turn % 2]).unwrap();
+            }
             done.store(true, Ordering::Relaxed);
-            assert!(reader.join().unwrap() > 0);
+            reader.join().unwrap();
+            assert!(reads.load(Ordering::Relaxed) > 0);
         });
         assert_eq!(names(directory.path()), ["keepalived.data"]);
     }
 
     #[test]
-    fn a_link_is_replaced_and_its_target_left_alone() {
+    fn a_symlink_is_replaced_and_its_target_is_unchanged() {
         let directory = tempfile::tempdir().unwrap();
         let (path, target) = (directory.path().join("keepalived.data"), directory.path().join("shadow"));
         fs::write(&target, "secret").unwrap();

@@ -2,14 +2,12 @@
 //! instead.
 
 use vrrpd_model::config::{DynamicInterfaces, Fifo, GlobalDefs, Mail, ProcessOptions};
-use vrrpd_proto::engine::Snapshot;
 
 use super::page::Page;
-use super::scripts::Scripts;
-use super::values::yes;
+use super::values::{enabled, yes};
 
-pub(super) fn write_global(page: &mut Page, scripts: &mut Scripts, snapshot: &Snapshot) {
-    let global = &snapshot.model.global;
+pub(super) fn write_global(page: &mut Page) {
+    let global = &page.snapshot().model.global;
     page.section("Global definitions");
     let line = |name: &Option<String>, other: &str| name.clone().unwrap_or_else(|| other.to_owned());
     page.object("Network namespace", line(&global.place.net_namespace, "(default)"));
@@ -30,19 +28,17 @@ pub(super) fn write_global(page: &mut Page, scripts: &mut Scripts, snapshot: &Sn
         page.object("Send emails for fault transitions", "off");
     }
     page.object("Disable local IGMP", yes(global.place.disable_local_igmp));
-    global
-        .fifos
-        .iter()
-        .filter(|fifo| !fifo.virtual_servers_only)
-        .for_each(|fifo| write_fifo(page, scripts, fifo));
+    for fifo in global.fifos.iter().filter(|fifo| !fifo.virtual_servers_only) {
+        write_fifo(page, "VRRP", fifo);
+    }
     page.object("FIFO write vrrp states on reload", global.fifo_states_on_reload);
-    if snapshot.model.instances.iter().any(|instance| instance.blocks_packets()) {
+    if page.snapshot().model.instances.iter().any(|instance| instance.blocks_packets()) {
         page.object("nftables table name", &global.firewall.name);
         page.object("nftables base chain priority", global.firewall.priority);
     }
     page.remark(format_args!("nftables with{} counters", if global.firewall.counters { "" } else { "out" }));
     write_process_options(page, &global.process);
-    write_script_settings(page, scripts, global);
+    write_script_settings(page, global);
     write_dump_settings(page, global);
 }
 
@@ -58,15 +54,18 @@ fn write_mail(page: &mut Page, mail: &Mail) {
     page.optional_object("Email notification from", &mail.from);
     if !mail.recipients.is_empty() {
         page.remark("Email notification to:");
-        mail.recipients.iter().for_each(|recipient| page.note(recipient));
+        for recipient in &mail.recipients {
+            page.note(recipient);
+        }
     }
 }
 
-fn write_fifo(page: &mut Page, scripts: &mut Scripts, fifo: &Fifo) {
-    let account = scripts.account(fifo.account.as_ref());
-    page.object("VRRP notify fifo", format_args!("{}, uid:gid {account}", fifo.path));
-    if let Some(command) = fifo.reader.as_ref().and_then(|reader| scripts.command(reader)) {
-        page.object("VRRP notify fifo script", command);
+/// Writes a notify FIFO and its script. `owner` is `VRRP` or `LVS`.
+pub(super) fn write_fifo(page: &mut Page, owner: &str, fifo: &Fifo) {
+    let account = page.scripts().account(fifo.account.as_ref());
+    page.object(&format!("{owner} notify fifo"), format_args!("{}, uid:gid {account}", fifo.path));
+    if let Some(command) = fifo.reader.as_ref().and_then(|reader| page.scripts().command(reader)) {
+        page.object(&format!("{owner} notify fifo script"), command);
     }
 }
 
@@ -84,10 +83,9 @@ fn write_process_options(page: &mut Page, process: &ProcessOptions) {
     page.optional_object("VRRP realtime limit", &process.rlimit_rttime);
 }
 
-fn write_script_settings(page: &mut Page, scripts: &mut Scripts, global: &GlobalDefs) {
-    let security = if global.script_security { "enabled" } else { "disabled" };
-    page.remark(format_args!("Script security {security}"));
-    let account = scripts.account(None);
+fn write_script_settings(page: &mut Page, global: &GlobalDefs) {
+    page.remark(format_args!("Script security {}", enabled(global.script_security)));
+    let account = page.scripts().account(None);
     page.remark(format_args!("Default script uid:gid {account}"));
     page.optional_object("umask", &global.process.umask.map(|mask| format!("0{mask:o}")));
     if !global.startup_delay.is_zero() {

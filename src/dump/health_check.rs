@@ -9,23 +9,14 @@ use vrrpd_model::config::virtual_server::{
     Checker, DnsType, FileCheck, HttpGet, HttpProtocol, MiscCheck, UdpCheck, Url,
 };
 use vrrpd_proto::balancer::{BalancerSnapshot, CheckSnapshot, Outcome, Target};
-use vrrpd_proto::engine::Snapshot;
 
 use super::page::Page;
-use super::scripts::Scripts;
-use super::values::{on, precise_seconds, unix_time, yes};
+use super::values::{micros, on, precise_seconds, unix_time, weight, yes};
 
 /// The HELO name that keepalived's `SMTP_CHECK` uses by default.
 const HELO: &str = "smtpchecker.keepalived.org";
 
-pub(super) fn write_check(
-    page: &mut Page,
-    scripts: &mut Scripts,
-    snapshot: &Snapshot,
-    checker: &Checker,
-    check: &CheckSnapshot,
-    is_suspended: bool,
-) {
+pub(super) fn write_check(page: &mut Page, checker: &Checker, check: &CheckSnapshot, is_suspended: bool) {
     page.field("Enabled", yes(!is_suspended));
     page.field("Up", yes(check.is_up));
     page.field("Has run", yes(check.has_run));
@@ -51,7 +42,7 @@ pub(super) fn write_check(
             page.field("helo", smtp.helo_name.as_deref().unwrap_or(HELO));
         }
         Checker::Http(http) => write_http(page, http, check),
-        Checker::Misc(misc) => write_misc(page, scripts, snapshot, misc, check),
+        Checker::Misc(misc) => write_misc(page, misc, check),
         Checker::File(file) => {
             page.field("Keepalive method", "FILE_CHECK");
             page.item(format_args!("Tracked file = {}", file.track_file));
@@ -66,7 +57,6 @@ pub(super) fn write_check(
 }
 
 fn write_schedule(page: &mut Page, checker: &Checker, check: &CheckSnapshot) {
-    let micros = |time: Duration| format!("{} us", time.as_micros());
     page.field("Alpha", yes(check.alpha));
     page.field("Delay loop", micros(check.delay_loop));
     page.field("Warmup", micros(check.warmup));
@@ -81,12 +71,12 @@ fn write_schedule(page: &mut Page, checker: &Checker, check: &CheckSnapshot) {
         };
         page.field("Retries iterations", tries);
     }
-    let fallback = match checker {
+    let default = match checker {
         Checker::Http(_) => 3,
         Checker::Dns(_) => 0,
         _ => 1,
     };
-    page.field("Default delay before retry", micros(Duration::from_secs(fallback)));
+    page.field("Default delay before retry", micros(Duration::from_secs(default)));
 }
 
 fn write_connection(page: &mut Page, target: &Target) {
@@ -143,7 +133,7 @@ fn write_http(page: &mut Page, http: &HttpGet, check: &CheckSnapshot) {
         page.field("Checked url", &url.path);
         write_url(page, url, set(url.tls_compliant.unwrap_or(http.tls && http.tls_compliant)));
     }
-    let failed = check.failed_url.and_then(|page| http.urls.get(page));
+    let failed = check.failed_url.and_then(|index| http.urls.get(index));
     page.optional_field("Failed URL", &failed.map(|url| &url.path));
 }
 
@@ -153,8 +143,8 @@ fn write_url(page: &mut Page, url: &Url, tls_compliant: &str) {
     }
     page.item(format_args!("tls_compliant {tls_compliant}"));
     page.item("HTTP Status Code(s)");
-    let fallback = [(200, 299)];
-    let codes = if url.status_codes.is_empty() { &fallback[..] } else { &url.status_codes };
+    let default = [(200, 299)];
+    let codes = if url.status_codes.is_empty() { &default[..] } else { &url.status_codes };
     for (first, last) in codes {
         let end = if first == last { String::new() } else { format!("-{last}") };
         page.item(format_args!("  {first}{end}"));
@@ -178,21 +168,16 @@ fn write_url(page: &mut Page, url: &Url, tls_compliant: &str) {
     }
 }
 
-fn write_misc(
-    page: &mut Page,
-    scripts: &mut Scripts,
-    snapshot: &Snapshot,
-    misc: &MiscCheck,
-    check: &CheckSnapshot,
-) {
+fn write_misc(page: &mut Page, misc: &MiscCheck, check: &CheckSnapshot) {
+    let snapshot = page.snapshot();
     page.field("Keepalive method", "MISC_CHECK");
-    let path = scripts.executed(&misc.command);
+    let path = page.scripts().executed(&misc.command);
     page.optional_field("path", &path);
-    let script = scripts.command_line(&misc.command);
+    let script = page.scripts().command_line(&misc.command);
     page.optional_field("script", &script);
     page.field("timeout", misc.timeout.unwrap_or_default().as_secs());
     page.field("dynamic", if misc.dynamic { "YES" } else { "NO" });
-    let account = scripts.account(misc.command.account.as_ref());
+    let account = page.scripts().account(misc.command.account.as_ref());
     page.field("uid:gid", account);
     if let Some((at, outcome)) = &check.last_run {
         let date: DateTime<Local> = (std::time::UNIX_EPOCH + snapshot.unix(*at)).into();
@@ -203,26 +188,21 @@ fn write_misc(
     }
 }
 
-pub(super) fn write_track_file(
-    page: &mut Page,
-    snapshot: &Snapshot,
-    file: &TrackFile,
-    standing: &BalancerSnapshot,
-) {
-    let model = &snapshot.model;
+pub(super) fn write_track_file(page: &mut Page, file: &TrackFile, balancer: &BalancerSnapshot) {
+    let model = &page.snapshot().model;
     page.object("Track file", &file.name);
     page.field("File", &file.path);
-    page.field("Status", standing.file_values.get(&file.path).unwrap_or(&0));
-    page.field("Weight", weighted(file.weight.get().into(), file.reverse));
+    page.field("Status", balancer.file_values.get(&file.path).unwrap_or(&0));
+    page.field("Weight", weight(file.weight.get(), file.reverse));
     let mut users = Vec::new();
-    for (server, standing) in model.virtual_servers.iter().zip(&standing.servers) {
-        for (real, real_standing) in server.real_servers.iter().zip(&standing.reals) {
+    for (server, state) in model.virtual_servers.iter().zip(&balancer.servers) {
+        for (real, real_state) in server.real_servers.iter().zip(&state.reals) {
             for checker in &real.checkers {
                 if let Checker::File(check) = checker
                     && check.track_file == file.name
                 {
                     let weight = weight_of(check, &model.track_files);
-                    users.push(format!("{} -> {}, weight {weight}", standing.name, real_standing.name));
+                    users.push(format!("{} -> {}, weight {weight}", state.name, real_state.name));
                 }
             }
         }
@@ -236,11 +216,7 @@ pub(super) fn weight_of(check: &FileCheck, files: &[TrackFile]) -> String {
     let file = files.iter().find(|file| file.name == check.track_file);
     let own = check.weight.map(|weight| (weight, check.reverse));
     let of_file = file.map(|file| (file.weight.get().into(), file.reverse));
-    own.or(of_file).map_or_else(String::new, |(weight, reverse)| weighted(weight, reverse))
-}
-
-fn weighted(weight: i32, reverse: bool) -> String {
-    format!("{weight}{}", if reverse { " reverse" } else { "" })
+    own.or(of_file).map_or_else(String::new, |(value, reverse)| weight(value, reverse))
 }
 
 /// Formats a `MISC_CHECK` result: the exit status, or a description if the script did not exit normally.

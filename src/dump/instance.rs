@@ -1,22 +1,19 @@
-//! The `VRRP Instance` entries of `keepalived.data`: run-time state first, then configuration.
+//! The `VRRP Instance` and `VRRP Sync Group` entries of `keepalived.data`: run-time state first, then configuration.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
 use vrrpd_model::config::{
-    AnnounceSchedule, Authentication, Hmac, HmacMode, Model, OldChecksum, OwnInterface, OwnKind, Preemption,
-    SyncGroup, TrackScript, Transport, UnicastPeers, VirtualAddress, VrrpInstance,
+    AnnounceSchedule, Authentication, Hmac, HmacMode, Model, NotifyScripts, OldChecksum, OwnInterface,
+    OwnKind, Preemption, SyncGroup, TrackScript, Transport, UnicastPeers, VirtualAddress, VrrpInstance,
 };
-use vrrpd_model::units::{Family, Instant, Priority, Version, master_down};
-use vrrpd_proto::engine::{InstanceSnapshot, Snapshot};
+use vrrpd_model::units::{Family, Priority, Version, master_down};
+use vrrpd_proto::engine::InstanceSnapshot;
 use vrrpd_proto::track::ScriptState;
 use vrrpd_proto::vrrp::{Fault, State};
 
-use super::notify::write_notify_scripts;
 use super::page::Page;
-use super::route::route;
-use super::rule::rule;
-use super::scripts::Scripts;
+use super::route::{route, rule};
 use super::values::{
     date_time, enabled, prefix, tracked_interface, tracked_other, tracked_script, tracked_session, unix_time,
     virtual_address, yes,
@@ -24,8 +21,6 @@ use super::values::{
 
 pub(super) fn write_instance(
     page: &mut Page,
-    scripts: &mut Scripts,
-    snapshot: &Snapshot,
     with_state: bool,
     instance: &InstanceSnapshot,
     group: Option<&SyncGroup>,
@@ -33,15 +28,13 @@ pub(super) fn write_instance(
     let settings = &*instance.settings;
     page.object("VRRP Instance", &settings.name);
     page.field("VRRP Version", settings.version().number());
-    if let Some(group) = group {
-        page.field("Sync group", &group.name);
-    }
+    page.optional_field("Sync group", &group.map(|group| &group.name));
     page.note_if(settings.family == Family::V6, "Using Native IPv6");
     if with_state {
-        write_state(page, snapshot, instance);
+        write_state(page, instance);
     }
-    write_interface(page, snapshot, settings);
-    write_advert_settings(page, snapshot, settings, instance);
+    write_interface(page, settings);
+    write_advert_settings(page, settings, instance);
     page.field("Virtual Router ID", settings.vrid);
     page.field("Priority", settings.priority);
     if with_state {
@@ -54,13 +47,14 @@ pub(super) fn write_instance(
     }
     page.field("Advert interval", interval(settings));
     if with_state {
-        let sent = instance.last_advert.map_or_else(|| "0.000000".to_owned(), |at| unix_time(snapshot, at));
+        let sent =
+            instance.last_advert.map_or_else(|| "0.000000".to_owned(), |at| unix_time(page.snapshot(), at));
         page.field("Last advert sent", sent);
     }
     write_election(page, settings);
     write_authentication(page, settings);
-    let holds = with_state && instance.state == State::Master;
-    let shown = |one: &VirtualAddress| virtual_address(one, settings, holds);
+    let is_master = with_state && instance.state == State::Master;
+    let shown = |one: &VirtualAddress| virtual_address(one, settings, is_master);
     page.list(&format!("Virtual IP ({}):", settings.addresses.len()), settings.addresses.iter().map(shown));
     page.list("Virtual IP Excluded :", settings.excluded.iter().map(shown));
     if let Transport::Unicast(peers) = &settings.transport {
@@ -71,12 +65,12 @@ pub(super) fn write_instance(
     write_tracked(page, settings, group);
     page.field("Using smtp notification", yes(settings.notify.smtp_alert));
     page.field("Notify deleted", if settings.notify.reports_deleted { "Deleted" } else { "Fault" });
-    write_notify_scripts(page, scripts, &settings.notify);
+    write_notify_scripts(page, &settings.notify);
     page.field("Notify priority changes", settings.notify.priority_changes);
 }
 
-/// Writes the instance's run-time state.
-fn write_state(page: &mut Page, snapshot: &Snapshot, instance: &InstanceSnapshot) {
+fn write_state(page: &mut Page, instance: &InstanceSnapshot) {
+    let snapshot = page.snapshot();
     let settings = &*instance.settings;
     page.field("State", instance.state);
     if instance.state == State::Backup {
@@ -96,15 +90,14 @@ fn write_state(page: &mut Page, snapshot: &Snapshot, instance: &InstanceSnapshot
     // Always 0, because an instance with a configuration error is never created.
     page.field("Number of config faults", 0);
     write_faults(page, &instance.faults);
-    let waits = |tracked: &&TrackScript| {
+    let is_initializing = |tracked: &&TrackScript| {
         let mut checks = snapshot.checks.iter();
         let check = checks.find(|check| check.settings().name == tracked.name);
         check.is_some_and(|check| check.state() == ScriptState::Unknown)
     };
-    page.field("Number of track scripts init", settings.track_scripts.iter().filter(waits).count());
+    page.field("Number of track scripts init", settings.track_scripts.iter().filter(is_initializing).count());
     page.field("Last transition", date_time(snapshot, instance.since));
-    let deadline =
-        instance.deadline.map_or_else(|| "DISABLED".to_owned(), |at: Instant| date_time(snapshot, at));
+    let deadline = instance.deadline.map_or_else(|| "DISABLED".to_owned(), |at| date_time(snapshot, at));
     page.field("Read timeout", deadline);
     let down = master_down(instance.priority, instance.master_interval, settings.down_timer_adverts);
     page.field("Master down timer", format_args!("{} usecs", down.as_micros()));
@@ -116,7 +109,7 @@ fn write_faults(page: &mut Page, faults: &[Fault]) {
     };
     page.field("Number of tracker faults", faults.iter().filter(of_tracker).count());
     let mut flags: Vec<&str> = faults.iter().filter_map(flag).collect();
-    flags.sort_unstable_by_key(|flag| FLAGS.iter().position(|known| known == flag));
+    flags.sort_unstable_by_key(|flag| FLAGS.iter().position(|other| other == flag));
     flags.dedup();
     if flags.is_empty() {
         page.note("Flags of interface faults - (none)");
@@ -124,18 +117,15 @@ fn write_faults(page: &mut Page, faults: &[Fault]) {
     page.list("Flags of interface faults:", flags);
 }
 
-/// Writes the instance's interface and related settings.
-fn write_interface(page: &mut Page, snapshot: &Snapshot, settings: &VrrpInstance) {
+fn write_interface(page: &mut Page, settings: &VrrpInstance) {
     let base = settings.interface.as_ref().map_or("not configured", |name| name.as_str());
-    let advert_interface = settings.own_interface.as_deref().map_or_else(
-        || base.to_owned(),
-        |own| {
-            write_own_interface(page, snapshot, own, settings);
-            let kind = if matches!(own.kind, OwnKind::Vmac(_)) { "vmac" } else { "ipvlan" };
-            let xmit = if settings.xmit_base { ", xmit base i/f" } else { "" };
-            format!("{}, {kind} on {base}{xmit}", own.name)
-        },
-    );
+    let mut advert_interface = base.to_owned();
+    if let Some(own) = &settings.own_interface {
+        write_own_interface(page, own, settings);
+        let kind = if matches!(own.kind, OwnKind::Vmac(_)) { "vmac" } else { "ipvlan" };
+        let xmit = if settings.xmit_base { ", xmit base i/f" } else { "" };
+        advert_interface = format!("{}, {kind} on {base}{xmit}", own.name);
+    }
     page.field("Interface", advert_interface);
     page.optional_field("VRF", &settings.vrf);
     page.note_if(settings.dont_track_primary, "VRRP interface tracking disabled");
@@ -143,8 +133,8 @@ fn write_interface(page: &mut Page, snapshot: &Snapshot, settings: &VrrpInstance
     page.note_if(settings.strict, "Enforcing strict VRRP compliance");
 }
 
-fn write_own_interface(page: &mut Page, snapshot: &Snapshot, own: &OwnInterface, settings: &VrrpInstance) {
-    let up = snapshot.interfaces.by_name(&own.name).is_some_and(|link| link.up);
+fn write_own_interface(page: &mut Page, own: &OwnInterface, settings: &VrrpInstance) {
+    let up = page.snapshot().interfaces.by_name(&own.name).is_some_and(|link| link.up);
     let name = &own.name;
     match &own.kind {
         OwnKind::Vmac(mac) => {
@@ -169,12 +159,7 @@ fn write_own_interface(page: &mut Page, snapshot: &Snapshot, own: &OwnInterface,
 }
 
 /// Writes the source and multicast addresses, and the gratuitous ARP and advert settings.
-fn write_advert_settings(
-    page: &mut Page,
-    snapshot: &Snapshot,
-    settings: &VrrpInstance,
-    instance: &InstanceSnapshot,
-) {
+fn write_advert_settings(page: &mut Page, settings: &VrrpInstance, instance: &InstanceSnapshot) {
     let source = match (settings.source, instance.source) {
         (Some(source), _) => format!("{source} (from configuration)"),
         (None, Some(source)) => source.to_string(),
@@ -182,7 +167,7 @@ fn write_advert_settings(
     };
     page.field("Using src_ip", source);
     if let Transport::Multicast { group } = settings.transport {
-        let link = settings.advert_interface().and_then(|name| snapshot.interfaces.by_name(name));
+        let link = settings.advert_interface().and_then(|name| page.snapshot().interfaces.by_name(name));
         let index = link.filter(|_| group.is_ipv6()).map(|link| format!(", ifindex {}", link.index.get()));
         page.note(format_args!("Multicast address {group}{}", index.unwrap_or_default()));
     }
@@ -218,15 +203,15 @@ fn write_election(page: &mut Page, settings: &VrrpInstance) {
 
 /// Writes the authentication settings, without any secret.
 fn write_authentication(page: &mut Page, settings: &VrrpInstance) {
-    let (name, has_password) = match &settings.authentication {
-        Authentication::Pass(_) => ("SIMPLE_PASSWORD", true),
-        Authentication::Ah(_) => ("IPSEC_AH", false),
-        Authentication::None | Authentication::Hmac(_) => ("none", false),
+    let name = match &settings.authentication {
+        Authentication::Pass(_) => "SIMPLE_PASSWORD",
+        Authentication::Ah(_) => "IPSEC_AH",
+        Authentication::None | Authentication::Hmac(_) => "none",
     };
     if settings.version() == Version::V2 {
         page.field("Authentication type", name);
     }
-    if has_password {
+    if matches!(settings.authentication, Authentication::Pass(_)) {
         page.field("Password", "********");
     }
     if let Authentication::Hmac(hmac) = &settings.authentication {
@@ -236,9 +221,7 @@ fn write_authentication(page: &mut Page, settings: &VrrpInstance) {
     if settings.version() == Version::V3 && settings.family == Family::V4 {
         page.field("VRRPv3 uses VRRPv2 checksum", enabled(settings.v3_checksum_as_v2));
     }
-    if let Some(bytes) = settings.receive_buffer {
-        page.field("Kernel rx buffer size", bytes);
-    }
+    page.optional_field("Kernel rx buffer size", &settings.receive_buffer);
 }
 
 fn write_hmac(page: &mut Page, hmac: &Hmac) {
@@ -254,9 +237,7 @@ fn write_hmac(page: &mut Page, hmac: &Hmac) {
 }
 
 fn write_unicast(page: &mut Page, unicast: &UnicastPeers, family: Family) {
-    if let Some(ttl) = unicast.ttl.or((family == Family::V4).then_some(255)) {
-        page.field("Unicast TTL", ttl);
-    }
+    page.optional_field("Unicast TTL", &unicast.ttl.or((family == Family::V4).then_some(255)));
     page.note(format_args!("Check unicast src : {}", yes(unicast.check_source)));
     let peers = unicast.peers.iter();
     let peers =
@@ -330,4 +311,49 @@ fn interval(settings: &VrrpInstance) -> String {
 pub(super) fn groups_by_member(model: &Model) -> HashMap<&str, &SyncGroup> {
     let groups = model.sync_groups.iter();
     groups.flat_map(|group| group.members.iter().map(move |name| (name.as_str(), group))).collect()
+}
+
+pub(super) fn write_sync_group(page: &mut Page, with_state: bool, group: &SyncGroup) {
+    if with_state {
+        let members: Vec<&InstanceSnapshot> = page.snapshot().members(group).collect();
+        let first = members.first().map(|first| first.state);
+        // Members change state one after another. While they differ, the group is shown as INIT.
+        let common = first.filter(|first| members.iter().all(|member| member.state == *first));
+        let state = common.unwrap_or(State::Init);
+        page.object("VRRP Sync Group", format_args!("{}, {state}", group.name));
+        let is_own = |fault: &Fault| !matches!(fault, Fault::SyncGroup(_));
+        let faulty = members.iter().filter(|member| member.faults.iter().any(is_own)).count();
+        let waiting = members.iter().filter(|member| member.state == State::Init).count();
+        page.note(format_args!("Num member fault {faulty}, num member init {waiting}"));
+    } else {
+        page.object("VRRP Sync Group", &group.name);
+    }
+    page.list("VRRP member instances :", &group.members);
+    page.note_if(group.tracking_weight, "sync group tracking weight set");
+    page.field("Using smtp notification", yes(group.notify.smtp_alert));
+    page.list("Tracked interfaces :", group.track_interfaces.iter().map(tracked_interface));
+    page.list("Tracked scripts :", group.track_scripts.iter().map(tracked_script));
+    page.list("Tracked files :", group.track_files.iter().map(tracked_other));
+    page.list("Tracked process :", group.track_processes.iter().map(tracked_other));
+    page.list("Tracked BFDs :", group.track_bfds.iter().map(tracked_session));
+    if group.notify.priority_changes {
+        page.field("Notify priority changes", "yes");
+    }
+    write_notify_scripts(page, &group.notify);
+}
+
+fn write_notify_scripts(page: &mut Page, notify: &NotifyScripts) {
+    let all = [
+        ("Backup", &notify.backup),
+        ("Master", &notify.master),
+        ("Fault", &notify.fault),
+        ("Stop", &notify.stop),
+        ("Deleted", &notify.deleted),
+        ("Generic", &notify.every),
+        ("Master rx lower pri", &notify.master_rx_lower_pri),
+        ("Alert", &notify.alert),
+    ];
+    for (event, script) in all {
+        page.script_field(&format!("{event} state transition script"), script.as_deref());
+    }
 }

@@ -10,17 +10,13 @@ mod health_check;
 mod instance;
 mod interface;
 mod json;
-mod notify;
 mod page;
 mod paths;
-mod real_server;
 mod request;
 mod route;
-mod rule;
 mod scripts;
 mod source;
 mod stats;
-mod sync_group;
 #[cfg(test)]
 mod tests;
 mod tracked;

@@ -3,13 +3,33 @@
 
 use std::fmt::{Display, Write};
 
-/// A `.data` file under construction.
-#[derive(Default)]
-pub(super) struct Page(String);
+use vrrpd_model::config::Command;
+use vrrpd_proto::engine::Snapshot;
 
-impl Page {
+use super::scripts::Scripts;
+
+/// A `.data` dump file under construction, with the daemon state that it describes.
+pub(super) struct Page<'s> {
+    text: String,
+    snapshot: &'s Snapshot,
+    scripts: Scripts,
+}
+
+impl<'s> Page<'s> {
+    pub(super) fn new(snapshot: &'s Snapshot) -> Self {
+        Self { text: String::new(), snapshot, scripts: Scripts::new(&snapshot.model) }
+    }
+
+    pub(super) fn snapshot(&self) -> &'s Snapshot {
+        self.snapshot
+    }
+
+    pub(super) fn scripts(&mut self) -> &mut Scripts {
+        &mut self.scripts
+    }
+
     pub(super) fn into_text(self) -> String {
-        self.0
+        self.text
     }
 
     /// Writes the section heading `------< NAME >------`.
@@ -65,6 +85,12 @@ impl Page {
         }
     }
 
+    /// Writes a field with the command line and account of a script, unless the script is absent or disabled.
+    pub(super) fn script_field(&mut self, key: &str, script: Option<&Command>) {
+        let command = script.and_then(|script| self.scripts.command(script));
+        self.optional_field(key, &command);
+    }
+
     /// Writes a list item below the preceding field.
     pub(super) fn item(&mut self, text: impl Display) {
         self.line("     ", text);
@@ -79,12 +105,7 @@ impl Page {
         }
     }
 
-    /// Writes a section and its items, or nothing if there are no items.
-    pub(super) fn section_of<T: Display>(&mut self, name: &str, items: impl IntoIterator<Item = T>) {
-        self.section_with(name, items, Self::item);
-    }
-
-    /// Writes a section by calling `write` for each object, or nothing if there are no objects.
+    /// Writes a section of a dump by calling `write` for each object, or nothing if there are no objects.
     pub(super) fn section_with<T>(
         &mut self,
         name: &str,
@@ -98,16 +119,16 @@ impl Page {
         }
     }
 
-    /// Writes one line. Newlines in `text` become spaces, so that a name from the configuration cannot forge
+    /// Writes one line of a dump. Newlines in `text` become spaces, so that a name from the configuration cannot forge
     /// another line.
     fn line(&mut self, indent: &str, text: impl Display) {
-        let start = self.0.len();
+        let start = self.text.len();
         // Writing to a string cannot fail.
-        let _ = write!(self.0, "{indent}{text}");
-        if self.0[start..].contains('\n') {
-            let flat = self.0.split_off(start).replace('\n', " ");
-            self.0.push_str(&flat);
+        let _ = write!(self.text, "{indent}{text}");
+        if self.text[start..].contains('\n') {
+            let flat = self.text.split_off(start).replace('\n', " ");
+            self.text.push_str(&flat);
         }
-        self.0.push('\n');
+        self.text.push('\n');
     }
 }

@@ -48,10 +48,8 @@ pub(super) fn default_directory() -> PathBuf {
 
 /// Resolves a configured path against `directory`. If it ends with `/`, the file name `default` is appended.
 fn resolve(directory: &Path, path: &str, default: &str) -> PathBuf {
-    let path = directory.join(path).into_os_string();
-    let is_directory = path.as_encoded_bytes().ends_with(b"/");
-    let path = PathBuf::from(path);
-    if is_directory { path.join(default) } else { path }
+    let path = directory.join(path);
+    if path.as_os_str().as_encoded_bytes().ends_with(b"/") { path.join(default) } else { path }
 }
 
 /// Returns the path of a `.data` file. `suffix`, and the namespace and instance name if configured, go before

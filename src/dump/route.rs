@@ -1,9 +1,12 @@
-//! Formats routes as keepalived's dumps do.
+//! Formats routes and routing rules as keepalived's dumps do.
 
-use vrrpd_model::config::{Encap, NextHop, Placing, Prefix, Realms, Route, RouteMetric, RouteTable, Tunnel};
-use vrrpd_model::units::Family;
+use std::net::IpAddr;
 
-use super::values::prefix;
+use vrrpd_model::config::{
+    Encap, NextHop, Placing, Realms, Route, RouteMetric, RouteTable, Rule, RuleAction, Tunnel,
+};
+
+use super::values::{enabled, prefix};
 
 /// The kernel's route type numbers, with keepalived's names.
 const KINDS: &[(u8, &str)] = &[
@@ -42,7 +45,7 @@ const BOTTOM: u32 = 0x100;
 /// Formats a route as one line.
 pub(super) fn route(route: &Route) -> String {
     let mut parts = vec![placing(route.placing).to_owned()];
-    parts.extend(KINDS.iter().find(|(kind, _)| *kind == route.kind.0).map(|(_, word)| (*word).to_owned()));
+    parts.extend(KINDS.iter().find(|(kind, _)| *kind == route.kind.0).map(|(_, name)| (*name).to_owned()));
     parts.push(prefix(route.destination));
     parts.extend(route.from.map(|from| format!("from {}", prefix(from))));
     parts.extend(route.source.map(|source| format!("src {source}")));
@@ -52,26 +55,20 @@ pub(super) fn route(route: &Route) -> String {
     parts.extend(route.dev.as_ref().map(|dev| format!("dev {dev}")));
     parts.extend(table(route));
     // For a `no_track` route, keepalived prints the protocol only if it was configured.
-    parts.extend(
-        (!route.no_track || route.protocol != Route::KEEPALIVED).then(|| format!("proto {}", route.protocol)),
-    );
+    let has_protocol = !route.no_track || route.protocol != Route::KEEPALIVED;
+    parts.extend(has_protocol.then(|| format!("proto {}", route.protocol)));
     parts.extend(route.scope.map(|scope| format!("scope {scope}")));
     parts.extend(route.metric.map(|metric| format!("metric {metric}")));
     parts.extend(route.onlink.then(|| "onlink".to_owned()));
     parts.extend(route.realms.map(realms));
     parts.extend(route.expires.map(|seconds| format!("expires {seconds}sec")));
-    // keepalived prints no space before `lock`, and one after it.
-    parts.extend(
-        route
-            .congestion_control
-            .as_ref()
-            .map(|control| format!("congctl {}{}", control.name, if control.locked { "lock " } else { "" })),
-    );
+    if let Some(control) = &route.congestion_control {
+        // keepalived prints no space before `lock`, and one after it.
+        parts.push(format!("congctl {}{}", control.name, if control.locked { "lock " } else { "" }));
+    }
     parts.extend(metrics(route));
     parts.extend(route.preference.map(preference));
-    parts.extend(
-        route.ttl_propagate.map(|on| format!("ttl-propagate {}", if on { "enabled" } else { "disabled" })),
-    );
+    parts.extend(route.ttl_propagate.map(|on| format!("ttl-propagate {}", enabled(on))));
     parts.extend(route.next_hops.iter().map(next_hop));
     parts.extend(route.no_track.then(|| "no_track".to_owned()));
     parts.join(" ")
@@ -85,11 +82,8 @@ fn placing(placing: Placing) -> &'static str {
     }
 }
 
-fn via(gateway: std::net::IpAddr) -> String {
-    match Family::of(gateway) {
-        Family::V4 => format!("via inet {gateway}"),
-        Family::V6 => format!("via inet6 {gateway}"),
-    }
+fn via(gateway: IpAddr) -> String {
+    format!("via {} {gateway}", if gateway.is_ipv4() { "inet" } else { "inet6" })
 }
 
 fn table(route: &Route) -> Option<String> {
@@ -101,7 +95,7 @@ fn table(route: &Route) -> Option<String> {
 }
 
 /// Formats `realms FROM/TO`, or `realm TO` if there is no source realm.
-pub(super) fn realms(realms: Realms) -> String {
+fn realms(realms: Realms) -> String {
     if realms.from == 0 {
         format!("realm {}", realms.to)
     } else {
@@ -110,7 +104,7 @@ pub(super) fn realms(realms: Realms) -> String {
 }
 
 fn metrics(route: &Route) -> impl Iterator<Item = String> + '_ {
-    METRICS.iter().filter_map(|(metric, word)| {
+    METRICS.iter().filter_map(|(metric, name)| {
         let found = route.metrics.get(metric)?;
         let value = match metric {
             RouteMetric::Rtt => format!("{}ms", found.value / 8),
@@ -119,18 +113,18 @@ fn metrics(route: &Route) -> impl Iterator<Item = String> + '_ {
             RouteMetric::Features if found.value == RouteMetric::ECN => "ecn".to_owned(),
             _ => found.value.to_string(),
         };
-        Some(format!("{word} {}{value}", if found.locked { "lock " } else { "" }))
+        Some(format!("{name} {}{value}", if found.locked { "lock " } else { "" }))
     })
 }
 
 fn preference(number: u8) -> String {
-    let word = match number {
+    let name = match number {
         0 => "medium",
         1 => "high",
         3 => "low",
         _ => return format!("pref {number}"),
     };
-    format!("pref {word}")
+    format!("pref {name}")
 }
 
 fn next_hop(hop: &NextHop) -> String {
@@ -173,7 +167,46 @@ fn stack(labels: &[u32]) -> String {
     labels.iter().enumerate().map(entry).map(|entry| format!("{entry:x}")).collect::<Vec<_>>().join("/")
 }
 
-/// Formats the `from` prefix of a rule, or `all` if it has none.
-pub(super) fn selector(selected: Option<Prefix>) -> String {
-    selected.map_or("all".to_owned(), prefix)
+/// Formats a rule as one line.
+pub(super) fn rule(rule: &Rule) -> String {
+    let mut parts = Vec::new();
+    parts.extend(rule.invert.then(|| "not".to_owned()));
+    parts.push(format!("from {}", rule.from.map_or("all".to_owned(), prefix)));
+    parts.extend(rule.to.map(|to| format!("to {}", prefix(to))));
+    parts.push(format!("priority {} tos 0x{:x}", rule.priority, rule.tos));
+    parts.extend(mark(rule));
+    parts.extend(rule.incoming.as_ref().map(|name| format!("iif {name}")));
+    parts.extend(rule.outgoing.as_ref().map(|name| format!("oif {name}")));
+    parts.extend(rule.suppress_prefix_length.map(|length| format!("suppress_prefixlen {length}")));
+    parts.extend(rule.suppress_group.map(|group| format!("suppress_ifgroup {group}")));
+    parts.extend(rule.tunnel_id.map(|id| format!("tunnel-id {id}")));
+    parts.extend(rule.users.map(|(first, last)| format!("uidrange {first}-{last}")));
+    parts.extend((rule.action == RuleAction::L3mdev).then(|| "l3mdev".to_owned()));
+    // For a `no_track` rule, keepalived prints the protocol only if it was configured.
+    let has_protocol = !rule.no_track || rule.protocol != Route::KEEPALIVED;
+    parts.extend(has_protocol.then(|| format!("protocol {}", rule.protocol)));
+    parts.extend(rule.ip_protocol.map(|number| format!("ipproto {number}")));
+    parts.extend(rule.source_ports.map(|(first, last)| format!("sport {first}-{last}")));
+    parts.extend(rule.destination_ports.map(|(first, last)| format!("dport {first}-{last}")));
+    parts.extend(rule.realms.map(realms));
+    parts.push(action(rule.action));
+    parts.extend(rule.no_track.then(|| "no_track".to_owned()));
+    parts.join(" ")
+}
+
+fn mark(rule: &Rule) -> Option<String> {
+    let mark = rule.mark?;
+    Some(rule.mask.map_or(format!("fwmark 0x{mark:x}"), |mask| format!("fwmark 0x{mark:x}/0x{mask:x}")))
+}
+
+fn action(action: RuleAction) -> String {
+    match action {
+        RuleAction::Table(number) => format!("lookup {number}"),
+        RuleAction::L3mdev => "lookup 0".to_owned(),
+        RuleAction::Goto(preference) => format!("goto {preference}"),
+        RuleAction::Nop => "nop".to_owned(),
+        RuleAction::Blackhole => "type blackhole".to_owned(),
+        RuleAction::Unreachable => "type unreachable".to_owned(),
+        RuleAction::Prohibit => "type prohibit".to_owned(),
+    }
 }

@@ -16,10 +16,10 @@ impl Scripts {
     /// Formats a command and its account, such as `'/bin/x' 'y', uid:gid 0:0`. Returns `None` if the command
     /// is disabled.
     pub(super) fn command(&mut self, command: &Command) -> Option<String> {
-        let words = self.command_line(command)?;
+        let arguments = self.command_line(command)?;
         let file = self.executed(command).map(|file| format!("{file}, params = ")).unwrap_or_default();
         let identity = &self.permissions.get(command).ok()?.identity;
-        Some(format!("{file}{words}, uid:gid {}", ids(identity)))
+        Some(format!("{file}{arguments}, uid:gid {}", ids(identity)))
     }
 
     /// Returns the file that is executed, if it differs from the path by which the program is called.
@@ -32,8 +32,8 @@ impl Scripts {
     pub(super) fn command_line(&mut self, command: &Command) -> Option<String> {
         let program = self.permissions.get(command).ok()?.called.display().to_string();
         let rest = command.argv.iter().skip(1).map(String::as_str);
-        let words = std::iter::once(program.as_str()).chain(rest).map(|word| format!("'{word}'"));
-        Some(words.collect::<Vec<_>>().join(" "))
+        let arguments = std::iter::once(program.as_str()).chain(rest).map(|argument| format!("'{argument}'"));
+        Some(arguments.collect::<Vec<_>>().join(" "))
     }
 
     /// Formats the `uid:gid` of `account`, or of the default script user if it is `None`.

@@ -14,11 +14,12 @@ use super::stats::stats;
 use super::virtual_server::check_data;
 
 /// The data from which a dump is rendered. Each process fills in the parts that it has.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct DumpSource {
     /// The configuration, and the state of the VRRP instances.
     pub snapshot: Snapshot,
     /// The state of the virtual servers, from the checker process.
+    //=> balancer
     pub standing: BalancerSnapshot,
     /// The BFD sessions, from the BFD process.
     pub sessions: Vec<Session>,
@@ -28,21 +29,18 @@ pub struct DumpSource {
 
 impl From<Snapshot> for DumpSource {
     fn from(snapshot: Snapshot) -> Self {
-        let (standing, sessions, discarded) = Default::default();
-        Self { snapshot, standing, sessions, discarded }
+        Self { snapshot, ..Self::default() }
     }
 }
 
 /// Renders a dump. Returns `None` if no file is to be written.
-pub(super) fn render(
-    file: DumpFile,
-    DumpSource { snapshot, standing, sessions, discarded }: &DumpSource,
-) -> Option<String> {
+pub(super) fn render(file: DumpFile, source: &DumpSource) -> Option<String> {
+    let snapshot = &source.snapshot;
     match file {
         DumpFile::ParentData => Some(parent_data(snapshot)),
         DumpFile::Data => Some(vrrp_data(snapshot, true)),
-        DumpFile::CheckData => Some(check_data(snapshot, standing)),
-        DumpFile::BfdData => Some(bfd_data(snapshot, sessions, discarded)),
+        DumpFile::CheckData => Some(check_data(snapshot, &source.standing)),
+        DumpFile::BfdData => Some(bfd_data(snapshot, &source.sessions, &source.discarded)),
         DumpFile::Stats => Some(stats(snapshot)),
         DumpFile::Json => json(snapshot),
     }

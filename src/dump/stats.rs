@@ -1,23 +1,17 @@
 //! `keepalived.stats`: the counters of each VRRP instance.
 
-use std::fmt::Write;
-
 use vrrpd_proto::engine::{InstanceSnapshot, Snapshot};
 
 /// Renders the counters of all instances, in configuration order.
 pub(super) fn stats(snapshot: &Snapshot) -> String {
-    let mut text = String::new();
-    snapshot.instances.iter().for_each(|instance| write_instance(&mut text, instance));
-    text
+    snapshot.instances.iter().map(instance_stats).collect()
 }
 
-/// Appends the counters of one instance, in keepalived's layout.
-fn write_instance(text: &mut String, instance: &InstanceSnapshot) {
+/// Renders the counters of one VRRP instance in keepalived's layout.
+fn instance_stats(instance: &InstanceSnapshot) -> String {
     let c = &instance.counters;
     let name = instance.settings.name.replace('\n', " ");
-    // Writing to a string cannot fail.
-    let _ = write!(
-        text,
+    format!(
         "VRRP Instance: {name}
   Advertisements:
     Received: {}
@@ -65,5 +59,5 @@ fn write_instance(text: &mut String, instance: &InstanceSnapshot) {
         c.hmac_replays,
         c.release_received,
         c.release_sent,
-    );
+    )
 }

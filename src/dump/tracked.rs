@@ -1,38 +1,30 @@
 //! The tracked scripts, files, processes and BFD sessions in `keepalived.data`: their settings, their state,
 //! and the instances that track them.
 
-use std::sync::Arc;
-
-use vrrpd_model::config::{BfdInstance, ParameterMatch, Test, TrackFile, VrrpInstance};
+use vrrpd_model::config::{BfdInstance, ParameterMatch, Test, TrackFile, Tracked, VrrpInstance};
 use vrrpd_model::units::Weight;
-use vrrpd_proto::engine::Snapshot;
 use vrrpd_proto::track::{Quorum, ScriptMonitor, ScriptState};
 
 use super::page::Page;
-use super::scripts::Scripts;
-use super::values::{seconds, weighted};
+use super::values::{seconds, weight, weighted};
 
-pub(super) fn write_script(
-    page: &mut Page,
-    scripts: &mut Scripts,
-    snapshot: &Snapshot,
-    with_state: bool,
-    check: &ScriptMonitor,
-) {
+pub(super) fn write_script(page: &mut Page, with_state: bool, check: &ScriptMonitor) {
     let script = &**check.settings();
     let (command, account) = match &script.test {
-        Test::Run(command) => (scripts.command_line(command).unwrap_or_default(), command.account.as_ref()),
+        Test::Run(command) => {
+            (page.scripts().command_line(command).unwrap_or_default(), command.account.as_ref())
+        }
         Test::Readable(path) => (format!("<{path}"), None),
     };
     page.object("VRRP Script", &script.name);
     page.field("Command", command);
     if let Test::Run(command) = &script.test {
-        let file = scripts.executed(command);
+        let file = page.scripts().executed(command);
         page.optional_field("Path", &file);
     }
     page.field("Interval", seconds(script.interval));
     page.field("Timeout", seconds(script.timeout.unwrap_or_default()));
-    page.field("Weight", weight(script.weight, script.reverse));
+    page.field("Weight", weight(script.weight.get(), script.reverse));
     page.field("Rise", script.rise);
     page.field("Fall", script.fall);
     if with_state {
@@ -41,12 +33,12 @@ pub(super) fn write_script(
         page.field("Init state", if check.has_result() { "unknown" } else { "INIT" });
         page.field("Status", if up { "GOOD" } else { "BAD" });
     }
-    page.field("Script uid:gid", scripts.account(account));
-    let tracks = |instance: &VrrpInstance| {
+    let account = page.scripts().account(account);
+    page.field("Script uid:gid", account);
+    write_tracking(page, |instance| {
         let found = instance.track_scripts.iter().find(|tracked| tracked.name == script.name)?;
         Some((found.weight, found.reverse))
-    };
-    write_tracking(page, snapshot, tracks);
+    });
     if with_state {
         let state = match check.kills() {
             None => "idle",
@@ -58,21 +50,17 @@ pub(super) fn write_script(
     }
 }
 
-pub(super) fn write_track_file(page: &mut Page, snapshot: &Snapshot, with_state: bool, file: &TrackFile) {
+pub(super) fn write_track_file(page: &mut Page, with_state: bool, file: &TrackFile) {
     page.object("Track file", &file.name);
     page.field("File", &file.path);
     if with_state {
-        page.field("Status", snapshot.numbers.get(&*file.path).unwrap_or(&0));
+        page.field("Status", page.snapshot().numbers.get(&*file.path).unwrap_or(&0));
     }
-    page.field("Weight", weight(file.weight, file.reverse));
-    let tracks = |instance: &VrrpInstance| {
-        let found = instance.track_files.iter().find(|tracked| tracked.name == file.name)?;
-        Some((found.weight, found.reverse))
-    };
-    write_tracking(page, snapshot, tracks);
+    page.field("Weight", weight(file.weight.get(), file.reverse));
+    write_tracking(page, |instance| weight_in(&instance.track_files, &file.name));
 }
 
-pub(super) fn write_process(page: &mut Page, snapshot: &Snapshot, with_state: bool, quorum: &Quorum) {
+pub(super) fn write_process(page: &mut Page, with_state: bool, quorum: &Quorum) {
     let process = &**quorum.settings();
     page.object("VRRP Track process", &process.name);
     page.field("Process", &process.process);
@@ -86,14 +74,12 @@ pub(super) fn write_process(page: &mut Page, snapshot: &Snapshot, with_state: bo
         Some(ParameterMatch::Initial) => page.field("Param match", "initial"),
     }
     page.field("Min processes", process.quorum);
-    if let Some(maximum) = process.quorum_max {
-        page.field("Max processes", maximum);
-    }
+    page.optional_field("Max processes", &process.quorum_max);
     if with_state {
         page.field("Current processes", quorum.processes());
         page.field("Have quorum", quorum.is_met());
     }
-    page.field("Weight", weight(process.weight, process.reverse));
+    page.field("Weight", weight(process.weight.get(), process.reverse));
     page.field("Terminate delay", format_args!("{:.6}s", process.terminate_delay.as_secs_f64()));
     page.field("Fork delay", format_args!("{:.6}s", process.fork_delay.as_secs_f64()));
     if with_state {
@@ -103,50 +89,33 @@ pub(super) fn write_process(page: &mut Page, snapshot: &Snapshot, with_state: bo
         }
     }
     page.field("Full command", process.full_command);
-    let tracks = |instance: &VrrpInstance| {
-        let found = instance.track_processes.iter().find(|tracked| tracked.name == process.name)?;
-        Some((found.weight, found.reverse))
-    };
-    write_tracking(page, snapshot, tracks);
+    write_tracking(page, |instance| weight_in(&instance.track_processes, &process.name));
 }
 
-pub(super) fn write_bfd_session(
-    page: &mut Page,
-    snapshot: &Snapshot,
-    with_state: bool,
-    session: &BfdInstance,
-) {
+pub(super) fn write_bfd_session(page: &mut Page, with_state: bool, session: &BfdInstance) {
     page.object("VRRP Track BFD", &session.name);
-    page.field("Weight", weight(session.weight, session.reverse));
+    page.field("Weight", weight(session.weight.get(), session.reverse));
     if with_state {
-        let up = snapshot.sessions.get(&session.name).copied().unwrap_or(false);
+        let up = page.snapshot().sessions.get(&session.name).copied().unwrap_or(false);
         page.note(format_args!("Bfd is {}", if up { "up" } else { "down" }));
     }
     page.note("Tracking VRRP instances :");
-    let tracks = |instance: &VrrpInstance| {
-        let found = instance.track_bfds.iter().find(|tracked| tracked.name == session.name)?;
-        Some((found.weight, found.reverse))
-    };
-    write_tracking(page, snapshot, tracks);
+    write_tracking(page, |instance| weight_in(&instance.track_bfds, &session.name));
+}
+
+/// Returns the weight and `reverse` flag of the tracked file, process or BFD session with this name.
+fn weight_in(tracked: &[Tracked], name: &str) -> Option<(Weight, bool)> {
+    tracked.iter().find(|tracked| tracked.name == name).map(|tracked| (tracked.weight, tracked.reverse))
 }
 
 /// Writes the list of instances that track an object. `tracks` returns an instance's weight for the object,
 /// or `None` if it does not track it.
-fn write_tracking(
-    page: &mut Page,
-    snapshot: &Snapshot,
-    tracks: impl Fn(&VrrpInstance) -> Option<(Weight, bool)>,
-) {
-    let instances = snapshot.model.instances.iter();
-    let of = |instance: &Arc<VrrpInstance>| {
+fn write_tracking(page: &mut Page, tracks: impl Fn(&VrrpInstance) -> Option<(Weight, bool)>) {
+    let tracking = page.snapshot().model.instances.iter().filter_map(|instance| {
         let (weight, reverse) = tracks(instance)?;
         Some(weighted(&format!("{},", instance.name), weight, reverse))
-    };
-    page.list("Tracking instances :", instances.filter_map(of));
-}
-
-fn weight(weight: Weight, reverse: bool) -> String {
-    format!("{}{}", weight.get(), if reverse { " reverse" } else { "" })
+    });
+    page.list("Tracking instances :", tracking);
 }
 
 /// Returns keepalived's `Result` counter of a track script, which rises with each success and falls with each

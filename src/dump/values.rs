@@ -1,5 +1,6 @@
 //! Formats addresses, times and tracked objects as keepalived's dumps do.
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use chrono::{DateTime, Local};
@@ -31,12 +32,12 @@ pub(super) fn address(address: &VirtualAddress, instance: Option<&VrrpInstance>)
         (flags.autojoin, "autojoin"),
         (address.no_track, "no_track"),
     ];
-    parts.extend(flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, word)| word.to_owned()));
+    parts.extend(flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, name)| name.to_owned()));
     parts.extend((address.prefix.family() == Family::V6).then(|| lifetime(address.preferred_lifetime)));
     parts.join(" ")
 }
 
-/// Formats a VIP, followed by `set` if it is installed and `nftable_set` if it is filtered too.
+/// Formats a VIP, followed by `set` if it is installed and `nftable_set` if the firewall also blocks it.
 pub(super) fn virtual_address(address: &VirtualAddress, instance: &VrrpInstance, is_held: bool) -> String {
     let set = match (is_held, instance.blocks_packets()) {
         (false, _) => "",
@@ -50,8 +51,8 @@ pub(super) fn virtual_address(address: &VirtualAddress, instance: &VrrpInstance,
 fn device(address: &VirtualAddress, instance: Option<&VrrpInstance>) -> String {
     let own = instance.and_then(|instance| instance.device_of(address)).or(address.dev.as_ref());
     let Some(name) = own else { return String::new() };
-    let below = instance.and_then(|instance| instance.own_interfaces().find(|own| own.name == *name));
-    below.map_or_else(|| name.to_string(), |below| format!("{name}@{}", below.parent))
+    let created = instance.and_then(|instance| instance.own_interfaces().find(|own| own.name == *name));
+    created.map_or_else(|| name.to_string(), |created| format!("{name}@{}", created.parent))
 }
 
 fn lifetime(seconds: u32) -> String {
@@ -110,8 +111,16 @@ pub(super) fn tracked_session(tracked: &Tracked) -> String {
     weighted(&format!("{}:", tracked.name), tracked.weight, tracked.reverse)
 }
 
-pub(super) fn weighted(name: &str, weight: Weight, reverse: bool) -> String {
-    format!("{name} weight {}{}", weight.get(), if reverse { " reverse" } else { "" })
+pub(super) fn weighted(name: &str, value: Weight, reverse: bool) -> String {
+    format!("{name} weight {}", weight(value.get(), reverse))
+}
+
+pub(super) fn weight(weight: impl Display, reverse: bool) -> String {
+    format!("{weight}{}", if reverse { " reverse" } else { "" })
+}
+
+pub(super) fn micros(time: Duration) -> String {
+    format!("{} us", time.as_micros())
 }
 
 /// Formats a time as seconds and microseconds since the Unix epoch.

@@ -1,69 +1,63 @@
 //! `keepalived_check.data`: the virtual servers, their real servers and their health checks.
 
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
 use vrrpd_model::config::virtual_server::{
-    CONNECT_TIMEOUT, Checker, DELAY_LOOP, Forwarding, GroupEntry, Protocol, Service, SorryServer, Tunnel,
+    CONNECT_TIMEOUT, Checker, Checksum, DELAY_LOOP, Forwarding, GroupEntry, Protocol, RealServer, Service,
+    Tunnel,
 };
-use vrrpd_model::config::{Model, TableAtStop, VirtualServer, VirtualServerGroup};
+use vrrpd_model::config::{TableAtStop, VirtualServer, VirtualServerGroup};
 use vrrpd_model::units::Family;
-use vrrpd_proto::balancer::{BalancerSnapshot, VirtualServerSnapshot};
+use vrrpd_proto::balancer::{BalancerSnapshot, RealServerSnapshot, VirtualServerSnapshot};
 use vrrpd_proto::engine::Snapshot;
 
-use super::global::write_global;
-use super::health_check::{write_check, write_track_file};
+use super::global::{write_fifo, write_global};
+use super::health_check::{weight_of, write_check, write_track_file};
 use super::page::Page;
-use super::real_server::{forwarding, write_real_server, write_retries};
-use super::scripts::Scripts;
 use super::values::{enabled, on, precise_seconds, yes};
 
 /// Renders `keepalived_check.data` from the state that the checker process reports.
-pub(super) fn check_data(snapshot: &Snapshot, standing: &BalancerSnapshot) -> String {
-    let mut page = Page::default();
-    let mut scripts = Scripts::new(&snapshot.model);
-    let model: &Model = &snapshot.model;
-    write_global(&mut page, &mut scripts, snapshot);
-    write_ipvs_settings(&mut page, &mut scripts, snapshot);
-    write_tls(&mut page, snapshot);
+pub(super) fn check_data(snapshot: &Snapshot, balancer: &BalancerSnapshot) -> String {
+    let mut page = Page::new(snapshot);
+    let model = &snapshot.model;
+    write_global(&mut page);
+    write_ipvs_settings(&mut page);
+    write_tls(&mut page);
     page.section("LVS Topology");
     page.remark("System is compiled with LVS v1.2.1");
     for group in &model.virtual_server_groups {
-        write_group(&mut page, snapshot, group, standing);
+        write_group(&mut page, group, balancer);
     }
-    let servers = || model.virtual_servers.iter().zip(&standing.servers);
-    for (server, standing) in servers() {
-        write_virtual_server(&mut page, &mut scripts, snapshot, server, standing);
+    let servers = || model.virtual_servers.iter().zip(&balancer.servers);
+    for (server, state) in servers() {
+        write_virtual_server(&mut page, server, state);
     }
     if servers().any(|(server, _)| server.real_servers.iter().any(|real| !real.checkers.is_empty())) {
         page.section("Health checkers");
     }
-    for (server, standing) in servers() {
-        for (real, real_standing) in server.real_servers.iter().zip(&standing.reals) {
-            for (checker, check) in real.checkers.iter().zip(&real_standing.checks) {
-                page.remark(format_args!("{} -> {}", standing.name, real_standing.name));
-                write_check(&mut page, &mut scripts, snapshot, checker, check, standing.is_suspended);
+    for (server, state) in servers() {
+        for (real, real_state) in server.real_servers.iter().zip(&state.reals) {
+            for (checker, check) in real.checkers.iter().zip(&real_state.checks) {
+                page.remark(format_args!("{} -> {}", state.name, real_state.name));
+                write_check(&mut page, checker, check, state.is_suspended);
             }
         }
     }
-    if !model.track_files.is_empty() {
-        page.section("Checker track files");
-    }
-    for file in &model.track_files {
-        write_track_file(&mut page, snapshot, file, standing);
-    }
+    page.section_with("Checker track files", &model.track_files, |page, file| {
+        write_track_file(page, file, balancer)
+    });
     page.into_text()
 }
 
-fn write_ipvs_settings(page: &mut Page, scripts: &mut Scripts, snapshot: &Snapshot) {
-    let global = &snapshot.model.global;
+fn write_ipvs_settings(page: &mut Page) {
+    let global = &page.snapshot().model.global;
     let balancing = &global.balancing;
     page.object("Checkers log all failures", balancing.log_all_failures);
-    let timeouts = balancing.timeouts;
-    for (key, timeout) in [
-        ("LVS TCP timeout", timeouts.tcp),
-        ("LVS TCP FIN timeout", timeouts.tcp_fin),
-        ("LVS UDP timeout", timeouts.udp),
-    ] {
-        page.optional_object(key, &timeout.map(|timeout| timeout.as_secs()));
-    }
+    let seconds = |timeout: Option<Duration>| timeout.map(|timeout| timeout.as_secs());
+    page.optional_object("LVS TCP timeout", &seconds(balancing.timeouts.tcp));
+    page.optional_object("LVS TCP FIN timeout", &seconds(balancing.timeouts.tcp_fin));
+    page.optional_object("LVS UDP timeout", &seconds(balancing.timeouts.udp));
     page.object("LVS flush", balancing.flush_at_start);
     let at_stop = match balancing.at_stop {
         TableAtStop::Emptied => "disabled",
@@ -72,17 +66,13 @@ fn write_ipvs_settings(page: &mut Page, scripts: &mut Scripts, snapshot: &Snapsh
     };
     page.object("LVS flush on stop", at_stop);
     for fifo in global.fifos.iter().filter(|fifo| fifo.virtual_servers_only) {
-        let account = scripts.account(fifo.account.as_ref());
-        page.object("LVS notify fifo", format_args!("{}, uid:gid {account}", fifo.path));
-        if let Some(command) = fifo.reader.as_ref().and_then(|reader| scripts.command(reader)) {
-            page.object("LVS notify fifo script", command);
-        }
+        write_fifo(page, "LVS", fifo);
     }
 }
 
 /// Writes the `SSL definitions` section if any `SSL_GET` check exists.
-fn write_tls(page: &mut Page, snapshot: &Snapshot) {
-    let model = &snapshot.model;
+fn write_tls(page: &mut Page) {
+    let model = &page.snapshot().model;
     let mut checkers =
         model.virtual_servers.iter().flat_map(|server| &server.real_servers).flat_map(|real| &real.checkers);
     if !checkers.any(|checker| matches!(checker, Checker::Http(check) if check.tls)) {
@@ -106,19 +96,11 @@ fn write_tls(page: &mut Page, snapshot: &Snapshot) {
     }
 }
 
-fn write_group(
-    page: &mut Page,
-    snapshot: &Snapshot,
-    group: &VirtualServerGroup,
-    standing: &BalancerSnapshot,
-) {
-    let users: Vec<(&VirtualServer, &VirtualServerSnapshot)> = snapshot
-        .model
-        .virtual_servers
-        .iter()
-        .zip(&standing.servers)
-        .filter(|(server, _)| matches!(&server.service, Service::Group(name) if *name == group.name))
-        .collect();
+fn write_group(page: &mut Page, group: &VirtualServerGroup, balancer: &BalancerSnapshot) {
+    let is_user =
+        |server: &VirtualServer| matches!(&server.service, Service::Group(name) if *name == group.name);
+    let servers = page.snapshot().model.virtual_servers.iter().zip(&balancer.servers);
+    let users: Vec<_> = servers.filter(|(server, _)| is_user(server)).collect();
     let family_of = |server: &VirtualServer| server.family.unwrap_or(Family::V4);
     let has = |family: Family| {
         group.entries.iter().any(|entry| match entry.family() {
@@ -133,7 +115,7 @@ fn write_group(
     // Counts the real servers in the IPVS table, over the group's virtual servers that `chosen` selects.
     let listed = |chosen: &dyn Fn(&VirtualServer) -> bool| -> usize {
         let chosen = users.iter().filter(|(server, _)| chosen(server));
-        chosen.flat_map(|(_, standing)| &standing.reals).filter(|real| real.is_listed).count()
+        chosen.flat_map(|(_, state)| &state.reals).filter(|real| real.is_listed).count()
     };
     let by = |protocol: Protocol| listed(&|server| server.protocol == Some(protocol));
     let by_protocol =
@@ -162,13 +144,7 @@ fn write_group(
     }
 }
 
-fn write_virtual_server(
-    page: &mut Page,
-    scripts: &mut Scripts,
-    snapshot: &Snapshot,
-    server: &VirtualServer,
-    standing: &VirtualServerSnapshot,
-) {
+fn write_virtual_server(page: &mut Page, server: &VirtualServer, state: &VirtualServerSnapshot) {
     let own = &server.defaults;
     page.remark("------< Virtual server >------");
     match &server.service {
@@ -176,7 +152,7 @@ fn write_virtual_server(
             page.object("VS VIP", format_args!("{address}, VPORT = {port}"));
         }
         Service::Fwmark(mark) => page.object("VS FWMARK", mark),
-        Service::Group(_) => page.object("VS GROUP", &standing.name),
+        Service::Group(_) => page.object("VS GROUP", &state.name),
     }
     page.optional_field("VirtualHost", &own.virtualhost);
     page.optional_field("SNMP name", &own.snmp_name.as_ref().map(|name| format!("'{name}'")));
@@ -191,27 +167,27 @@ fn write_virtual_server(
     write_retries(page, own.retry, own.delay_before_retry, own.warmup);
     page.note(format_args!("Inhibit on failure is {}", on(own.inhibit == Some(true))));
     page.field("quorum", format_args!("{}, hysteresis = {}", server.quorum, server.hysteresis));
-    for (key, script) in
-        [("Quorum up notify script", &server.quorum_up), ("Quorum down notify script", &server.quorum_down)]
-    {
-        let command = script.as_ref().and_then(|script| scripts.command(script));
-        page.optional_field(key, &command);
-    }
+    page.script_field("Quorum up notify script", server.quorum_up.as_ref());
+    page.script_field("Quorum down notify script", server.quorum_down.as_ref());
     page.note_if(server.ha_suspend, "Using HA suspend");
-    page.field("Using smtp notification", yes(standing.smtp_alert));
+    page.field("Using smtp notification", yes(state.smtp_alert));
     let method = server.forwarding.unwrap_or(Forwarding::Nat);
     // keepalived uses a different key for GUE and GRE tunnels.
-    let with_more = matches!(method, Forwarding::Tunnel(Tunnel::Gue { .. } | Tunnel::Gre { .. }));
-    let key = if with_more { "forwarding method" } else { "default forwarding method" };
+    let has_tunnel_options = matches!(method, Forwarding::Tunnel(Tunnel::Gue { .. } | Tunnel::Gre { .. }));
+    let key = if has_tunnel_options { "forwarding method" } else { "default forwarding method" };
     page.field(key, forwarding(method));
-    if let (Some(sorry), Some((name, is_listed))) = (&server.sorry_server, &standing.sorry) {
-        write_sorry_server(page, sorry, name, *is_listed, standing.has_quorum, method);
+    if let (Some(sorry), Some((name, is_listed))) = (&server.sorry_server, &state.sorry) {
+        page.field("sorry server", name);
+        page.item(format_args!("forwarding method = {}", forwarding(sorry.forwarding.unwrap_or(method))));
+        page.item(format_args!("Inhibit on failure is {}", on(sorry.inhibit)));
+        page.item(format_args!("set = {}", u8::from(*is_listed)));
+        page.item(format_args!("alive = {}", u8::from(!state.has_quorum)));
     }
     page.field("VS alive", 1);
-    page.field("quorum_state_up", u8::from(standing.has_quorum));
+    page.field("quorum_state_up", u8::from(state.has_quorum));
     page.field("reloaded", 0);
-    for (real, standing) in server.real_servers.iter().zip(&standing.reals) {
-        write_real_server(page, scripts, snapshot, real, server, standing);
+    for (real, state) in server.real_servers.iter().zip(&state.reals) {
+        write_real_server(page, real, server, state);
     }
 }
 
@@ -234,24 +210,9 @@ fn write_scheduler(page: &mut Page, server: &VirtualServer) {
         if server.family == Some(Family::V6) {
             page.field("persistence granularity", granularity);
         } else {
-            page.field("persistence granularity", std::net::Ipv4Addr::from_bits(granularity));
+            page.field("persistence granularity", Ipv4Addr::from_bits(granularity));
         }
     }
-}
-
-fn write_sorry_server(
-    page: &mut Page,
-    sorry: &SorryServer,
-    name: &str,
-    is_listed: bool,
-    has_quorum: bool,
-    method: Forwarding,
-) {
-    page.field("sorry server", name);
-    page.item(format_args!("forwarding method = {}", forwarding(sorry.forwarding.unwrap_or(method))));
-    page.item(format_args!("Inhibit on failure is {}", on(sorry.inhibit)));
-    page.item(format_args!("set = {}", u8::from(is_listed)));
-    page.item(format_args!("alive = {}", u8::from(!has_quorum)));
 }
 
 fn protocol_name(protocol: Protocol) -> &'static str {
@@ -259,6 +220,75 @@ fn protocol_name(protocol: Protocol) -> &'static str {
         Protocol::Tcp => "TCP",
         Protocol::Udp => "UDP",
         Protocol::Sctp => "SCTP",
+    }
+}
+
+fn write_real_server(page: &mut Page, real: &RealServer, server: &VirtualServer, state: &RealServerSnapshot) {
+    let (own, inherited) = (&real.defaults, &server.defaults);
+    let port = match server.service {
+        Service::Address { port, .. } if real.port == 0 => port,
+        Service::Address { .. } | Service::Fwmark(_) | Service::Group(_) => real.port,
+    };
+    let weight = state.weight;
+    page.note("------< Real server >------");
+    let place = format_args!("{}, RPORT = {port}, WEIGHT = {weight} EFF WEIGHT = {weight}", real.address);
+    page.field("RIP", place);
+    let method = real.forwarding.or(server.forwarding).unwrap_or(Forwarding::Nat);
+    page.field("forwarding method", forwarding(method));
+    page.note(format_args!("Alpha is {}", on(own.alpha.or(inherited.alpha) == Some(true))));
+    let timeout = own.connect_timeout.or(inherited.connect_timeout).unwrap_or(CONNECT_TIMEOUT);
+    page.field("connection timeout", precise_seconds(timeout));
+    let limits = format_args!("{} -> {}", real.lower_threshold, real.upper_threshold);
+    page.field("connection limit range", limits);
+    page.field("Delay loop", precise_seconds(own.delay_loop.or(inherited.delay_loop).unwrap_or(DELAY_LOOP)));
+    let delay = own.delay_before_retry.or(inherited.delay_before_retry);
+    write_retries(page, own.retry.or(inherited.retry), delay, own.warmup.or(inherited.warmup));
+    let inhibits = own.inhibit.or(inherited.inhibit) == Some(true);
+    page.note(format_args!("Inhibit on failure is {}", on(inhibits)));
+    page.script_field("RS up notify script", real.notify_up.as_ref());
+    page.script_field("RS down notify script", real.notify_down.as_ref());
+    if let Some(name) = &own.virtualhost {
+        page.note(format_args!(" VirtualHost = '{name}'"));
+    }
+    page.optional_field("SNMP name", &own.snmp_name);
+    page.field("Using smtp notification", yes(state.smtp_alert));
+    page.field("initial weight", real.weight.unwrap_or(server.weight));
+    page.field("effective weight", weight);
+    page.field("previous effective_weight", 0);
+    page.field("alive", u8::from(state.is_alive));
+    page.field("num failed checkers", state.checks.iter().filter(|check| !check.is_up).count());
+    page.field("RS set", u8::from(state.is_listed));
+    page.field("reloaded", 0);
+    let model = &page.snapshot().model;
+    let files = real.checkers.iter().filter_map(|checker| match checker {
+        Checker::File(check) => {
+            Some(format!("{}, weight {}", check.track_file, weight_of(check, &model.track_files)))
+        }
+        _ => None,
+    });
+    page.list("Tracked Files", files);
+}
+
+fn write_retries(page: &mut Page, retry: Option<u32>, delay: Option<Duration>, warmup: Option<Duration>) {
+    page.optional_field("Retry count", &retry);
+    page.optional_field("Retry delay", &delay.map(precise_seconds));
+    page.optional_field("Warmup", &warmup.map(precise_seconds));
+}
+
+fn forwarding(method: Forwarding) -> String {
+    let checksum_text = |checksum| match checksum {
+        Checksum::None => ", no checksum",
+        Checksum::Full => ", checksum",
+        Checksum::Remote => ", remote checksum",
+    };
+    match method {
+        Forwarding::Nat => "NAT".to_owned(),
+        Forwarding::Direct => "DR".to_owned(),
+        Forwarding::Tunnel(Tunnel::Ipip) => "TUN, type = IPIP".to_owned(),
+        Forwarding::Tunnel(Tunnel::Gue { port, checksum }) => {
+            format!("TUN, type = GUE, port = {port}{}", checksum_text(checksum))
+        }
+        Forwarding::Tunnel(Tunnel::Gre { checksum }) => format!("TUN, type = GRE{}", checksum_text(checksum)),
     }
 }
 

@@ -33,11 +33,11 @@ struct Queue {
 }
 
 impl DumpWriter {
-    /// Queues a dump of `subject` to `file`. Write errors are logged.
-    pub fn write(&self, file: DumpFile, subject: impl Into<DumpSource>) {
+    /// Queues a dump of `source` to `file`. Write errors are logged.
+    pub fn write(&self, file: DumpFile, source: impl Into<DumpSource>) {
         let mut queue = self.0.queue();
         queue.waiting.retain(|(other, _)| *other != file);
-        queue.waiting.push((file, subject.into()));
+        queue.waiting.push((file, source.into()));
         if mem::replace(&mut queue.is_running, true) {
             return;
         }
@@ -66,8 +66,8 @@ impl Shared {
     }
 
     fn work(&self) {
-        while let Some((file, subject)) = self.next() {
-            write(file, &subject);
+        while let Some((file, source)) = self.next() {
+            write(file, &source);
         }
     }
 
@@ -82,16 +82,14 @@ impl Shared {
     }
 }
 
-fn write(file: DumpFile, subject: &DumpSource) {
-    let Some(text) = render(file, subject) else { return };
+fn write(file: DumpFile, source: &DumpSource) {
+    let Some(text) = render(file, source) else { return };
     // JSON must be valid UTF-8, even if the configuration is not.
     let bytes = match file {
         DumpFile::Json => Cow::Owned(readable(&text).into_owned().into_bytes()),
-        DumpFile::ParentData | DumpFile::Data | DumpFile::CheckData | DumpFile::BfdData | DumpFile::Stats => {
-            bytes_of(&text)
-        }
+        _ => bytes_of(&text),
     };
-    for path in file.paths(&default_directory(), &subject.snapshot.model.global) {
+    for path in file.paths(&default_directory(), &source.snapshot.model.global) {
         if let Err(error) = replace(&path, &bytes) {
             warn!("Can't write dump file {}: {error}; what was there stays", path.display());
         }
