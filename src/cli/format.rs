@@ -14,7 +14,7 @@ use vrrpd_model::units::any_bytes::text_of;
 use super::{Options, Outcome, getopt};
 use crate::exit::Exit;
 
-/// The file name that means standard input.
+/// The argument of `--format-config` that selects standard input instead of a file.
 const STDIN: &str = "-";
 
 /// The parsed arguments of `--format-config`.
@@ -51,8 +51,8 @@ struct Flags {
     operands: Vec<OsString>,
 }
 
-/// Parses the arguments after `--format-config`. `default_file` is the value of an earlier `-f`, used if they
-/// name no file.
+/// Parses the arguments after `--format-config`. If they name no file, `default_file` is formatted, which is
+/// the value of an earlier `-f`.
 ///
 /// # Errors
 /// A usage error, or the help text with status 0.

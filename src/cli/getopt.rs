@@ -22,7 +22,7 @@ const UNABBREVIATED: [&str; 7] = ["allow", "cluster", "deny", "explain", "fenced
 /// The command line arguments that have not been read yet.
 type Arguments = std::vec::IntoIter<OsString>;
 
-/// One element of a command line.
+/// An option, an operand or an invalid option on the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Item {
     /// A known option: its long name, and its argument if it has one.
@@ -86,8 +86,9 @@ fn read(command: &mut Command, args: impl IntoIterator<Item = OsString>) -> Vec<
     read_to_subcommand(command, args, |_, _| false).0
 }
 
-/// Like [`read`], but stops if the first operand is a subcommand, and also returns the arguments from the subcommand on.
-/// `is_subcommand` gets the operand and the items before it.
+/// Splits a command line into options and operands, but stops if the first operand is a subcommand. Also
+/// returns the arguments from the subcommand on. `is_subcommand` receives the operand and the items before
+/// it.
 pub(super) fn read_to_subcommand(
     command: &mut Command,
     args: impl IntoIterator<Item = OsString>,

@@ -101,7 +101,8 @@ pub fn parse(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Res
     if let Some(node) = &flags.fenced {
         let is_repeated = items.iter().filter(|item| item.is_option("fenced")).count() > 1;
         if is_repeated || !subcommand_args.is_empty() || !flags.operands.is_empty() {
-            // If a node were dropped silently, a takeover would keep waiting for that node to be fenced.
+            // If an argument were dropped silently, the cluster would keep waiting for that node to be
+            // fenced.
             return Err(Outcome::usage(
                 "--fenced takes one node and nothing else; `vrrpd fenced NODE...` takes several",
             ));
@@ -129,7 +130,7 @@ fn position_of(option: &str, items: &[Item]) -> Option<usize> {
     items.iter().position(|item| item.is_option(option))
 }
 
-/// Builds the [`Invocation`] for a mode that ignores the daemon's options.
+/// Builds the parsed command line for a mode that ignores the daemon's options, such as `--simulate`.
 fn without_options(name: ProgramName, action: Action) -> Invocation {
     let options = Options::new(name, &Flags::default(), &mut Vec::new());
     Invocation { action, options, warnings: Vec::new(), options_status: Exit::Success }

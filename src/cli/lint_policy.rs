@@ -51,8 +51,8 @@ impl LintPolicy {
         })
     }
 
-    /// Runs the lints on `model` and adds their findings to `problems`. Then removes the warnings that the
-    /// user has suppressed.
+    /// Runs the lints on a configuration and adds their warnings to `problems`. Then removes the warnings
+    /// that the user has suppressed.
     pub(super) fn run_lints(
         &self,
         request: &Request<'_>,
@@ -100,7 +100,8 @@ impl LintPolicy {
     }
 }
 
-/// Splits the arguments of `option` into codes. `extra` lists the values that the option accepts besides diagnostic and lint codes.
+/// Splits the comma-separated arguments of `--allow` or `--deny` into diagnostic codes. `extra` lists the
+/// values that the option accepts besides those codes.
 fn parse_codes(
     option: &'static str,
     args: &[OsString],

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
-/// Two files would give their nodes the same name.
+/// Two configuration files given to `--cluster` or `--simulate` would result in the same node name.
 #[derive(Debug, thiserror::Error)]
 #[error("two nodes are called `{name}`; write NAME={} for one of them", file.display())]
 pub(super) struct DuplicateName {
@@ -12,8 +12,8 @@ pub(super) struct DuplicateName {
     file: PathBuf,
 }
 
-/// Pairs each file with a node name. The name comes from `NAME=FILE`, else from the file's stem, or from its
-/// directory if several files have the same stem.
+/// Assigns a node name to each configuration file. The name comes from a `NAME=FILE` argument, else from the
+/// file's stem, or from its directory if several files have the same stem.
 pub(super) fn name_nodes(args: &[OsString]) -> Result<Vec<(String, PathBuf)>, DuplicateName> {
     let split = |arg: &OsString| {
         let parts = arg.to_str().filter(|_| !Path::new(arg).exists()).and_then(|arg| arg.split_once('='));

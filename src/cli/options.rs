@@ -54,21 +54,23 @@ pub struct Options {
     pub checkers_pid_file: Option<PathBuf>,
     /// `-b`: the BFD process's pid file.
     pub bfd_pid_file: Option<PathBuf>,
-    /// `-i`: the name that `@ID` lines are matched against. Defaults to the host name up to its first dot.
+    /// `-i`: the name that selects which conditional `@ID` lines of the configuration apply. Defaults to the
+    /// host name up to its first dot.
     pub config_id: String,
     /// `-e`: a missing include file is an error.
     pub strict_includes: bool,
-    /// `-s`: overrides `net_namespace`.
+    /// `-s`: the network namespace to run in. Overrides `net_namespace`.
     pub namespace: Option<String>,
     /// `-x`: enable all SNMP MIBs.
     pub snmp: bool,
-    /// `-A`: overrides `snmp_socket`.
+    /// `-A`: the AgentX socket of the SNMP master agent. Overrides `snmp_socket`.
     pub snmp_socket: Option<String>,
     /// `-u`: overrides the `umask` keyword.
     pub umask: Option<u16>,
-    /// `--message-format`. The default depends on the mode and on whether stderr is a terminal.
+    /// `--message-format`: how configuration problems are printed. By default that depends on the other
+    /// options and on whether stderr is a terminal.
     pub message_format: Option<MessageFormat>,
-    /// The codes given to `--allow` and `--deny`.
+    /// The diagnostic codes given to `--allow` and `--deny`.
     pub lint_policy: LintPolicy,
 }
 
@@ -144,7 +146,8 @@ impl Options {
     }
 }
 
-/// Treats an empty path as not given, as keepalived does.
+/// Converts the argument of a command line option to a path. An empty argument counts as not given, as in
+/// keepalived.
 fn path(arg: &OsStr) -> Option<PathBuf> {
     (!arg.is_empty()).then(|| arg.into())
 }

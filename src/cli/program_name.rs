@@ -15,7 +15,7 @@ pub enum ProgramName {
 }
 
 impl ProgramName {
-    /// Determines the name from `argv[0]`, which may include a directory.
+    /// Determines the program name from `argv[0]`, which may include a directory.
     pub fn of(argv0: Option<&OsStr>) -> Self {
         match argv0.map(Path::new).and_then(Path::file_name) {
             Some(name) if name == "keepalived" => Self::Keepalived,
@@ -39,8 +39,8 @@ impl ProgramName {
         }
     }
 
-    /// Returns the name and version. Tools select features by the first number after a `v`, so under
-    /// keepalived's name that is the keepalived version with which vrrpd is compatible.
+    /// Returns the program's name and version. Tools select features by the first number after a `v`, so a
+    /// program started as `keepalived` puts the compatible keepalived version first.
     pub const fn with_version(self) -> &'static str {
         match self {
             Self::Vrrpd => concat!("vrrpd v", env!("CARGO_PKG_VERSION")),

@@ -42,7 +42,8 @@ pub fn run_query(query: &Query, socket: &Path) -> Outcome {
     })
 }
 
-/// Runs `status --check`. Errors go to stdout too, because a monitoring system reads only that line.
+/// Runs `status --check`. Errors go to stdout too, because a monitoring system reads only the first line of
+/// stdout.
 fn check(socket: &Path, names: &[String], expected: &[(String, String)]) -> Outcome {
     let (line, status) = match client::status(socket, names) {
         Ok(reply) => text::check(&reply.value, expected),
@@ -72,7 +73,8 @@ fn describe(error: &ClientError, socket: &Path) -> String {
     }
 }
 
-/// Prints events until stdout is closed. Only the first connection must succeed, so that `watch` survives daemon restarts.
+/// Runs `vrrpd watch`, which prints state changes until stdout is closed. Only the first connection to the
+/// daemon must succeed; later ones are retried, so that `watch` survives a restart of the daemon.
 fn watch(socket: &Path, names: &[String], json: bool) -> Result<(), ClientError> {
     // Reject an unknown name now. Otherwise `watch` would wait forever without printing an event.
     if let Err(error @ ClientError::Rejected(404, _)) = client::status(socket, names) {

@@ -21,7 +21,8 @@ pub(super) fn supervisor_snapshot(global: &GlobalDefs) -> Snapshot {
     Snapshot { model: Arc::new(model), ..Snapshot::default() }
 }
 
-/// Implements `-d`: logs the parsed configuration. No instance runs yet, so this may wait for a slow log.
+/// Implements `-d`: logs the parsed configuration. No VRRP instance runs yet, so waiting for a slow log
+/// destination delays no advert.
 pub(super) fn log_configuration(model: &Model, log: Option<&LogHandle>) {
     let began = kernel::now();
     let snapshot = Engine::new(model.clone(), began).snapshot();

@@ -164,8 +164,8 @@ fn adopt_lvs_files(vrrp: &Path, worker: &Path) {
     }
 }
 
-/// Starts the supervisor in a process whose previous binary has executed this one in an upgrade or a
-/// rollback.
+/// Starts the supervisor after the `execve` of an upgrade or a rollback, with the state that the previous
+/// binary has handed over.
 fn resume_after_exec(
     options: &Options,
     handle: Option<&LogHandle>,
@@ -246,7 +246,8 @@ fn clean_up_without_configuration(options: &Options) {
     states.iter().chain(&inventory).for_each(RunFile::remove);
 }
 
-/// Waits for SIGTERM or SIGINT. If that wait fails, the signal stays pending until the supervisor runs.
+/// Waits for SIGTERM or SIGINT during startup. If the wait cannot be set up, it never ends, and the signal
+/// stays pending until the supervisor runs.
 async fn stop_requested() {
     if signals::termination_pending().await.is_err() {
         std::future::pending().await

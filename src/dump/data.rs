@@ -72,9 +72,9 @@ fn write_garp_groups(page: &mut Page, groups: &[GarpGroup]) {
         page.section("GARP delay group");
         page.object("GARP interval", precise_seconds(group.gaps.arp));
         page.object("GNA interval", precise_seconds(group.gaps.na));
-        page.remark("Interfaces");
+        page.top_level("Interfaces");
         for name in &group.interfaces {
-            page.remark(format_args!(" {name}"));
+            page.top_level(format_args!(" {name}"));
         }
     }
 }

@@ -18,7 +18,7 @@ pub(super) fn write_global(page: &mut Page) {
     page.optional_object("VRRP process name", &global.process.worker_name);
     page.optional_object("Router ID", &global.router_id);
     write_mail(page, &global.mail);
-    page.remark_if(global.dumps.use_instance, "Use instance name in data dumps");
+    page.top_level_if(global.dumps.use_instance, "Use instance name in data dumps");
     page.object("Dynamic interfaces", global.dynamic_interfaces != DynamicInterfaces::Off);
     if global.dynamic_interfaces != DynamicInterfaces::Off {
         let may_change = global.dynamic_interfaces == DynamicInterfaces::AllowChanges;
@@ -36,7 +36,10 @@ pub(super) fn write_global(page: &mut Page) {
         page.object("nftables table name", &global.firewall.name);
         page.object("nftables base chain priority", global.firewall.priority);
     }
-    page.remark(format_args!("nftables with{} counters", if global.firewall.counters { "" } else { "out" }));
+    page.top_level(format_args!(
+        "nftables with{} counters",
+        if global.firewall.counters { "" } else { "out" }
+    ));
     write_process_options(page, &global.process);
     write_script_settings(page, global);
     write_dump_settings(page, global);
@@ -53,7 +56,7 @@ fn write_mail(page: &mut Page, mail: &Mail) {
     }
     page.optional_object("Email notification from", &mail.from);
     if !mail.recipients.is_empty() {
-        page.remark("Email notification to:");
+        page.top_level("Email notification to:");
         for recipient in &mail.recipients {
             page.note(recipient);
         }
@@ -84,22 +87,22 @@ fn write_process_options(page: &mut Page, process: &ProcessOptions) {
 }
 
 fn write_script_settings(page: &mut Page, global: &GlobalDefs) {
-    page.remark(format_args!("Script security {}", enabled(global.script_security)));
+    page.top_level(format_args!("Script security {}", enabled(global.script_security)));
     let account = page.scripts().account(None);
-    page.remark(format_args!("Default script uid:gid {account}"));
+    page.top_level(format_args!("Default script uid:gid {account}"));
     page.optional_object("umask", &global.process.umask.map(|mask| format!("0{mask:o}")));
     if !global.startup_delay.is_zero() {
         page.object("vrrp_startup_delay", global.startup_delay.as_secs_f64());
     }
-    page.remark_if(global.log_unknown_vrids, "log_unknown_vrids");
+    page.top_level_if(global.log_unknown_vrids, "log_unknown_vrids");
 }
 
 fn write_dump_settings(page: &mut Page, global: &GlobalDefs) {
     let dumps = &global.dumps;
-    page.remark(format_args!("json_version {}", dumps.json_version.number()));
+    page.top_level(format_args!("json_version {}", dumps.json_version.number()));
     for (what, path) in [("state", &dumps.state), ("stats", &dumps.stats), ("json", &dumps.json)] {
         if let Some(path) = path {
-            page.remark(format_args!("{what} dump file {path}"));
+            page.top_level(format_args!("{what} dump file {path}"));
         }
     }
 }

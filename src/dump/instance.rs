@@ -251,7 +251,8 @@ fn write_unicast(page: &mut Page, unicast: &UnicastPeers, family: Family) {
     page.field("Unicast checksum compatibility", old);
 }
 
-/// Writes the objects that the instance tracks itself. Those of its sync group are listed with the group.
+/// Writes the interfaces, scripts, files, processes and BFD sessions that a VRRP instance tracks itself. What
+/// it inherits from its sync group is listed with the group.
 fn write_tracked(page: &mut Page, settings: &VrrpInstance, group: Option<&SyncGroup>) {
     let interfaces = not_inherited(&settings.track_interfaces, group.map(|group| &*group.track_interfaces));
     page.list("Tracked interfaces :", interfaces.map(tracked_interface));
@@ -265,8 +266,8 @@ fn write_tracked(page: &mut Page, settings: &VrrpInstance, group: Option<&SyncGr
     page.list("Tracked BFDs :", sessions.map(tracked_session));
 }
 
-/// keepalived's names for the causes of FAULT, in the order in which it prints them. Only the log names the
-/// affected interface.
+/// keepalived's names for the causes of the FAULT state, in the order in which keepalived prints them.  A
+/// dump does not name the affected interface; only the log does.
 const FLAGS: [&str; 5] = [TRACKER, DOWN, NO_SOURCE, NO_PEER, NO_SOCKET];
 const TRACKER: &str = "unspecified";
 const DOWN: &str = "i/f down";

@@ -50,15 +50,15 @@ impl<'s> Page<'s> {
         }
     }
 
-    /// Writes a top-level line of free-form text.
-    pub(super) fn remark(&mut self, text: impl Display) {
+    /// Writes a top-level line of free-form text to the dump.
+    pub(super) fn top_level(&mut self, text: impl Display) {
         self.line(" ", text);
     }
 
-    /// Writes a top-level line of free-form text if `condition` is true.
-    pub(super) fn remark_if(&mut self, condition: bool, text: &str) {
+    /// Writes a top-level line of free-form text to the dump if `condition` is true.
+    pub(super) fn top_level_if(&mut self, condition: bool, text: &str) {
         if condition {
-            self.remark(text);
+            self.top_level(text);
         }
     }
 
@@ -91,12 +91,12 @@ impl<'s> Page<'s> {
         self.optional_field(key, &command);
     }
 
-    /// Writes a list item below the preceding field.
+    /// Writes a list item to the dump, indented below the preceding field.
     pub(super) fn item(&mut self, text: impl Display) {
         self.line("     ", text);
     }
 
-    /// Writes a heading and its items, or nothing if there are no items.
+    /// Writes a heading and its list items to the dump, or nothing if there are no items.
     pub(super) fn list<T: Display>(&mut self, heading: &str, items: impl IntoIterator<Item = T>) {
         let mut items = items.into_iter().peekable();
         if items.peek().is_some() {

@@ -52,8 +52,8 @@ fn resolve(directory: &Path, path: &str, default: &str) -> PathBuf {
     if path.as_os_str().as_encoded_bytes().ends_with(b"/") { path.join(default) } else { path }
 }
 
-/// Returns the path of a `.data` file. `suffix`, and the namespace and instance name if configured, go before
-/// the extension.
+/// Returns the path of a `.data` dump file. `suffix` is inserted before the extension, followed by the
+/// network namespace and instance name if the configuration asks for them.
 fn data(directory: &Path, state: &Option<String>, suffix: &str, global: &GlobalDefs) -> PathBuf {
     let default = "keepalived.data";
     let path =

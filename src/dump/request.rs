@@ -8,13 +8,13 @@ use super::DumpFile;
 /// A dump requested by a signal or over D-Bus.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Dump {
-    /// Write the configuration and state.
+    /// Write the configuration and state to `keepalived.data`.
     Data,
-    /// Write the counters.
+    /// Write the counters of the VRRP instances to `keepalived.stats`.
     Stats,
-    /// Write the counters and then reset them.
+    /// Write the counters of the VRRP instances to `keepalived.stats`, and then reset them.
     StatsThenClear,
-    /// Write the configuration, state and counters as JSON.
+    /// Write the configuration, state and counters to `keepalived.json`.
     Json,
 }
 
@@ -39,7 +39,7 @@ impl Dump {
         }
     }
 
-    /// Logs keepalived's line for this dump.
+    /// Logs that a dump is being written, in keepalived's wording.
     pub fn log(self) {
         let what = match self {
             Self::Data => "Printing VRRP data",

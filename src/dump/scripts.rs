@@ -22,7 +22,8 @@ impl Scripts {
         Some(format!("{file}{arguments}, uid:gid {}", ids(identity)))
     }
 
-    /// Returns the file that is executed, if it differs from the path by which the program is called.
+    /// Returns the file that is executed for a script, if that differs from the script's configured path, as
+    /// it does for a symlink.
     pub(super) fn executed(&mut self, command: &Command) -> Option<String> {
         let permission = self.permissions.get(command).ok()?;
         (permission.program != permission.called).then(|| permission.program.display().to_string())

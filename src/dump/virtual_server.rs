@@ -25,7 +25,7 @@ pub(super) fn check_data(snapshot: &Snapshot, balancer: &BalancerSnapshot) -> St
     write_ipvs_settings(&mut page);
     write_tls(&mut page);
     page.section("LVS Topology");
-    page.remark("System is compiled with LVS v1.2.1");
+    page.top_level("System is compiled with LVS v1.2.1");
     for group in &model.virtual_server_groups {
         write_group(&mut page, group, balancer);
     }
@@ -39,7 +39,7 @@ pub(super) fn check_data(snapshot: &Snapshot, balancer: &BalancerSnapshot) -> St
     for (server, state) in servers() {
         for (real, real_state) in server.real_servers.iter().zip(&state.reals) {
             for (checker, check) in real.checkers.iter().zip(&real_state.checks) {
-                page.remark(format_args!("{} -> {}", state.name, real_state.name));
+                page.top_level(format_args!("{} -> {}", state.name, real_state.name));
                 write_check(&mut page, checker, check, state.is_suspended);
             }
         }
@@ -88,10 +88,10 @@ fn write_tls(page: &mut Page) {
         ("Certificate file", &tls.certificate),
         ("Key file", &tls.key),
     ];
-    page.remark_if(all.iter().all(|(_, value)| value.is_none()), "Using autogen SSL context");
+    page.top_level_if(all.iter().all(|(_, value)| value.is_none()), "Using autogen SSL context");
     for (key, value) in all {
         if let Some(value) = value {
-            page.remark(format_args!("{key} : {value}"));
+            page.top_level(format_args!("{key} : {value}"));
         }
     }
 }
@@ -109,7 +109,7 @@ fn write_group(page: &mut Page, group: &VirtualServerGroup, balancer: &BalancerS
         })
     };
     let (four, six) = (yes(has(Family::V4)), yes(has(Family::V6)));
-    page.remark("------< Virtual server group >------");
+    page.top_level("------< Virtual server group >------");
     let families = format_args!("{}, IPv4 = {four}, IPv6 = {six}", group.name);
     page.object("Virtual Server Group", families);
     // Counts the real servers in the IPVS table, over the group's virtual servers that `chosen` selects.
@@ -146,7 +146,7 @@ fn write_group(page: &mut Page, group: &VirtualServerGroup, balancer: &BalancerS
 
 fn write_virtual_server(page: &mut Page, server: &VirtualServer, state: &VirtualServerSnapshot) {
     let own = &server.defaults;
-    page.remark("------< Virtual server >------");
+    page.top_level("------< Virtual server >------");
     match &server.service {
         Service::Address { address, port } => {
             page.object("VS VIP", format_args!("{address}, VPORT = {port}"));

@@ -21,7 +21,7 @@ pub struct DumpWriter(Arc<Shared>);
 #[derive(Default)]
 struct Shared {
     queue: Mutex<Queue>,
-    /// Notified when the thread exits.
+    /// Notified when the thread that writes the dumps exits.
     idle: Condvar,
 }
 

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use vrrpd_config::{Problem, Severity, lint};
 use vrrpd_model::text::visible_path;
 
-/// Returns the problem's path relative to the working directory. It is never absolute, so that reports do not
-/// depend on the machine.
+/// Returns the path of the configuration file that has the problem, relative to the working directory. The
+/// path is never absolute, so that reports do not depend on the machine.
 fn path(problem: &Problem) -> String {
     let file = &*problem.file;
     let relative = env::current_dir().ok().and_then(|here| file.strip_prefix(here).ok()).unwrap_or(file);

@@ -24,7 +24,7 @@ pub enum MessageFormat {
     Json,
     /// `(file: Line n) message`, as keepalived's `-t` prints it.
     Log,
-    /// SARIF 2.1.0.
+    /// SARIF 2.1.0, the JSON format for static analysis results.
     Sarif,
     /// GitHub Actions annotations.
     GitHub,
@@ -33,7 +33,7 @@ pub enum MessageFormat {
 }
 
 impl MessageFormat {
-    /// Whether the format is for a CI system, and so goes to stdout.
+    /// Whether the message format is for a CI system. Such output goes to stdout instead of stderr.
     pub(super) fn is_for_ci(self) -> bool {
         matches!(self, Self::Sarif | Self::GitHub | Self::GitLab)
     }

@@ -30,7 +30,7 @@ pub(crate) struct PidFiles {
     /// only runs `lvs_sync_daemon`, and the pid file belongs to another daemon.
     writes_checker: bool,
     vrrp: Arc<PidFile>,
-    /// The checker pid file that an upgrade has handed over, until [`Self::take_checker`].
+    /// The checker process's pid file that the previous binary has handed over in an upgrade, until it is taken.
     checker: Option<PidFile>,
     /// The supervisor's pid file. It is removed after the others, because it shows that the daemon as a whole
     /// is running.
@@ -122,7 +122,8 @@ impl PidFiles {
     }
 }
 
-/// The pid file of a supervised child process; by default there is none. It must be dropped before [`PidFiles`].
+/// The pid file of a supervised child process; the default value stands for no pid file. It must be dropped before
+/// [`PidFiles`], which removes the directory.
 #[derive(Default)]
 pub(crate) struct ChildPidFile {
     storage: Storage,

@@ -37,8 +37,8 @@ pub(crate) enum Restart {
 #[derive(Debug)]
 pub(super) struct Restarts {
     policy: RestartPolicy,
-    /// Sum of the lifetimes of all processes so far. Crashes expire by this clock, so that restart delays do
-    /// not count.
+    /// Total run time of all of the worker's processes so far. The age of a crash is measured in this time, so that restart
+    /// delays do not make crashes expire.
     run_time: Duration,
     /// The value of `run_time` at each crash within [`WINDOW`].
     crashes: VecDeque<Duration>,
@@ -80,7 +80,7 @@ impl Restarts {
         self.due_at
     }
 
-    /// Cancels the scheduled start.
+    /// Cancels the scheduled restart of the worker process.
     pub(super) fn cancel(&mut self) {
         self.due_at = None;
     }

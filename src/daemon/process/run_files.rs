@@ -85,7 +85,7 @@ impl RunFile {
         self.replace_with(|mut file| file.write_all(text))
     }
 
-    /// Like [`Self::replace`], but streams content that is too large to build in memory.
+    /// Replaces the runtime file atomically with what `write` writes, for content that is too large to build in memory.
     pub(crate) fn replace_with(&self, write: impl FnOnce(&File) -> io::Result<()>) -> io::Result<File> {
         let mut new = self.0.clone().into_os_string();
         new.push(".new");

@@ -37,7 +37,7 @@ pub(crate) trait WorkerKind {
     /// enough for several of the largest configurations.
     const MAX_BACKLOG: usize = 256 << 20;
 
-    /// Starts one process of this kind.
+    /// Starts one worker process.
     fn spawn(&mut self) -> io::Result<Child<Self::ToWorker, Self::FromWorker>>;
 
     /// Waits until the next heartbeat check, which is due at `deadline` at the earliest. Cancel-safe.
@@ -127,7 +127,7 @@ impl<W: WorkerKind> Supervised<W> {
         Ok(Some((pid.cast_signed(), descriptors.add(child.socket())?)))
     }
 
-    /// Starts the active process and writes its pid file. The caller handles a failure.
+    /// Starts the worker process and writes its pid file. A failure is neither logged nor retried.
     pub(crate) fn try_start(&mut self) -> io::Result<()> {
         self.restarts.cancel();
         self.active = Some(self.kind.spawn()?);
@@ -176,7 +176,7 @@ impl<W: WorkerKind> Supervised<W> {
         self.restarts.cancel();
     }
 
-    /// Logs an exit that the owner had not requested.
+    /// Logs that a worker process has exited without having been asked to.
     pub(crate) fn log_unexpected_exit(status: ExitStatus) {
         error!("{} ended unexpectedly: {status}", W::NAME);
     }
@@ -192,7 +192,8 @@ impl<W: WorkerKind> Supervised<W> {
         }
     }
 
-    /// Waits for the next event, and kills the active process if it hangs. Cancel-safe.
+    /// Waits for a message, exit or due restart of the worker, and kills the active process if it hangs.
+    /// Cancel-safe.
     pub(crate) async fn next(&mut self) -> Event<W::FromWorker> {
         // Not done at the exit itself: the pid file must not vanish if the owner restarts the process at once.
         self.pid_file.update(self.pid());
@@ -227,7 +228,7 @@ impl<W: WorkerKind> Supervised<W> {
         Event::Exited(ChildExit { status, lifetime })
     }
 
-    /// Kills the active process if its heartbeat is overdue, and returns whether it was.
+    /// Kills the active process if its heartbeat is overdue, and returns whether it was overdue.
     pub(crate) fn kill_if_hung(&mut self) -> bool {
         let is_hung = self.active.as_mut().is_some_and(|child| child.is_hung(kernel::now()));
         if is_hung {

@@ -6,8 +6,8 @@ use std::time::Duration;
 use vrrpd_model::units::Instant;
 use vrrpd_sys::kernel;
 
-/// Smallest clock step or suspend that is reported. Timestamps are compared in whole seconds, so smaller ones
-/// do not matter.
+/// Smallest wall clock step or system suspend that is reported to the protocol code. Timestamps are compared in whole
+/// seconds, so smaller steps do not matter.
 const MIN_STEP: Duration = Duration::from_millis(10);
 
 /// The clock readings that were last reported to the protocol code.
