@@ -17,7 +17,7 @@ pub enum ControlCommand {
         /// Names of instances or sync groups.
         #[serde(default)]
         names: Vec<String>,
-        /// Apply to all instances.
+        /// Whether the command applies to all VRRP instances.
         #[serde(default)]
         all: bool,
     },
@@ -37,7 +37,7 @@ pub enum ControlCommand {
         /// Names of instances or sync groups.
         #[serde(default)]
         names: Vec<String>,
-        /// Apply to all instances.
+        /// Whether the command applies to all VRRP instances.
         #[serde(default)]
         all: bool,
         /// Release the VIPs immediately, without waiting for another node to advertise.
@@ -65,10 +65,10 @@ pub enum ControlCommand {
         /// Names of instances or sync groups.
         #[serde(default)]
         names: Vec<String>,
-        /// Apply to all instances.
+        /// Whether the command applies to all VRRP instances.
         #[serde(default)]
         all: bool,
-        /// Free text that `status` and `why` show.
+        /// The operator's reason for the maintenance, shown by `vrrpd status` and `vrrpd why`.
         #[serde(default)]
         reason: String,
         /// Seconds after which the maintenance ends.
@@ -154,7 +154,8 @@ impl ControlCommand {
         (format!("/v1/{name}"), fields.to_string())
     }
 
-    /// Parses and validates a request. `name` is the part of the path after `/v1/`.
+    /// Parses and validates an operator command from an HTTP request. `name` is the part of the path after
+    /// `/v1/`.
     pub fn from_request(name: &str, body: &[u8]) -> Result<Self, InvalidCommand> {
         let malformed = |error: serde_json::Error| {
             InvalidCommand::Malformed(error.to_string().replace("unknown variant", "unknown order"))
@@ -179,10 +180,10 @@ pub struct RealServerCommand {
     /// Address and port of the real server, such as `10.0.0.5:80`.
     pub real_server: String,
     pub task: RealServerAction,
-    /// Seconds after which the override expires.
+    /// Seconds after which the real server override expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<u32>,
-    /// Free text that `status` and `why` show.
+    /// The operator's reason for the real server override, shown by `vrrpd status` and `vrrpd why`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
@@ -195,7 +196,7 @@ pub enum RealServerAction {
     Drain,
     /// Remove the override, so that the configuration and health checks apply again.
     Ready,
-    /// Use this weight instead of the configured one.
+    /// Give the real server this IPVS weight instead of the configured one.
     Weight(u32),
 }
 
@@ -203,7 +204,7 @@ pub enum RealServerAction {
 const MAX_WEIGHT: u32 = 65_535;
 
 impl RealServerCommand {
-    /// Validates the command against the limits that are the same for all real servers.
+    /// Validates a `vrrpd server` command without reference to the configuration.
     fn validate(&self) -> Result<(), InvalidCommand> {
         if matches!(self.task, RealServerAction::Weight(weight) if weight > MAX_WEIGHT) {
             return Err(InvalidCommand::WeightTooHigh(MAX_WEIGHT));
@@ -222,7 +223,7 @@ impl RealServerCommand {
     }
 }
 
-/// Why an operator command is invalid. Each number is the limit that was exceeded.
+/// Why an operator command is invalid. A number in a variant is the limit that was exceeded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidCommand {
     /// The request is not valid JSON, or has an unknown command or field.

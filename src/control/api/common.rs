@@ -70,13 +70,13 @@ pub struct Change {
     pub to: String,
     /// The machine-readable code for the cause of the state change.
     pub reason: String,
-    /// Details of the reason, for the operator.
+    /// Details on the cause of the state change, for the operator.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub detail: String,
 }
 
-/// An administrative state set by an operator: maintenance, the hold after a switchover, or an unmanaged
-/// service.
+/// An administrative state that an operator has set: an instance in maintenance, an instance that stays
+/// BACKUP after a switchover, or an unmanaged service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdminStatus {
     pub since: Timestamp,
@@ -99,8 +99,8 @@ impl From<&CommandInfo> for AdminStatus {
     }
 }
 
-/// A problem that keeps a BFD session from coming up. Its time is an [`Instant`] when the BFD process reports
-/// it, and a [`Timestamp`] in JSON output.
+/// A problem that keeps a BFD session from coming up. `Time` is an [`Instant`] in messages from the BFD
+/// process, and a [`Timestamp`] in JSON output.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BfdProblem<Time = Instant> {
     /// The name of the `bfd_instance`.

@@ -30,7 +30,6 @@ impl ErrorBody {
 pub struct ApiError {
     /// A stable error code for programs.
     pub code: String,
-    /// The explanation for the operator.
     pub message: String,
     /// A suggested correction, if the request contained an unknown name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -57,7 +56,6 @@ pub enum Outcome {
     /// The command was rejected, and nothing was changed.
     Refused {
         why: RefusalReason,
-        /// The explanation for the operator.
         message: String,
         /// A suggested correction, if the command contained an unknown name.
         did_you_mean: Option<String>,
@@ -79,7 +77,7 @@ pub enum RefusalReason {
     Unavailable,
 }
 
-/// The JSON reply to a command that was attempted.
+/// The JSON reply to an operator command that was executed, whether it succeeded or failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     pub schema: u8,
@@ -88,7 +86,7 @@ pub struct Report {
 }
 
 impl Outcome {
-    /// Creates a rejection without a suggested name.
+    /// Creates the outcome of a rejected command that has no "did you mean" suggestion.
     pub fn refused(why: RefusalReason, message: impl Into<String>) -> Self {
         Self::Refused { why, message: message.into(), did_you_mean: None }
     }

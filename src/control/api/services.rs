@@ -28,6 +28,8 @@ pub struct Takeover {
     /// The services in start order.
     pub services: Vec<Service>,
     /// Set while the node leaves its VIPs to other nodes because one of its services failed.
+    #[serde(rename = "gave_up")]
+    //=> penalty
     pub gave_up: Option<GaveUp>,
     /// Whether the node stays out of the VRRP election, during the backoff after a service failure or because
     /// a service is unmanaged.
@@ -43,9 +45,9 @@ pub struct Takeover {
 pub struct Service {
     /// Name of the `vrrp_service` block.
     pub name: String,
-    /// The state, such as `running` or `stop_failed`.
+    /// The state of the service, such as `running` or `stop_failed`.
     pub state: String,
-    /// Whether the service has failed and not run since. This stays true during the stop and start of its
+    /// Whether the service has failed and not run since. It remains true while the service is restarted for
     /// recovery.
     pub failed: bool,
     /// Number of failed resource agent calls since the daemon started or since the last
@@ -53,7 +55,7 @@ pub struct Service {
     pub failure_count: u32,
     /// The most recent failed call of the service's resource agent.
     pub last_failure: Option<Failure>,
-    /// When a failed stop, or a service with `on_fail retry`, is attempted again.
+    /// When the daemon next retries a failed stop, or the start of a service with `on_fail retry`.
     pub retry_at: Option<Timestamp>,
     /// Set while an operator has suspended the monitoring of the service.
     pub unmanaged: Option<AdminStatus>,
@@ -62,7 +64,7 @@ pub struct Service {
 /// A failed call of a resource agent. Control characters in the agent's text are escaped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
-    /// When the call ended.
+    /// When the failed resource agent call ended.
     pub at: Timestamp,
     /// The action that the resource agent was called with, such as `start`.
     pub action: String,
@@ -70,18 +72,21 @@ pub struct Failure {
     pub exit_status: Option<i32>,
     /// The exit reason that the resource agent printed.
     pub exit_reason: Option<String>,
-    /// Action, result and exit reason in one line.
+    /// The failed resource agent call in one line: its action, result and exit reason.
     pub detail: String,
 }
 
-/// The penalty after a service failure: why and for how long the node leaves its VIPs to other nodes.
+/// The penalty after a service failure, during which the node lowers its VRRP priority so that another node
+/// takes the VIPs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> ServicePenalty
 pub struct GaveUp {
     /// The service whose failure caused the penalty, unless a reload has removed that service.
     pub service: Option<String>,
-    /// When the configured priority is restored; `None` while the services are still stopping.
+    /// When the penalty for a service failure ends and the configured priority is restored. `None` while the
+    /// services are still stopping.
     pub until: Option<Timestamp>,
-    /// End of the backoff, during which the node stays out of the election.
+    /// End of the backoff after a service failure. Until then the node stays out of the VRRP election.
     pub backoff_until: Option<Timestamp>,
 }
 

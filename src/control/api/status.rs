@@ -18,7 +18,6 @@ pub struct Node {
     pub schema: u8,
     /// The node name: `router_id`, or the host name if that is not set.
     pub node: String,
-    /// Version of the daemon.
     pub version: String,
     /// The result of the last reload, or `None` if there has been none.
     pub reload: Option<Reload>,
@@ -28,14 +27,14 @@ pub struct Node {
     #[serde(default)]
     pub virtual_servers: Vec<VirtualServer>,
     /// Why the status of the virtual servers is unavailable.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", rename = "balancing_fault")]
+    //=> virtual_servers_error
     pub balancing_fault: Option<String>,
 }
 
 /// The result of a configuration reload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reload {
-    /// When the reload finished.
     pub at: Timestamp,
     /// Whether the new configuration was applied. If not, the previous one is still running.
     pub applied: bool,
@@ -51,9 +50,7 @@ pub struct Instance {
     pub since: Timestamp,
     /// The reason code for the last state change.
     pub reason: String,
-    /// The configured `interface`.
     pub interface: Option<String>,
-    /// The configured `virtual_router_id`.
     pub vrid: u8,
     /// The address family: `ipv4` or `ipv6`.
     pub family: String,
@@ -65,18 +62,18 @@ pub struct Instance {
     pub configured_priority: u8,
     /// Whether the instance preempts a lower-priority master.
     pub preempt: bool,
-    /// The current master, if this node knows of one.
+    /// The current VRRP master, or `None` if this node is not MASTER and receives no adverts.
     pub master: Option<Master>,
-    /// The master down interval in seconds, if this node would take over when it expires.
+    /// The VRRP master down interval in seconds. `None` unless this node is a backup that takes over when
+    /// that interval expires.
     pub takes_over_after: Option<f64>,
-    /// The VIPs.
     pub addresses: Vec<Address>,
     /// The faults that keep the instance in the FAULT state.
     pub faults: Vec<String>,
     /// The tracked scripts, interfaces and other objects that currently change the instance's priority.
     pub weights: Vec<Weight>,
-    /// Set after a switchover: the instance leaves its VIPs to the other node until that node stops
-    /// advertising or resigns.
+    /// Set after `vrrpd switchover`: the instance does not preempt the new master, and takes over only if
+    /// that node stops advertising or resigns.
     #[serde(default)]
     pub hold: Option<Box<AdminStatus>>,
     /// Set in maintenance: the instance does not become MASTER, even if no other node does.
@@ -85,7 +82,7 @@ pub struct Instance {
     /// Conflicts with other hosts, such as split brain.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conflicts: Vec<Conflict>,
-    /// The service that must start or stop before the takeover can continue.
+    /// The service start or stop that the instance is waiting for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<Box<PendingService>>,
     /// The instance's `vrrp_takeover` block, with its services.
@@ -95,19 +92,24 @@ pub struct Instance {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_lease: bool,
     /// Set while the instance is waiting for its lease, or is MASTER without one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", rename = "lacks_lease")]
+    //=> missing_lease
     pub lacks_lease: Option<Box<NoLease>>,
-    /// An etcd error. A backup probes etcd, so this can be set before the instance needs its lease.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// The current error in reaching etcd. A backup probes etcd, so the error can appear before the instance
+    /// needs its lease.
+    #[serde(default, skip_serializing_if = "Option::is_none", rename = "store_fault")]
+    //=> etcd_error
     pub store_fault: Option<Box<NoLease>>,
     /// The node that must be fenced before services can start here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for_fence: Option<Box<FenceStatus>>,
     /// Why other nodes may be unable to fence this node.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", rename = "fence_fault")]
+    //=> fence_error
     pub fence_fault: Option<Box<FenceStatus>>,
     /// Whether notify scripts of the instance are queued or running.
-    #[serde(default)]
+    #[serde(default, rename = "has_hooks")]
+    //=> has_notify_scripts
     pub has_hooks: bool,
 }
 
@@ -116,23 +118,23 @@ pub struct Instance {
 pub struct PendingService {
     /// Name of the `vrrp_service` block.
     pub service: String,
-    /// The action: `start` or `stop`.
+    /// The resource agent action in progress: `start` or `stop`.
     pub task: String,
-    /// When the action began.
+    /// When the service start or stop began.
     pub since: Timestamp,
-    /// When the action times out.
+    /// When the service start or stop times out.
     pub until: Timestamp,
 }
 
 /// Why a node does not have its etcd lease, or would not get it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NoLease {
-    /// A description that names the node holding the lease, or the etcd error.
+    /// Why this node has no etcd lease: either the node that holds the lease, or the etcd error.
     pub detail: String,
-    /// When the node first requested the lease or detected the error.
+    /// When this node first requested the etcd lease or detected the etcd error.
     pub since: Timestamp,
-    /// Whether this node has won the election and receives no adverts, so that probably no node holds the
-    /// VIP.
+    /// Whether this node has won the VRRP election but lacks the etcd lease and receives no adverts. In that
+    /// case probably no node holds the VIP.
     #[serde(default)]
     pub no_master: bool,
 }
@@ -142,22 +144,19 @@ pub struct NoLease {
 pub struct FenceStatus {
     /// Name of the node to be fenced.
     pub node: String,
-    /// A description for the operator.
     pub detail: String,
-    /// When the wait for fencing, or the failure, began.
+    /// When the instance began to wait for fencing, or when the fencing error first occurred.
     pub since: Timestamp,
 }
 
-/// A conflict between an instance and another host, about which node is MASTER or about their settings.
+/// A conflict between an instance and another host, such as split brain or mismatched VRRP settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Conflict {
     /// The conflict type: `second_master`, `address_claimed`, `foreign_router` or `disagreement`.
     pub kind: String,
     /// IP address of the other router, or MAC address of the other host.
     pub with: String,
-    /// When the conflict was detected.
     pub since: Timestamp,
-    /// A description for the operator.
     pub detail: String,
 }
 
@@ -166,7 +165,6 @@ pub struct Conflict {
 pub struct Master {
     /// The source address of the master's adverts. `None` if this node is MASTER and has no source address.
     pub address: Option<IpAddr>,
-    /// The master's priority.
     pub priority: u8,
     /// Whether this node is the master.
     #[serde(default, rename = "self")]
@@ -176,11 +174,13 @@ pub struct Master {
 /// A VIP of an instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Address {
-    /// The address with its prefix length.
+    /// The VIP with its prefix length.
     pub address: String,
     /// The interface to which the VIP is added.
     pub interface: Option<String>,
     /// Whether this node holds the VIP.
+    #[serde(rename = "served")]
+    //=> is_held
     pub served: bool,
 }
 
@@ -190,7 +190,7 @@ pub struct Weight {
     /// The type and name of the tracked object, such as `"script": "nginx"`.
     #[serde(flatten)]
     pub tracked: Tracked,
-    /// The amount added to the priority.
+    /// The signed amount that the tracked object adds to the instance's priority.
     pub weight: i64,
 }
 
@@ -199,7 +199,6 @@ pub struct Weight {
 pub struct InstanceExplanation {
     /// Version of the JSON schema.
     pub schema: u8,
-    /// The current status.
     pub instance: Instance,
     /// Recent state changes, newest first.
     pub changes: Vec<Change>,
@@ -212,9 +211,7 @@ pub struct InstanceExplanation {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Explanation {
-    /// The name refers to a VRRP instance.
     Instance(InstanceExplanation),
-    /// The name refers to a virtual server.
     Server(ServerExplanation),
 }
 

@@ -7,9 +7,9 @@ use super::common::{BfdProblem, Change, Timestamp};
 /// The status of a virtual server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VirtualServer {
-    /// The name, in the form `10.0.0.100:80/tcp`, `fwmark:3` or `group:NAME`.
+    /// The name of the virtual server: `10.0.0.100:80/tcp`, `fwmark:3` or `group:NAME`.
     pub name: String,
-    /// `up` if it has quorum and is in the IPVS table, else `down`.
+    /// `up` if the virtual server has quorum and is in the IPVS table, else `down`.
     pub state: String,
     /// Time of the last quorum change.
     pub since: Timestamp,
@@ -34,13 +34,13 @@ pub struct VirtualServer {
 /// Whether enough real servers of a virtual server are up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quorum {
-    /// Whether the virtual server has quorum.
     pub reached: bool,
     /// Total weight of the real servers that are up.
     pub weight: u64,
-    /// The configured `quorum`.
+    /// The configured `quorum`: the total weight of real servers that must be up.
     pub needed: u64,
-    /// The configured `hysteresis`. Quorum is lost this far below `needed`, and gained this far above it.
+    /// The configured `hysteresis`. Quorum is lost when the total weight falls this far below the configured
+    /// `quorum`, and regained this far above it.
     pub hysteresis: u64,
 }
 
@@ -58,8 +58,8 @@ pub struct SorryServer {
 pub struct RealServer {
     /// IP address and port.
     pub address: String,
-    /// `up`, `down`, `inhibited` (down, and in the table with weight 0), `drained`, `unchecked` or `missing` (should
-    /// be in the IPVS table, but is not).
+    /// The state of the real server: `up`, `down`, `inhibited` (down, but in the IPVS table with weight 0),
+    /// `drained`, `unchecked` or `missing` (unexpectedly absent from the IPVS table).
     pub state: String,
     /// When the real server last started or stopped receiving traffic.
     pub since: Timestamp,
@@ -70,7 +70,8 @@ pub struct RealServer {
     /// The forwarding method: `nat`, `dr` or `tun`.
     pub forwarding: String,
     /// The override set with `vrrpd server`, if any.
-    #[serde(default)]
+    #[serde(default, rename = "order")]
+    //=> admin_override
     pub order: Option<ServerOverride>,
     /// The health checks in configuration order.
     pub checks: Vec<CheckResult>,
@@ -80,12 +81,13 @@ pub struct RealServer {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerOverride {
     /// What the override does, such as `drain` or `weight 5`.
+    #[serde(rename = "order")]
+    //=> action
     pub order: String,
     /// The user who set the override.
     pub by: String,
     /// The text given with `--reason`.
     pub reason: Option<String>,
-    /// When the override was set.
     pub since: Timestamp,
     /// When the override expires, if it does.
     pub until: Option<Timestamp>,
@@ -98,16 +100,16 @@ pub struct CheckResult {
     pub check: String,
     /// The address, script or session that is checked.
     pub target: String,
-    /// Whether this check allows traffic to the real server. It stays true while a failed check has retries
-    /// left.
+    /// Whether this health check allows traffic to the real server. It stays true while a failed check has
+    /// retries left.
     pub up: bool,
-    /// The check has never succeeded, and has no effect until it does.
+    /// Whether the health check has yet to succeed for the first time. Until then its failures are ignored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unproven: bool,
-    /// `passed`, `failed`, `unknown` (the check could not run because of a local error) or `waiting` (no
-    /// result yet).
+    /// The health check result: `passed`, `failed`, `unknown` (a local error prevented the check) or
+    /// `waiting` (no result yet).
     pub result: String,
-    /// Time of the result.
+    /// When the health check produced its latest result.
     pub at: Option<Timestamp>,
     /// Why the check failed.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -119,7 +121,6 @@ pub struct CheckResult {
 pub struct ServerExplanation {
     /// Version of the JSON schema.
     pub schema: u8,
-    /// The current status.
     pub virtual_server: VirtualServer,
     /// Recent state changes of the quorum and the real servers, newest first.
     pub changes: Vec<Change>,

@@ -7,7 +7,7 @@ pub enum WaitCondition {
     State(&'static str),
     /// This node is MASTER, or receives adverts from a MASTER.
     Served,
-    /// As `Served`, and no maintenance, switchover hold or notify script is pending.
+    /// Some node is MASTER, and this node has no maintenance, switchover or notify script in progress.
     Settled,
 }
 

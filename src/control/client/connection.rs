@@ -9,7 +9,8 @@ use serde::de::DeserializeOwned;
 
 use crate::api::{ApiError, ErrorBody};
 
-/// Timeout for each read and write, in addition to the time that the request asks the daemon to wait.
+/// Timeout for each read and write on the daemon's socket. For `vrrpd wait`, the requested waiting time is
+/// added.
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why a request to the daemon failed.
@@ -26,9 +27,9 @@ pub enum ClientError {
 /// A parsed reply from the daemon.
 #[derive(Debug)]
 pub struct Reply<T> {
-    /// The HTTP status.
     pub status: u16,
-    /// The body as received, which `--json` prints. It may have fields that `value` lacks.
+    /// The JSON body as received, which `--json` prints. A newer daemon may send fields that the parsed value
+    /// lacks.
     pub json: String,
     pub value: T,
 }

@@ -10,7 +10,7 @@ use vrrpd_model::config::MetricNames;
 use super::connection::{Response, get};
 use crate::metrics;
 
-/// What [`write_metrics`] wrote.
+/// Which metrics `vrrpd metrics` wrote.
 #[derive(Debug)]
 pub enum Written {
     /// The daemon's metrics.

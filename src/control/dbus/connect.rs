@@ -18,9 +18,10 @@ use super::message::{self, HEADER_LEN, Kind, MAX_DECODED_LEN, Message};
 
 /// Address of the system bus if `DBUS_SYSTEM_BUS_ADDRESS` is not set.
 const DEFAULT_ADDRESS: &str = "unix:path=/run/dbus/system_bus_socket";
-/// Time limit for forwarding the remaining messages of a control process that has exited.
+/// Time limit for forwarding to D-Bus the remaining messages of a control process that has exited.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
-/// The highest D-Bus message serial number that [`connect`] uses.
+/// The last D-Bus message serial used while connecting to the bus. The control process continues from this
+/// number.
 pub(super) const LAST_SETUP_SERIAL: u32 = 2;
 
 /// Connects to the system bus and requests the bus name `name`. Returns the connection and whether the name
@@ -126,7 +127,8 @@ pub async fn relay(mut bus: UnixStream, mut service: UnixStream) {
     }
 }
 
-/// Whether the control process may send this message: replies and keepalived's signals, but no method calls.
+/// Whether the control process may send this D-Bus message. Replies and keepalived's signals are allowed, and
+/// method calls are not.
 fn is_allowed(message: &Message) -> bool {
     match message.kind {
         Kind::Return | Kind::Error => true,

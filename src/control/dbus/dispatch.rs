@@ -16,15 +16,15 @@ const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
 const INTROSPECTABLE: &str = "org.freedesktop.DBus.Introspectable";
 const PEER: &str = "org.freedesktop.DBus.Peer";
 
-/// A command from a D-Bus client. It contains no client data: its only parameter, an instance name, comes
-/// from the configuration.
+/// A command from a D-Bus client. It carries no untrusted data, because the instance name in it comes from
+/// the configuration.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum BusCommand {
     /// `PrintData`: write the `.data` dump files.
     PrintData,
-    /// `PrintStats`: write the counters.
+    /// `PrintStats`: write the VRRP counters to the `.stats` dump file.
     PrintStats,
-    /// `PrintStatsClear`: write the counters and reset them.
+    /// `PrintStatsClear`: write the VRRP counters to the `.stats` dump file and reset them.
     PrintStatsClear,
     /// `SendGarp`: announce the VIPs of the instance with this name.
     Announce(String),

@@ -13,7 +13,7 @@ const DELETED: u32 = 97;
 pub(crate) enum InstanceEvent {
     /// The instance entered this state.
     Entered(Identity, State),
-    /// A reload removed the instance; its last signal has this status.
+    /// A reload removed the instance. The number is the status for its final D-Bus signal.
     Removed(Identity, u32),
 }
 

@@ -3,11 +3,11 @@
 
 use super::wire::{Reader, Writer};
 
-/// Size limit for a message to be decoded. Calls to this daemon take a few hundred bytes.
+/// Size limit for a D-Bus message to be decoded. Calls to this daemon take a few hundred bytes.
 pub(super) const MAX_DECODED_LEN: usize = 16 * 1024;
 /// Maximum message size in the D-Bus specification.
 const MAX_PROTOCOL_LEN: usize = 128 << 20;
-/// Size of the fixed header, from which the length of a message can be computed.
+/// Size of the fixed D-Bus header, from which the length of a message can be computed.
 pub(super) const HEADER_LEN: usize = 16;
 /// The `NO_REPLY_EXPECTED` header flag.
 const NO_REPLY: u8 = 1;
@@ -73,7 +73,6 @@ impl Message {
         Self { signature: signature.to_owned(), body: body.finish(), ..self }
     }
 
-    /// Returns a reader for the message body.
     pub(super) fn body_reader(&self) -> Reader<'_> {
         Reader::new(&self.body, self.is_big_endian)
     }

@@ -39,7 +39,6 @@ impl Objects {
         objects
     }
 
-    /// Returns the object path of the daemon.
     pub(super) fn daemon(&self) -> String {
         format!("{}/Vrrp", self.root)
     }
@@ -48,12 +47,12 @@ impl Objects {
         self.by_path.get(path)
     }
 
-    /// Returns the object path of an instance.
+    /// Returns the D-Bus object path of an instance.
     pub(super) fn instance(&self, identity: Identity) -> Option<&str> {
         self.instance_paths.get(&identity).map(String::as_str)
     }
 
-    /// Returns the names of the direct children of `path`.
+    /// Returns the names of the direct children of a D-Bus object path.
     pub(super) fn children(&self, path: &str) -> Vec<&str> {
         let above = format!("{}/", path.trim_end_matches('/'));
         let paths = self.by_path.range(above.clone()..).map(|(path, _)| path);

@@ -22,7 +22,7 @@ use super::objects::Objects;
 use crate::server::ControlService;
 use crate::state::{BusSettings, InstanceDescription};
 
-/// A connection that lasted at least this long resets the reconnect backoff.
+/// A D-Bus connection that lasted at least this long resets the reconnect backoff.
 const STABLE_CONNECTION: Duration = Duration::from_secs(60);
 /// Timeout for one write to the bus.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -15,7 +15,8 @@ pub(super) struct Exposition {
 pub(super) struct Family<'e> {
     text: &'e mut String,
     name: &'static str,
-    /// The `HELP` and `TYPE` lines, until they are written before the first sample.
+    /// The `HELP` and `TYPE` lines of a metric family. They are written before its first sample, and the
+    /// string is then empty.
     header: String,
 }
 

@@ -8,7 +8,7 @@ use super::series::{InstanceView, addresses};
 use super::{exporters, services, virtual_servers, vrrpd};
 use crate::state::StateCache;
 
-/// Renders all metrics under each of the selected sets of names: vrrpd's own, or those of a keepalived
+/// Renders the Prometheus metrics under each selected naming scheme: vrrpd's own, or that of a keepalived
 /// exporter.
 pub(crate) fn render(cache: &StateCache, names: &[MetricNames]) -> String {
     let mut out = Exposition::default();

@@ -12,7 +12,6 @@ use super::series::{InstanceView, Vip};
 use crate::api::Timestamp;
 use crate::state::{AdvertDelays, InstanceDescription, STATES, StateCache, family_name, state_name};
 
-/// Help text of `vrrpd_up`.
 pub(super) const UP_HELP: &str = "Whether the daemon answers; if not, all other metrics are omitted.";
 
 /// Writes the metrics of the daemon, its instances, sync groups and track scripts.
@@ -126,7 +125,8 @@ fn has_admin_state(status: &InstanceStatus, kind: AdminState) -> bool {
     status.ordered.as_ref().is_some_and(|active| active.duty == kind)
 }
 
-/// Writes for each VIP whether its instance is in one of `states` and takes part in the election.
+/// Writes one sample for each VIP: 1 if its instance is in one of `states` and may take part in the VRRP
+/// election, else 0.
 fn vips(mut family: Family<'_>, addresses: &[Vip<'_>], states: &[State]) {
     let mut seen = HashSet::new();
     for Vip { instance: (described, status), address, .. } in addresses {

@@ -19,7 +19,6 @@ pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// A client that accepts no bytes of a response for this long is disconnected.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A parsed HTTP request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Request {
     pub(crate) method: String,
@@ -29,7 +28,6 @@ pub(crate) struct Request {
     pub(crate) query: Vec<(String, String)>,
 }
 
-/// An HTTP response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Response {
     pub(crate) status: u16,
@@ -39,7 +37,8 @@ pub(crate) struct Response {
     pub(crate) body: String,
 }
 
-/// Reads a request, which must arrive completely `within` the given time. The error is the response to send.
+/// Reads an HTTP request, which must arrive completely within the given time. On failure, returns the error
+/// response to send.
 pub(crate) async fn read(
     stream: &mut (impl AsyncRead + Unpin),
     within: Duration,
@@ -114,7 +113,6 @@ pub(crate) fn percent_encode(part: &str) -> String {
     part.bytes().map(encode).collect()
 }
 
-/// Writes a complete response.
 pub(crate) async fn write(stream: &mut (impl AsyncWrite + Unpin), response: &Response) -> io::Result<()> {
     write_head(stream, response).await?;
     send(stream, response.body.as_bytes()).await
@@ -125,13 +123,8 @@ pub(crate) async fn write_head(
     stream: &mut (impl AsyncWrite + Unpin),
     response: &Response,
 ) -> io::Result<()> {
-    let head = format_head(
-        response.status,
-        response.content_type,
-        response.extra_headers,
-        Some(response.body.len()),
-    );
-    send(stream, head.as_bytes()).await
+    let Response { status, content_type, extra_headers, body } = response;
+    send(stream, format_head(*status, content_type, extra_headers, Some(body.len())).as_bytes()).await
 }
 
 /// Writes the headers of a streamed response, whose body ends when the connection closes.

@@ -37,13 +37,14 @@ pub(crate) struct ConnectionLimits {
     idle_since: Cell<Instant>,
     became_idle: Notify,
     warned_at: Cell<Option<Instant>>,
-    /// Each long-lived connection holds a clone, so the reference count is their number plus one.
+    /// Counts the long-lived (`watch` and `wait`) connections. Each holds a clone of this `Rc`, so their
+    /// number is the reference count minus one.
     long_lived: Rc<()>,
 }
 
-/// A guard that counts towards the connection limits until it is dropped.
+/// A guard for one client connection, which counts towards the connection limits until the guard is dropped.
 #[derive(Debug)]
-pub(crate) struct Permit {
+pub(crate) struct ConnectionGuard {
     peer: Peer,
     limits: Rc<ConnectionLimits>,
 }
@@ -62,7 +63,7 @@ impl Default for ConnectionLimits {
 
 impl ConnectionLimits {
     /// Admits a connection, or returns `None` if that would exceed a limit.
-    pub(crate) fn admit(self: &Rc<Self>, peer: Peer) -> Option<Permit> {
+    pub(crate) fn admit(self: &Rc<Self>, peer: Peer) -> Option<ConnectionGuard> {
         let mut open = self.open.borrow_mut();
         let all: usize = open.values().sum();
         let remote: usize =
@@ -75,7 +76,7 @@ impl ConnectionLimits {
         };
         if all < MAX_CONNECTIONS && is_within_limit {
             open.insert(peer, own + 1);
-            return Some(Permit { peer, limits: self.clone() });
+            return Some(ConnectionGuard { peer, limits: self.clone() });
         }
         if self.warned_at.get().is_none_or(|warned_at| warned_at.elapsed() > WARNING_INTERVAL) {
             self.warned_at.set(Some(Instant::now()));
@@ -106,7 +107,7 @@ impl ConnectionLimits {
     }
 }
 
-impl Drop for Permit {
+impl Drop for ConnectionGuard {
     fn drop(&mut self) {
         let mut open = self.limits.open.borrow_mut();
         match open.get_mut(&self.peer) {
@@ -131,11 +132,11 @@ mod tests {
         let limits = Rc::new(ConnectionLimits::default());
         limits.idle_for(SPAN).await;
         assert!(started.elapsed() >= SPAN, "there has never been a connection");
-        let permits = [limits.admit(Peer::User(7)), limits.admit(Peer::User(7)), limits.admit(Peer::User(8))];
+        let guards = [limits.admit(Peer::User(7)), limits.admit(Peer::User(7)), limits.admit(Peer::User(8))];
         let idle = limits.idle_for(SPAN);
         assert!(tokio::time::timeout(2 * SPAN, idle).await.is_err(), "three connections are open");
         let closed = Instant::now();
-        drop(permits);
+        drop(guards);
         limits.idle_for(SPAN).await;
         assert!(closed.elapsed() >= SPAN);
     }
@@ -143,13 +144,13 @@ mod tests {
     #[tokio::test(flavor = "current_thread")]
     async fn the_limit_per_user_does_not_apply_to_root() {
         let limits = Rc::new(ConnectionLimits::default());
-        let mut permits: Vec<Permit> = (0..100).filter_map(|_| limits.admit(Peer::User(7))).collect();
-        assert_eq!(permits.len(), MAX_PER_PEER);
-        permits.extend((0..100).filter_map(|_| limits.admit(Peer::User(0))));
-        assert_eq!(permits.len(), MAX_CONNECTIONS);
+        let mut guards: Vec<ConnectionGuard> = (0..100).filter_map(|_| limits.admit(Peer::User(7))).collect();
+        assert_eq!(guards.len(), MAX_PER_PEER);
+        guards.extend((0..100).filter_map(|_| limits.admit(Peer::User(0))));
+        assert_eq!(guards.len(), MAX_CONNECTIONS);
         assert!(limits.admit(Peer::User(8)).is_none());
         assert!(limits.admit(Peer::Host([192, 0, 2, 1].into())).is_none());
-        permits.pop();
+        guards.pop();
         assert!(limits.admit(Peer::User(8)).is_some());
     }
 
@@ -168,8 +169,8 @@ mod tests {
     async fn remote_clients_cannot_block_local_clients() {
         let limits = Rc::new(ConnectionLimits::default());
         let hosts = (0..=255).flat_map(|host| [Peer::Host([192, 0, 2, host].into()); 20]);
-        let permits: Vec<Permit> = hosts.filter_map(|host| limits.admit(host)).collect();
-        assert_eq!(permits.len(), MAX_REMOTE);
+        let guards: Vec<ConnectionGuard> = hosts.filter_map(|host| limits.admit(host)).collect();
+        assert_eq!(guards.len(), MAX_REMOTE);
         assert!(limits.admit(Peer::User(7)).is_some());
     }
 }

@@ -26,7 +26,7 @@ use crate::{metrics, web};
 /// several megabytes.
 const REMOTE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Cached status older than this is polled again before a request is answered.
+/// Maximum age of the cached status for an HTTP response. Older status is first polled again.
 const MAX_STATUS_AGE: Duration = Duration::from_millis(250);
 
 /// Accepts and serves connections on the Unix socket forever. Must run in a `LocalSet`.
@@ -50,11 +50,11 @@ async fn accept_local(service: Rc<ControlService>, listener: UnixListener, refus
             continue;
         }
         // Count the connection before spawning its task, so that the process cannot exit as idle in between.
-        let permit = service.connection_limits().admit(Peer::User(user));
+        let guard = service.connection_limits().admit(Peer::User(user));
         let service = service.clone();
         // The task's result is dropped, because an error only means that the client has disconnected.
         spawn_local(async move {
-            let Some(_permit) = permit else { return http::write(&mut stream, &busy()).await };
+            let Some(_guard) = guard else { return http::write(&mut stream, &busy()).await };
             serve_local_request(&service, &mut stream).await
         });
     }
@@ -65,11 +65,11 @@ async fn accept_local(service: Rc<ControlService>, listener: UnixListener, refus
 pub async fn serve_remote(service: Rc<ControlService>, listener: TcpListener) {
     loop {
         let (mut stream, from) = retry_accept(async || listener.accept().await).await;
-        let permit = service.connection_limits().admit(Peer::Host(from.ip()));
+        let guard = service.connection_limits().admit(Peer::Host(from.ip()));
         let service = service.clone();
         // The task's result is dropped, because an error only means that the client has disconnected.
         spawn_local(async move {
-            let Some(_permit) = permit else { return http::write(&mut stream, &busy()).await };
+            let Some(_guard) = guard else { return http::write(&mut stream, &busy()).await };
             timeout(REMOTE_TIMEOUT, serve_remote_request(&service, &mut stream)).await?
         });
     }
@@ -149,7 +149,7 @@ async fn metrics_response(service: &ControlService, names: Option<Vec<MetricName
     Response { status: 200, content_type: metrics::CONTENT_TYPE, extra_headers: "", body }
 }
 
-/// Renders the status page, which also reports an unresponsive VRRP process.
+/// Renders the HTML status page. If the VRRP process does not respond, the page reports that.
 async fn page_response(service: &ControlService) -> Response {
     let is_fresh = service.refresh(Instant::now() - MAX_STATUS_AGE).await;
     let body = web::document(&service.cache(), is_fresh, Utc::now());
@@ -170,8 +170,8 @@ async fn json_response<T: serde::Serialize>(
     }
 }
 
-/// Streams the current status and then one line for each change. A client that falls behind gets the
-/// number of lost changes and the status again.
+/// Streams the current status to a `vrrpd watch` client, and then one line for each state change. A client
+/// that falls behind gets the number of lost changes and the status again.
 async fn stream_events(service: &ControlService, stream: &mut UnixStream) -> io::Result<()> {
     let mut changes = service.subscribe();
     let (mut reader, mut writer) = stream.split();

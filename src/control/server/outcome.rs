@@ -10,8 +10,8 @@ use vrrpd_proto::vrrp::State;
 
 use crate::api::{Outcome, RefusalReason, service_state_name};
 
-/// Converts the engine's result to an outcome. A command succeeds only if it succeeded for every instance
-/// that it named.
+/// Converts the VRRP engine's reply to an operator command into a message and a success or failure. The
+/// command succeeds only if it did so for every instance that it named.
 pub fn outcome_of(reply: &OperatorReply) -> Outcome {
     match reply {
         OperatorReply::Unknown(name, suggestion) => Outcome::Refused {

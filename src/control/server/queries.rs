@@ -18,8 +18,8 @@ pub struct StatusQuery {
 }
 
 impl StatusQuery {
-    /// Completes the query if the status batch contains the queried instance. Otherwise a reload has
-    /// changed the instance's index, and the query is dropped.
+    /// Completes a client's status query if the batch from the VRRP process contains the queried instance.
+    /// Otherwise a reload has moved the instance to another index, and the query is dropped.
     pub fn complete(self, batch: &StatusBatch) {
         if batch.instances.iter().any(|(name, ..)| **name == *self.name) {
             // The client may have disconnected.
@@ -52,8 +52,8 @@ impl QueryQueue {
         }
     }
 
-    /// Queries the given instances and waits for their status. Returns `Some(false)` on timeout, and `None`
-    /// if a reload has changed the index of one of them.
+    /// Asks the VRRP process for the status of these instances. Returns `Some(true)` when it has arrived,
+    /// `Some(false)` on timeout, and `None` if a reload has moved one of the instances to another index.
     pub(crate) async fn query(&self, instances: Vec<(usize, String)>, limit: Duration) -> Option<bool> {
         let mut receivers = Vec::new();
         for (index, name) in instances {

@@ -21,7 +21,8 @@ pub(crate) enum Route {
     Page,
     /// `/v1/events`: the current status, then one line for each state change.
     Events,
-    /// `/v1/wait/NAME/STATE?timeout=SECONDS`: the status, once a condition holds.
+    /// `/v1/wait/NAME/STATE?timeout=SECONDS`: responds with the status when the instance reaches that state,
+    /// or on timeout.
     Wait(String, WaitCondition, Duration),
 }
 
@@ -46,9 +47,9 @@ pub(crate) fn route(request: &Request) -> Result<Route, Response> {
                 let names = WaitCondition::NAMES.join(", ");
                 return Err(error_response(400, "unknown_state", &format!("one can wait for {names}")));
             };
-            let values =
+            let timeout =
                 request.query.iter().find(|(name, _)| name == "timeout").map(|(_, value)| value.parse());
-            match values.unwrap_or(Ok(DEFAULT_WAIT_SECONDS)) {
+            match timeout.unwrap_or(Ok(DEFAULT_WAIT_SECONDS)) {
                 Ok(seconds) if (0.0..=MAX_WAIT_SECONDS).contains(&seconds) => {
                     Ok(Route::Wait(name.to_owned(), condition, Duration::from_secs_f64(seconds)))
                 }
@@ -62,7 +63,8 @@ pub(crate) fn route(request: &Request) -> Result<Route, Response> {
     }
 }
 
-/// Parses the `names` query parameter. Returns `None` if it is absent or empty.
+/// Parses the `names` query parameter of `/metrics`, which selects vrrpd's own metric names or those of a
+/// keepalived exporter. Returns `None` if it is absent or empty.
 fn metrics(request: &Request) -> Result<Option<Vec<MetricNames>>, Response> {
     let values = request.query.iter().filter(|(name, _)| name == "names");
     let names = values.flat_map(|(_, value)| value.split([',', ' ', '+'])).filter(|name| !name.is_empty());

@@ -32,7 +32,8 @@ pub struct ControlService {
     queries: QueryQueue,
     instances_polled: watch::Sender<Option<Instant>>,
     servers_polled: watch::Sender<Option<Instant>>,
-    /// When the configuration last changed or a command last ended. Status polled before that is out of date.
+    /// When the configuration last changed or an operator command last ended. Cached status from before that
+    /// time is stale.
     invalidated_at: Cell<Option<Instant>>,
     changes: broadcast::Sender<Change>,
     bus_events: broadcast::Sender<InstanceEvent>,
@@ -80,13 +81,14 @@ impl ControlService {
         self.generation.send_modify(|number| *number = number.map(|number| number.wrapping_add(1)));
     }
 
-    /// Discards the cached status, so that the next request shows the effect of a command.
+    /// Marks the cached status as stale, so that the next status request shows the effect of an operator
+    /// command.
     pub fn invalidate(&self) {
         self.invalidated_at.set(Some(Instant::now()));
     }
 
-    /// Sends the SNMP traps for the virtual servers that the shutdown has removed. `last_status` is the final
-    /// status of all of them.
+    /// Queues the SNMP traps for the virtual servers that were removed at shutdown. `last_status` is their
+    /// final status.
     pub fn servers_removed(&self, last_status: StatusPage) {
         self.update(|cache| cache.virtual_servers.add_part(last_status));
         self.queue_trap(|_| TrapEvent::ServersStopped);
@@ -127,7 +129,6 @@ impl ControlService {
         &self.connections
     }
 
-    /// Borrows the state cache.
     pub(crate) fn cache(&self) -> Ref<'_, StateCache> {
         self.cache.borrow()
     }
@@ -184,12 +185,14 @@ impl ControlService {
         self.connections.idle_for(span).await;
     }
 
-    /// Records that the poll of all instances that started at `started` is complete.
+    /// Records that the VRRP process has reported the status of all instances, for a poll that began at
+    /// `started`.
     pub fn instances_polled(&self, started: Instant) {
         self.instances_polled.send_replace(Some(started));
     }
 
-    /// Records that the poll of all virtual servers that started at `started` is complete.
+    /// Records that the checker process has reported the status of all virtual servers, for a poll that began
+    /// at `started`.
     pub fn servers_polled(&self, started: Instant) {
         self.servers_polled.send_replace(Some(started));
     }
@@ -199,15 +202,16 @@ impl ControlService {
         self.queries.next().await
     }
 
-    /// Polls instances and virtual servers unless their cached status is from `since` or later. Returns
-    /// whether the instances' status is now that recent. A failed poll of virtual servers does not affect the
-    /// result.
+    /// Polls the status of instances and virtual servers unless the cache is at least as recent as `since`.
+    /// Returns false if the VRRP process does not respond. A timeout of the checker process is only recorded
+    /// in the cache.
     pub(crate) async fn refresh(&self, since: Instant) -> bool {
         let instances = self.await_poll(&self.instances_polled, since, POLL_TIMEOUT);
         tokio::join!(instances, self.refresh_servers(since)).0
     }
 
-    /// Like `refresh`, but polls only the instance or sync group `name` where possible.
+    /// Refreshes the cached status of the instance or sync group `name`. Polls all instances if there is no
+    /// such name.
     pub(super) async fn refresh_named(&self, name: Option<&str>, since: Instant) -> bool {
         let instances = name.and_then(|name| self.cache.borrow().find_instances(name));
         let Some(instances) = instances else { return self.refresh(since).await };

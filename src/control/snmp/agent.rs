@@ -18,17 +18,17 @@ use super::value::Oid;
 use crate::server::ControlService;
 use crate::state::StateCache;
 
-/// Cached status older than this triggers a background poll. VRRP states need no poll, because every change
-/// is reported immediately.
+/// Age of the cached status at which an SNMP request triggers a background poll. VRRP states need no poll,
+/// because every state change is reported immediately.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Time limit for a status poll that delays an SNMP response. It is below the master agent's usual timeout of
 /// one second.
 const POLL_TIMEOUT: Duration = Duration::from_millis(700);
-/// Maximum age of cached status that is still served while the next poll is in progress.
+/// Maximum age of cached status that SNMP responses may use while the next poll is in progress.
 const MAX_STATUS_AGE: Duration = Duration::from_secs(10);
 /// Minimum time between status polls that fetch values for SNMP traps.
 const TRAP_POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The session is closed if the master agent does not read or respond for this long.
+/// The AgentX session is closed if the master agent does not read or respond for this long.
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval between pings, which verify that the master agent still has the session.
 const PING_INTERVAL: Duration = Duration::from_secs(15);
@@ -37,7 +37,8 @@ const PING_INTERVAL: Duration = Duration::from_secs(15);
 const TRAP_QUEUE_LEN: usize = 16 * 1024;
 /// The default registration priority (RFC 2741, section 6.2.3).
 const PRIORITY: u8 = 127;
-/// Buffer space for one read. Over UDP, the part of a datagram that does not fit would be lost.
+/// Buffer space for one read from the AgentX master agent. Over UDP, the part of a datagram that does not fit
+/// would be lost.
 const MAX_DATAGRAM: usize = 64 * 1024;
 
 /// The AgentX subagent. It keeps its queue of trap events across sessions.
@@ -127,8 +128,8 @@ impl Agent {
         Ok(())
     }
 
-    /// Polls the status if the trap for this event needs it. Polls are rate-limited, because thousands of
-    /// instances can change at non_repeaters.
+    /// Polls the node's status if the SNMP trap for this event needs it. Polls are rate-limited, because
+    /// thousands of instances can change state at once.
     async fn refresh_for_trap(&mut self, event: &TrapEvent) {
         let needs_poll = match event {
             TrapEvent::Changed(changed, _) => needs_source_address(&self.service.cache(), changed),
@@ -141,9 +142,8 @@ impl Agent {
         self.service.update(StateCache::update_if_indexes);
     }
 
-    /// Returns whether usable status is cached. Polls in the background where possible, so that a walk over
-    /// thousands of instances is not delayed: the master agent drops a subagent that takes more than a
-    /// second.
+    /// Returns whether the cached status is recent enough for an SNMP response, and refreshes it in the
+    /// background where possible. The master agent drops a subagent that takes more than a second to respond.
     async fn ensure_status(&self) -> bool {
         if self.service.is_fresher_than(MAX_STATUS_AGE) {
             self.service.poll_if_older_than(POLL_INTERVAL);
@@ -193,7 +193,7 @@ impl Session {
         Ok(())
     }
 
-    /// Sends the PDU that `Self::message` started last, and waits for its response. Returns the session ID in the
+    /// Sends the most recently built AgentX PDU and waits for its response. Returns the session ID in the
     /// response.
     async fn call(&mut self, message: Message) -> io::Result<u32> {
         self.send(message).await?;

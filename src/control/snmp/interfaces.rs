@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use nix::ifaddrs::{InterfaceAddress, getifaddrs};
 
-/// The interfaces are read again when the cache is older than this.
+/// Maximum age of the cached list of network interfaces.
 const MAX_AGE: Duration = Duration::from_secs(1);
 
 /// The ifIndex and MAC address of each interface, by name.
@@ -42,7 +42,6 @@ impl Links {
         self.by_name.get(name).map_or(0, |(if_index, _)| *if_index)
     }
 
-    /// Returns the MAC address of an interface.
     pub(super) fn mac_address(&self, name: &str) -> Option<[u8; 6]> {
         self.by_name.get(name).map(|(_, address)| *address)
     }

@@ -4,7 +4,7 @@ use super::value::{Oid, Value};
 
 /// Size of the PDU header in bytes.
 pub(super) const HEADER_LEN: usize = 20;
-/// Limit on the payload size. It is ample, because an SNMP request has at most 64 KiB.
+/// Limit on the payload size of an AgentX PDU. An SNMP request has at most 64 KiB.
 pub(super) const MAX_PAYLOAD_LEN: usize = 128 * 1024;
 /// Maximum number of sub-identifiers in an OID (RFC 2578, section 3.5).
 const MAX_OID_LEN: usize = 128;
@@ -40,7 +40,7 @@ pub(super) struct PduIds {
     pub(super) packet: u32,
 }
 
-/// The 20-byte header of a PDU.
+/// The 20-byte header of an AgentX PDU.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header {
     kind: Kind,
@@ -65,7 +65,8 @@ pub(super) struct Range {
 pub(super) enum Request {
     Get(Vec<Range>),
     GetNext(Vec<Range>),
-    /// GetBulk. The first `non_repeaters` ranges are non-repeaters. The others are repeated up to `repetitions` repetitions.
+    /// An AgentX GetBulk request. The first `non_repeaters` ranges yield one object each, and the others up
+    /// to `repetitions` objects.
     GetBulk {
         non_repeaters: usize,
         repetitions: usize,
@@ -94,7 +95,7 @@ impl Header {
 }
 
 impl Request {
-    /// Whether the request reads object values.
+    /// Whether the AgentX request is Get, GetNext or GetBulk.
     pub(super) fn is_read(&self) -> bool {
         matches!(self, Self::Get(_) | Self::GetNext(_) | Self::GetBulk { .. })
     }

@@ -27,8 +27,8 @@ const DELETED: i32 = 6;
 /// An event that may cause SNMP traps.
 #[derive(Clone, Debug)]
 pub(crate) enum TrapEvent {
-    /// An instance changed its state. The string names its sync group if the instance was the last member to
-    /// change.
+    /// An instance changed its VRRP state. The string names its sync group if all members have now reached
+    /// that state.
     Changed(InstanceTransition, Option<String>),
     /// A reload removed this instance.
     Removed(Box<InstanceDescription>),
@@ -100,7 +100,8 @@ fn of_rejection(cache: &StateCache, rejection: &Rejection) -> Option<Notificatio
     }
 }
 
-/// Whether the trap for a new master needs its source address, and that address is not cached yet.
+/// Whether the SNMP trap for a new master needs the source address of its adverts, and that address is not
+/// cached yet.
 pub(super) fn needs_source_address(cache: &StateCache, transition: &InstanceTransition) -> bool {
     let status = cache.instance_of(transition).and_then(|(index, _)| cache.status_at(index));
     let source = status.and_then(|status| status.source);

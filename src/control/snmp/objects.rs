@@ -19,17 +19,19 @@ pub(crate) struct Objects(Vec<Table>);
 pub(super) struct Table {
     /// The OID of the table entry, without column and row index.
     entry: Oid,
-    /// A bitmap of the columns that occur in any row.
+    /// A bitmap of the column numbers that occur in any row of the SNMP table.
     columns: u128,
     /// The rows, sorted by index.
     rows: Vec<Row>,
 }
 
-/// A table row. Cells stay encoded until they are requested, so that thousands of rows take little memory.
+/// A row of an SNMP table. Cells stay encoded until they are requested, so that thousands of rows take little
+/// memory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Row {
     index: Box<[u32]>,
-    /// The interface whose ifIndex is the first part of the row index. The ifIndex can change at run time.
+    /// The interface whose ifIndex is the first part of this SNMP row's index, if any. The ifIndex can change
+    /// at run time.
     link: Option<Box<str>>,
     /// The row's (column, [`Cell`]) pairs, serialized one after another with postcard.
     cells: Vec<u8>,
@@ -49,7 +51,7 @@ impl Table {
         Self { entry: entry.to_vec(), columns: 0, rows: Vec::new() }
     }
 
-    /// Appends a row. Its index must be greater than those of all earlier rows.
+    /// Appends a row to the SNMP table. Its index must be greater than those of all earlier rows.
     pub(super) fn row(&mut self, index: &[u32]) -> RowBuilder<'_> {
         self.rows.push(Row { index: index.into(), link: None, cells: Vec::new() });
         RowBuilder(self)
@@ -125,12 +127,11 @@ impl RowBuilder<'_> {
         self
     }
 
-    /// Adds a cell with a constant value to the row.
     pub(super) fn value(self, column: u8, value: Value) -> Self {
         self.put(column, &Cell::Constant(value))
     }
 
-    /// Adds a cell with a constant value to the row, unless the value is `None`.
+    /// Adds a constant cell to the SNMP table row, unless the value is `None`.
     pub(super) fn optional(self, column: u8, value: Option<Value>) -> Self {
         match value {
             Some(value) => self.value(column, value),
@@ -138,14 +139,13 @@ impl RowBuilder<'_> {
         }
     }
 
-    /// Adds a cell with a constant string to the row.
     pub(super) fn text(self, column: u8, text: &str) -> Self {
         self.value(column, text.into())
     }
 
-    /// Adds a `TruthValue`: 1 for true, 2 for false.
-    pub(super) fn truth(self, column: u8, holds: bool) -> Self {
-        self.value(column, Value::truth(holds))
+    /// Adds an SNMP `TruthValue` to the row: 1 for true, 2 for false.
+    pub(super) fn truth(self, column: u8, is_true: bool) -> Self {
+        self.value(column, Value::truth(is_true))
     }
 
     /// Adds a constant `INTEGER`, usually an enumeration value.
@@ -158,7 +158,7 @@ impl RowBuilder<'_> {
         self.value(column, Value::gauge(number))
     }
 
-    /// Adds a cell whose value is resolved for each request.
+    /// Adds a cell to the SNMP table row whose value is looked up for each request.
     pub(super) fn dynamic(self, column: u8, variable: Variable) -> Self {
         self.put(column, &Cell::Dynamic(variable))
     }
@@ -185,7 +185,8 @@ impl Objects {
         results.find(|result| *result != Err(Exception::NoSuchObject)).unwrap_or(Err(Exception::NoSuchObject))
     }
 
-    /// Returns the first object after `from`, or at `from` if `includes` is set.
+    /// Implements SNMP GetNext: returns the first object after the OID `from`, or at that OID if `includes`
+    /// is set.
     pub(super) fn next(&self, from: &[u32], includes: bool, resolve: Resolver<'_>) -> Option<(Oid, Value)> {
         self.0.iter().find_map(|table| table.next(from, includes, resolve))
     }

@@ -91,7 +91,7 @@ fn server_value(cache: &ServerCache, index: u32, server: Server, variable: Serve
 }
 
 /// Returns the VRRPV3-MIB reason why an instance became MASTER: `masterNoResponse` or `priority`. Preemption
-/// counts as `masterNoResponse`, because the node also timed out waiting for a higher-priority master.
+/// counts as `masterNoResponse`, because it also happens when the master down timer expires.
 pub(super) fn master_reason(reason: Reason) -> Value {
     Value::Integer(if matches!(reason, Reason::Silence(..) | Reason::Preempted(..)) { 3 } else { 1 })
 }

@@ -30,8 +30,8 @@ pub(super) fn state_change_trap(cache: &StateCache, transition: &ServerTransitio
     }
 }
 
-/// Returns the traps for a shutdown that removes the virtual servers: one for each real server in use, then
-/// one for the quorum.
+/// Returns the SNMP traps sent when the virtual servers are removed at shutdown. Each virtual server has one
+/// trap for each real server in use, and one for its quorum.
 pub(super) fn at_shutdown(cache: &StateCache) -> Vec<Notification> {
     let mut traps = Vec::new();
     let servers = (0..).map_while(|position| cache.virtual_servers.at(position));

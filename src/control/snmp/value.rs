@@ -16,7 +16,7 @@ pub(super) const VRRP_V2: [u32; 7] = [1, 3, 6, 1, 2, 1, 68];
 /// The root OID of VRRPV3-MIB (RFC 6527).
 pub(super) const VRRP_V3: [u32; 7] = [1, 3, 6, 1, 2, 1, 207];
 
-/// The root OIDs of all MIBs. Each is registered separately.
+/// The root OIDs of all supported MIBs. Each is registered separately with the SNMP master agent.
 pub(super) const MIBS: [&[u32]; 3] = [&KEEPALIVED, &VRRP_V2, &VRRP_V3];
 
 /// Returns the root OID of KEEPALIVED-MIB followed by `rest`.
@@ -46,8 +46,8 @@ pub(crate) enum Value {
 
 impl Value {
     /// Creates a `TruthValue` or a similar enumeration: 1 for true, 2 for false.
-    pub(super) const fn truth(holds: bool) -> Self {
-        Self::Integer(if holds { 1 } else { 2 })
+    pub(super) const fn truth(is_true: bool) -> Self {
+        Self::Integer(if is_true { 1 } else { 2 })
     }
 
     /// Creates an SNMP `INTEGER`, saturating at its maximum.

@@ -15,7 +15,7 @@ pub(crate) enum Variable {
     Priority(u32),
     /// Whether an instance's VIPs, routes and rules are installed.
     Installed(u32),
-    /// The state of an instance, as the RFC MIBs number it.
+    /// The state of an instance, numbered as in VRRP-MIB and VRRPV3-MIB.
     Role(u32),
     /// The address of an instance's current master: an `InetAddress` if the `bool` is true, else an
     /// `IpAddress`.
@@ -38,8 +38,10 @@ pub(crate) enum Variable {
     /// A value of a virtual server, or of its sorry server or one of its real servers.
     Server(u32, Server, ServerVariable),
     /// The ifIndex of an interface.
+    //=> IfIndex
     Link(String),
     /// The MAC address of an interface.
+    //=> MacAddress
     Hardware(String),
     /// The result of a `vrrp_script`.
     Script(u32),
@@ -77,7 +79,7 @@ pub(crate) enum ServerVariable {
     Failed,
     /// The number of the real server's health checks that have no result yet.
     NotRun,
-    /// The traffic counter or rate at this index in `Traffic::counts`.
+    /// An IPVS traffic counter or rate, selected by its index in `Traffic::counts`.
     Count(u8, Form),
     /// The number of active, inactive or persistent connections, by index in `Traffic::connections`.
     Connections(u8),
@@ -85,16 +87,17 @@ pub(crate) enum ServerVariable {
 
 /// The SNMP type in which a 64-bit counter is exported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> NumberType
 pub(crate) enum Form {
-    /// `Gauge32`, saturating.
+    /// SNMP `Gauge32`, which saturates at its maximum.
     Gauge,
-    /// `Counter32`, wrapping.
+    /// SNMP `Counter32`, which wraps around.
     Counter,
-    /// `Counter64`.
+    //=> Counter64
     Long,
-    /// The lower 32 bits, as `Gauge32`.
+    /// The lower 32 bits of a 64-bit counter, as SNMP `Gauge32`.
     Low,
-    /// The upper 32 bits, as `Gauge32`.
+    /// The upper 32 bits of a 64-bit counter, as SNMP `Gauge32`.
     High,
 }
 

@@ -25,25 +25,24 @@ use crate::snmp::{Links, Objects, Oid};
 pub(crate) const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
 /// Number of state changes kept for each instance.
 pub(crate) const MAX_CHANGES: usize = 32;
-/// Limit on the state changes that are deferred until a reload completes: a few for each of thousands of new
-/// instances.
+/// Limit on the state changes that are buffered during a reload, until the new configuration arrives. It
+/// allows a few changes for each of thousands of new instances.
 const MAX_DEFERRED: usize = 16 * 1024;
 
 /// The latest known state of the node. Status replies, metrics, SNMP and D-Bus are all served from it.
 #[derive(Debug, Default)]
 pub struct StateCache {
     description: Description,
-    /// Each instance's index in `description.instances`. The maps below are keyed by the instance names in
-    /// `description`.
+    /// Maps each instance's reload-stable identity to its index in the configuration.
     by_identity: HashMap<Identity, usize>,
-    /// State changes of instances that the VRRP process already runs, but that `description` lacks until the reload completes.
+    /// State changes of instances that a reload has added in the VRRP process. They wait here until the
+    /// control process receives the new configuration.
     deferred: Vec<InstanceTransition>,
     daemon: DaemonStatus,
     global: GlobalStatus,
     statuses: HashMap<Arc<str>, (InstanceStatus, Vec<Contribution>)>,
     /// Recent state changes of each instance, oldest first.
     changes: HashMap<Arc<str>, VecDeque<Change>>,
-    /// Status of the virtual servers.
     pub virtual_servers: ServerCache,
     bfd_problems: Vec<BfdProblem>,
     /// Interfaces of this host, for SNMP.
@@ -111,8 +110,9 @@ impl StateCache {
         Some((index, instances.get(index)?))
     }
 
-    /// Renames the instances in the status batch to match the cached configuration, and drops those
-    /// that it lacks. During a reload the VRRP process already runs the new configuration.
+    /// Gives the instances in a status batch the names that they have in the cached configuration, and drops
+    /// instances that are not in it. During a reload, the VRRP process switches to the new configuration
+    /// before the control process does.
     pub fn use_described_names(&self, batch: &mut StatusBatch) {
         let mut identities = std::mem::take(&mut batch.identities).into_iter();
         batch.instances.retain_mut(|(name, ..)| {
@@ -124,7 +124,6 @@ impl StateCache {
         });
     }
 
-    /// Whether the configuration has virtual servers.
     pub fn has_virtual_servers(&self) -> bool {
         self.description.has_virtual_servers
     }
@@ -135,13 +134,12 @@ impl StateCache {
         self.description.is_always_needed
     }
 
-    /// Number of instances in the configuration.
     pub fn instance_count(&self) -> usize {
         self.description.instances.len()
     }
 
     /// Returns the index and name of the instance `name`, or of each member of the sync group `name`. Returns
-    /// `None` if there is no match, or so many that polling all instances is as cheap.
+    /// `None` if nothing matches, or if so many match that polling all instances costs no more.
     pub(crate) fn find_instances(&self, name: &str) -> Option<Vec<(usize, String)>> {
         const MAX_MATCHES: usize = 16;
         let all = self.description.instances.iter().enumerate();
@@ -151,7 +149,6 @@ impl StateCache {
         (1..=MAX_MATCHES).contains(&found.len()).then_some(found)
     }
 
-    /// Stores the status reported by the supervisor.
     pub fn set_daemon_status(&mut self, daemon: DaemonStatus) {
         self.daemon = daemon;
     }
@@ -161,7 +158,6 @@ impl StateCache {
         self.global = global;
     }
 
-    /// Replaces the cached reasons why BFD sessions are not up.
     pub fn set_bfd_problems(&mut self, problems: Vec<BfdProblem>) {
         self.bfd_problems = problems;
     }
@@ -171,15 +167,14 @@ impl StateCache {
         self.clock = WallClock(unix_at_zero);
     }
 
-    /// Stores the status of the given instances.
     pub fn set_statuses(&mut self, statuses: Vec<Status>) {
         for (name, status, contributions) in statuses {
             self.statuses.insert(name, (status, contributions));
         }
     }
 
-    /// Records a state change and returns it for display. Returns `None` if the state is the same as before, or if the change
-    /// is deferred until a reload completes.
+    /// Records an instance's state change and returns its JSON form. Returns `None` if the state is
+    /// unchanged, or if the instance is unknown until a reload completes.
     pub fn record_change(&mut self, transition: &InstanceTransition) -> Option<Change> {
         let Some((_, instance)) = self.instance_of(transition) else {
             if self.deferred.len() < MAX_DEFERRED {
@@ -206,8 +201,8 @@ impl StateCache {
         Some(change)
     }
 
-    /// Adds `times` to the state change counter for this instance, new state and reason, without storing the
-    /// change itself.
+    /// Adds `times` to the Prometheus counter of state changes for this instance, new state and reason. The
+    /// history is not updated.
     pub fn count_changes(&mut self, transition: &InstanceTransition, times: u64) {
         let Some((_, instance)) = self.instance_of(transition) else { return };
         let key = (instance.name.as_str().into(), state_name(transition.state), transition.reason.code());
@@ -368,8 +363,8 @@ impl StateCache {
         })
     }
 
-    /// Returns when and why an instance entered its state. The history takes precedence, because a restarted
-    /// VRRP process only knows its own start time.
+    /// Returns when and why an instance entered its VRRP state. After a restart, the VRRP process reports
+    /// only its own start time, so the recorded history is used instead.
     pub(crate) fn entered(&self, name: &str, status: &InstanceStatus) -> (Timestamp, &str) {
         let is_resumed =
             |last: &&Change| status.reason == Reason::Start && last.to == state_name(status.state);
@@ -390,7 +385,6 @@ impl StateCache {
         self.statuses.get(name.as_str()).map(|(status, _)| status)
     }
 
-    /// Whether SNMP is enabled.
     pub fn has_snmp(&self) -> bool {
         self.description.objects.is_some()
     }
@@ -409,8 +403,8 @@ impl StateCache {
         }
     }
 
-    /// Returns the VRRP state of the instance at this index. Unlike the polled status, the state is always
-    /// current.
+    /// Returns the VRRP state of the instance at this index. State changes are pushed to the cache, so the
+    /// result needs no status poll.
     pub(crate) fn state_at(&self, index: usize) -> Option<State> {
         self.reported_state(&self.description.instances.get(index)?.name)
     }
@@ -428,7 +422,6 @@ impl StateCache {
         self.snmp_objects().map(Objects::subtrees).unwrap_or_default()
     }
 
-    /// Returns the most recent state change of an instance.
     pub(crate) fn last_change(&self, name: &str) -> Option<&Change> {
         self.changes.get(name)?.back()
     }
@@ -438,13 +431,11 @@ impl StateCache {
         self.reported_state(name).unwrap_or(State::Init)
     }
 
-    /// Returns an instance's VRRP state. Its last state change takes precedence, because that arrives before
-    /// the polled status reflects it.
+    /// Returns an instance's VRRP state from its last recorded state change, or else from the last status
+    /// poll, which may be older.
     fn reported_state(&self, name: &str) -> Option<State> {
-        let last = self
-            .last_change(name)
-            .and_then(|last| STATES.into_iter().find(|state| state_name(*state) == last.to));
-        last.or_else(|| Some(self.statuses.get(name)?.0.state))
+        let parse = |change: &Change| STATES.into_iter().find(|state| state_name(*state) == change.to);
+        self.last_change(name).and_then(parse).or_else(|| Some(self.statuses.get(name)?.0.state))
     }
 
     pub(crate) fn description(&self) -> &Description {
@@ -501,7 +492,8 @@ pub(crate) fn family_name(family: Family) -> &'static str {
     if family == Family::V4 { "ipv4" } else { "ipv6" }
 }
 
-/// Returns the instance's administrative state if it is of the given kind: maintenance or switchover hold.
+/// Returns who put the instance into the administrative state `kind`, and when. Returns `None` if the
+/// instance is not in that state.
 fn admin_status(status: &InstanceStatus, kind: AdminState) -> Option<Box<AdminStatus>> {
     let active = status.ordered.as_ref().filter(|active| active.duty == kind)?;
     let mut admin = AdminStatus::from(&*active.remark);

@@ -18,11 +18,9 @@ use crate::snmp::{self, Objects};
 pub struct Description {
     /// The node name: `router_id`, or the host name if that is not set.
     pub node: String,
-    /// The sets of metric names (vrrpd's own, or a keepalived exporter's) to export unless a request selects
-    /// others.
+    /// Which metric names to export by default: vrrpd's own, those of a keepalived exporter, or several sets.
     pub(crate) metric_names: Vec<MetricNames>,
     pub(crate) instances: Vec<InstanceDescription>,
-    /// Whether the configuration has virtual servers.
     pub(crate) has_virtual_servers: bool,
     /// Whether real servers are removed one by one at shutdown, which `lvs_flush_on_stop` prevents.
     pub(crate) removes_real_servers_at_stop: bool,
@@ -32,7 +30,7 @@ pub struct Description {
     pub(crate) traps: bool,
     /// Whether KEEPALIVED-MIB's traps for instances and sync groups are enabled.
     pub(crate) instance_traps: bool,
-    /// Whether the control process must keep running without clients, because it sends events on its own.
+    /// Whether the control process must keep running without clients, as it must for SNMP and D-Bus.
     pub(crate) is_always_needed: bool,
     /// The D-Bus settings, or `None` if D-Bus is disabled.
     pub(crate) message_bus: Option<BusSettings>,
@@ -41,11 +39,11 @@ pub struct Description {
 /// The name and object paths of the daemon on D-Bus.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct BusSettings {
-    /// The well-known bus name to own.
+    /// The well-known D-Bus name that the daemon requests.
     pub(crate) name: String,
-    /// The common prefix of all object paths.
+    /// The common prefix of the daemon's D-Bus object paths.
     pub(crate) root: String,
-    /// The path element used for instances without an interface.
+    /// The D-Bus object path element for instances without an interface.
     pub(crate) no_interface: String,
 }
 
@@ -66,14 +64,14 @@ pub(crate) struct InstanceDescription {
     pub(crate) down_timer_adverts: u8,
     /// Each VIP with its prefix length, and its interface.
     pub(crate) addresses: Vec<(String, Option<String>)>,
-    /// Number of leading `addresses` that come from `virtual_ipaddress`. The rest are from
-    /// `virtual_ipaddress_excluded`.
+    /// Number of VIPs that come from `virtual_ipaddress`. They precede those from
+    /// `virtual_ipaddress_excluded` in the address list.
     pub(crate) advertised_addresses: usize,
     pub(crate) version: u8,
     /// `garp_master_delay`, in seconds.
     pub(crate) garp_delay: u64,
-    /// Name and parent of each macvlan or ipvlan interface that the daemon creates for the instance. If
-    /// adverts use one, it is the first.
+    /// Name and parent of each macvlan or ipvlan interface that the daemon creates for the instance. An
+    /// interface that carries the adverts comes first.
     pub(crate) own_interfaces: Vec<(String, String)>,
     pub(crate) advertises_on_own_interface: bool,
     /// The BFD sessions that the instance or its sync group tracks.
@@ -81,8 +79,8 @@ pub(crate) struct InstanceDescription {
 }
 
 impl Description {
-    /// Sets whether the node has virtual servers. Needed if the description was built from a configuration
-    /// that omits them.
+    /// Sets whether the node has virtual servers. The VRRP process's copy of the configuration omits them, so
+    /// a description built from that copy needs this correction.
     #[must_use]
     //=> with_virtual_servers
     pub fn with_balancing(self, has_virtual_servers: bool) -> Self {

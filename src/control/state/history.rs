@@ -11,7 +11,8 @@ use super::cache::MAX_CHANGES;
 use super::identity::Identity;
 use super::updates::InstanceTransition;
 
-/// Size limit in bytes, enough for some ten thousand changes. The oldest changes are dropped beyond it.
+/// Size limit for the encoded history of state changes, in bytes. It holds about ten thousand changes; older
+/// ones are dropped.
 const MAX_BYTES: usize = 256 * 1024;
 /// Below this size in bytes, the history is not worth compacting.
 const MIN_COMPACT_BYTES: usize = 64 * 1024;
@@ -21,8 +22,8 @@ const MIN_COMPACT_BYTES: usize = 64 * 1024;
 pub struct History {
     /// The encoded changes, oldest first.
     packed: Vec<u8>,
-    /// The number of dropped changes for each instance, state and reason, each stored with one such change as
-    /// its key. This keeps the transition counters monotonic.
+    /// How many state changes were dropped from the history, for each instance, state and reason. These
+    /// counts keep the Prometheus counters monotonic.
     dropped: Vec<u8>,
     /// Length of the encoded changes, in bytes, that triggers the next compaction.
     compact_at: usize,
@@ -46,13 +47,14 @@ impl History {
         unpack(&self.packed).map(|(change, _)| change)
     }
 
-    /// Iterates over the counts of dropped state changes. Each count comes with one change that identifies
-    /// its instance, state and reason.
+    /// Iterates over the counts of state changes that were dropped from the history. Each count comes with a
+    /// sample change that gives the instance, state and reason.
     pub fn dropped(&self) -> impl Iterator<Item = (InstanceTransition, u64)> {
         unpack(&self.dropped).map(|(counted, _)| counted)
     }
 
-    /// Switches to another configuration: drops the changes of removed instances, and gives the others their new names.
+    /// Adapts the history to a reloaded configuration: drops the state changes of removed instances, and
+    /// updates the names of renamed ones.
     pub fn apply_reload(&mut self, instances: &[Arc<VrrpInstance>]) {
         let names = instances.iter().map(|instance| instance.name.as_str());
         let names: HashMap<Identity, &str> = Identity::of_all(instances).into_iter().zip(names).collect();
@@ -68,8 +70,8 @@ impl History {
         self.compact();
     }
 
-    /// Keeps the latest changes of each instance, up to half of the size limit in total, and only counts the
-    /// others.
+    /// Shrinks the history to at most half its size limit. The latest state changes of each instance stay,
+    /// and older ones are only counted.
     fn compact(&mut self) {
         let entries: Vec<(InstanceTransition, &[u8])> = unpack(&self.packed).collect();
         let mut states = HashMap::new();

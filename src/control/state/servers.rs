@@ -12,8 +12,8 @@ use crate::api::{
     VirtualServer, WallClock,
 };
 
-/// The status of all virtual servers from the last complete poll, and the pages received so far of the next
-/// poll.
+/// The cached status of all virtual servers. The checker process reports it in pages, which take effect only
+/// when the last page has arrived.
 #[derive(Debug, Default)]
 pub struct ServerCache {
     current: Poll,
@@ -23,7 +23,7 @@ pub struct ServerCache {
 #[derive(Debug, Default)]
 struct Poll {
     servers: Vec<CachedServer>,
-    /// Why the status is unavailable.
+    /// Why the status of the virtual servers is unavailable.
     error: Option<String>,
 }
 
@@ -61,12 +61,13 @@ impl ServerCache {
         page.next
     }
 
-    /// Discards the status because the checker process did not report it.
+    /// Replaces the cached status of the virtual servers by an error message, because the checker process did
+    /// not respond.
     pub fn set_error(&mut self, error: &str) {
         self.current = Poll { servers: Vec::new(), error: Some(error.to_owned()) };
     }
 
-    /// Returns why the status is unavailable, if it is.
+    /// Returns why the status of the virtual servers is unavailable, if it is.
     pub(crate) fn error(&self) -> Option<String> {
         self.current.error.clone()
     }
@@ -110,8 +111,8 @@ impl ServerCache {
     }
 }
 
-/// Whether the user's `name` refers to the virtual server called `own`. The address may use any notation, and
-/// the protocol is optional.
+/// Whether `name`, as typed by an operator, refers to the virtual server called `own`. The IP address may use
+/// any notation, and the protocol is optional.
 pub fn matches_server_name(own: &str, name: &str) -> bool {
     let parts = |name: &str| {
         let (address, protocol) = name.rsplit_once('/').unwrap_or((name, ""));

@@ -21,18 +21,16 @@ pub struct InstanceTransition {
     /// only the name identifies the instance.
     #[serde(default)]
     pub identity: Option<Identity>,
-    /// Time of the change.
     pub at: Instant,
-    /// The new VRRP state.
     pub state: State,
-    /// The cause of the change.
     pub reason: Reason,
 }
 
-/// The status that the supervisor reports.
+/// The supervisor's part of the node status: VRRP process restarts and configuration reloads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DaemonStatus {
     /// Number of times the VRRP process has been started.
+    //=> worker_starts
     pub workers: u64,
     /// When the current configuration was loaded.
     pub configured: Instant,
@@ -49,18 +47,20 @@ impl Default for DaemonStatus {
 /// The status of some consecutive instances, as reported by the VRRP process.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StatusBatch {
-    /// Index of the first instance in the configuration.
+    /// Index in the configuration of the first instance in this status batch.
     pub first: usize,
-    /// The status of each instance.
     pub instances: Vec<Status>,
-    /// The identity of each of `instances`.
+    /// The reload-stable identity of each instance in this status batch, in the same order.
     pub identities: Vec<Identity>,
-    /// The status that is not specific to an instance. Only the last batch of a poll has it.
+    /// The status of track scripts and other objects that belong to no instance. Only the last batch of a
+    /// status poll carries it.
+    //=> global
     pub overall: Option<GlobalStatus>,
 }
 
 impl StatusBatch {
-    /// Limit on the instances in one batch. Batches are small, so that building one cannot delay adverts.
+    /// Limit on the instances in one status batch. Batches are small, so that building one cannot delay
+    /// adverts.
     pub const MAX_INSTANCES: usize = 64;
 }
 
@@ -68,23 +68,29 @@ impl StatusBatch {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct GlobalStatus {
     /// The status of each `vrrp_script`, in configuration order.
+    //=> scripts
     pub checks: Vec<CheckStatus>,
     /// The histogram of how late adverts were sent.
     pub delays: AdvertDelays,
     /// The value of each `track_file` in configuration order, or 0 if it has not been read yet.
+    //=> file_values
     pub numbers: Vec<i32>,
     /// For each `vrrp_track_process` in configuration order: the number of matching processes, and whether
     /// that meets the quorum.
+    //=> processes
     pub quorums: Vec<(u32, bool)>,
 }
 
 /// The status of a `vrrp_script`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> TrackScriptStatus
 pub struct CheckStatus {
     pub name: String,
-    /// Whether the script succeeds, or `None` before its first result.
+    /// Whether the track script succeeds, or `None` before its first result.
     pub passes: Option<bool>,
-    /// Whether the result affects the instances. Some scripts only take effect after their first success.
+    /// Whether the track script's result affects the instances. Some scripts take effect only after their
+    /// first success.
+    //=> is_effective
     pub counts: bool,
     /// Number of termination signals sent to the running script, or `None` if it is not running.
     pub kills: Option<u32>,
@@ -93,16 +99,16 @@ pub struct CheckStatus {
 /// A histogram of how much later than scheduled adverts were sent, over all instances.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdvertDelays {
-    /// The number of adverts in each bucket of [`Self::LIMITS`]. The buckets are not cumulative.
+    /// The number of adverts in each bucket of the advert delay histogram. The buckets are not cumulative.
     pub counts: [u64; 5],
-    /// The number of adverts later than the highest limit.
+    /// The number of adverts that were delayed by more than the histogram's highest bucket limit.
     pub beyond: u64,
-    /// The sum of all delays.
+    /// The sum of all advert delays.
     pub sum: Duration,
 }
 
 impl AdvertDelays {
-    /// The inclusive upper bound of each bucket.
+    /// The inclusive upper bound of each bucket of the advert delay histogram.
     pub const LIMITS: [Duration; 5] = [
         Duration::from_micros(500),
         Duration::from_millis(2),

@@ -1,4 +1,5 @@
-//! Formats administrative states: maintenance, the hold after a switchover, and unmanaged services.
+//! Formats administrative states: an instance in maintenance, an instance that stays BACKUP after a
+//! switchover, and an unmanaged service.
 
 use chrono::Utc;
 
@@ -12,15 +13,16 @@ pub(crate) fn describe(state: &AdminStatus, what: &str) -> String {
     format!("{what} since {}, by {}{until}{reason}", clock(state.since), escape(&state.by))
 }
 
-/// Returns short notes on the maintenance and switchover hold of an instance.
+/// Returns short notes for `vrrpd status` if an instance is in maintenance or stays BACKUP after a
+/// switchover.
 pub(crate) fn notes(instance: &Instance) -> Vec<String> {
     let maintenance = instance.maintenance.as_ref().map(|one| describe(one, "in maintenance"));
     let hold = instance.hold.as_ref().map(|one| describe(one, "held after a switchover"));
     maintenance.into_iter().chain(hold).collect()
 }
 
-/// Describes the maintenance and switchover hold of an instance in sentences, with the commands that end
-/// them.
+/// Returns the sentences of `vrrpd why` for an instance that is in maintenance or stays BACKUP after a
+/// switchover, with the command that ends each state.
 pub(crate) fn sentences(instance: &Instance) -> String {
     let name = escape(&instance.name);
     let mut text = String::new();

@@ -59,8 +59,8 @@ pub(crate) fn priority(instance: &Instance) -> String {
     }
 }
 
-/// Summarizes an instance's problems: faults, negative weights, administrative states, conflicts, and what it
-/// is waiting for.
+/// Summarizes an instance's problems in one line: faults, lowered priority, maintenance, conflicts with other
+/// hosts, and pending services or leases.
 pub(crate) fn notes(instance: &Instance) -> String {
     let lowered = instance.weights.iter().filter(|weight| weight.weight < 0);
     let lowered = lowered.map(|weight| format!("{}: {}", tracked(&weight.tracked), weight.weight));
@@ -101,9 +101,10 @@ fn tracked(tracked: &Tracked) -> String {
 }
 
 /// Formats the output of `vrrpd why` for an instance or a virtual server.
-pub fn explained(explained: &Explanation, now: DateTime<Utc>) -> String {
-    match explained {
-        Explanation::Instance(explanation) => why(explanation),
+//=> explanation
+pub fn explained(explanation: &Explanation, now: DateTime<Utc>) -> String {
+    match explanation {
+        Explanation::Instance(instance) => why(instance),
         Explanation::Server(server) => virtual_servers::why(server, now),
     }
 }
@@ -173,7 +174,7 @@ fn takeover_condition(instance: &Instance) -> Option<String> {
     Some(format!("{address} serves with priority {priority}; this node takes over when {condition}.\n"))
 }
 
-/// Describes the reason code and detail of a state change as a clause.
+/// Describes why an instance changed its state, from the reason code and its detail text.
 pub(crate) fn reason_text(reason: &str, detail: &str) -> String {
     let what = match reason {
         "start" => "the instance began",

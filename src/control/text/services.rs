@@ -35,7 +35,7 @@ pub(crate) fn details(service: &Service) -> Vec<String> {
     [unmanaged, retry, failure].into_iter().flatten().collect()
 }
 
-/// Returns short notes on how its services affect an instance.
+/// Returns short notes for `vrrpd status` on how failed or unmanaged services affect an instance.
 pub(crate) fn notes(instance: &Instance) -> Vec<String> {
     let Some(takeover) = instance.takeover.as_deref() else { return Vec::new() };
     let mut notes: Vec<String> = takeover_problems(takeover).into_iter().map(|(_, text)| text).collect();

@@ -7,7 +7,7 @@ use std::fmt::Display;
 pub(super) struct Html(String);
 
 impl Html {
-    /// Appends markup. The `'static` bound keeps runtime data out of it.
+    /// Appends HTML markup without escaping. The `'static` bound keeps runtime data out of it.
     pub(super) fn markup(&mut self, markup: &'static str) {
         self.0.push_str(markup);
     }

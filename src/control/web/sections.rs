@@ -10,13 +10,13 @@ use crate::api::{
 use crate::state::{CheckStatus, StateCache};
 use crate::text::{self, services, virtual_servers};
 
-/// Limit on the instances listed on the page.
+/// Limit on the instances listed on the HTML status page.
 const MAX_INSTANCES: usize = 1000;
-/// Limit on the real servers listed on the page.
+/// Limit on the real servers listed on the HTML status page.
 const MAX_REAL_SERVERS: usize = 1000;
 /// The format of times on the status page. They are in the time zone of the node, to match its log.
 pub(super) const TIME_FORMAT: &str = "%Y-%m-%d %H:%M:%S %:z";
-/// Limit on the state changes listed on the page.
+/// Limit on the state changes listed on the HTML status page.
 pub(super) const MAX_CHANGES: usize = 50;
 
 /// Writes the number of instances in each state, closes the page header, and warns if the last reload failed.

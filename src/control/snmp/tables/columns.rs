@@ -67,8 +67,8 @@ impl RowBuilder<'_> {
         self.address(column, Some(prefix.address())).gauge(column + 2, prefix.length())
     }
 
-    /// Adds a column that shows whether an address, route or rule is installed. `instance` is the row index of
-    /// its instance, or 0 for a static entry, which is always installed.
+    /// Adds an SNMP column that shows whether an address, route or rule is installed. `instance` is the row
+    /// index of its VRRP instance. 0 denotes a static entry, which is always installed.
     pub(super) fn installed(self, column: u8, instance: u32) -> Self {
         match instance.checked_sub(1) {
             Some(position) => self.dynamic(column, Variable::Installed(position)),

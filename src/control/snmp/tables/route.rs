@@ -126,7 +126,8 @@ fn metrics<'t>(row: RowBuilder<'t>, route: &Route) -> RowBuilder<'t> {
     row.optional(55, is_set(RouteMetric::FastOpenNoCookie, 1).then_some(Value::truth(true)))
 }
 
-/// Adds the nine encapsulation columns, which both tables have, starting at column `first`.
+/// Adds the nine SNMP columns for the tunnel encapsulation of a route or next hop, starting at column
+/// `first`.
 fn encapsulation<'t>(row: RowBuilder<'t>, first: u8, encap: Option<&Encap>) -> RowBuilder<'t> {
     let tunnel = match encap {
         None => return row,

@@ -159,9 +159,10 @@ fn real_server_statistics(mut row: RowBuilder<'_>, position: u32, server: Server
     statistics(row, position, server, [14, 18, 20, 22, 27, 30, 58]);
 }
 
-/// Adds the traffic counters to an SNMP table row. `first` lists the first column number of each group:
-/// connections, packets, bytes, rates, 64-bit counts, 32-bit halves of rates, and 64-bit rates.
+/// Adds the IPVS traffic counters to an SNMP table row. They form seven groups of columns, and `first` has
+/// the number at which each group starts.
 fn statistics(row: RowBuilder<'_>, position: u32, server: Server, first: [u8; 7]) {
+    // `long` and `long_rates` are 64-bit columns, and `halves` splits each 64-bit rate into two 32-bit columns.
     let [connections, packets, bytes, rates, long, halves, long_rates] = first;
     let count = |which, form| Variable::Server(position, server, ServerVariable::Count(which, form));
     let mut row = row
