@@ -91,8 +91,10 @@ fn unicast_peers_make_the_transport() {
     assert_eq!(unicast.peers, [peer(2, 0), peer(3, 250)]);
     assert_eq!((unicast.ttl, unicast.check_source), (Some(9), true));
     assert!(matches!(instance("unicast_src_ip 192.0.2.1").transport, Transport::Multicast { .. }));
-    let Transport::Unicast(alone) = instance("unicast_fault_no_peer").transport else { panic!("multicast") };
-    assert!(alone.peers.is_empty());
+    let Transport::Unicast(no_peers) = instance("unicast_fault_no_peer").transport else {
+        panic!("multicast")
+    };
+    assert!(no_peers.peers.is_empty());
 }
 
 #[test]

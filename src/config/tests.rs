@@ -318,8 +318,8 @@ fn the_password_never_shows() {
 fn an_unrendered_template_fails_the_check() {
     let text = VALID.replace("@@", "");
     let entry = text.replace("192.0.2.100/24", "{% for vip in vips %}\n192.0.2.100/24\n{% endfor %}");
-    let hook = format!("global_defs {{\nstartup_script /bin/true\n{{% endif %}}\n}}\n{text}");
-    for text in [entry, hook] {
+    let notify_script = format!("global_defs {{\nstartup_script /bin/true\n{{% endif %}}\n}}\n{text}");
+    for text in [entry, notify_script] {
         let (reading, problems) = reading(&[("k.conf", &text)]);
         assert_eq!(reading.exit_status(), 5, "{text}{problems}");
     }

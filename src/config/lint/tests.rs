@@ -203,12 +203,12 @@ fn model(text: &str) -> Model {
 
 #[test]
 fn nodes_that_do_not_fit_are_named_with_what_differs() {
-    let alone = "vrrp_instance a {\n interface eth0\n virtual_router_id 1\n version 2\n priority 150\n advert_int 1\n \
+    let ungrouped = "vrrp_instance a {\n interface eth0\n virtual_router_id 1\n version 2\n priority 150\n advert_int 1\n \
                  authentication {\n auth_type PASS\n auth_pass one\n }\n unicast_src_ip 10.0.0.1\n \
                  unicast_peer {\n 10.0.0.2\n }\n virtual_ipaddress {\n 10.0.0.100/24\n }\n}\n\
                  virtual_server 10.0.0.100 80 {\n lb_algo rr\n lb_kind NAT\n protocol TCP\n real_server 10.0.1.1 80 {\n }\n}\n";
     let second = instance("c", 9, "priority 150\n virtual_ipaddress {\n 10.0.9.9/24\n }");
-    let grouped = format!("{GROUP}{alone}{second}");
+    let grouped = format!("{GROUP}{ungrouped}{second}");
     // `never-master` needs two instances and has its own test.
     for (code, ours, theirs) in CLUSTERS.iter().filter(|(code, ..)| *code != "never-master") {
         // Unicast instances cannot collide by VRID, and VRRPv3 has no passwords.
@@ -217,7 +217,7 @@ fn nodes_that_do_not_fit_are_named_with_what_differs() {
             "version-differs" => &["authentication {\n auth_type PASS\n auth_pass one\n }\n "],
             _ => &[],
         };
-        let first = if *code == "groups-differ" { &grouped } else { alone };
+        let first = if *code == "groups-differ" { &grouped } else { ungrouped };
         let first = drops.iter().fold(first.to_owned(), |text, part| text.replace(part, ""));
         assert!(first.contains(ours), "{ours}");
         let swapped = first.replace("src_ip 10.0.0.1", "src_ip 10.0.0.x").replace("10.0.0.2\n", "10.0.0.1\n");
