@@ -9,7 +9,6 @@ use super::{Change, CheckId, Hook, Probe, ServerTransition};
 pub enum Action {
     /// Change the kernel's IPVS table.
     Change(Change),
-    /// Run one health check probe against a real server.
     Check(CheckId, Arc<Probe>),
     /// Abort the running probe of this health check and discard its result.
     Cancel(CheckId),
@@ -22,7 +21,6 @@ pub enum Action {
     FifoLine(String),
     /// Publish a state change of a real server or a quorum to event subscribers.
     Transition(ServerTransition),
-    /// Send an email alert.
     Mail {
         /// The email subject, without the `router_id` prefix.
         subject: String,

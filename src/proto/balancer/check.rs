@@ -14,14 +14,14 @@ const MAX_WEIGHT_ADJUSTMENT: i64 = 1 << 32;
 /// How a new health check behaves until its first result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum InitialState {
-    /// The real server was configured at startup. It gets traffic at once, and its first failure counts
-    /// without retries.
+    /// The real server was configured at startup. It gets traffic at once, and its first failed probe removes
+    /// it without retries.
     Provisional,
-    /// The real server was added by a reload. Failures are retried as usual.
+    /// The real server was added by a reload. Its failed probes are retried as usual.
     Added,
     /// The real server already gets traffic and keeps it until the check fails, even with `alpha`.
     Up,
-    /// The real server was down before, and stays down until the check passes.
+    /// The real server was down before, and stays down until the health check passes.
     Down,
 }
 
@@ -30,14 +30,13 @@ pub(super) enum InitialState {
 pub(super) enum Verdict {
     /// One of the health check's URLs has passed, and others remain to be probed.
     Partial(Arc<Probe>),
-    /// The check has passed.
     Passed { was_up: bool, is_first: bool },
-    /// The probe has failed, but retries remain.
+    /// The probe has failed, but the health check has retries left.
     Retrying(String),
     /// The probe has failed, but the health check has never succeeded and its failures are ignored until it
     /// does.
     Ignored { why: String, is_first: bool },
-    /// The check has failed.
+    /// The probe has failed and no retries are left, so the health check is down.
     Failed {
         why: String,
         /// Number of retries before the failure took effect.
@@ -45,10 +44,10 @@ pub(super) enum Verdict {
         was_up: bool,
         is_first: bool,
     },
-    /// A local error prevented the probe, so the state of the check is unchanged.
+    /// A local error prevented the probe, so the state of the health check is unchanged.
     Unknown {
         why: String,
-        /// The previous probe ended with the same error.
+        /// The previous probe of the health check ended with the same local error.
         again: bool,
     },
 }
@@ -61,11 +60,10 @@ pub(super) struct Check {
     pub(super) is_up: bool,
     /// The health check's first failure takes effect without retries.
     is_provisional: bool,
-    /// The check has never succeeded, and its failures are ignored until it does.
+    /// The health check has never succeeded, and its failures are ignored until it does.
     pub(super) is_unproven: bool,
-    /// The check has had at least one result.
     pub(super) has_result: bool,
-    /// Number of consecutive failed probes.
+    /// Number of consecutive failed probes of the health check.
     pub(super) failures: u32,
     /// Index of the next probe to run, for a health check with several URLs.
     pub(super) step: usize,
@@ -76,11 +74,10 @@ pub(super) struct Check {
     weight_effect: WeightEffect,
     /// The local error that prevented the last probe, if any.
     unknown: Option<Box<str>>,
-    /// The last completed probe.
     pub(super) last: Option<ProbeRecord>,
 }
 
-/// A completed probe.
+/// The times and the result of a completed health check probe.
 #[derive(Clone, Debug)]
 pub(super) struct ProbeRecord {
     pub(super) began: Instant,
@@ -94,14 +91,14 @@ pub(super) struct ProbeRecord {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum WeightEffect {
     Nothing,
-    /// This value replaces the real server's configured weight.
+    /// The health check replaces the real server's configured weight with this value.
     Weight(u32),
-    /// This value is added to the real server's configured weight.
+    /// The health check adds this value to the real server's configured weight.
     Adjustment(i64),
 }
 
 impl Check {
-    /// Creates a check. With `is_unproven`, it ignores failures until its first success.
+    /// Creates a health check. With `is_unproven`, it ignores failures until its first success.
     pub(super) fn new(id: CheckId, plan: CheckPlan, birth: InitialState, is_unproven: bool) -> Self {
         let alpha = plan.timing.alpha && birth != InitialState::Up;
         let may_retry = matches!(&plan.subject, Subject::Probes { probes, .. }
@@ -124,7 +121,7 @@ impl Check {
         }
     }
 
-    /// The amount that this check adds to the `configured` weight of its real server.
+    /// Returns the amount that the health check adds to the `configured` weight of its real server.
     pub(super) fn weight_adjustment(&self, configured: u32) -> i64 {
         match self.weight_effect {
             WeightEffect::Nothing => 0,
@@ -133,7 +130,7 @@ impl Check {
         }
     }
 
-    /// Whether the check sends probes, unlike `FILE_CHECK` and `BFD_CHECK`.
+    /// Whether the health check sends probes, unlike `FILE_CHECK` and `BFD_CHECK`.
     pub(super) fn has_probes(&self) -> bool {
         matches!(self.plan.subject, Subject::Probes { .. })
     }
@@ -149,17 +146,17 @@ impl Check {
             if matches!(probes.first.kind, ProbeKind::Misc { .. }))
     }
 
-    /// Adopts the dynamic weight found in the IPVS table, until the check has a result of its own.
+    /// Takes over the weight that a `misc_dynamic` script had set in the IPVS table, until the script runs
+    /// again.
     pub(super) fn assume_weight(&mut self, weight: u32) {
         self.weight_effect = WeightEffect::Weight(weight);
     }
 
-    /// Whether a probe is in progress.
     pub(super) fn is_running(&self) -> bool {
         self.since.is_some()
     }
 
-    /// Whether no probe is scheduled or running: the check has not started yet, or is suspended.
+    /// Whether the health check has no scheduled or running probe, because it is new or suspended.
     pub(super) fn is_idle(&self) -> bool {
         self.next.is_none() && !self.is_running()
     }
@@ -172,13 +169,14 @@ impl Check {
         probes.get(self.step).cloned()
     }
 
-    /// Suspends the check. Returns whether a probe was in progress and must be cancelled.
+    /// Suspends the health check. Returns whether a probe was in progress and must be cancelled.
     pub(super) fn suspend(&mut self) -> bool {
         self.next = None;
         self.since.take().is_some()
     }
 
-    /// Applies reloaded settings and keeps the state. A changed `delay_loop` reschedules the check.
+    /// Applies reloaded settings to a health check and keeps its state. A changed `delay_loop` reschedules
+    /// the next probe.
     pub(super) fn reconfigure(&mut self, plan: CheckPlan) {
         if self.failures == 0 && self.plan.timing.delay_loop != plan.timing.delay_loop {
             self.next = None;
@@ -274,7 +272,8 @@ impl Check {
         Verdict::Failed { why, retries, was_up: std::mem::replace(&mut self.is_up, false), is_first }
     }
 
-    /// Applies the value of a tracked file. Returns whether the state or the weight changed.
+    /// Applies the value of a tracked file to a `FILE_CHECK`. Returns whether the check's state or weight
+    /// changed.
     pub(super) fn apply_file_value(&mut self, path: &str, value: i32) -> bool {
         let Subject::File { path: own, factor, reverse } = &self.plan.subject else { return false };
         if own != path {
@@ -291,8 +290,8 @@ impl Check {
         before != (is_up, says)
     }
 
-    /// Applies the state of a BFD session. Returns `None` if this check tracks another session or nothing
-    /// changed.
+    /// Applies the state of a BFD session to a `BFD_CHECK`. Returns `None` if the check tracks another
+    /// session or nothing changed.
     pub(super) fn apply_session_state(&mut self, name: &str, is_up: bool) -> Option<Verdict> {
         let own = matches!(&self.plan.subject, Subject::Session(own) if own == name);
         let has_changed = own && (!self.has_result || self.is_up != is_up);
@@ -301,7 +300,7 @@ impl Check {
     }
 }
 
-/// Cancels the probes of `checks` that are in progress.
+/// Cancels the running probes of the health checks in `checks`.
 pub(super) fn cancel<'c>(checks: impl Iterator<Item = &'c Check>, out: &mut Vec<Action>) {
     out.extend(checks.filter(|check| check.is_running()).map(|check| Action::Cancel(check.id)));
 }

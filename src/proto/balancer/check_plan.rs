@@ -24,13 +24,14 @@ pub(super) struct Timing {
     /// Number of failed probes that are retried before the check fails.
     pub(super) retry: u32,
     pub(super) delay_before_retry: Duration,
-    /// The period over which the first probes of all checks are spread.
+    /// The period over which the first probes of all health checks are spread.
     pub(super) warmup: Duration,
     pub(super) delay_loop: Duration,
-    /// The check starts down and must pass before the server gets traffic.
+    /// The health check starts down and must pass before the real server gets traffic.
     pub(super) alpha: bool,
     pub(super) log_all_failures: bool,
-    /// Failures are ignored until the first success. Set for a `MISC_CHECK` that keepalived would disable.
+    /// Failures are ignored until the first success. This is set for a `MISC_CHECK` whose script keepalived
+    /// would refuse to run.
     pub(super) unproven: bool,
 }
 
@@ -46,8 +47,8 @@ pub(super) enum Subject {
     Session(String),
 }
 
-/// A non-empty list of probes. The first is stored inline, since there can be tens of thousands of checks and
-/// nearly all have one probe.
+/// The probes of one health check; never empty. The first is stored inline to save memory, since nearly all
+/// of tens of thousands of checks have only one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Probes {
     pub(super) first: Arc<Probe>,
@@ -69,7 +70,8 @@ impl Probes {
 }
 
 impl CheckPlan {
-    /// The command of a `MISC_CHECK` that takes effect only after its first success.
+    /// Returns the command of a `MISC_CHECK` whose failures are ignored until its first success; `None` for
+    /// other health checks.
     pub(super) fn unproven_command(&self) -> Option<&Command> {
         self.subject.program().filter(|_| self.timing.unproven).map(|(command, _)| command)
     }
@@ -101,7 +103,7 @@ pub(super) struct CheckContext<'m> {
     pub(super) real: &'m RealServer,
 }
 
-/// The default retry settings of a check type.
+/// The default retry settings of a health check type.
 struct RetryDefaults {
     retry: u32,
     /// The default delay before a retry; `None` means the value of `delay_loop`.

@@ -14,18 +14,17 @@ use super::{Outcome, Probe, ProbeKind, Target};
 /// Maximum length of a failure reason in characters. OpenSSL's messages can be long.
 const MAX_REASON_CHARS: usize = 200;
 
-/// The status of one health check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckStatus {
-    /// The configuration keyword of the check type, such as `TCP_CHECK`.
+    /// The configuration keyword of the health check type, such as `TCP_CHECK`.
     pub keyword: String,
-    /// What the check tests: `10.0.0.5:80`, `/health` or the name of a script.
+    /// What the health check tests: `10.0.0.5:80`, `/health` or the name of a script.
     pub target: String,
-    /// Whether this check allows the real server to get traffic.
+    /// Whether the health check allows the real server to get traffic.
     pub is_up: bool,
-    /// The check has never succeeded, and has no effect until it does.
+    /// The health check has never succeeded, and its failures are ignored until it does.
     pub is_unproven: bool,
-    /// The latest result; `None` until the first probe has completed.
+    /// The latest result of the health check; `None` until its first probe has completed.
     pub last: Option<LastResult>,
 }
 
@@ -34,9 +33,9 @@ pub struct CheckStatus {
 pub struct LastResult {
     /// When the probe completed; `None` for `FILE_CHECK` and `BFD_CHECK`, which send no probes.
     pub at: Option<Instant>,
-    /// Whether the check passed; `None` if a local error prevented the probe.
+    /// Whether the health check passed; `None` if a local error prevented the probe.
     pub passed: Option<bool>,
-    /// The reason for a failure; empty after a success.
+    /// Why the health check failed; empty after a success.
     pub reason: String,
 }
 
@@ -53,7 +52,8 @@ impl CheckStatus {
 }
 
 impl Check {
-    /// The status of this check, without sensitive details.
+    /// Returns the status of the health check without command lines and URL queries, which may contain
+    /// passwords.
     pub(super) fn status(&self) -> CheckStatus {
         let unprobed = |words: &str| {
             let (passed, words) = (Some(self.is_up), words.to_owned());

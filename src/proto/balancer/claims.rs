@@ -1,12 +1,12 @@
 //! The settings that virtual servers request for a shared entry of the IPVS table. Each request is called a
 //! claim.
 
-/// Identifies the server that needs an IPVS entry: the index of a virtual server, and of a real server within
+/// Identifies a server that needs an IPVS entry: the index of a virtual server, and of a real server within
 /// it.
 pub(super) type Holder = (usize, usize);
 
-/// The settings that each server requests for one IPVS entry. The first request is stored inline, since few
-/// of tens of thousands of entries have a second.
+/// The settings that each virtual or real server requests for one IPVS entry. The first request is stored
+/// inline to save memory, since few entries have a second.
 #[derive(Debug)]
 pub(super) struct Claims<S> {
     first: Option<(Holder, S)>,
@@ -20,7 +20,8 @@ impl<S> Default for Claims<S> {
 }
 
 impl<S> Claims<S> {
-    /// Sets the settings that the server `holder` requests for this IPVS entry. `None` withdraws its request.
+    /// Sets the settings that one virtual or real server requests for the IPVS entry. `None` withdraws its
+    /// request.
     pub(super) fn set(&mut self, holder: Holder, settings: Option<S>) {
         let Some(settings) = settings else { return self.remove(holder) };
         let mut all = self.first.iter_mut().chain(&mut self.others);

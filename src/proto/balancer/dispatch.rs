@@ -35,14 +35,14 @@ pub struct Balancer {
     factory: CheckFactory,
     overrides: Overrides,
     mails: MailLimiter,
-    /// This is the daemon's first checker process, so no notification has been sent yet for the servers in
-    /// the IPVS table.
+    /// This is the first checker process since the daemon started, so no notify script has run yet for
+    /// servers that are already in the IPVS table.
     is_daemon_start: bool,
     /// What happens to the IPVS table at shutdown.
     at_stop: TableAtStop,
-    /// The startup notifications. They wait for the next event, so that the IPVS table is filled first.
+    /// The load balancer's startup notifications. They are sent with the next event, so that the IPVS table
+    /// is filled first.
     unreported_start: Option<Start>,
-    /// The number of reloads so far.
     reloads: u32,
     /// The kernel's most recent traffic counters; empty unless a status client has requested them.
     counters: TrafficCounters,
@@ -58,10 +58,12 @@ enum Phase {
 }
 
 impl Balancer {
-    /// Creates a balancer that starts with the first [`Event::Due`]. Earlier events set its initial state.
+    /// Creates a load balancer that starts with the first [`Event::Due`]. Earlier events set its initial
+    /// state.
     ///
-    /// `table` is the kernel's current IPVS table. Entries of a previous checker process stay, and a real
-    /// server that is missing from its service is assumed to have failed and must pass its checks.
+    /// `table` is the kernel's current IPVS table, which a previous checker process may have filled. A real
+    /// server that is missing from an existing service is assumed to have failed, and must pass its health
+    /// checks.
     pub fn new(model: &Model, table: &[TableEntry], now: Instant) -> Self {
         Self::with_plans(model, plans(model), table, now)
     }
@@ -94,14 +96,13 @@ impl Balancer {
         }
     }
 
-    /// Makes startup send a quorum notification for every virtual server, even if it is already in the IPVS
-    /// table. By default, an earlier checker process of the same daemon is assumed to have sent those.
+    /// Makes the load balancer send a startup quorum notification even for virtual servers that are already
+    /// in the IPVS table. By default, it assumes that an earlier checker process has sent those.
     pub fn mark_daemon_start(&mut self) {
         self.is_daemon_start = true;
     }
 
-    /// Whether a virtual server that was already in the IPVS table is delaying its quorum notification until
-    /// its `alpha` health checks pass.
+    /// Whether a quorum notification from startup is still waiting for health checks with `alpha` to pass.
     pub fn has_unreported_quorum(&self) -> bool {
         self.pools.iter().any(|pool| pool.is_unconfirmed)
     }
@@ -138,7 +139,8 @@ impl Balancer {
         self.table.outage()
     }
 
-    /// Makes the IPVS changes rejected so far count toward [`Self::outage`] without waiting for a retry.
+    /// Treats the IPVS changes that the kernel has rejected so far as permanent failures, which
+    /// [`Self::outage`] reports at once.
     pub fn confirm_rejections(&mut self) {
         self.table.rejections_mut().confirm_all();
     }
@@ -155,11 +157,12 @@ impl Balancer {
 
     /// Returns the `MISC_CHECK` commands that have succeeded at least once, so that their failures are no
     /// longer ignored.
+    //=> succeeded_commands
     pub fn proven(&mut self) -> &mut Proven {
         self.factory.proven()
     }
 
-    /// Returns the status page that starts at `from`, with at most `limit` items.
+    /// Returns one page of the load balancer's status, starting at `from`, with at most `limit` items.
     pub fn status_page(&self, from: StatusCursor, limit: usize) -> StatusPage {
         StatusView::new(&self.pools, &self.table, &self.counters).page(from, limit, self.reloads)
     }
@@ -184,7 +187,7 @@ impl Balancer {
         self.pools.iter().map(Pool::receivers).collect()
     }
 
-    /// The real server that a health check belongs to.
+    /// Returns the address of the real server that the health check `id` tests.
     pub fn real_server_of(&self, id: CheckId) -> Option<SocketAddr> {
         let [pool, real, _] = self.scheduler.locate(id)?;
         self.pools.get(pool)?.name_of(real).parse().ok()

@@ -15,6 +15,7 @@ pub enum Event {
     /// A health check probe has completed.
     Checked(CheckId, Outcome),
     /// The kernel rejected this IPVS change, with the error message.
+    //=> Rejected
     Refused(Change, String),
     /// The kernel's current IPVS table, which other programs may have changed.
     Table(Vec<TableEntry>),
@@ -28,11 +29,11 @@ pub enum Event {
         path: String,
         value: i32,
     },
-    /// The state of a `bfd_instance`.
+    /// The current state of a BFD session, for the `BFD_CHECK`s that track it.
     Bfd(SessionUpdate),
     /// The operator's drain and weight overrides of real servers. They replace all previous overrides.
     Overrides(Vec<RealServerOverride>),
-    /// Reload with this configuration.
+    /// Reload the load balancer with this configuration.
     Reload(Box<Model>),
     /// A reload that changes only the listed virtual servers, each of which keeps its index and IPVS service.
     /// The [`Model`] provides the global settings and groups.

@@ -8,7 +8,8 @@ use super::check::{Check, InitialState};
 use super::check_plan::{CheckPlan, Subject};
 use super::proven::Proven;
 
-/// Allocates IDs and creates health checks in their correct initial state.
+/// Creates health checks, each with a unique ID and an initial state that reflects the last known file values
+/// and BFD states.
 #[derive(Debug, Default)]
 pub(super) struct CheckFactory {
     next_id: u32,
@@ -20,7 +21,7 @@ pub(super) struct CheckFactory {
 }
 
 impl CheckFactory {
-    /// An unused ID for a check or a virtual server.
+    /// Returns an unused ID for a health check or a virtual server.
     pub(super) fn new_id(&mut self) -> u32 {
         let id = self.next_id;
         self.next_id = id.wrapping_add(1);

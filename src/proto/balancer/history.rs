@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::Instant;
 
-/// Maximum number of state changes kept per virtual server, and in total.
+/// Maximum number of real server and quorum state changes that are kept per virtual server, and in total.
 const MAX_PER_SERVER: usize = 32;
 const MAX_TOTAL: usize = 4096;
 
@@ -20,12 +20,13 @@ pub struct ServerTransition {
     pub from: Serving,
     pub to: Serving,
     pub cause: Cause,
-    /// Human-readable details, such as the failed check or the remaining weight.
+    /// Details of the state change for operators, such as the failed health check or the remaining weight.
     pub detail: String,
 }
 
 /// The state of a real server or a quorum, as shown to operators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> ServerState
 pub enum Serving {
     /// The server gets traffic, or the quorum is met.
     Up,
@@ -36,7 +37,7 @@ pub enum Serving {
 }
 
 impl Serving {
-    /// The name of the state in status output.
+    /// Returns the name of a real server's or quorum's state in status output.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Up => "up",
@@ -60,7 +61,7 @@ pub enum Cause {
 }
 
 impl Cause {
-    /// The name of the cause in status output.
+    /// Returns the name that status output shows for the cause of a server's state change.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Check => "check",
@@ -76,7 +77,8 @@ impl Cause {
 pub(super) struct LastState(Option<(Instant, Serving)>);
 
 impl LastState {
-    /// Records the current state. Returns the previous state if it differs; the first call returns `None`.
+    /// Records the current state of a real server or quorum. Returns the previous state if there was one and
+    /// it differs.
     pub(super) fn update(&mut self, now: Instant, is: Serving) -> Option<Serving> {
         let before = self.0.map(|(_, was)| was);
         if before != Some(is) {

@@ -12,8 +12,9 @@ use std::time::Duration;
 use vrrpd_model::config::Command;
 use vrrpd_model::units::Instant;
 
-/// A notify script to run.
+/// A notify script to run for a state change of a real server or quorum.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> NotifyScript
 pub struct Hook {
     pub subject: HookSubject,
     /// Whether the script is `quorum_up` or `notify_up`.
@@ -23,6 +24,7 @@ pub struct Hook {
 
 /// Identifies the virtual or real server that a notify script is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+//=> NotifySubject
 pub struct HookSubject {
     pub(super) pool: u32,
     pub(super) real: Option<(IpAddr, u16)>,
@@ -30,9 +32,10 @@ pub struct HookSubject {
 
 /// Identifies one run of a notify script; never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+//=> NotifyId
 pub struct HookId(u64);
 
-/// A running notify script that queued scripts still wait for.
+/// A running notify script whose exit the queued scripts still wait for.
 #[derive(Debug)]
 struct Awaited {
     id: HookId,
@@ -43,17 +46,20 @@ struct Awaited {
 
 /// The queue that decides when each notify script starts.
 #[derive(Debug, Default)]
+//=> NotifyQueue
 pub struct HookQueue {
-    /// The servers that have a script in `waiting`, oldest first.
+    /// The virtual and real servers that have a queued notify script, oldest first.
     order: VecDeque<HookSubject>,
     waiting: HashMap<HookSubject, Hook>,
-    /// The number of `notify_down` and `quorum_down` scripts in `waiting`.
+    /// The number of queued `notify_down` and `quorum_down` scripts.
     waiting_down: usize,
-    /// The running scripts that queued scripts still wait for, oldest first; at most [`Self::MAX_AWAITED`].
+    /// The running notify scripts whose exit the queued scripts still wait for, oldest first; at most
+    /// [`Self::MAX_AWAITED`].
     awaited: VecDeque<Awaited>,
     /// Until this time, `notify_up` and `quorum_up` scripts wait for `notify_down` and `quorum_down` scripts.
     down_first_until: Option<Instant>,
-    /// From this time on, scripts no longer wait for each other, because the process is stopping.
+    /// From this time on, queued notify scripts start without waiting for running scripts, because the
+    /// process is stopping.
     drain_at: Option<Instant>,
     running: usize,
     last: u64,
@@ -69,7 +75,7 @@ impl HookQueue {
     /// The longest time that a reload delays UP notify scripts for DOWN scripts. A DOWN script may first have
     /// to wait for an earlier script of the same server.
     const DOWN_FIRST_TIMEOUT: Duration = Self::WAIT_TIMEOUT.saturating_mul(2);
-    /// How long scripts still wait for each other at shutdown.
+    /// How long queued notify scripts still wait for running scripts at shutdown.
     const STOP_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 
     /// Queues a notify script. If it replaces a queued script of the same server, returns that script.
@@ -94,12 +100,13 @@ impl HookQueue {
         self.waiting_down > 0 || self.awaited.iter().any(|script| !script.is_up)
     }
 
-    /// Begins the shutdown: shortly after `now`, every waiting script may start.
+    /// Begins the shutdown: shortly after `now`, every queued notify script may start.
     pub fn stop(&mut self, now: Instant) {
         self.drain_at = Some(now + Self::STOP_WAIT_TIMEOUT);
     }
 
-    /// Takes the next script that may start. The caller must report its exit to [`Self::ended`].
+    /// Removes and returns the next notify script that may start. The caller must report its exit to
+    /// [`Self::ended`].
     pub fn next(&mut self, now: Instant) -> Option<(HookId, Hook)> {
         self.expire(now);
         if self.awaited.len() >= Self::MAX_AWAITED || self.running >= Self::MAX_RUNNING {
@@ -131,19 +138,19 @@ impl HookQueue {
             self.down_first_until.filter(|until| !drains && *until > now && self.has_down_scripts());
     }
 
-    /// Records that a script has exited, or could not be started.
+    /// Records that a notify script has exited, or could not be started.
     pub fn ended(&mut self, id: HookId) {
         self.running = self.running.saturating_sub(1);
         self.awaited.retain(|script| script.id != id);
     }
 
-    /// When to call [`Self::next`] again even if no script has exited.
+    /// Returns when to call [`Self::next`] again even if no notify script has exited.
     pub fn deadline(&self) -> Option<Instant> {
         let oldest = self.awaited.front().filter(|_| !self.is_empty())?;
         [Some(oldest.until), self.down_first_until, self.drain_at].into_iter().flatten().min()
     }
 
-    /// Whether no script is waiting.
+    /// Whether no notify script is queued. Some may still be running.
     pub fn is_empty(&self) -> bool {
         self.order.is_empty()
     }

@@ -41,11 +41,11 @@ pub struct ServiceSettings {
     pub scheduler_flags: [bool; 3],
     /// One-packet scheduling (`ops`): each UDP datagram is scheduled separately.
     pub one_packet: bool,
-    /// How long a client keeps its real server; `None` disables persistence.
+    /// How long IPVS keeps sending a client to the same real server; `None` disables persistence.
     pub persistence: Option<Duration>,
     /// The persistence granularity: an IPv4 netmask in host byte order, or an IPv6 prefix length.
     pub granularity: Option<u32>,
-    /// Name of the persistence engine.
+    /// Name of the IPVS persistence engine, such as `sip`.
     pub engine: Option<String>,
 }
 
@@ -72,9 +72,9 @@ pub struct DestinationId {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DestinationSettings {
     pub forwarding: Forwarding,
-    /// The relative share of new connections; 0 for none.
+    /// The real server's relative share of new connections; 0 for none.
     pub weight: u32,
-    /// Maximum number of connections; 0 for no limit.
+    /// Maximum number of connections to the real server; 0 for no limit.
     pub upper_threshold: u32,
     /// The connection count below which an overloaded destination is used again.
     pub lower_threshold: u32,

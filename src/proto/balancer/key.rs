@@ -12,11 +12,11 @@ use vrrpd_model::config::{Model, VirtualServer};
 pub(super) enum Key {
     Address(IpAddr, u16, Option<Protocol>),
     Fwmark(u32),
-    /// The name of a `virtual_server_group`, and the number of earlier virtual servers that use it.
+    /// The name of a `virtual_server_group`, and how many earlier virtual servers in the configuration use
+    /// that group.
     Group(String, usize),
 }
 
-/// Returns the identifying [`Key`] of each virtual server in `model`.
 pub(super) fn keys(model: &Model) -> impl Iterator<Item = Key> {
     let mut groups = Groups::default();
     model.virtual_servers.iter().map(move |server| groups.key(server))

@@ -9,9 +9,10 @@ use vrrpd_model::units::{Backoff, Instant};
 
 use super::Action;
 
-/// Number of alerts per period that are sent individually; enough for the failure of a whole rack.
+/// Number of email alerts per rate limit period that are sent individually; enough for the failure of a whole
+/// rack.
 const MAX_IMMEDIATE: usize = 50;
-/// Maximum number of servers listed in a digest.
+/// Maximum number of servers listed in an email digest.
 const MAX_DIGEST_LINES: usize = 500;
 
 /// Limits the rate of email alerts and collects the excess for a digest.
@@ -22,8 +23,7 @@ pub(super) struct MailLimiter {
     end: Instant,
     /// The length of a rate limit period, which grows while alerts keep coming.
     periods: Backoff,
-    /// Subjects of the delayed alerts without their `UP` or `DOWN` suffix. `delayed` maps each to that suffix
-    /// and the body.
+    /// The subjects of the delayed email alerts, oldest first, without their `UP` or `DOWN` suffix.
     order: Vec<String>,
     delayed: HashMap<String, (String, String)>,
 }
@@ -54,7 +54,7 @@ impl MailLimiter {
         }
     }
 
-    /// When to call [`Self::due`].
+    /// Returns when the digest of delayed email alerts is due.
     pub(super) fn deadline(&self) -> Option<Instant> {
         (!self.order.is_empty()).then_some(self.end)
     }
@@ -67,7 +67,7 @@ impl MailLimiter {
         }
     }
 
-    /// Sends the delayed alerts now.
+    /// Sends the delayed email alerts now.
     pub(super) fn flush(&mut self, out: &mut Vec<Action>) {
         let order = std::mem::take(&mut self.order);
         let mut words = std::mem::take(&mut self.delayed);

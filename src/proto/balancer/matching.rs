@@ -44,8 +44,9 @@ fn identity(plan: &Plan) -> (Option<Protocol>, [bool; 2]) {
     (plan.protocol, [Family::V4, Family::V6].map(has))
 }
 
-/// Whether two virtual servers are the same although their group was edited. An edit can add a second address
-/// family, or a protocol if the group had only fwmarks, while its other services continue.
+/// Whether an old and a new virtual server are the same although a reload changed their
+/// `virtual_server_group`. The change may have added an address family, or a protocol to a group of only
+/// fwmarks.
 fn is_same_edited_group(old: &Plan, new: &Plan) -> bool {
     let ((old_protocol, old_families), (new_protocol, new_families)) = (identity(old), identity(new));
     let shares_family = old_families.into_iter().zip(new_families).any(|(old, new)| old && new);

@@ -7,14 +7,14 @@ use super::check::{Check, Verdict};
 use super::check_plan::Subject;
 use super::{HttpProbe, Probe, ProbeKind};
 
-/// The log names of the real and the virtual server that a check belongs to.
+/// The names, as used in the log, of the real and the virtual server that a health check belongs to.
 #[derive(Clone, Copy)]
 pub(super) struct Names<'n> {
     pub(super) real: &'n str,
     pub(super) server: &'n str,
 }
 
-/// Logs the result of a check if its state changed, and every failure with `log_all_failures`.
+/// Logs the result of a health check if its state changed, and every failure with `log_all_failures`.
 pub(super) fn log(names: Names<'_>, check: &Check, verdict: &Verdict) {
     let all = check.plan.timing.log_all_failures;
     let probe = match &check.plan.subject {
@@ -134,7 +134,8 @@ fn count_of_retries(count: u32) -> String {
     if count == 1 { "1 retry".to_owned() } else { format!("{count} retries") }
 }
 
-/// Logs the reason for a failure, for the check types whose keepalived log lines omit it.
+/// Logs why a health check failed, for the check types whose log lines in keepalived's format omit the
+/// reason.
 fn log_reason(names: Names<'_>, probe: &Probe, why: &str) {
     let silent =
         matches!(probe.kind, ProbeKind::Tcp | ProbeKind::Ping | ProbeKind::Udp { .. } | ProbeKind::Http(_));
@@ -186,7 +187,7 @@ pub(super) fn alert(check: &Check, verdict: &Verdict) -> Option<String> {
     }
 }
 
-/// The one-line email body for a check that has passed, or has failed for the reason `why`.
+/// Returns the one-line email body for a health check that has passed, or has failed for the reason `why`.
 fn mail(check: &Check, why: Option<&str>) -> String {
     let probe = match &check.plan.subject {
         Subject::Probes { probes, .. } => &probes.first,

@@ -53,7 +53,8 @@ pub fn titles(model: &Model) -> impl Iterator<Item = (String, Vec<String>)> {
     })
 }
 
-/// The protocol and port in the log name of a real server. Port 0 stands for the virtual server's port.
+/// Returns the protocol and port that the log shows for a real server. Port 0 is replaced by the virtual
+/// server's port.
 pub(super) fn protocol_and_port(server: &VirtualServer, port: u16) -> (Option<Protocol>, u16) {
     let port = match server.service {
         Service::Address { port: own, .. } if port == 0 => own,

@@ -11,18 +11,16 @@ use vrrpd_model::config::Command;
 use super::Action;
 use super::pool::{Pool, Real, fifo_line};
 
-/// Scripts, FIFO lines and mails collected during a reload.
+/// The notify scripts, FIFO lines and emails that one load balancer reload causes.
 #[derive(Default)]
 pub(super) struct Notifications {
     down: Vec<Action>,
     up: Vec<Action>,
     /// Address and `notify_down` of each removed real server.
     removed: HashSet<(IpAddr, Command)>,
-    /// For virtual servers that the reload renames and their real servers: each old name in the notify FIFO,
-    /// and whether it was up.
+    /// The notify FIFO names that a reload renames, each with whether its virtual or real server was up.
     old_names: BTreeMap<String, bool>,
-    /// For virtual servers that the reload renames and their real servers: each new name in the notify FIFO,
-    /// and whether it is up.
+    /// The new notify FIFO names of the servers that a reload renames, each with whether the server is up.
     new_names: BTreeMap<String, bool>,
 }
 
@@ -32,23 +30,23 @@ impl Notifications {
         if is_up { &mut self.up } else { &mut self.down }
     }
 
-    /// Records real servers that the reload removes.
     pub(super) fn record_removed(&mut self, reals: &[Real]) {
         self.removed.extend(reals.iter().filter_map(down_script));
     }
 
-    /// Whether `real` replaces a removed real server with the same address and `notify_down` script, whose
-    /// effect must be undone.
+    /// Whether the real server `real` replaces a removed one with the same address and `notify_down` script.
+    /// Its `notify_up` script must then undo the effect of `notify_down`.
     pub(super) fn replaces_removed(&self, real: &Real) -> bool {
         down_script(real).is_some_and(|script| self.removed.contains(&script))
     }
 
-    /// Records the state of a virtual server whose name is about to change: `[GROUP]:N` depends on its position.
+    /// Records the notify FIFO names and states of a virtual server before a reload renames it: `[GROUP]:N`
+    /// depends on its position.
     pub(super) fn record_old_names(&mut self, pool: &Pool) {
         self.old_names.extend(pool.fifo_states());
     }
 
-    /// Records the state of a virtual server whose name has changed.
+    /// Records the notify FIFO names and states of a virtual server after a reload has renamed it.
     pub(super) fn record_new_names(&mut self, pool: &Pool) {
         self.new_names.extend(pool.fifo_states());
     }

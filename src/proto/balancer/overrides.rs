@@ -22,12 +22,12 @@ impl Overrides {
         Self(overrides.into_iter().map(entry).collect())
     }
 
-    /// When the next override expires.
+    /// Returns when the next real server override expires.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.0.values().filter_map(|one| one.until).min()
     }
 
-    /// Removes the expired overrides. Returns whether there were any.
+    /// Removes the real server overrides that have expired. Returns whether there were any.
     pub(super) fn expire(&mut self, now: Instant) -> bool {
         if self.deadline().is_none_or(|at| at > now) {
             return false;
@@ -49,7 +49,7 @@ impl Overrides {
         }
     }
 
-    /// Updates the running real servers whose override has changed.
+    /// Applies changed drain and weight overrides to the running real servers.
     pub(super) fn apply(&self, now: Instant, pools: &mut [Pool], table: &mut Table, out: &mut Vec<Action>) {
         let count = pools.len();
         for pool in pools {

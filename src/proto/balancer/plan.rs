@@ -52,14 +52,13 @@ pub(super) struct Plan {
 /// A real or sorry server, which becomes an IPVS destination.
 #[derive(Clone, Debug)]
 pub(super) struct Member {
-    /// The protocol and port in the server's name in logs. The name is formatted on demand, since few of
+    /// The protocol and port in the real server's log name. The name is formatted on demand, since few of
     /// thousands of servers are ever logged.
     protocol_and_port: (Option<Protocol>, u16),
     pub(super) address: IpAddr,
     /// The configured port; 0 means the port of the service.
     pub(super) port: u16,
     pub(super) forwarding: Forwarding,
-    /// The configured weight.
     pub(super) weight: u32,
     pub(super) upper_threshold: u32,
     pub(super) lower_threshold: u32,
@@ -72,11 +71,11 @@ pub(super) struct Member {
 pub(super) struct RealPlan {
     pub(super) member: Member,
     pub(super) smtp_alert: bool,
-    /// Also send an email alert when a health check changes state but the real server does not.
+    /// Also send an email alert when a health check changes state but its real server does not.
     pub(super) alerts_on_checks: bool,
     /// `rs_init_notifies`: send a notification for the real server's initial state.
     pub(super) notifies_at_start: bool,
-    /// The operator override in effect, if any.
+    /// The operator's drain or weight override of the real server, if any.
     pub(super) active_override: Option<Arc<RealServerOverride>>,
     /// The `notify_up` script. It is boxed because few real servers have notify scripts.
     pub(super) notify_up: Option<Box<Command>>,
@@ -96,12 +95,12 @@ impl Plan {
 }
 
 impl RealPlan {
-    /// Whether an operator has drained the server.
     pub(super) fn is_drained(&self) -> bool {
         self.active_override.as_ref().is_some_and(|order| order.task == OverrideKind::Drain)
     }
 
-    /// The base weight, configured or overridden, which health checks may adjust.
+    /// Returns the real server's weight before health checks adjust it: the operator's override, or else the
+    /// configured weight.
     pub(super) fn weight(&self) -> u32 {
         match self.active_override.as_ref().map(|order| order.task) {
             Some(OverrideKind::Weight(weight)) => weight,
@@ -145,8 +144,8 @@ pub(super) fn plans(model: &Model) -> Vec<FullPlan> {
     plans_of(model, model.virtual_servers.iter())
 }
 
-/// Like [`plans`], but takes the virtual servers of `model` from an iterator, so that they need not all be in
-/// memory at once.
+/// Returns the virtual servers in `servers` with their defaults applied. They come from an iterator, so that
+/// they need not all be in memory at once.
 pub(super) fn plans_of(
     model: &Model,
     servers: impl Iterator<Item = impl Borrow<VirtualServer>>,

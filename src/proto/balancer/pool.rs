@@ -11,7 +11,7 @@ use super::plan::{Member, Plan, RealPlan};
 use super::table::Table;
 use super::{Action, Hook, HookSubject};
 
-/// The placeholder real server index under which the sorry server's IPVS entries are recorded.
+/// The index that stands for the sorry server where the IPVS table model needs the index of a real server.
 const SORRY: usize = usize::MAX;
 
 /// A running virtual server with its real servers.
@@ -25,8 +25,8 @@ pub(super) struct Pool {
     pub(super) plan: Plan,
     pub(super) reals: Vec<Real>,
     pub(super) has_quorum: bool,
-    /// The quorum was derived from an existing IPVS table, and no notification is sent until the `alpha`
-    /// health checks confirm it.
+    /// The quorum was derived from an existing IPVS table. Its notification waits until the health checks
+    /// with `alpha` have passed.
     pub(super) is_unconfirmed: bool,
     /// The health checks are suspended by `ha_suspend`, because this host has none of the virtual IPs.
     pub(super) is_suspended: bool,
@@ -39,9 +39,11 @@ pub(super) struct Real {
     pub(super) plan: RealPlan,
     pub(super) checks: Vec<Check>,
     pub(super) is_alive: bool,
-    /// The effective weight: the base weight plus the adjustments of the checks.
+    /// The real server's effective weight: its configured or overridden weight plus the adjustments of its
+    /// health checks.
     pub(super) weight: u32,
-    /// The notify scripts have been run for the real server's current state, or assume that state by default.
+    /// The real server's current state needs no notification: its notify script has run, or scripts assume
+    /// that state at startup.
     pub(super) is_reported: bool,
     pub(super) last_state: LastState,
 }
@@ -67,12 +69,12 @@ pub(super) struct QuorumTest {
     is_new: bool,
     /// Total weight of the real servers that are up.
     alive: u64,
-    /// The hysteresis that was added to the quorum threshold.
+    /// The hysteresis that was added to the quorum to get the weight needed for gaining it.
     margin: u64,
 }
 
 impl Real {
-    /// Creates a real server whose state follows from the initial state of its checks.
+    /// Creates a real server that is up if all of its health checks start up.
     pub(super) fn new(plan: RealPlan, checks: Vec<Check>) -> Self {
         let seen = LastState::default();
         let mut real = Self { plan, checks, is_alive: false, weight: 0, is_reported: true, last_state: seen };
@@ -82,7 +84,6 @@ impl Real {
         real
     }
 
-    /// Whether all health checks are up.
     pub(super) fn passes(&self) -> bool {
         self.checks.iter().all(|check| check.is_up)
     }
@@ -124,8 +125,8 @@ impl Real {
         }
     }
 
-    /// Explains the real server's state by its first failed health check, or else by the check with the
-    /// latest result.
+    /// Explains the real server's state by its first failed health check, or else by the health check with
+    /// the latest result.
     pub(super) fn reason(&self) -> String {
         let failed = self.checks.iter().find(|check| !check.is_up);
         let last = || self.checks.iter().max_by_key(|check| check.last.as_ref().map(|last| last.ended));
@@ -133,7 +134,7 @@ impl Real {
         check.map_or_else(|| "it has no checks".to_owned(), |check| check.status().summary())
     }
 
-    /// The initial state of checks that a reload adds to this server.
+    /// Returns the initial state of health checks that a reload adds to the real server.
     pub(super) fn state_for_new_checks(&self) -> InitialState {
         if self.is_alive { InitialState::Up } else { InitialState::Down }
     }
@@ -165,17 +166,15 @@ impl Pool {
         self.plan.title_of(&self.reals[index].plan.member)
     }
 
-    /// The health checks of all real servers.
     pub(super) fn checks(&self) -> impl Iterator<Item = &Check> {
         self.reals.iter().flat_map(|real| &real.checks)
     }
 
-    /// The real servers and the sorry server.
     pub(super) fn members(&self) -> impl Iterator<Item = &Member> {
         self.reals.iter().map(|real| &real.plan.member).chain(&self.plan.sorry)
     }
 
-    /// The display names of the servers that get new connections.
+    /// Returns the display names of the real or sorry servers that get new connections.
     pub(super) fn receivers(&self) -> Vec<String> {
         if let Some(sorry) = self.plan.sorry.as_ref().filter(|_| self.is_sorry_active()) {
             return vec![self.plan.title_of(sorry)];
@@ -238,8 +237,8 @@ impl Pool {
         }
     }
 
-    /// Applies the result of health check `check` of real server `index`: first to the IPVS table, then to
-    /// notify scripts and the history. The email alert comes last, since it is the least urgent.
+    /// Applies the result of a health check to its real server: first to the IPVS table, then to notify
+    /// scripts and the history. The email alert comes last, since it is the least urgent.
     pub(super) fn apply_verdict(
         &mut self,
         now: Instant,
@@ -292,8 +291,7 @@ impl Pool {
         self.record_transitions(now, 0..self.reals.len(), Cause::Check, pool_count, out);
     }
 
-    /// Publishes and records the state changes of the real servers at `indices` and of the quorum.
-    /// `pool_count`, the number of virtual servers, determines how much history each may keep.
+    /// Publishes and records the state changes of the quorum and of the real servers at `indices`.
     pub(super) fn record_transitions(
         &mut self,
         now: Instant,
@@ -427,7 +425,7 @@ impl Pool {
         self.reals.iter().filter(|real| real.is_alive).map(|real| u64::from(real.weight)).sum()
     }
 
-    /// Evaluates the quorum. Logs and returns a change that must be reported.
+    /// Evaluates the virtual server's quorum. If it was gained or lost, logs and returns the change.
     pub(super) fn assess(&mut self) -> Option<QuorumChange> {
         let judgement = self.test_quorum(false);
         let change = if judgement.is_enough != self.has_quorum {
@@ -452,9 +450,9 @@ impl Pool {
         (self.has_quorum || had_quorum || self.plan.sorry.is_some()).then(|| self.initial_change())
     }
 
-    /// Like [`Self::begin_quorum`], for a daemon that finds the virtual server already in the IPVS table.
-    /// Real servers with `alpha` keep their traffic, but are neither reported up nor counted towards
-    /// `quorum_up` until they pass their checks.
+    /// Evaluates the quorum at daemon startup for a virtual server that is already in the IPVS table. Real
+    /// servers with `alpha` keep their traffic, but count for `notify_up` and `quorum_up` only after they
+    /// have passed their health checks.
     pub(super) fn begin_over_table(&mut self, has_sorry: bool) -> Option<QuorumChange> {
         for real in &mut self.reals {
             real.is_reported = real.is_alive && !real.has_alpha_check();
@@ -594,8 +592,8 @@ impl Pool {
         }
     }
 
-    /// Marks all real servers and the quorum as down. `notifies` enables notifications; it is set when a
-    /// reload removes the virtual server, and at shutdown with `omega`.
+    /// Marks all real servers and the quorum of a virtual server as down. `notifies` enables notifications,
+    /// as when a reload removes the virtual server, or at shutdown with `omega`.
     pub(super) fn end(&mut self, phrase: &'static str, notifies: bool, out: &mut Vec<Action>) {
         for index in 0..self.reals.len() {
             self.end_real(index, phrase, notifies, out);
@@ -617,7 +615,6 @@ impl Pool {
     }
 }
 
-/// Appends the pending changes of the IPVS table to `out`.
 pub(super) fn emit_changes(table: &mut Table, out: &mut Vec<Action>) {
     table.emit_changes(&mut |change| out.push(Action::Change(change)));
 }

@@ -48,19 +48,19 @@ pub enum ProbeKind {
     Udp {
         /// The datagram to send; empty for the default payload.
         payload: Vec<u8>,
-        /// The expected bytes of the reply, each with a mask of the bits to compare; `None` if no reply is
-        /// required.
+        /// The expected bytes of the UDP reply, each with a mask of the bits to compare; `None` if no reply
+        /// is required.
         reply: Option<Vec<(u8, u8)>>,
-        /// Minimum length of the reply.
+        /// Minimum length of the UDP reply.
         min_reply: u16,
-        /// Maximum length of the reply.
+        /// Maximum length of the UDP reply.
         max_reply: u16,
     },
     /// `DNS_CHECK`: passes if a query is answered without an error.
     Dns {
-        /// The record type to query.
+        /// The DNS record type to query.
         kind: DnsType,
-        /// The name to query; `None` for the root.
+        /// The DNS name to query; `None` for the root.
         name: Option<String>,
     },
     /// `SMTP_CHECK`: passes if the server greets and accepts `HELO`.
@@ -99,7 +99,6 @@ pub struct HttpProbe {
 /// The result of one health check probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// The probe has passed.
     Passed {
         /// The weight that a `misc_dynamic` script has set.
         weight: Option<u32>,

@@ -8,8 +8,8 @@ use super::{DestinationId, ServiceId};
 /// An entry of the IPVS table: a service, or a destination within it.
 pub(super) type Entry = (ServiceId, Option<DestinationId>);
 
-/// The IPVS entries that the kernel has rejected. Only failures are reported, so a retry has succeeded unless
-/// it is rejected again.
+/// The IPVS changes that the kernel has rejected. Successes are not reported, so a retried change counts as
+/// successful unless it is rejected again.
 #[derive(Debug, Default)]
 pub(super) struct Rejections {
     current: FxHashMap<Entry, Rejection>,
@@ -55,7 +55,7 @@ impl Rejections {
         }
     }
 
-    /// Why the last change of `entry` was rejected, if it was.
+    /// Returns why the kernel rejected the last change of an IPVS entry, if it did.
     pub(super) fn reason(&self, entry: &Entry) -> Option<&str> {
         self.current.get(entry).map(|rejection| &*rejection.reason)
     }

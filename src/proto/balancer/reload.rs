@@ -18,13 +18,13 @@ use super::pool::{Pool, Real, emit_changes};
 use super::table::Table;
 use super::{Action, ServiceId};
 
-/// State that a virtual server inherits in a reload from others that had the same IPVS service, for example
-/// before a group was renamed.
+/// The state that a virtual server inherits in a reload from other virtual servers that had the same IPVS
+/// service, for example before a `virtual_server_group` was renamed.
 #[derive(Default)]
 struct Inherited {
     had_quorum: bool,
-    /// For each real server, by its new index: the initial state of added health checks, and copies of its
-    /// previous checks.
+    /// For each real server by its new index: the initial state of added health checks, and copies of the
+    /// health checks that it had.
     reals: HashMap<usize, (InitialState, Vec<Check>)>,
 }
 
@@ -42,14 +42,14 @@ enum Origin {
     Kept { is_renamed: bool },
 }
 
-/// One reload in progress. The IPVS table changes in a single step, so that an entry that stays is never
-/// removed in between. Notifications are sent afterwards.
+/// A load balancer reload in progress. The IPVS table changes in a single step, so that an entry that stays
+/// is never removed in between. Notifications are sent afterwards.
 pub(super) struct Reload<'b> {
     now: Instant,
     factory: &'b mut CheckFactory,
     table: &'b mut Table,
     notifications: Notifications,
-    /// The state changes to publish, after the notifications.
+    /// The real server and quorum state changes to publish after the reload's notifications.
     transitions: Vec<Action>,
     out: &'b mut Vec<Action>,
 }
@@ -236,7 +236,8 @@ impl<'b> Reload<'b> {
 }
 
 impl Rebuilt {
-    /// Evaluates the real servers and the quorum. All removals of the reload must already be in `notifications`.
+    /// Evaluates the real servers and the quorum of a reloaded virtual server. All servers that the reload
+    /// removes must already be recorded in `notifications`.
     fn evaluate(self, notifications: &mut Notifications) -> Pool {
         let Self { mut pool, origin, added } = self;
         for (index, is_added) in added.into_iter().enumerate() {
@@ -271,8 +272,8 @@ impl Rebuilt {
     }
 }
 
-/// For each virtual server in `plans`, collects the state of the old virtual servers that had one of its IPVS
-/// services, other than its own predecessor in `matches`.
+/// For each virtual server of a reloaded configuration, collects the state of the old virtual servers that
+/// had one of its IPVS services. Its own predecessor, given in `matches`, is left out.
 fn inherit_from_others(old: &[Pool], plans: &[FullPlan], matches: &[Option<usize>]) -> Vec<Inherited> {
     let mut owners: FxHashMap<ServiceId, usize> = FxHashMap::default();
     for (index, pool) in old.iter().enumerate() {

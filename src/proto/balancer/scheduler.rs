@@ -22,17 +22,17 @@ pub(super) type Location = [usize; 3];
 #[derive(Debug, Default)]
 pub(super) struct Scheduler {
     locations: FxHashMap<CheckId, Location>,
-    /// The start time of each check's next probe.
+    /// The start time of each health check's next probe.
     due: BTreeSet<(Instant, CheckId)>,
     /// The addresses that are configured on this host, for `ha_suspend`.
     held: HashSet<IpAddr>,
-    /// The number of health checks activated so far, which determines where in its `warmup` period the next
-    /// check starts.
+    /// The number of health checks activated so far. It is used to spread their first probes over the
+    /// `warmup` period.
     activations: u32,
 }
 
 impl Scheduler {
-    /// When the next probe is due.
+    /// Returns when the next health check probe is due.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.due.first().map(|(at, _)| *at)
     }
@@ -51,7 +51,7 @@ impl Scheduler {
         }
     }
 
-    /// Registers the checks of one virtual server, and schedules those that are idle.
+    /// Registers the health checks of one virtual server, and schedules those that have no pending probe.
     pub(super) fn register(&mut self, now: Instant, pool: &mut Pool, out: &mut Vec<Action>) {
         for (real_index, real) in pool.reals.iter().enumerate() {
             for (check_index, check) in real.checks.iter().enumerate() {
@@ -73,7 +73,7 @@ impl Scheduler {
         }
     }
 
-    /// Starts the probes that are due.
+    /// Starts the health check probes that are due.
     pub(super) fn start_due(&mut self, now: Instant, pools: &mut [Pool], out: &mut Vec<Action>) {
         while let Some((_, id)) = self.due.first().copied().filter(|(at, _)| *at <= now) {
             self.due.pop_first();
@@ -97,7 +97,8 @@ impl Scheduler {
         Some((location, verdict))
     }
 
-    /// Records whether this host has `address`, and suspends or resumes the checks that depend on it.
+    /// Records whether this host has `address`, and suspends or resumes the health checks that depend on it
+    /// through `ha_suspend`.
     pub(super) fn set_address_held(
         &mut self,
         now: Instant,

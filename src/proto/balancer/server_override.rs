@@ -15,7 +15,7 @@ pub struct RealServerOverride {
     pub task: OverrideKind,
     /// The user who set the override.
     pub by: String,
-    /// The reason that the user gave, if any.
+    /// The reason that the operator gave for the override, if any.
     pub reason: Option<String>,
     /// When the override was set.
     pub since: Instant,
@@ -29,7 +29,7 @@ pub struct RealServerOverride {
 pub enum OverrideKind {
     /// Send no new connections to the server, and keep the existing ones.
     Drain,
-    /// Use this weight instead of the configured one.
+    /// Use this weight for the real server instead of the configured weight.
     Weight(u32),
 }
 

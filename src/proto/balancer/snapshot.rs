@@ -45,13 +45,13 @@ pub struct VirtualServerSnapshot {
 pub struct RealServerSnapshot {
     /// The real server's name in keepalived's log format.
     pub name: String,
-    /// All health checks are up.
+    /// All health checks of the real server are up.
     pub is_alive: bool,
-    /// The server is in the IPVS table, possibly with weight 0.
+    /// The real server is in the IPVS table, possibly with weight 0.
     pub is_listed: bool,
     /// The configured weight plus the adjustments of the health checks.
     pub weight: u32,
-    /// State changes are reported by email.
+    /// State changes of the real server are reported by email.
     pub smtp_alert: bool,
     pub checks: Vec<CheckSnapshot>,
 }
@@ -59,11 +59,11 @@ pub struct RealServerSnapshot {
 /// The state and the timing settings of a health check, for dump files.
 #[derive(Clone, Debug)]
 pub struct CheckSnapshot {
-    /// The check has passed, or is assumed to pass until its first result.
+    /// The health check has passed, or is assumed to pass until its first result.
     pub is_up: bool,
-    /// The check has had at least one result.
+    /// The health check has had at least one result.
     pub has_run: bool,
-    /// The amount that the check adds to the real server's weight.
+    /// The amount that the health check adds to the real server's weight.
     pub weight_adjustment: i64,
     pub alpha: bool,
     pub delay_loop: Duration,
@@ -75,7 +75,8 @@ pub struct CheckSnapshot {
     pub failures: u32,
     /// Index of the URL that has failed in an `HTTP_GET` or `SSL_GET` check.
     pub failed_url: Option<usize>,
-    /// The probed endpoint. It is unused by `MISC_CHECK`, and `None` for checks without probes.
+    /// The endpoint that the health check probes. It is unused by `MISC_CHECK`, and `None` for `FILE_CHECK`
+    /// and `BFD_CHECK`.
     pub target: Option<Target>,
     /// The start time and result of the last run of a `MISC_CHECK`.
     pub last_run: Option<(Instant, Outcome)>,

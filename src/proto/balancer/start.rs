@@ -17,11 +17,11 @@ use super::table::Table;
 #[derive(Debug)]
 pub(super) struct Start {
     since: Instant,
-    /// The pending notifications of each virtual server.
+    /// The pending startup notifications of each virtual server.
     reports: Vec<InitialReport>,
 }
 
-/// The pending notifications for one virtual server.
+/// The pending startup notifications of one virtual server.
 #[derive(Debug)]
 struct InitialReport {
     /// An earlier checker process of this daemon has already sent the virtual server's startup notifications.
@@ -66,7 +66,7 @@ impl Start {
         (Self { since: now, reports }, pools)
     }
 
-    /// Returns the startup time, from which [`Self::report`] is due.
+    /// Returns when the load balancer started. Its startup notifications are due from then on.
     pub(super) fn since(&self) -> Instant {
         self.since
     }
@@ -128,8 +128,8 @@ fn weight_in(table: &Table, plan: &Plan, member: &Member) -> Option<u32> {
     plan.services.iter().filter_map(|service| table.weight(service, &member.destination_in(service))).max()
 }
 
-/// Creates a real server from its `weight` in the IPVS table. If the previous checker process had removed it
-/// or set its weight to 0 on failure, it must pass its health checks first.
+/// Creates a real server from its `weight` in an existing IPVS table. If the previous checker process had
+/// taken the server out as failed, it must pass its health checks first.
 fn inherited_real(
     plan: RealPlan,
     checks: Vec<CheckPlan>,

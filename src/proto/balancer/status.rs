@@ -15,11 +15,11 @@ use super::{DestinationId, RealServerOverride, ServiceId, Traffic, TrafficCounte
 const SERVICE_MISSING: &str = "a service is missing from the IPVS table (a reload restores it)";
 const SORRY_SERVER_MISSING: &str = "the sorry server is missing from the IPVS table (a reload restores it)";
 
-/// The position at which the next status page starts.
+/// The position in the load balancer's status at which the next page of a paginated request starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StatusCursor {
-    /// The reload count when this cursor was created. After another reload, paging restarts from the
-    /// beginning.
+    /// The number of reloads when the pagination cursor was created. After another reload, pagination
+    /// restarts from the beginning.
     reloads: u32,
     server: usize,
     item: usize,
@@ -28,19 +28,19 @@ pub struct StatusCursor {
 /// One page of the balancer's status, in configuration order.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct StatusPage {
-    /// The cursor for which this status page was requested.
+    /// The position from which this page of the load balancer's status was requested.
     pub requested: StatusCursor,
-    /// This is the first status page, so the receiver must discard any earlier pages.
+    /// This is the first page of the load balancer's status, so the receiver must discard any earlier pages.
     pub is_first: bool,
     /// The page's items: each virtual server, followed by its real servers and its recent state changes.
     pub items: Vec<StatusItem>,
-    /// The cursor of the next page; `None` on the last page.
+    /// Where the next page of the load balancer's status starts; `None` on the last page.
     pub next: Option<StatusCursor>,
-    /// Why the status is unavailable, if it is.
+    /// Why the load balancer's status is unavailable, if it is.
     pub error: Option<String>,
 }
 
-/// One item of a status page.
+/// One item in the load balancer's paginated status.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum StatusItem {
     Server(ServerStatus),
@@ -51,7 +51,6 @@ pub enum StatusItem {
     Transition(ServerTransition),
 }
 
-/// The status of a virtual server.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ServerStatus {
     /// The display name: `10.0.0.100:80/tcp`, `fwmark:3` or `group:NAME`.
@@ -82,21 +81,21 @@ pub struct ServerStatus {
     pub ipvs_error: Option<String>,
 }
 
-/// The status of a real server.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RealStatus {
     /// The display name, such as `10.0.0.5:80`.
     pub name: String,
+    //=> state
     pub serving: Serving,
     /// When the real server last became up, down or drained.
     pub since: Instant,
-    /// Every health check has had a result.
+    /// Every health check of the real server has had a result.
     pub is_checked: bool,
     /// `inhibit_on_failure`: the server stays in the IPVS table with weight 0 while it is down.
     pub inhibits: bool,
-    /// The weight in the IPVS table; `None` if the server is absent.
+    /// The real server's weight in the IPVS table; `None` if it is absent.
     pub weight: Option<u32>,
-    /// The server should be in the IPVS table, but is not.
+    /// The real server should be in the IPVS table, but is not.
     pub is_missing: bool,
     /// The kernel's traffic counters; `None` if they are not collected or the real server is not in the IPVS
     /// table.
@@ -104,7 +103,8 @@ pub struct RealStatus {
     /// The configured weight.
     pub configured: u32,
     pub forwarding: Forwarding,
-    /// The operator override in effect, if any.
+    /// The operator's drain or weight override of the real server, if any.
+    //=> active_override
     pub order: Option<RealServerOverride>,
     pub checks: Vec<CheckStatus>,
 }
@@ -121,8 +121,8 @@ impl<'b> StatusView<'b> {
         Self { pools, table, counters }
     }
 
-    /// Returns a status page of at most `limit` items. It starts at `from`, or at the beginning if there has
-    /// been a reload since `from` was created.
+    /// Returns a page of the load balancer's status with at most `limit` items. It starts at `from`, or at
+    /// the beginning if there has been a reload since the previous page.
     pub(super) fn page(&self, from: StatusCursor, limit: usize, reloads: u32) -> StatusPage {
         let begin = StatusCursor { reloads, ..StatusCursor::default() };
         let mut cursor = if from.reloads == reloads { from } else { begin };

@@ -10,17 +10,17 @@ use super::claims::{Claims, Holder};
 use super::rejections::{Entry, Rejections};
 use super::{Change, DestinationId, DestinationSettings, ServiceId, ServiceSettings, TableEntry};
 
-/// Capacity that the reusable list of changed IPVS entries keeps between uses.
+/// The capacity that the list of changed IPVS entries keeps after each update, to avoid reallocation.
 const DIRTY_CAPACITY: usize = 64;
 
-/// The current and the desired IPVS table. Several servers can request (claim) the same entry: virtual
-/// servers may share it, and a real server may also be the sorry server.
+/// The current and the desired IPVS table. Several servers can request the same entry: virtual servers may
+/// share it, and a real server may also be the sorry server.
 #[derive(Debug)]
 pub(super) struct Table {
     services: FxHashMap<ServiceId, Service>,
     /// IPVS entries whose state in the kernel may differ from the desired state.
     dirty: Vec<Entry>,
-    /// Some entries in `dirty` may no longer be needed by any server, and must then be removed.
+    /// Some changed IPVS entries may no longer be needed by any server, and must then be removed.
     has_removals: bool,
     /// Rejected IPVS entries to send to the kernel again at `retry_at`.
     to_retry: Vec<Entry>,
@@ -160,13 +160,13 @@ impl Table {
         self.services.get(service)?.destinations.get(id)?.settings()
     }
 
-    /// Reserves capacity for `count` destinations in a service.
+    /// Reserves capacity for `count` destinations in an IPVS service.
     pub(super) fn reserve(&mut self, service: &ServiceId, count: usize) {
         let destinations = &mut self.services.entry(*service).or_default().destinations;
         destinations.reserve(count.saturating_sub(destinations.len()));
     }
 
-    /// Sets the settings that the server `holder` requests for an IPVS service; `None` withdraws its request.
+    /// Sets the settings that a virtual server requests for an IPVS service; `None` withdraws its request.
     /// Destinations in the service that no server requests will be removed.
     pub(super) fn claim_service(
         &mut self,
@@ -183,7 +183,7 @@ impl Table {
         self.dirty.push((*service, None));
     }
 
-    /// Sets the settings that the server `holder` requests for an IPVS destination; `None` withdraws its
+    /// Sets the settings that a real or sorry server requests for an IPVS destination; `None` withdraws its
     /// request.
     pub(super) fn claim_destination(
         &mut self,
@@ -300,22 +300,20 @@ impl Table {
         Some((*service, destination))
     }
 
-    /// The changes that the kernel has rejected.
     pub(super) fn rejections(&self) -> &Rejections {
         &self.rejections
     }
 
-    /// Mutable access to [`Self::rejections`].
     pub(super) fn rejections_mut(&mut self) -> &mut Rejections {
         &mut self.rejections
     }
 
-    /// Whether the service is absent because the kernel rejected it.
+    /// Whether an IPVS service is absent because the kernel rejected it.
     fn is_rejected(&self, service: &ServiceId) -> bool {
         !self.has(service) && self.rejections.reason(&(*service, None)).is_some()
     }
 
-    /// The services of the configuration, as opposed to those that other programs have added.
+    /// Returns the IPVS services of the configuration, as opposed to those that other programs have added.
     fn configured(&self) -> impl Iterator<Item = (&ServiceId, &Service)> {
         self.services.iter().filter(|(_, service)| !service.slot.claims.is_empty())
     }
@@ -349,7 +347,7 @@ impl Table {
         configured().find(|id| self.has(id)).or_else(|| configured().find(|id| !self.is_rejected(id)))
     }
 
-    /// Whether the kernel has none of the configured services.
+    /// Whether the kernel has none of the configured IPVS services.
     pub(super) fn is_flushed(&self) -> bool {
         self.configured().all(|(id, _)| !self.has(id))
     }
@@ -397,12 +395,12 @@ impl Table {
         count
     }
 
-    /// When to call [`Self::retry`].
+    /// Returns when the IPVS changes that the kernel rejected are due to be retried.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.retry_at
     }
 
-    /// Resends the rejected changes if the retry is due.
+    /// Resends the IPVS changes that the kernel rejected, if their retry is due.
     pub(super) fn retry(&mut self, now: Instant, emit: &mut dyn FnMut(Change)) {
         if self.retry_at.is_some_and(|at| at <= now) {
             self.retry_at = None;

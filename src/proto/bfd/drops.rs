@@ -17,10 +17,10 @@ const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum number of log lines per second about dropped BFD packets, for all sessions together.
 const LINES_PER_SECOND: u32 = 20;
 
-/// Why a packet was dropped, and what the operator can do about it.
+/// Why a BFD packet was dropped, and what the operator can do about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DropReason {
-    /// The packet violates RFC 5880 in the given way.
+    /// The BFD packet violates RFC 5880 in the given way.
     #[error("it is malformed ({0}); check the neighbor's BFD implementation")]
     Malformed(&'static str),
     /// The TTL or hop limit is lower than the configuration allows.
@@ -29,11 +29,10 @@ pub enum DropReason {
          make the neighbor send with TTL 255, or set `max_hops` to at least {max_hops}"
     )]
     Ttl {
-        /// The TTL of the packet.
         received: u8,
-        /// The lowest TTL that the session accepts.
+        /// The lowest TTL that the BFD session accepts.
         minimum: u8,
-        /// The lowest `max_hops` that would accept the packet.
+        /// The lowest `max_hops` setting with which the BFD packet would be accepted.
         max_hops: u8,
     },
     /// The BFD packet has the Authentication Present bit set.
@@ -45,13 +44,13 @@ pub enum DropReason {
     /// reverse.
     #[error("it was sent to port {0}; configure `multihop` at both ends or at neither")]
     Port(u16),
-    /// The packet was sent to this address, which is not the session's `source_ip`.
+    /// The BFD packet was sent to this address, which is not the session's `source_ip`.
     #[error("it was sent to {0}, not to `source_ip`; change `source_ip` or the neighbor's peer address")]
     Destination(IpAddr),
     /// The packet arrived on an interface or in a VRF that the BFD session does not use.
     #[error("it arrived on another interface or in another VRF; check `neighbor_ip ADDRESS%INTERFACE`")]
     Interface,
-    /// The session is up with a neighbor that sends from another address.
+    /// The BFD session is up with a neighbor that sends from another address.
     #[error("the session is up with another source address; make the neighbor send from one address only")]
     Source,
     /// The BFD packet's Your Discriminator field does not identify the session.
@@ -63,7 +62,8 @@ pub enum DropReason {
 }
 
 impl DropReason {
-    /// Returns why a packet that has the addresses and port of `session` was dropped with `error`.
+    /// Converts a validation error into the drop reason for a BFD packet whose addresses and port match
+    /// `session`.
     pub(super) fn new(error: PacketError, session: &BfdInstance, arrival: &Arrival) -> Self {
         match error {
             PacketError::Length => Self::Malformed("invalid length"),
@@ -103,7 +103,7 @@ impl DropReason {
     }
 }
 
-/// A dropped packet.
+/// A BFD packet that was dropped: when, from which address, and why.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("dropped a BFD packet from {from}: {reason}")]
 pub struct Dropped {
@@ -112,10 +112,9 @@ pub struct Dropped {
     pub reason: DropReason,
 }
 
-/// The last dropped packet of each session that is not up and has accepted no packet since.
+/// The last dropped packet of each BFD session that is not up and has accepted no packet since.
 #[derive(Debug)]
 pub(super) struct Drops {
-    /// The last dropped packet, by session index.
     last: BTreeMap<usize, Dropped>,
     changed: bool,
     log_limit: LogLimit<(u32, &'static str)>,

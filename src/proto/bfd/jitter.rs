@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// A packet may be sent this fraction of its interval (1/32) early, so that it can be batched with others.
+/// A BFD packet may be sent this fraction of its interval (1/32) early, so that it can be batched with
+/// others.
 pub(super) const EARLY_DIVISOR: u32 = 32;
-/// Maximum jitter, in 1/1024 of the interval. Together with early sending it amounts to the 25 % that the RFC
-/// allows.
+/// Maximum BFD transmit jitter, in 1/1024 of the interval. Together with sending early for batching, it
+/// amounts to the 25 % that RFC 5880 allows.
 const MAX_JITTER: u64 = 256 - 1024 / EARLY_DIVISOR as u64;
 /// Minimum jitter with a detect multiplier of 1, in 1/1024 of the interval. Without this 10 % reduction, a
 /// packet would arrive after the detection time.

@@ -24,14 +24,14 @@ const FLAGS: u8 = 0x3f;
 /// The state of a BFD session at one end (RFC 5880 §6.2).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum State {
-    /// The session has been disabled administratively.
+    /// The BFD session has been disabled administratively.
     AdminDown,
     /// No packets have been received from the neighbor, or the session has failed.
     #[default]
     Down,
-    /// Packets from the neighbor arrive, but it has not confirmed that it receives ours.
+    /// BFD packets from the neighbor arrive, but the neighbor has not confirmed that it receives ours.
     Init,
-    /// Packets arrive in both directions.
+    /// BFD packets arrive in both directions.
     Up,
 }
 

@@ -10,8 +10,8 @@ use vrrpd_model::units::Instant;
 use super::jitter::{EARLY_DIVISOR, Jitter};
 use super::packet::{Diagnostic, Packet, State};
 
-/// Number of packet intervals within which a neighbor that leaves AdminDown must bring the session up. The
-/// slower direction's interval is used.
+/// A BFD neighbor that leaves AdminDown must bring the session up within this many packet intervals of the
+/// slower direction.
 const RECOVERY_INTERVALS: u32 = 4;
 
 /// An output of the BFD state machine: a packet to send or a state change to report.
@@ -19,7 +19,7 @@ const RECOVERY_INTERVALS: u32 = 4;
 pub enum Action {
     /// Send this packet to the neighbor.
     Send(Packet),
-    /// Report the session as up (true) or down to the instances and real servers that track it.
+    /// Report the BFD session as up (true) or down to the VRRP instances and real servers that track it.
     Report(bool),
 }
 
@@ -54,7 +54,7 @@ impl Peer {
     };
 }
 
-/// Why a session that is not Up is still reported as up. A neighbor's AdminDown does not indicate a path
+/// Why a BFD session that is not Up is still reported as up. A neighbor's AdminDown does not indicate a path
 /// failure (RFC 5882 §4.2), but the expiry of the detection time does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Grace {
@@ -74,18 +74,18 @@ pub struct Session {
     state: State,
     diagnostic: Diagnostic,
     peer: Peer,
-    /// The local transmit and receive intervals in effect. They differ from the configuration until the
-    /// neighbor acknowledges a change.
+    /// The BFD session's transmit and receive intervals in effect. After a reload they differ from the
+    /// configuration until the neighbor acknowledges the change.
     tx: Duration,
     rx: Duration,
-    /// A Poll Sequence for changed intervals is in progress.
+    /// A BFD Poll Sequence for changed intervals is in progress.
     is_polling: bool,
     detection_time: Duration,
     is_reported_up: bool,
     grace: Grace,
     last_received: Option<Instant>,
-    /// Since the last received packet, the detection time has already been extended once because this process
-    /// was stalled.
+    /// The BFD detection time has already been extended for a stall of this process since the last received
+    /// packet.
     #[serde(skip)]
     is_stall_compensated: bool,
     last_sent: Option<Instant>,
@@ -127,8 +127,9 @@ impl Session {
         }
     }
 
-    /// Extends the detection time by `late`, the time for which this process was stalled. Does so only if the
-    /// stall lasted at least one receive interval, and only once per received packet. Returns whether it did.
+    /// Extends the BFD detection time by `late`, the time for which this process was stalled, and returns
+    /// whether it did. The stall must have lasted at least one receive interval, and only one extension is
+    /// granted per received packet.
     pub(super) fn grace(&mut self, now: Instant, late: Duration) -> bool {
         let heard = self.last_received.filter(|_| late >= self.rx_interval() && !self.is_stall_compensated);
         if let Some(heard) = heard {
@@ -175,7 +176,7 @@ impl Session {
         self.last_received
     }
 
-    /// Whether a Poll Sequence is in progress.
+    /// Whether a BFD Poll Sequence is in progress.
     pub fn is_polling(&self) -> bool {
         self.is_polling
     }
@@ -204,7 +205,7 @@ impl Session {
         self.sends_at().min(self.expires_at()).min(returning)
     }
 
-    /// Whether the detection time has expired.
+    /// Whether the BFD detection time has expired.
     pub(super) fn has_expired(&self, now: Instant) -> bool {
         self.expires_at() <= now
     }
@@ -359,7 +360,7 @@ impl Session {
         self.apply_intervals();
     }
 
-    /// Puts the configured intervals into effect.
+    /// Puts the configured BFD transmit and receive intervals into effect.
     fn apply_intervals(&mut self) {
         (self.tx, self.rx) = (self.desired_tx(), self.config.min_rx);
     }

@@ -30,7 +30,7 @@ impl Default for Path {
     }
 }
 
-/// Sessions that are due within this time are handled in the same wakeup.
+/// BFD sessions that are due within this time are handled in the same wakeup.
 const BATCH_WINDOW: Duration = Duration::from_millis(1);
 
 /// A packet to send or a state change to report, with the index of its BFD session.
@@ -40,9 +40,9 @@ pub type SessionAction = (usize, Action);
 #[derive(Debug, Default)]
 pub struct Sessions {
     all: Vec<Session>,
-    /// The deadline of each session, by index.
+    /// The deadline of each BFD session, by index.
     deadlines: Vec<Instant>,
-    /// The deadlines with their session indexes, sorted by time.
+    /// The deadlines of the BFD sessions with their indices, sorted by time.
     next: BTreeSet<(Instant, usize)>,
     /// The VRF, interface and neighbor address of each session, by index.
     paths: Vec<Path>,
@@ -50,17 +50,17 @@ pub struct Sessions {
     by_neighbor: HashMap<IpAddr, Vec<usize>>,
     discarded: BTreeMap<PacketError, u64>,
     drops: Drops,
-    /// The sessions have changed since they were last saved for a restart.
+    /// The BFD sessions have changed since they were last saved for a restart of the BFD process.
     changed: bool,
-    /// Reusable buffer for the actions of one session; empty between calls.
+    /// A reusable buffer for the actions of one BFD session; empty between calls.
     actions: Vec<Action>,
     /// When this process should have woken up. The difference from the actual time reveals a stall.
     expected_wakeup: Option<Instant>,
 }
 
 impl Sessions {
-    /// Replaces the configuration. Running sessions, and those `restored` from a previous process, continue
-    /// without the neighbor noticing. `random` supplies discriminators and seeds.
+    /// Replaces the BFD configuration. Running sessions, and those `restored` from a previous BFD process,
+    /// continue without the neighbor noticing. `random` supplies discriminators and jitter seeds.
     pub fn reload(
         &mut self,
         now: Instant,
@@ -125,17 +125,17 @@ impl Sessions {
         }
     }
 
-    /// Returns all sessions in configuration order.
     pub fn all(&self) -> &[Session] {
         &self.all
     }
 
-    /// Returns the number of discarded packets for each reason.
+    /// Returns the number of discarded BFD packets for each reason.
     pub fn discarded(&self) -> &BTreeMap<PacketError, u64> {
         &self.discarded
     }
 
-    /// The last packet that the session at `index` dropped while it was not up, unless it has accepted one since.
+    /// Returns the last packet that the BFD session at `index` dropped while it was not up, unless it has
+    /// accepted a packet since.
     pub fn last_dropped(&self, index: usize) -> Option<&Dropped> {
         self.drops.get(index)
     }
@@ -267,7 +267,8 @@ impl Sessions {
         Err((error, Some(index)))
     }
 
-    /// The session that a dropped packet was meant for and why it was dropped, or `None` for an unknown sender.
+    /// Returns the BFD session that a dropped packet was meant for and why it was dropped, or `None` for an
+    /// unknown sender.
     fn explain(
         &self,
         error: PacketError,

@@ -7,7 +7,7 @@ use vrrpd_model::config::Command;
 use super::format::{alert_arguments, arguments, state_name};
 use crate::vrrp::{Notice, NoticeKind, State};
 
-/// One invocation of a notify script.
+/// One invocation of a notify script for a VRRP instance or sync group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
     /// Instance or sync group name, used in log messages.

@@ -5,7 +5,7 @@ use vrrpd_model::units::Weight;
 /// The current effect of a tracked object on an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// The instance is held in FAULT.
+    /// The tracked object puts the VRRP instance in FAULT.
     Fault,
     /// This amount is added to the instance's priority.
     Adds(i64),

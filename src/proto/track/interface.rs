@@ -8,7 +8,7 @@ use vrrpd_model::units::{Family, IfIndex, IfName, MacAddr};
 /// A network interface as the kernel reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {
-    /// The interface index. A recreated interface gets a new one.
+    /// The interface index. An interface that is deleted and created again gets a new index.
     pub index: IfIndex,
     /// The interface name, which can change.
     pub name: IfName,

@@ -15,9 +15,9 @@ const MAX_COMM_LEN: usize = 15;
 pub struct Quorum {
     settings: Arc<TrackProcess>,
     processes: u32,
-    /// Whether the quorum is met; `None` before the first count.
+    /// Whether the number of matching processes is within the quorum; `None` before the first count.
     met: Option<bool>,
-    /// When a pending change of the quorum state takes effect.
+    /// When a change of the process quorum takes effect, after `fork_delay` or `terminate_delay`.
     changes_at: Option<Instant>,
 }
 
@@ -66,7 +66,8 @@ impl Quorum {
         false
     }
 
-    /// Applies a pending change whose delay has elapsed. Returns whether the quorum state changed.
+    /// Applies a change of the process quorum whose delay has elapsed. Returns whether the quorum state
+    /// changed.
     pub fn handle_timeout(&mut self, now: Instant) -> bool {
         match (self.changes_at, self.met) {
             (Some(at), Some(met)) if at <= now => self.change(!met),

@@ -67,11 +67,10 @@ pub enum Signal {
 pub enum ScriptState {
     /// No run has finished yet.
     Unknown,
-    /// The script is succeeding.
     Up,
-    /// The script is failing.
     Down,
-    /// The script is ignored until its first success, because keepalived would not run it at all.
+    /// The track script's failures are ignored until its first success, because keepalived would refuse to
+    /// run the script.
     Unproven,
 }
 
@@ -90,7 +89,6 @@ pub struct ScriptMonitor {
     has_result: bool,
 }
 
-/// A running track script.
 #[derive(Clone, Copy, Debug)]
 struct Run {
     /// When to send the next signal to the script.
@@ -130,7 +128,7 @@ impl ScriptMonitor {
         self.state
     }
 
-    /// Returns the number of consecutive results that contradict [`Self::state`].
+    /// Returns the number of consecutive runs whose result contradicts the track script's current state.
     pub fn contrary_results(&self) -> u32 {
         self.contrary_results
     }
@@ -145,13 +143,13 @@ impl ScriptMonitor {
         self.run.map(|run| run.kills)
     }
 
-    /// Whether the script has never been started.
+    /// Whether the track script has never been started.
     pub fn is_new(&self) -> bool {
         !self.has_result && self.run.is_none()
     }
 
-    /// Sets the script's state until its first result, as inherited from the previous VRRP process. A script
-    /// that is being ignored stays ignored.
+    /// Sets the track script's state until its first result, as inherited from the previous VRRP process.
+    /// This has no effect on a script whose failures are ignored until its first success.
     pub fn assume(&mut self, verdict: ScriptState) {
         if !self.has_result && self.state != ScriptState::Unproven {
             self.state = verdict;

@@ -13,11 +13,11 @@ use crate::vrrp::{InstanceId, TakeoverAlert};
 /// How long a failure must last, or be absent, before its alert is raised or cleared. An etcd leader election
 /// or a lost packet takes less.
 const DEBOUNCE: Duration = Duration::from_secs(3);
-/// How long a fencing failure must be absent before its alert is cleared. It covers the pause between two
-/// attempts of this node, while other nodes try to fence.
+/// How long fencing must be without failure before its alert is cleared. It covers the pause in which this
+/// node leaves fencing to other nodes.
 const FENCE_CLEAR_DELAY: Duration = Duration::from_secs(60);
 
-/// The alerts that are raised or about to be raised.
+/// The `notify_alert` alerts of `vrrp_takeover` blocks that are raised or about to be raised.
 #[derive(Debug, Default)]
 pub(super) struct Alerts {
     list: Vec<Alert>,
@@ -29,7 +29,7 @@ struct Alert {
     member: InstanceId,
     kind: TakeoverAlert,
     is_present: bool,
-    /// When the failure last began or ended.
+    /// When the failure that the alert reports last began or ended.
     since: Instant,
     is_raised: bool,
 }
@@ -43,7 +43,8 @@ impl Alerts {
         self.list.iter().filter_map(Alert::deadline).min()
     }
 
-    /// Records the current failures of `takeovers`, and raises or clears the alerts that are due.
+    /// Records the current failures of all `vrrp_takeover` blocks, and raises or clears the alerts that are
+    /// due.
     pub(super) fn update(
         &mut self,
         now: Instant,

@@ -31,23 +31,22 @@ pub(crate) struct Coordinator {
     /// During startup, the indices of the instances that continue as MASTER after a restart of the VRRP
     /// worker.
     resuming: Vec<usize>,
-    /// The instances that needed a lease before the last reload.
+    /// The VRRP instances that needed an etcd lease before the last reload.
     leased: Vec<InstanceId>,
     fence_calls: SharedCalls,
     alerts: Alerts,
     readiness: Readiness,
     next_call: u32,
     next_query: u32,
-    /// The daemon exits as soon as all services have stopped.
+    /// The daemon is shutting down, and exits as soon as all services have stopped.
     is_shutting_down: bool,
     /// The state that is saved for a restart of the VRRP worker is out of date.
     is_dirty: bool,
-    /// A reload has happened, and [`Self::clean_up`] has yet to release the leases and fencing that it
-    /// removed.
+    /// A reload has happened, and the etcd leases and fence agents that it removed have yet to be released.
     needs_cleanup: bool,
 }
 
-/// The state inherited from the previous VRRP worker, kept until [`Coordinator::start`].
+/// The service and lease state inherited from the previous VRRP worker, kept until [`Coordinator::start`].
 #[derive(Debug, Default)]
 struct Inherited {
     /// The last known state of each service, by name.
@@ -59,8 +58,8 @@ struct Inherited {
 /// Pending cleanup for the etcd leases and fencing settings that a reload has removed.
 #[derive(Debug, Default)]
 struct Removed {
-    /// etcd leases to release, each with whether its services were stopped. If they were not, this node's
-    /// fencing record stays in etcd.
+    /// The etcd leases to release, each with whether its services have stopped. If they have not, this node
+    /// stays recorded in etcd as needing to be fenced.
     leases: Vec<(Permit, bool)>,
     /// Commands that kill the fence agents that were running.
     fence_orders: Vec<fence::FenceCommand>,
@@ -88,7 +87,7 @@ impl Coordinator {
         &self.entries
     }
 
-    /// Returns the `vrrp_takeover` block that the instance at index `slot` belongs to.
+    /// Returns the `vrrp_takeover` block that the VRRP instance at index `slot` belongs to.
     pub(crate) fn of_member(&self, slot: usize) -> Option<&TakeoverEntry> {
         self.entries.iter().find(|entry| entry.members().contains(&slot))
     }
@@ -113,7 +112,7 @@ impl Coordinator {
         entries.chain(removed).chain(self.alerts.deadline()).chain(self.readiness.deadline()).min()
     }
 
-    /// Adjusts the election inputs (`conditions`) of `instance`, at index `slot`, to the state of its
+    /// Adjusts the priority, faults and eligibility in `conditions` of a VRRP instance to the state of its
     /// services.
     pub(crate) fn restrict(&self, slot: usize, instance: &Instance, conditions: &mut InstanceConditions) {
         if let Some(entry) = self.of_member(slot) {
@@ -188,8 +187,8 @@ impl Coordinator {
         self.inherited.leases = leases;
     }
 
-    /// Records the removed services that the previous VRRP worker could not stop, each as the name of its
-    /// `vrrp_takeover` block and a hash of its settings.
+    /// Records the services that a reload had removed and the previous VRRP worker could not stop. Each is
+    /// given as the name of its `vrrp_takeover` block and a hash of its settings.
     pub(crate) fn inherit_left_running(&mut self, services: &[(String, u64)]) {
         for entry in &mut self.entries {
             let own = services.iter().filter(|(takeover, _)| takeover == entry.name());
@@ -225,7 +224,7 @@ impl Coordinator {
         self.resuming.contains(&slot)
     }
 
-    /// Ends the startup phase. Must be called when all instances have started.
+    /// Ends the startup phase of the `vrrp_takeover` blocks. Call it when all VRRP instances have started.
     pub(crate) fn finish_start(&mut self) {
         self.resuming.clear();
     }
@@ -303,8 +302,8 @@ impl Coordinator {
         });
     }
 
-    /// Runs one step for the `vrrp_takeover` block at `index`. Returns whether it made progress, so that the
-    /// steps must be repeated.
+    /// Runs one update step for the `vrrp_takeover` block at `index`. Returns whether it changed something,
+    /// in which case all steps must run again.
     pub(crate) fn advance(
         &mut self,
         now: Instant,
@@ -349,7 +348,8 @@ impl Coordinator {
         self.readiness.announce(now, &self.entries, view, out);
     }
 
-    /// Ends the etcd leases that have expired. If `is_running`, their instances leave MASTER.
+    /// Ends the etcd leases that have expired. If the engine `is_running`, the VRRP instances that depend on
+    /// them leave MASTER.
     pub(crate) fn expire_leases(
         &mut self,
         now: Instant,
@@ -364,14 +364,14 @@ impl Coordinator {
         }
     }
 
-    /// Shortens the leases by the time for which the machine was suspended.
+    /// Shortens the etcd leases by the time for which the machine was suspended.
     pub(crate) fn record_suspend(&mut self, duration: Duration) {
         for permit in self.entries.iter_mut().filter_map(TakeoverEntry::permit_mut) {
             permit.lease_mut().account_for_suspend(duration);
         }
     }
 
-    /// Tests whether etcd would grant a peer the leases held by the instances at the indices `slots`.
+    /// Tests whether etcd would grant a peer the leases that the VRRP instances at the indices `slots` hold.
     pub(crate) fn probe_leases(
         &mut self,
         now: Instant,
@@ -389,7 +389,8 @@ impl Coordinator {
         }
     }
 
-    /// Passes an etcd response to the probe, fencing or lease that sent the request.
+    /// Passes an etcd response to the component that sent the request: the health probe, fencing or the
+    /// lease.
     pub(crate) fn handle_response(&mut self, now: Instant, response: &QueryReply) {
         let mut permits = self.entries.iter_mut().filter_map(TakeoverEntry::permit_mut);
         if permits.any(|permit| permit.handle_probe_response(now, response))
@@ -490,12 +491,12 @@ impl Coordinator {
         exists
     }
 
-    /// Continues a shutdown during which the previous worker died: no service is started any more.
+    /// Continues a shutdown during which the previous VRRP worker died: no service is started any more.
     pub(crate) fn resume_shutdown(&mut self) {
         self.is_shutting_down = true;
     }
 
-    /// Begins to stop the services. Returns whether the shutdown must wait for them.
+    /// Begins to stop the services for a daemon shutdown. Returns whether the shutdown must wait for them.
     pub(crate) fn begin_shutdown(&mut self) -> bool {
         let is_busy = !self.is_idle();
         if is_busy && !self.is_shutting_down {

@@ -22,7 +22,8 @@ pub(crate) enum TakeoverEffect {
     Fence(fence::FenceCommand),
     /// Send a request to etcd.
     Query(EtcdQuery),
-    /// Set or clear the time by which the kernel must have removed the instance's VIPs.
+    /// Set or clear the time at which the kernel removes the instance's VIPs by itself, in case vrrpd hangs
+    /// or dies.
     Expire(InstanceId, Option<Instant>),
     /// Announce on the link that all services of a VIP have started.
     AnnounceReady(Announcement),
@@ -31,7 +32,8 @@ pub(crate) enum TakeoverEffect {
     SetLease { slot: usize, is_valid: bool, is_alone: bool },
     /// Record in the instance that it no longer needs a lease.
     ClearLease(usize),
-    /// Reset the instance's flag that it received an advert from another master.
+    /// Clear the instance's record that it received an advert from another master while it held the etcd
+    /// lease.
     ClearDoubt(usize),
     /// Run a command on the instance.
     Member(usize, MemberCommand),
@@ -52,21 +54,21 @@ pub(crate) enum TakeoverEffect {
 /// A command for one VRRP instance of a `vrrp_takeover` block.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum MemberCommand {
-    /// Become MASTER, because the lease has been granted.
+    /// Become MASTER, because etcd has granted the lease.
     Claim,
     /// Keep the VRRP state, but re-evaluate any operator command that is waiting for the instance.
     Refresh,
-    /// Leave MASTER, because the lease has ended.
+    /// Leave MASTER, because the etcd lease has ended.
     LoseLease,
-    /// Leave MASTER for the higher-priority node that has requested the lease.
+    /// Leave MASTER for the higher-priority node that has requested the etcd lease.
     YieldTo(IpAddr, Priority),
     /// Leave MASTER, because the services cannot run on this node.
     Resign,
-    /// Add the VIPs, because the services listed before them have started.
+    /// Add the VIPs, because the services that must start before them are running.
     AllowVips,
     /// Remove the VIPs but keep advertising.
     WithholdVips,
-    /// Add the VIPs again, so that a new expiry time applies to them.
+    /// Add the VIPs again, so that the kernel applies their new lifetime.
     ReapplyVips,
     /// Run `notify_alert` for an alert that was raised or cleared.
     Alert { alert: TakeoverAlert, is_over: bool },
@@ -78,15 +80,18 @@ pub struct EtcdQuery {
     /// Name of the `vrrp_takeover` block.
     pub takeover: String,
     /// The etcd endpoints and the lease TTL.
+    //=> etcd
     pub store: Arc<LeaseStore>,
     /// This node's name as the lease holder in etcd: the source address of its adverts.
     pub node: String,
     /// The ID that matches etcd's response to this request.
     pub id: QueryId,
     /// The etcd operation to perform.
+    //=> query
     pub question: Query,
-    /// This node's name in its fencing record, if that record is to be created and deleted together with the
-    /// lease.
+    /// The node name under which etcd records that this node may need fencing. If set, the record is created
+    /// and deleted together with the lease.
+    //=> fencing_name
     pub mark: Option<String>,
     /// How long etcd may take to respond.
     pub timeouts: Timeouts,

@@ -17,8 +17,8 @@ use crate::takeover::lease::{BlockedBy, Challenge, Intent, Lease, Query, QueryId
 use crate::takeover::services::{self, Condition, Goal, Takeover};
 use crate::vrrp::{AdminState, Instance, InstanceConditions, ResumeState, State, TakeoverAlert};
 
-/// How long a new master without a lease waits before it starts a service. Two backups with equal priorities become
-/// MASTER at the same time, and the loser must receive the winner's advert first.
+/// How long a new master without an etcd lease waits before it starts a service. Two backups with equal
+/// priorities become MASTER at the same time, and the loser must receive the winner's advert first.
 const TIE_BREAK_DELAY: Duration = Duration::from_millis(100);
 
 /// One step in updating a `vrrp_takeover` block. The effects of each step must be applied to the instances
@@ -29,7 +29,7 @@ pub(crate) enum TakeoverStep {
     Fence,
     /// Pass the state of the etcd lease to the VRRP instances.
     SyncLease,
-    /// Acquire, renew or release the lease, and probe etcd.
+    /// Acquire, renew or release the etcd lease, and probe etcd.
     QueryStore,
     /// Start, monitor or stop the services.
     Services,
@@ -38,7 +38,8 @@ pub(crate) enum TakeoverStep {
 }
 
 impl TakeoverStep {
-    /// The update steps in execution order. They are repeated until none makes progress.
+    /// The steps that update a `vrrp_takeover` block, in execution order. They are repeated until none
+    /// changes anything.
     pub(crate) const ROUND: [Self; 6] = [
         Self::Fence,
         Self::SyncLease,
@@ -57,14 +58,14 @@ pub(crate) struct TakeoverEntry {
     /// The indices of the block's VRRP instances.
     members: Vec<usize>,
     permit: Option<Permit>,
-    /// The state of the etcd lease that was last passed to the instances.
+    /// The state of the etcd lease that was last passed to the VRRP instances.
     applied: AppliedLease,
     preemption: LeasePreemption,
     fencing: Option<Fencing>,
     /// Until when the instances have the lowest priority because this node failed to fence a peer.
     fence_penalty_until: Option<Instant>,
     election: Election,
-    /// The target state of the services in the last [`TakeoverStep::Services`].
+    /// Whether the services were last meant to run or to stop.
     target: Goal,
     restrictions: Restrictions,
 }
@@ -91,7 +92,7 @@ struct Restrictions {
     awaits_cleanup: bool,
     /// The instances have the lowest priority because a service or fencing has failed.
     is_penalized: bool,
-    /// The instances are not MASTER and stay out of the election.
+    /// The VRRP instances must not become MASTER, because a service has failed recently or is unmanaged.
     abstains: bool,
 }
 
@@ -115,8 +116,8 @@ impl TakeoverEntry {
         entry
     }
 
-    /// Applies a reload. If `settings` has no lease or no fencing, the caller must first call
-    /// [`Self::take_permit`] or [`Self::take_fencing`].
+    /// Applies a reload to a `vrrp_takeover` block. If `settings` has no lease or no fencing, the caller must
+    /// first call [`Self::take_session`] or [`Self::take_fencing`].
     pub(super) fn reconfigure(&mut self, settings: &VrrpTakeover, members: Vec<usize>) {
         match &mut self.permit {
             Some(permit) => permit.reconfigure(settings),
@@ -136,7 +137,7 @@ impl TakeoverEntry {
         }
     }
 
-    /// Removes the lease, and resets the state that depends on it.
+    /// Removes the etcd lease from a `vrrp_takeover` block, and resets the state that depends on the lease.
     pub(super) fn take_permit(&mut self) -> Option<Permit> {
         self.applied = AppliedLease::default();
         self.preemption = LeasePreemption::default();
@@ -150,7 +151,6 @@ impl TakeoverEntry {
         self.fencing.take()
     }
 
-    /// Returns the name of the `vrrp_takeover` block.
     pub(crate) fn name(&self) -> &str {
         &self.services.settings().name
     }
@@ -189,12 +189,13 @@ impl TakeoverEntry {
         self.permit.is_some()
     }
 
-    /// Returns why this node does not get the lease although it won the election, and since when.
+    /// Returns why this node does not get the etcd lease although it won the VRRP election, and since when.
     pub(crate) fn lease_blocker(&self) -> Option<(Instant, &BlockedBy)> {
         self.permit()?.lease().blocked_by()
     }
 
     /// Returns why etcd does not, or would not, grant the lease, and since when.
+    //=> etcd_error
     pub(crate) fn store_error(&self) -> Option<&(Instant, String)> {
         self.permit()?.store_error()
     }
@@ -215,7 +216,7 @@ impl TakeoverEntry {
             && self.services.is_complete()
     }
 
-    /// Whether the failure that `alert` reports is present.
+    /// Whether the lease, fencing or service failure that `alert` reports is present.
     pub(super) fn has_alert(&self, alert: TakeoverAlert) -> bool {
         let lease = self.permit().map(Permit::lease);
         match alert {
@@ -244,7 +245,8 @@ impl TakeoverEntry {
         ])
     }
 
-    /// Adjusts the election inputs (`conditions`) of the instance `member` to the state of its services.
+    /// Adjusts the priority, faults and eligibility in `conditions` of the VRRP instance `member` to the
+    /// state of its services.
     ///
     /// `is_resuming` is set while the instance continues as MASTER after a restart of the VRRP worker.
     pub(super) fn restrict(&self, member: &Instance, is_resuming: bool, conditions: &mut InstanceConditions) {
@@ -350,8 +352,8 @@ impl TakeoverEntry {
         }
     }
 
-    /// Advances fencing. Returns whether that has changed this node's permission to start services or to
-    /// acquire the lease.
+    /// Fences peers as needed. Returns whether that has changed whether this node may start services or
+    /// acquire the etcd lease.
     pub(super) fn advance_fencing(
         &mut self,
         now: Instant,
@@ -473,7 +475,8 @@ impl TakeoverEntry {
         out.extend(query.map(TakeoverEffect::Query));
     }
 
-    /// Releases the lease at shutdown. A fencing record that has outlived its lease is deleted if no service may run here.
+    /// Releases the etcd lease at shutdown. If no lease is left and no service may run here, deletes the etcd
+    /// record that marks this node for fencing.
     pub(super) fn release_lease(
         &mut self,
         now: Instant,
@@ -494,7 +497,7 @@ impl TakeoverEntry {
         }
     }
 
-    /// Decides whether to acquire, keep or release the lease.
+    /// Decides whether to acquire, keep or release the etcd lease.
     fn lease_intent(&self, view: &dyn InstanceView) -> Intent {
         let is_master = self.is_master(view);
         // After this node has failed to fence, other nodes get their turn.
@@ -589,7 +592,8 @@ impl TakeoverEntry {
         }
     }
 
-    /// Delays the start of services for the first [`TIE_BREAK_DELAY`] as MASTER, unless a lease has broken the tie.
+    /// Delays the start of services for the first [`TIE_BREAK_DELAY`] as MASTER, in case a peer has become
+    /// MASTER too. An etcd lease rules that out, so it needs no delay.
     fn await_tie_break(&mut self, now: Instant, target: Goal) -> Goal {
         let has_lease = self.permit().is_some_and(|permit| !permit.lease().is_held_without_etcd());
         self.election = match self.election {
@@ -630,7 +634,7 @@ impl TakeoverEntry {
         has_changed || has_given_up || has_yielded
     }
 
-    /// Completes a preemption if the higher-priority node still requests the lease. Returns whether the
+    /// Steps down for a higher-priority node if it still requests the etcd lease. Returns whether the
     /// instances leave MASTER.
     fn yield_to_challenger(&mut self, now: Instant, out: &mut Vec<TakeoverEffect>) -> bool {
         if self.permit().and_then(|permit| permit.lease().challenger()).is_none() {

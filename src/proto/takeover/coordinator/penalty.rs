@@ -7,12 +7,13 @@ use crate::takeover::services::{ServiceState, Takeover};
 
 /// The priority penalty of a node whose services have failed: its cause and its duration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> FailurePenalty
 pub struct GaveUp {
     /// The service whose failure lowered the node's priority, unless a reload has removed that service.
     pub service: Option<String>,
     /// When the configured priority is restored; `None` while the services are still stopping.
     pub until: Option<Instant>,
-    /// The time until which the node stays out of the election.
+    /// Until when the node refuses to become MASTER after its services have failed.
     pub backoff_until: Option<Instant>,
 }
 

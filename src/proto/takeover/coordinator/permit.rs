@@ -13,20 +13,22 @@ use crate::takeover::lease::{Intent, Lease, LeaseId, Probe, Query, QueryId, Quer
 /// when the VIPs may be held.
 pub type SavedLease = (String, LeaseId, Option<Instant>);
 
-/// The etcd lease that permits the instances of a `vrrp_takeover` block to be MASTER.
+/// The etcd state of one `vrrp_takeover` block: the lease that its instances need to be MASTER, and the etcd
+/// health probe.
 #[derive(Debug)]
 pub(super) struct Permit {
     takeover: String,
     store: Arc<LeaseStore>,
     lease: Lease,
     probe: Probe,
-    /// This node's name in its fencing record. The name is kept after a reload removes fencing, so that the
-    /// record is still deleted.
+    /// The name under which etcd records that this node may need fencing. It is kept after a reload removes
+    /// fencing, so that the record is still deleted.
     fencing_name: Option<String>,
 }
 
 impl Permit {
-    /// Creates the lease state, or returns `None` if `settings` configures no etcd lease.
+    /// Creates the etcd state of a `vrrp_takeover` block, or returns `None` if `settings` configures no
+    /// lease.
     pub(super) fn new(settings: &VrrpTakeover) -> Option<Self> {
         let store = settings.lease.clone()?;
         let mut permit = Self {
@@ -70,9 +72,7 @@ impl Permit {
         Instant::earliest(&[self.lease.deadline(), self.probe.deadline(&self.lease)])
     }
 
-    /// Acquires, keeps or releases the lease according to `intent`, and returns the etcd query to send.
-    ///
-    /// See [`Self::query`] for `is_clean`.
+    /// Acquires, keeps or releases the etcd lease according to `intent`. See [`Self::query`] for `is_clean`.
     pub(super) fn advance_lease(
         &mut self,
         now: Instant,
@@ -87,8 +87,8 @@ impl Permit {
         Some(self.query(request, node, is_clean))
     }
 
-    /// Returns the etcd health probe to send, if one is due. `has_master` is set while an instance receives
-    /// adverts from a master.
+    /// Sends the etcd health probe if it is due. `has_master` is set while an instance receives adverts from
+    /// a master.
     pub(super) fn advance_probe(
         &mut self,
         now: Instant,
@@ -133,7 +133,7 @@ impl Permit {
         Timeouts::for_ttl(self.store.ttl)
     }
 
-    /// Whether this node holds the lease, and a peer can take over only if etcd grants it a new one.
+    /// Whether this node holds the etcd lease, and a peer can take over only if etcd grants it a new lease.
     pub(super) fn peer_needs_grant(&self) -> bool {
         self.lease.is_granted() && self.store.on_loss != StoreLoss::Vrrp
     }

@@ -14,18 +14,18 @@ use crate::vrrp::{Instance, State};
 /// unstable higher-priority node from causing flapping.
 const DAMPING: Duration = Duration::from_secs(60);
 
-/// A preemption is cancelled when the challenger's request has been missing from etcd for this long, which is more
-/// than an etcd leader election takes.
+/// A preemption is cancelled when the higher-priority node's request has been missing from etcd for this
+/// long, which is more than an etcd leader election takes.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// The state of a lease holder that a higher-priority node may preempt.
+/// The state of an etcd lease holder that a higher-priority node may preempt.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct LeasePreemption {
     /// The higher-priority node for which the services are stopping, and when its request was last seen in
     /// etcd.
     challenger: Option<(Challenger, Instant)>,
-    /// Start of the [`DAMPING`] period, in which preemption is refused. It advances with the clock while this
-    /// node is not MASTER.
+    /// Start of the [`DAMPING`] period, in which this node refuses to be preempted again. The period does not
+    /// elapse while the node is not MASTER.
     damped_since: Option<Instant>,
     /// The highest priority that this node has had since it became MASTER.
     highest: Option<Priority>,
@@ -40,10 +40,11 @@ impl LeasePreemption {
         self.challenger.is_some()
     }
 
-    /// Begins, continues or cancels a preemption, given the `request` that is now in etcd.
+    /// Begins, continues or cancels the preemption of this node, given the `request` that a higher-priority
+    /// node has written to etcd.
     ///
-    /// If the requesting node dies or loses etcd while the services are stopping, this node stays MASTER.
-    /// `is_fencing` is set while this node has yet to fence a peer.
+    /// If that node dies or loses etcd while the services are stopping, this node stays MASTER. `is_fencing`
+    /// is set while this node has yet to fence a peer.
     pub(super) fn update<'a>(
         &mut self,
         now: Instant,

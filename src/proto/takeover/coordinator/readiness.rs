@@ -17,7 +17,7 @@ use crate::vrrp::InstanceId;
 /// How many times a master announces that its services have started. The announcements are not acknowledged
 /// and may be lost.
 const REPEAT: u32 = 4;
-/// Time between two announcements that the services have started.
+/// Time between two gratuitous ARPs or neighbor advertisements that announce that all services have started.
 const INTERVAL: Duration = Duration::from_millis(500);
 
 /// Whether the VIP can be assigned while a service is not running, because that service starts after the VIP
@@ -41,13 +41,13 @@ struct Schedule {
 }
 
 impl Readiness {
-    /// Returns when the next announcement is due.
+    /// Returns when the next announcement that all services have started is due.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.schedules.iter().filter(|schedule| schedule.remaining > 0).map(|schedule| schedule.next_at).min()
     }
 
-    /// Sends the announcements that are due to report that all services have started, for the first VIP of
-    /// each instance.
+    /// Announces on the link, for the first VIP of each instance, that all services have started, if an
+    /// announcement is due.
     pub(super) fn announce(
         &mut self,
         now: Instant,

@@ -24,8 +24,8 @@ pub struct SavedTakeover {
     former: Vec<(Arc<VrrpService>, bool)>,
     call: Option<RunningCall>,
     failures: FailureRecord,
-    /// The instances were MASTER and advertising. Their own saved state does not show this while the VIPs
-    /// wait for services.
+    /// The VRRP instances were MASTER and advertising. Their own saved state does not show this while their
+    /// VIPs wait for services to start.
     is_master: bool,
 }
 
@@ -57,18 +57,20 @@ impl SavedTakeover {
     }
 
     /// Reconstructs the state of a previous VRRP worker that saved none, but was starting or stopping a
-    /// service. That worker is assumed to have been MASTER if it advertised recently, because wrongly
-    /// assuming BACKUP would let a peer start the service too.
+    /// service.
+    ///
+    /// That worker is assumed to have been MASTER if it advertised recently. Wrongly assuming BACKUP would
+    /// let a peer start the service too.
     pub fn inferred(settings: &VrrpTakeover, call: RunningCall) -> Self {
         Self { call: Some(call), is_master: true, ..Self::blank(settings) }
     }
 
-    /// Name of the `vrrp_takeover` block.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The service start or stop in progress. The next VRRP worker expects its result under the same ID.
+    /// Returns the service start or stop that was in progress. The next VRRP worker expects its result under
+    /// the same ID.
     pub fn call(&self) -> Option<&RunningCall> {
         self.call.as_ref()
     }
@@ -79,12 +81,13 @@ impl SavedTakeover {
         self.call = None;
     }
 
-    /// All services whose agents the previous worker may have called.
+    /// Returns all services whose resource agents the previous VRRP worker may have called.
     pub fn services(&self) -> impl Iterator<Item = &Arc<VrrpService>> {
         self.above.iter().chain(&self.below).chain(self.former.iter().map(|(service, _)| service))
     }
 
-    /// Whether `member` was advertising without its VIPs, and so recently that no peer has taken over.
+    /// Whether the VRRP instance `member` was advertising without its VIPs before the restart, and so
+    /// recently that no peer has taken over.
     pub(super) fn was_withheld(&self, now: Instant, member: &VrrpInstance, past: &ResumeState) -> bool {
         let peers_wait = member.advert_interval.duration() * u32::from(member.down_timer_adverts.max(2));
         self.is_master
@@ -92,8 +95,8 @@ impl SavedTakeover {
             && now.since(past.last_advert) < peers_wait
     }
 
-    /// Rebuilds the services from the saved state, then applies `settings` as a reload would. For
-    /// `left_running`, see [`Takeover::left_running`].
+    /// Rebuilds the services of a `vrrp_takeover` block from the saved state, then applies `settings` as a
+    /// reload would. For `left_running`, see [`Takeover::left_running`].
     pub(super) fn resume(
         self,
         settings: &VrrpTakeover,

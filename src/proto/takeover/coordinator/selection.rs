@@ -9,7 +9,7 @@ use super::entry::TakeoverEntry;
 use super::permit::Permit;
 use crate::takeover::services::{Failure, ServiceState, ServiceStatus, Takeover, Task};
 
-/// Time to terminate an agent after its timeout, plus slack.
+/// Time to terminate a resource or fence agent after its timeout, plus slack.
 const KILL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Number of etcd queries that move a lease to a peer: release, read and acquire.
@@ -18,13 +18,12 @@ const QUERIES_PER_HANDOVER: u32 = 3;
 /// A failed action of a service on this node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailedService {
-    /// Name of the service.
     pub service: String,
     /// How the action failed, with the agent's exit reason.
     pub failure: Failure,
 }
 
-/// The `vrrp_takeover` blocks that contain one of the selected instances.
+/// The `vrrp_takeover` blocks of the VRRP instances that an operator command applies to.
 #[derive(Clone, Copy)]
 pub(crate) struct Selection<'a> {
     all: &'a [TakeoverEntry],
@@ -55,7 +54,6 @@ impl<'a> Selection<'a> {
         self.entries().all(|entry| entry.services().is_stopped())
     }
 
-    /// Whether all services have started.
     pub(crate) fn is_started(self) -> bool {
         self.takeovers().all(Takeover::is_complete)
     }
@@ -70,8 +68,8 @@ impl<'a> Selection<'a> {
         self.takeovers().any(Takeover::has_failed_stop)
     }
 
-    /// Whether starting the services is stalled until a retry or an operator action, which can take
-    /// indefinitely.
+    /// Whether the services cannot finish starting until a retry succeeds or an operator intervenes, which
+    /// can take indefinitely.
     pub(crate) fn is_start_stalled(self) -> bool {
         let is_held = |status: ServiceStatus| {
             matches!(status.state, ServiceState::StopFailed | ServiceState::Retrying) || !status.is_managed
@@ -167,8 +165,8 @@ impl<'a> Selection<'a> {
         self.services().map(each).sum()
     }
 
-    /// Returns the time after which a peer with this configuration has either started its services or stopped them
-    /// again. A peer whose start fails keeps advertising until it has stopped its services.
+    /// Returns the longest time that a peer with this configuration needs to start its services, or to stop
+    /// them again after a failed start. The peer keeps advertising until then.
     pub(crate) fn time_to_start_or_resign(self) -> Duration {
         self.services().map(|service| service.start_timeout + service.stop_timeout + KILL_TIMEOUT * 2).sum()
     }

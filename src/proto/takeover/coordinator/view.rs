@@ -1,14 +1,14 @@
-//! The read-only view of the VRRP instances that `vrrp_takeover` blocks use.
+//! The interface through which `vrrp_takeover` blocks read the VRRP instances and request changes.
 
 use std::time::Duration;
 
 use crate::vrrp::{Instance, InstanceId};
 
-/// Read access to the instances and to the operator commands that affect them.
+/// Read access to the VRRP instances and to the operator commands that affect them.
 ///
-/// A slot is the index of an instance in the running configuration.
+/// `slot` is the index of an instance in the running configuration.
 pub(crate) trait InstanceView {
-    /// Returns the number of instances.
+    /// Returns the number of VRRP instances.
     fn count(&self) -> usize;
 
     fn instance(&self, slot: usize) -> &Instance;

@@ -22,7 +22,7 @@ const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub(super) struct Attempt {
     node: Arc<FenceNode>,
-    /// The lease ID in the fencing record of the target node.
+    /// The ID of the etcd lease that the node to be fenced last held.
     pub(super) lease: LeaseId,
     failures: u32,
     /// When the current try to fence the node times out.
@@ -35,17 +35,15 @@ enum Step {
     /// The fence agent is due to be started.
     Ready,
     Calling(Call),
-    /// The fence agent has reported a power-off, which a `status` call verifies at this time.
+    /// The fence agent has reported a power-off, which its `status` action verifies at this time.
     Verifying(Instant),
     /// The fence agent could not be started for lack of resources, and is retried at this time.
     Postponed(Instant, AgentAction),
     Over(AttemptResult),
 }
 
-/// The final result of fencing a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AttemptResult {
-    /// The node is fenced.
     Fenced,
     /// Every try to fence the node has failed, so the node may still be running.
     Failed,

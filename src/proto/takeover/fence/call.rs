@@ -56,14 +56,14 @@ impl Call {
         self.id == id
     }
 
-    /// Terminates the agent because its result is no longer needed.
+    /// Terminates the fence agent because its result is no longer needed.
     pub(super) fn cancel(&mut self, now: Instant, out: &mut Vec<FenceCommand>) {
         if !self.timeout.was_signalled() {
             self.timeout.signal(now, AgentSignal::Term, |how| out.push(FenceCommand::Signal(self.id, how)));
         }
     }
 
-    /// Kills the agent without waiting for its exit.
+    /// Kills the fence agent without waiting for its exit.
     pub(super) fn kill(&self, out: &mut Vec<FenceCommand>) {
         out.push(FenceCommand::Signal(self.id, AgentSignal::Kill));
     }
@@ -80,7 +80,7 @@ impl Call {
         })
     }
 
-    /// Interprets the agent's exit status.
+    /// Interprets the fence agent's exit status.
     pub(super) fn result(&self, outcome: Outcome) -> CallResult {
         match outcome {
             _ if self.timeout.was_signalled() => CallResult::TimedOut,

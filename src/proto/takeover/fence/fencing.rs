@@ -18,13 +18,15 @@ use crate::takeover::lease::{FencingRecord, LeaseId, Query, QueryId, QueryReply,
 use crate::takeover::services::CallId;
 use crate::track::Outcome;
 
-/// How long a node that failed to fence a peer does not acquire the lease, so that other nodes can try.
+/// How long a node that failed to fence a peer refrains from acquiring the etcd lease, so that other nodes
+/// can try.
 const BACKOFF: Duration = Duration::from_secs(10);
-/// Delay before a failed query for fencing records is repeated while a takeover or startup is waiting for it.
+/// Delay before a failed etcd query for the nodes to fence is repeated, while a failover or startup is
+/// waiting for it.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
-/// Delay before a non-urgent etcd query for fencing records is repeated.
+/// Delay before an etcd query for the nodes to fence is repeated, if nothing is waiting for it.
 const SLOW_RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// Time after which a query to etcd counts as failed, at the default TTL.
+/// Time after which an etcd query for the nodes to fence counts as failed, at the default lease TTL.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long `vrrpd fenced` waits for etcd to delete the fencing record.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -32,7 +34,7 @@ const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(10);
 /// The state of this node's lease and services, as input to fencing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeState {
-    /// The lease that this node holds, if any.
+    /// The etcd lease that this node holds, if any.
     pub lease: Option<LeaseId>,
     /// etcd may still have a lease of this node that is unconfirmed or being released.
     pub has_unconfirmed_lease: bool,
@@ -45,26 +47,33 @@ pub struct NodeState {
 pub enum ConfirmationResult {
     /// The node's fencing record has been deleted from etcd.
     Done,
-    /// The node had no fencing record in etcd, so it did not need to be fenced.
+    /// etcd does not record the node as possibly running services, so it did not need to be fenced.
+    //=> NoRecord
     Unmarked,
     /// No `fence` block has the given node name. Contains the most similar name, if any.
     Unknown(Option<String>),
-    /// The node that was reported as powered off holds the lease, or held it until a moment ago.
+    /// The node that the operator reported as powered off holds the etcd lease, or held it until a moment
+    /// ago.
+    //=> HoldsLease
     Serves,
-    /// The operator named the local node, which cannot be powered off.
+    /// The operator reported the local node as powered off, which cannot be true.
+    //=> LocalNode
     Itself,
     /// etcd did not respond in time.
+    //=> TimedOut
     Silence,
 }
 
-/// An operator's confirmation that a node is powered off, while its fencing record is being deleted.
+/// An operator's confirmation that a node is powered off, pending until the node's record is deleted from
+/// etcd.
 #[derive(Clone, Debug)]
 struct Confirmation {
     number: u32,
     node: String,
-    /// A query that deletes the node's fencing record is in flight.
+    /// An etcd query that deletes the fenced node's record is in flight.
     is_in_flight: bool,
-    /// A query that deletes the node's fencing record has been sent at least once and may have taken effect.
+    /// An etcd query that deletes the fenced node's record has been sent at least once, and may have taken
+    /// effect.
     was_sent: bool,
     deadline: Instant,
 }
@@ -77,31 +86,32 @@ pub struct Fencing {
     settings: Arc<Fences>,
     self_check: SelfCheck,
     node_state: NodeState,
-    /// The fencing records from the latest etcd response; `None` if they must be read again.
+    /// The nodes that may be running services according to the latest etcd response; `None` if the list must
+    /// be read again.
     records: Option<Vec<FencingRecord>>,
-    /// etcd has returned the fencing records at least once. Until then this node may have a stale record, for
-    /// which others would fence it.
+    /// The list of nodes to fence has been read from etcd at least once. Until then this node may have a
+    /// stale entry, for which other nodes would fence it.
     has_read_records: bool,
     in_flight: Option<(QueryId, Query, Instant)>,
     next_query_at: Instant,
-    /// The ID of the lease with which this node may start services, because no other node was found to be
-    /// running them.
+    /// The ID of the etcd lease under which this node found that no other node runs the services. It may
+    /// start them while it holds that lease.
     cleared: Option<LeaseId>,
     attempt: Option<Attempt>,
     /// A fence agent that is still running although its result is no longer needed.
     abandoned: Option<Call>,
-    /// The lease IDs in the fencing records of nodes that have been fenced.
+    /// The IDs of the etcd leases that the nodes fenced so far last held.
     fenced: Vec<LeaseId>,
-    /// Until when this node does not acquire the lease, because it failed to fence a peer.
+    /// Until when this node refrains from acquiring the etcd lease, because it failed to fence a peer.
     backoff_until: Option<Instant>,
     /// This node has failed to fence a peer that may still run the services.
     has_failed: bool,
     /// Fencing has failed, so this node must leave MASTER without starting its services.
     resigns: bool,
-    /// The node that may still run services, with the lease ID in its fencing record. A different ID means a
-    /// new failure of that node.
+    /// The peer that may still run services, with the ID of the etcd lease that it last held. A different ID
+    /// means a new failure of that peer.
     blocker: Option<(LeaseId, FenceProblem)>,
-    /// The etcd error that prevents reading the fencing records.
+    /// The etcd error that prevents reading which nodes must be fenced.
     outage: Option<FenceProblem>,
     query_timeout: Duration,
     confirmations: Vec<Confirmation>,
@@ -109,7 +119,7 @@ pub struct Fencing {
 }
 
 impl Fencing {
-    /// Creates the fencing state before any fencing record has been read.
+    /// Creates the fencing state of a `vrrp_takeover` block, before anything has been read from etcd.
     pub fn new(takeover: &str, settings: Arc<Fences>) -> Self {
         Self {
             takeover: takeover.to_owned(),
@@ -148,8 +158,8 @@ impl Fencing {
         }
     }
 
-    /// Records that a previous VRRP worker already ran the services with `lease`, so they may continue
-    /// without fencing.
+    /// Records that a previous VRRP worker already ran the services under the etcd lease `lease`, so they may
+    /// continue without fencing.
     pub fn resume(&mut self, lease: LeaseId) {
         self.cleared = Some(lease);
     }
@@ -164,7 +174,8 @@ impl Fencing {
         self.cleared.is_some() && self.cleared == self.node_state.lease
     }
 
-    /// Whether this node temporarily does not acquire the lease, because it failed to fence a peer.
+    /// Whether this node temporarily refrains from acquiring the etcd lease, because it failed to fence a
+    /// peer.
     pub fn is_backing_off(&self) -> bool {
         self.backoff_until.is_some()
     }
@@ -356,7 +367,7 @@ impl Fencing {
         shot.iter().chain(&self.abandoned).chain(self.self_check.call()).for_each(|call| call.kill(out));
     }
 
-    /// Returns the fencing records of other nodes that have not been fenced.
+    /// Returns the etcd records of the peers that may still run services and have not been fenced.
     fn unfenced_records(&self) -> impl Iterator<Item = &FencingRecord> {
         let marks = self.records.iter().flatten();
         marks.filter(|mark| mark.node != self.settings.own && !self.fenced.contains(&mark.lease))
@@ -367,12 +378,13 @@ impl Fencing {
         own.map(|mark| mark.lease)
     }
 
-    /// Returns the lease ID in this node's fencing record, if the record may still exist.
+    /// Returns the lease ID in the etcd record that marks this node as running services, if that record may
+    /// still exist.
     pub fn remaining_record(&self) -> Option<LeaseId> {
         if self.records.is_some() { self.own_record() } else { self.cleared }
     }
 
-    /// Returns the next etcd query, if one is needed.
+    /// Returns the next etcd query that fencing needs, if any.
     fn next_query(&self) -> Option<Query> {
         let Some(marks) = &self.records else { return Some(Query::ListRecords) };
         let is_confirmed = |mark: &&FencingRecord| {
@@ -392,8 +404,8 @@ impl Fencing {
         }
     }
 
-    /// Fences the next node that may still run the services, or permits them to start if there is none.
-    /// Returns whether to call this again at once.
+    /// Fences the next peer that may still run the services, or permits the services to start if there is
+    /// none. Returns whether to call this method again at once.
     fn step(&mut self, now: Instant, next_call: &mut u32, out: &mut Vec<FenceCommand>) -> bool {
         let Some(lease) = self.node_state.lease.filter(|_| !self.is_clear() && !self.is_backing_off()) else {
             return false;

@@ -17,7 +17,6 @@ use vrrpd_model::units::Instant;
 
 use crate::takeover::services::{AgentSignal, CallId};
 
-/// An action of a fence agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AgentAction {
     /// Power-cycle the node.
@@ -63,10 +62,10 @@ pub enum FenceCommand {
 /// A fencing problem that is shown to operators.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FenceProblem {
-    /// When the problem began.
+    /// When the fencing problem began.
     pub since: Instant,
-    /// The name of the affected node.
+    /// The name of the node that cannot be fenced, or has not been yet.
     pub node: String,
-    /// A human-readable description of the problem.
+    /// A description of the fencing problem for operators.
     pub detail: String,
 }

@@ -9,7 +9,7 @@ use super::{AgentAction, FenceCommand};
 use crate::takeover::services::{AgentSignal, CallId};
 use crate::track::Outcome;
 
-/// The result reported for an agent that was cancelled: killed by `SIGTERM`.
+/// The result reported for a fence agent that was cancelled: killed by `SIGTERM`.
 const TERMINATED: Outcome = Outcome::Killed(15);
 
 /// The running fence agents of all `vrrp_takeover` blocks.
@@ -20,8 +20,8 @@ pub struct SharedCalls(Vec<SharedCall>);
 struct SharedCall {
     node: Arc<FenceNode>,
     task: AgentAction,
-    /// The IDs of the calls that share this fence agent process, each with the signal that its caller has
-    /// requested, if any. The process runs under the first ID.
+    /// The IDs of the requests that share one fence agent process, each with the signal that its requester
+    /// wants sent, if any. The process runs under the first ID.
     callers: Vec<(CallId, Option<AgentSignal>)>,
 }
 
@@ -76,16 +76,16 @@ impl SharedCalls {
         }
     }
 
-    /// Returns the result of an exited fence agent for each call that shared it. An agent can exit with 0
-    /// after a signal, so a signalled agent is reported as killed.
+    /// Returns the result of an exited fence agent for each request that shared its process. An agent can
+    /// exit with 0 after a signal, so a signalled agent is reported as killed.
     pub fn handle_exit(&mut self, id: CallId, outcome: Outcome) -> Vec<(CallId, Outcome)> {
         let result =
             |(caller, signal): (_, Option<AgentSignal>)| (caller, signal.map_or(outcome, |_| TERMINATED));
         self.remove(id).into_iter().map(result).collect()
     }
 
-    /// Forgets a fence agent that could not be started for lack of resources. Returns the IDs of the calls
-    /// that shared it.
+    /// Forgets a fence agent that could not be started for lack of resources. Returns the IDs of the requests
+    /// that shared its process.
     pub fn postponed(&mut self, id: CallId) -> Vec<CallId> {
         self.remove(id).into_iter().map(|(caller, _)| caller).collect()
     }

@@ -46,34 +46,36 @@ pub(super) const NO_RESPONSE: &str = "the etcd client process does not respond";
 /// Whether this node should acquire, keep or release its etcd lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Intent {
-    /// Acquire and hold the lease. When it becomes free, first wait this long, so that higher-priority nodes get it.
+    /// Acquire and hold the etcd lease. When it becomes free, first wait this long, so that higher-priority
+    /// nodes can acquire it.
     Acquire(Duration),
     /// Acquire the lease from a lower-priority master, after requesting through etcd that it step down.
     Preempt(Duration, Challenge),
-    /// Keep renewing the lease while services are still running here, even if it is too late to keep the VIP,
-    /// but do not acquire a new lease.
+    /// Keep renewing the etcd lease while services are still running here, even after the VIP is gone, but do
+    /// not acquire a new lease.
     Keep,
-    /// Release the lease, so that other nodes can acquire it.
+    /// Release the etcd lease, so that other nodes can acquire it.
     Release,
 }
 
 impl Intent {
-    /// Whether the node tries to acquire the lease.
+    /// Whether the node tries to acquire the etcd lease.
     pub fn is_acquiring(self) -> bool {
         matches!(self, Self::Acquire(_) | Self::Preempt(..))
     }
 }
 
-/// Why a node that needs the lease does not have it.
+/// Why a node that needs the etcd lease does not have it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BlockedBy {
     /// etcd has not responded to the first query yet.
     FirstQuery,
-    /// The named node holds the lease.
+    /// The named node holds the etcd lease.
     Holder(String),
     /// The named lower-priority node holds the lease and has been requested to step down.
     ChallengedHolder(String),
-    /// A lower-priority node is MASTER although the lease is free. The flag is true if this node takes over after a delay.
+    /// A lower-priority node is MASTER although the etcd lease is free. The flag is true if this node takes
+    /// over after a delay.
     UnleasedMaster(bool),
     /// Queries to etcd fail with this error.
     Outage(String),
@@ -104,9 +106,10 @@ impl fmt::Display for BlockedBy {
 struct Wait {
     since: Instant,
     blocked_by: BlockedBy,
-    /// Another node has held the lease for longer than a dead node could, and a warning about that has been logged.
+    /// Another node has held the etcd lease for longer than a dead node could, and a warning about that has
+    /// been logged.
     is_holder_alive: bool,
-    /// Since when a lower-priority node has been MASTER while the lease is free.
+    /// Since when a lower-priority node has been MASTER while the etcd lease is free.
     unleased_since: Option<Instant>,
 }
 
@@ -129,9 +132,9 @@ struct InFlight {
 pub struct Lease {
     /// Name of the `vrrp_takeover` block, used in log messages.
     name: String,
-    /// The configured TTL, used for the next lease that is acquired.
+    /// The configured TTL, which applies to the next etcd lease that is acquired.
     ttl: Duration,
-    /// The TTL of the current lease. A reload does not change it.
+    /// The TTL of the current etcd lease. A reload does not change it.
     granted_ttl: Duration,
     on_loss: StoreLoss,
     intent: Intent,
@@ -139,14 +142,16 @@ pub struct Lease {
     wait: Wait,
     in_flight: Option<InFlight>,
     next_query_at: Instant,
-    /// The timeouts of the latest query.
+    /// The timeouts of the latest etcd query.
     timeouts: Timeouts,
-    /// When the latest successful renewal was sent, or the latest attempt while the VIP is held without etcd.
+    /// When the latest successful lease renewal was sent to etcd. While the VIP is held without etcd, failed
+    /// attempts count too.
     renewed: Instant,
-    /// Since when requests to etcd have failed, and the latest error. A successful read alone does not end
-    /// the outage, because etcd may be full.
+    /// Since when requests to etcd have failed, and the latest error. A successful read does not end the
+    /// outage, because a full etcd still serves reads.
     outage: Option<(Instant, String)>,
-    /// When the first of the consecutive failed queries was sent. `on_store_loss vrrp` counts its delay from then.
+    /// When the first of the consecutive failed etcd queries was sent. `on_store_loss vrrp` counts its delay
+    /// from then.
     failing_since: Option<Instant>,
     /// An advert from another master has been received since the latest reply from etcd.
     has_rival: bool,
@@ -154,7 +159,7 @@ pub struct Lease {
 }
 
 impl Lease {
-    /// Returns a lease that this node neither holds nor needs.
+    /// Creates the state of an etcd lease that this node neither holds nor needs.
     pub fn new(name: &str, ttl: Duration, on_loss: StoreLoss) -> Self {
         Self {
             name: name.to_owned(),
@@ -189,7 +194,7 @@ impl Lease {
         self.on_loss = on_loss;
     }
 
-    /// Adopts the lease of a previous VRRP worker, which could hold the VIP until `until`. That time is
+    /// Adopts the etcd lease of a previous VRRP worker, which could hold the VIP until `until`. That time is
     /// capped by the TTL, because the worker may have extended it without etcd. The next renewal reveals the
     /// lease's real TTL.
     pub fn resume(&mut self, now: Instant, id: LeaseId, until: Option<Instant>) {
@@ -221,7 +226,7 @@ impl Lease {
         self.state.id().map(|id| (id, self.valid_until()))
     }
 
-    /// Returns since when and why a node that needs the lease has no grant from etcd.
+    /// Returns since when and why this node is waiting for etcd to grant it the lease.
     pub fn blocked_by(&self) -> Option<(Instant, &BlockedBy)> {
         (self.intent.is_acquiring() && !self.is_granted()).then_some((self.wait.since, &self.wait.blocked_by))
     }
@@ -241,7 +246,7 @@ impl Lease {
         matches!(self.state, State::HeldWithoutEtcd(_))
     }
 
-    /// Whether a live node holds the lease although its adverts do not arrive here.
+    /// Whether a live node holds the etcd lease although its adverts do not arrive here.
     pub fn is_held_by_unreachable_node(&self) -> bool {
         self.wait.is_holder_alive && self.blocked_by().is_some()
     }
@@ -251,8 +256,8 @@ impl Lease {
         matches!(self.blocked_by(), Some((_, BlockedBy::UnleasedMaster(_))))
     }
 
-    /// Returns the higher-priority node that requests the lease. Returns `None` during an etcd outage, when
-    /// that node could not acquire it.
+    /// Returns the higher-priority node that requests the etcd lease. Returns `None` during an etcd outage,
+    /// when that node could not acquire the lease.
     pub fn challenger(&self) -> Option<Challenger> {
         self.challenger.filter(|_| self.is_granted() && !self.is_failing())
     }
@@ -309,21 +314,23 @@ impl Lease {
         is_due
     }
 
-    /// Stops waiting for the etcd query in flight, so that the next query is sent at once. At shutdown no
-    /// more replies are read; the etcd client runs queries in order, so a release still follows an
-    /// acquisition that is under way.
+    /// Stops waiting for the etcd query in flight, so that the next query is sent at once.
+    ///
+    /// At shutdown no more replies are read. The etcd client runs queries in order, so a release still
+    /// follows an acquisition that is under way.
     pub fn abandon_query(&mut self, now: Instant) {
         self.in_flight = None;
         self.next_query_at = now;
     }
 
-    /// Records an advert from another master, and renews early to learn which node holds the lease.
+    /// Records an advert from another master, and renews the etcd lease early to learn which node holds it.
     pub fn record_rival(&mut self) {
         self.has_rival = true;
         self.next_query_at = self.next_query_at.min(self.renewed + RETRY_INTERVAL);
     }
 
-    /// Advances the state machine and returns the query to send, if any. `new_id` returns a lease ID that has never been used.
+    /// Acquires, renews or releases the etcd lease, and returns the query to send, if any. `new_id` returns a
+    /// lease ID that has never been used.
     pub fn poll(
         &mut self,
         now: Instant,
@@ -549,8 +556,8 @@ impl Lease {
         }
     }
 
-    /// Schedules the acquisition of a free lease, after a delay that lets higher-priority nodes go first. The
-    /// first query needs no such delay, because the VRRP skew time has just applied it.
+    /// Schedules the acquisition of a free etcd lease, after a delay that lets higher-priority nodes go
+    /// first. The first query needs no such delay, because the VRRP skew time has just had the same effect.
     fn record_free(&mut self, now: Instant) {
         let delay = match self.intent {
             Intent::Acquire(delay) if self.wait.blocked_by != BlockedBy::FirstQuery => delay,
@@ -608,9 +615,10 @@ impl Lease {
         self.next_query_at = now;
     }
 
-    /// Handles a reply from etcd that another node holds the lease while this node has the VIP. With
-    /// `on_store_loss vrrp` that node may have died during the etcd outage, so this node yields only if it
-    /// receives adverts or the other lease is being renewed.
+    /// Handles a reply from etcd that another node holds the lease while this node has the VIP.
+    ///
+    /// With `on_store_loss vrrp`, that node may have died during the etcd outage. This node then gives up the
+    /// VIP only if it receives adverts or the other lease is being renewed.
     fn contest(&mut self, now: Instant, node: String) {
         let since = self.state.hold_mut().map_or(now, |hold| *hold.contested_since.get_or_insert(now));
         self.next_query_at = now + SLOW_RETRY_INTERVAL;
@@ -621,7 +629,7 @@ impl Lease {
         self.wait.blocked_by = BlockedBy::Holder(node);
     }
 
-    /// Whether the lease of a node that was already dead at `since` would have expired by now.
+    /// Whether the etcd lease of a node that was already dead at `since` would have expired by now.
     fn outlasts_a_lease(&self, now: Instant, since: Instant) -> bool {
         now.since(since) > self.ttl + EXPIRY_SLACK
     }

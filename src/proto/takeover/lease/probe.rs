@@ -14,7 +14,6 @@ const INTERVAL: Duration = Duration::from_secs(60);
 /// Delay before a failed etcd health probe is retried. An etcd leader election is over by then.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The reason why an etcd probe failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct ProbeError(String);
@@ -23,17 +22,17 @@ pub struct ProbeError(String);
 /// while the node acquires or releases the lease.
 #[derive(Clone, Debug)]
 pub struct Probe {
-    /// The probe in progress and its deadline.
+    /// The ID of the etcd health probe in progress, and its deadline.
     pending: Option<(QueryId, Instant)>,
     next_at: Instant,
     is_paused: bool,
-    /// The previous etcd probe failed, so the next failure is reported.
+    /// The previous etcd health probe failed. Only a second consecutive failure is reported.
     has_failed: bool,
     error: Option<(Instant, String)>,
     /// The result of the latest etcd probe, unless [`Self::request`] has discarded it.
     result: Option<Result<(), ProbeError>>,
-    /// Number of consecutive etcd probes that found the lease free. A single such probe may have coincided
-    /// with a failover.
+    /// Number of consecutive etcd health probes that found the lease free. A single such probe may have
+    /// coincided with a failover.
     free: u8,
     /// This node receives adverts from a master.
     is_master_present: bool,
@@ -60,20 +59,21 @@ impl Probe {
         self.error.as_ref()
     }
 
-    /// Whether adverts from a master arrive while the lease has been free for longer than a failover takes.
+    /// Whether adverts from a master arrive while the etcd lease has been free for longer than a failover
+    /// takes.
     pub fn finds_unleased_master(&self) -> bool {
         self.is_master_present && self.free > 1
     }
 
-    /// Records whether adverts from a master arrive. When the adverts begin, earlier probe results that found
-    /// the lease free are discarded.
+    /// Records whether adverts from a master arrive. When they begin, etcd is probed again if the last probe
+    /// found the lease free.
     pub fn set_master_present(&mut self, now: Instant, follows: bool) {
         if !std::mem::replace(&mut self.is_master_present, follows) && follows && self.free > 0 {
             (self.free, self.next_at) = (0, now);
         }
     }
 
-    /// Discards the probe in progress and starts another, because the etcd settings have changed.
+    /// Discards the etcd health probe in progress and starts another, because the etcd settings have changed.
     pub fn restart(&mut self) {
         (self.pending, self.next_at) = (None, Instant::ZERO);
     }
@@ -93,7 +93,8 @@ impl Probe {
         may_probe(lease).then_some(self.pending.map_or(self.next_at, |(_, deadline)| deadline))
     }
 
-    /// Returns the probe to send, if one is due. `fresh` returns a lease ID that has never been used.
+    /// Returns the etcd health probe to send, if one is due. `new_id` returns a lease ID that has never been
+    /// used.
     pub fn poll(
         &mut self,
         now: Instant,

@@ -25,14 +25,14 @@ impl QueryId {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FencingRecord {
     pub node: String,
-    /// The lease that the node held when it wrote the fencing record.
+    /// The etcd lease that the node held when it was recorded as running services.
     pub lease: LeaseId,
 }
 
-/// A request by a higher-priority node that the lease holder step down.
+/// A request by a higher-priority node that the holder of the etcd lease step down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Challenge {
-    /// The challenger's VRRP priority.
+    /// The VRRP priority of the node that requests the etcd lease.
     pub priority: Priority,
     /// Whether an operator command (`switchover --back`) is waiting for the preemption.
     pub is_manual: bool,
@@ -49,23 +49,23 @@ pub struct Challenger {
 /// One operation on etcd. It can take several HTTP requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Query {
-    /// Reads which node holds the lease.
+    /// Reads from etcd which node holds the lease.
     ReadHolder,
     /// Creates an etcd lease with this ID and makes this node the lease holder, unless another node already
     /// is.
     Acquire(LeaseId),
     /// Renews the etcd lease and verifies that this node still holds it.
     Renew(LeaseId),
-    /// Revokes the lease. The VIP must have been removed before.
+    /// Revokes the etcd lease. The VIP must have been removed before.
     Release(LeaseId),
     /// Requests that the lease holder step down. The request is attached to a short etcd lease with this ID,
     /// so it expires by itself.
     Challenge(LeaseId, Challenge),
-    /// Lists the fencing records.
+    /// Lists the nodes that etcd records as possibly running services.
     ListRecords,
-    /// Writes this node's fencing record, if the node holds this lease.
+    /// Records in etcd that this node may be running services, if it holds this lease.
     WriteRecord(LeaseId),
-    /// Deletes the fencing record that was written under this lease.
+    /// Deletes the etcd record that marks the holder of this lease as possibly running services.
     DeleteRecord(LeaseId),
     /// Reads which node holds the lease, and tests that it could be acquired by creating and revoking an etcd
     /// lease with this ID.
@@ -73,7 +73,8 @@ pub enum Query {
 }
 
 impl Query {
-    /// Whether the query concerns fencing records. Lease renewals never wait behind such a query.
+    /// Whether the etcd query concerns the records of nodes to fence. Lease renewals never wait behind such a
+    /// query.
     pub fn is_about_records(self) -> bool {
         matches!(self, Self::ListRecords | Self::WriteRecord(_) | Self::DeleteRecord(_))
     }
@@ -82,15 +83,15 @@ impl Query {
 /// The result of an etcd query.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Response {
-    /// No node holds the lease.
+    /// No node holds the etcd lease.
     Free,
-    /// The named node holds the lease, under a lease ID other than the queried one.
+    /// The named node holds the etcd lease, under a lease ID other than the queried ID.
     HeldBy(String),
-    /// This node holds the lease for this long, counted from when the query was sent.
+    /// This node holds the etcd lease for this long, counted from when the query was sent.
     Granted(Duration),
-    /// This node holds the lease for this long, and a higher-priority node requests it.
+    /// This node holds the etcd lease for this long, and a higher-priority node requests the lease.
     Challenged(Duration, Challenger),
-    /// All fencing records of the `vrrp_takeover` block.
+    /// The nodes that may be running the services of the `vrrp_takeover` block.
     Records(Vec<FencingRecord>),
     /// The query failed with this error. It may have taken effect in etcd nevertheless, or may still do so.
     Failed(String),
@@ -100,7 +101,8 @@ pub enum Response {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueryReply {
     pub query_id: QueryId,
-    /// A time no later than the moment at which the query was sent. Lease expiry is counted from it.
+    /// A time at or before which the etcd query had not yet been sent. Lease expiry is counted from this
+    /// time.
     pub sent: Instant,
     pub response: Response,
 }

@@ -9,8 +9,8 @@ use super::LeaseId;
 pub(super) enum State {
     /// This node has no lease in etcd. It either does not need the lease or is waiting for it to become free.
     Idle,
-    /// This lease may exist in etcd, but does not entitle the node to the VIP. It is released unless a query
-    /// in flight confirms it.
+    /// This lease may exist in etcd, but does not entitle the node to the VIP. It is released unless the
+    /// reply to a pending query confirms it.
     Unconfirmed(LeaseId),
     /// The node may hold the VIP because etcd has granted the lease, which is valid until `grant_expires`.
     Held { hold: Hold, grant_expires: Instant },
@@ -20,7 +20,7 @@ pub(super) enum State {
     Lapsed(LeaseId),
 }
 
-/// The state of a node that may hold the VIP: until when, and how it extends that time.
+/// The state of a node that may hold the VIP: until when, and with which etcd query it extends that time.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Hold {
     /// When the VIP must be removed, unless the lease is renewed or `on_store_loss` extends the time.
@@ -34,7 +34,8 @@ pub(super) struct Hold {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Upkeep {
     Renew(LeaseId),
-    /// The node needs a new lease. Its ID is chosen at the first attempt and reused, because that attempt may take effect late.
+    /// The node needs a new etcd lease. The lease ID is chosen at the first attempt and then reused, because
+    /// that attempt may take effect late.
     Acquire(Option<LeaseId>),
 }
 

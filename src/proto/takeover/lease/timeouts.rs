@@ -14,12 +14,13 @@ pub struct Timeouts {
 }
 
 impl Timeouts {
-    /// Returns the timeouts for a lease with this TTL.
+    /// Returns the etcd query timeouts for a lease with this TTL.
     pub fn for_ttl(ttl: Duration) -> Self {
         Self { total: (ttl / 4).max(MIN_TOTAL) }
     }
 
-    /// Shortens the timeouts so that a second attempt fits into `remaining`, the time until the VIP must be released.
+    /// Shortens the etcd query timeouts so that a second attempt fits into `remaining`, the time until the
+    /// VIP must be released.
     #[must_use]
     pub fn within(self, remaining: Duration) -> Self {
         Self { total: self.total.min(remaining / 2).max(MIN_TOTAL) }
@@ -46,7 +47,7 @@ impl Timeouts {
         self.total + Duration::from_millis(400)
     }
 
-    /// Time after which a query without a response counts as failed.
+    /// Time after which an etcd query without a response counts as failed.
     pub fn response(self) -> Duration {
         self.total + Duration::from_millis(500)
     }

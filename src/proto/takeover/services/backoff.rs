@@ -5,9 +5,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::Instant;
 
-/// Delay after the first failure.
+/// Delay before the retry after a service's first failure.
 const MIN_DELAY: Duration = Duration::from_secs(1);
-/// Upper limit of the delay, which bounds how long recovery takes once the cause is gone.
+/// Upper limit of the delay before a failed service is retried. It bounds how long recovery takes once the
+/// cause is gone.
 const MAX_DELAY: Duration = Duration::from_secs(60);
 /// The backoff returns to its minimum if no failure occurs for this long after the previous delay ended.
 const RESET_AFTER: Duration = Duration::from_secs(300);

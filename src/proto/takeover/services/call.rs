@@ -20,7 +20,7 @@ pub(super) struct Call {
     task: Task,
     since: Instant,
     timeout: CallTimeout,
-    /// When to retry starting the agent; set while the host lacks the resources to start it.
+    /// When to retry starting the resource agent; set while the host lacks the resources to start it.
     relaunch_at: Option<Instant>,
     is_cancelled: bool,
 }
@@ -34,7 +34,7 @@ pub(super) enum Verdict {
     Failed(Failure),
     /// The service cannot run on this node, so a restart would not help. OCF calls this a hard or fatal error.
     FailedHard(Failure),
-    /// The agent ended, but its exit status is lost.
+    /// The resource agent has exited, but its exit status is lost.
     Unknown,
     Cancelled,
 }
@@ -67,8 +67,8 @@ impl Call {
         self.relaunch_at.unwrap_or(self.timeout.deadline())
     }
 
-    /// Kills an agent running `monitor` because its result is no longer needed. That action changes nothing,
-    /// so it needs no time to clean up.
+    /// Kills a resource agent whose `monitor` result is no longer needed. Monitoring changes nothing, so the
+    /// agent needs no time to clean up.
     pub(super) fn cancel_monitor(&mut self, now: Instant, out: &mut Vec<ServiceCommand>) {
         if self.task == Task::Monitor && !self.timeout.was_signalled() {
             self.is_cancelled = true;
@@ -76,8 +76,8 @@ impl Call {
         }
     }
 
-    /// Enforces the agent's timeout, and retries an agent that could not be started. Returns the result if
-    /// the call is abandoned.
+    /// Enforces the resource agent's timeout, and retries an agent that could not be started. Returns a
+    /// result if the agent is no longer waited for.
     pub(super) fn poll(
         &mut self,
         now: Instant,
@@ -137,8 +137,8 @@ impl Call {
         }
     }
 
-    /// Returns the result for an agent that was sent a signal: cancelled or timed out, whatever its exit
-    /// status.
+    /// Returns the result for a resource agent that was sent a signal: cancelled or timed out, whatever its
+    /// exit status.
     fn interrupted(&self, now: Instant, reason: Option<String>) -> Verdict {
         if self.is_cancelled {
             Verdict::Cancelled

@@ -9,7 +9,8 @@ use vrrpd_model::units::Instant;
 
 use super::backoff::Backoff;
 
-/// The recent failures of service monitoring, and the election penalties that follow from too many.
+/// The recent service failures on this node, and the resulting penalties in the VRRP election: the lowest
+/// priority, and a backoff before it may be MASTER again.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Failures {
     /// Time and service name of each failure that counts toward `fail_limit`.
@@ -18,14 +19,14 @@ pub(super) struct Failures {
     is_giving_up: bool,
     /// Until when the node advertises the lowest priority because its services failed.
     unfit_until: Option<Instant>,
-    /// Until when the node stays out of the election, so that a service that fails on every node is not
+    /// Until when the node refuses to become MASTER, so that a service that fails on every node is not
     /// retried in a tight loop.
     abstains_until: Option<Instant>,
     backoff: Backoff,
 }
 
 impl Failures {
-    /// Records a failure, and returns whether there have been `limit` of them within `time`.
+    /// Records a service failure, and returns whether there have been `limit` failures within `time`.
     pub(super) fn add(&mut self, now: Instant, service: &str, limit: u32, time: Duration) -> bool {
         self.recent.push_back((now, service.to_owned()));
         self.recent.retain(|(at, _)| now.since(*at) < time);
@@ -37,8 +38,8 @@ impl Failures {
         self.is_giving_up = true;
     }
 
-    /// Starts the election penalties after the failed services have stopped. Returns how long the node stays
-    /// out of the election.
+    /// Lowers the node's priority after its failed services have stopped. Returns for how long the node
+    /// refuses to become MASTER.
     pub(super) fn finish_giving_up(&mut self, now: Instant, time: Duration) -> Duration {
         let until = self.backoff.record_failure(now);
         self.is_giving_up = false;
@@ -59,8 +60,8 @@ impl Failures {
         *self = Self { recent: std::mem::take(&mut self.recent), ..Self::default() };
     }
 
-    /// Ends the election penalties that have expired. Returns whether the configured priority has just been
-    /// restored.
+    /// Ends the lowered priority and the backoff after service failures, if they have expired. Returns
+    /// whether the configured priority has just been restored.
     pub(super) fn expire(&mut self, now: Instant) -> bool {
         self.abstains_until.take_if(|until| *until <= now);
         self.unfit_until.take_if(|until| *until <= now).is_some()

@@ -92,12 +92,12 @@ impl From<Outcome> for CallResult {
 /// A service start or stop in progress, saved so that the next VRRP worker can wait for its result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunningCall {
-    /// The ID under which the agent's result is reported.
+    /// The ID under which the resource agent's result is reported.
     pub id: CallId,
-    /// The service settings with which the agent was called.
+    /// The service settings with which the resource agent was started.
     pub service: Arc<VrrpService>,
     pub task: Task,
-    /// When the agent was called; its timeout counts from then.
+    /// When the resource agent was started; its timeout counts from then.
     pub since: Instant,
 }
 
@@ -114,7 +114,7 @@ pub enum ServiceCommand {
     WithholdVips,
 }
 
-/// The signal that ends an agent.
+/// The signal that terminates a resource or fence agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AgentSignal {
     /// `SIGTERM`, which lets the agent clean up.
@@ -126,11 +126,10 @@ pub enum AgentSignal {
 /// The resource agent call that the services of a `vrrp_takeover` block are waiting for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pending {
-    /// The service's name.
     pub service: String,
     pub task: Task,
-    /// When the agent was started.
+    /// When the resource agent was started.
     pub since: Instant,
-    /// When the call times out.
+    /// When the resource agent times out.
     pub until: Instant,
 }

@@ -17,7 +17,8 @@ use super::{CallId, CallResult, Condition, Pending, RunningCall, ServiceCommand,
 pub enum Goal {
     /// The node is MASTER: run all services.
     Run,
-    /// The node is MASTER, but start nothing yet: another node may still run the services or be about to start them.
+    /// The node is MASTER, but starts no service yet: another node may still run the services or be about to
+    /// start them.
     Hold,
     /// Stop all services in reverse order while the node still advertises. A service that fails to stop
     /// blocks the switchover.
@@ -42,29 +43,30 @@ pub enum ServiceError {
     Unmanaged(String),
 }
 
-/// The service failures and election penalties of a `vrrp_takeover` block, saved for the next VRRP worker.
+/// The service failures of a `vrrp_takeover` block and the resulting priority penalty, saved for the next
+/// VRRP worker.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailureRecord {
     takeover: Failures,
     services: Vec<(String, ServiceFailures)>,
 }
 
-/// The services of an instance or a sync group.
+/// The services of one `vrrp_takeover` block, which start and stop in order.
 #[derive(Clone, Debug)]
 pub struct Takeover {
     settings: VrrpTakeover,
     services: Vec<Service>,
     /// Services that a reload removed or changed, and that may still run.
     former: Vec<Former>,
-    /// The hash ([`VrrpService::number`]) of each service that a reload removed or changed and that failed to
-    /// stop. An entry stays until `vrrpd service NAME cleanup`, or until the same service is configured again
-    /// and found stopped.
+    /// The settings hash ([`VrrpService::number`]) of each service that a reload removed or changed and that
+    /// then failed to stop. An entry stays until `vrrpd service NAME cleanup`, or until the service is
+    /// configured again and found stopped.
     left_running: Vec<u64>,
     /// Whether the VIPs may be assigned while the node is MASTER.
     permits_vips: bool,
     failures: Failures,
     aim: Goal,
-    /// The value of [`Self::is_active`] at the previous poll.
+    /// Whether the services were meant to run on this node at the previous poll.
     was_active: bool,
 }
 
@@ -76,8 +78,8 @@ struct Former {
 }
 
 impl Takeover {
-    /// Creates the services of a `vrrp_takeover` block. `known` returns the state in which a previous VRRP
-    /// worker left the service of that name.
+    /// Creates the services of a `vrrp_takeover` block. `condition` returns the state in which a previous
+    /// VRRP worker left the service of that name.
     pub fn new(settings: VrrpTakeover, is_open: bool, known: impl Fn(&str) -> Condition) -> Self {
         let service = |service: &Arc<VrrpService>| Service::new(service.clone(), known(&service.name));
         Self {
@@ -128,7 +130,6 @@ impl Takeover {
         self.settings = settings;
     }
 
-    /// Whether the VIPs may be assigned.
     pub fn permits_vips(&self) -> bool {
         self.permits_vips
     }
@@ -181,15 +182,16 @@ impl Takeover {
         }
     }
 
-    /// Returns the hashes of the services that a reload removed or changed and that may still run, for the
-    /// next VRRP worker. A worker of release 788821e cannot stop them, so the list includes services whose
-    /// stop is in progress.
+    /// Returns the settings hashes of the services that a reload removed or changed and that may still run,
+    /// to save for the next VRRP worker.
+    ///
+    /// Services that are still stopping are included, because a worker of release 788821e cannot stop them.
     pub fn left_running(&self) -> impl Iterator<Item = u64> {
         let former = self.former.iter().map(|former| &former.service).filter(|service| service.may_run());
         self.left_running.iter().copied().chain(former.map(|service| service.settings().number()))
     }
 
-    /// Restores the [`Self::left_running`] list that the previous VRRP worker saved.
+    /// Restores the list of removed services that may still run, as saved by the previous VRRP worker.
     pub fn assume_left_running(&mut self, services: Vec<u64>) {
         self.left_running = services;
     }
@@ -204,18 +206,20 @@ impl Takeover {
         self.failures.is_giving_up()
     }
 
-    /// Starts the election penalties for failed services, once they have stopped and the node leaves MASTER.
+    /// Lowers the node's priority and starts its backoff, once its failed services have stopped and it leaves
+    /// MASTER.
     pub fn finish_giving_up(&mut self, now: Instant) {
         let delay = self.failures.finish_giving_up(now, self.settings.fail_time);
         info!("({}) waiting {} s before trying the services here again", self.settings.name, delay.as_secs());
     }
 
     /// Until when the node advertises the lowest priority because its services failed.
+    //=> penalty_until
     pub fn unfit_until(&self) -> Option<Instant> {
         self.failures.unfit_until()
     }
 
-    /// Until when the node stays out of the election because its services failed.
+    /// Until when the node refuses to become MASTER because its services failed.
     pub fn backoff_until(&self) -> Option<Instant> {
         self.failures.abstains_until()
     }
@@ -276,8 +280,8 @@ impl Takeover {
         running.map(|former| (former.service.settings(), former.is_above))
     }
 
-    /// Restores one of the [`Self::former_services`] that the previous VRRP worker saved. The service is
-    /// probed, and stopped if it runs.
+    /// Restores a service that a reload had removed or changed and that the previous VRRP worker had not
+    /// stopped yet. The service is probed, and stopped if it runs.
     pub fn add_former(&mut self, settings: Arc<VrrpService>, is_above: bool) {
         self.former.push(Former { service: Service::new(settings, Condition::Unknown), is_above });
     }
@@ -292,13 +296,13 @@ impl Takeover {
         })
     }
 
-    /// Returns the service failures and election penalties, to save for the next VRRP worker.
+    /// Returns the service failures and the resulting priority penalty, to save for the next VRRP worker.
     pub fn failure_record(&self) -> FailureRecord {
         let services = self.services.iter().map(|one| (one.name().to_owned(), one.failures().clone()));
         FailureRecord { takeover: self.failures.clone(), services: services.collect() }
     }
 
-    /// Restores the [`Self::failure_record`] that the previous VRRP worker saved.
+    /// Restores the service failures and the priority penalty that the previous VRRP worker saved.
     pub fn restore(&mut self, record: FailureRecord) {
         self.failures = record.takeover;
         for (name, failures) in record.services {
@@ -317,10 +321,11 @@ impl Takeover {
         self.services.iter().position(|service| service.name() == name).ok_or(ServiceError::Unknown)
     }
 
-    /// Clears the failures of a service and checks it again. The node's election penalties end unless another
-    /// service is still failed.
+    /// Clears the failures of a service and checks it again. The node gets its configured priority back
+    /// unless another service is still failed.
     ///
     /// # Errors
+    ///
     /// [`ServiceError::Unknown`].
     pub fn cleanup(&mut self, now: Instant, name: &str) -> Result<(), ServiceError> {
         let index = self.position(name)?;
@@ -604,10 +609,11 @@ impl Takeover {
 /// One action that brings the services closer to their target state.
 #[derive(Clone, Copy, Debug)]
 enum Step {
-    /// Call the agent of the service at this index of [`Takeover::all`].
+    /// Run the resource agent of the service at this index of [`Takeover::all`].
     Call(usize, Task),
     SetOpen(bool),
-    /// Forget the last of the services that a reload removed or changed, which needs no further agent call.
+    /// Forget the last of the services that a reload removed or changed, because nothing of it is left to
+    /// stop.
     DropFormer,
 }
 

@@ -38,7 +38,7 @@ pub(super) struct ServiceFailures {
     backoff: Backoff,
 }
 
-/// What the result of one service's agent call means for its whole `vrrp_takeover` block.
+/// What the result of one service's resource agent means for its whole `vrrp_takeover` block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
     None,
@@ -54,7 +54,7 @@ pub(super) enum Effect {
 /// The next step in retrying a service that failed to stop, or that failed with `on_fail retry`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Retry {
-    /// The service is probed at this time. The probe precedes the retry because the cause of the failure may
+    /// The failed service is probed at this time, before it is retried, because the cause of the failure may
     /// have gone away.
     ProbeAt(Instant),
     /// Another attempt is due to stop a service that failed to stop.
@@ -69,11 +69,12 @@ pub(super) struct Service {
     call: Option<Call>,
     monitor_at: Option<Instant>,
     retry: Option<Retry>,
-    /// The service must be stopped once, even if a start or probe in progress finds it running.
+    /// The service must be stopped once, even if a start or probe that is in progress finds it running.
     needs_restart: bool,
     /// The service is considered running because of a probe, not because of a start.
     is_found_running: bool,
-    /// The service is considered stopped only so that it gets started: its agent may not implement `monitor`.
+    /// The service is treated as stopped only so that it gets started. Its real state is unknown, because its
+    /// resource agent may not implement `monitor`.
     is_assumed_stopped: bool,
     is_managed: bool,
     failures: ServiceFailures,
@@ -103,7 +104,7 @@ impl Service {
         &self.settings.name
     }
 
-    /// Applies new timeouts, a new interval or a new `on_fail`.
+    /// Applies a service's reloaded timeouts, `interval` and `on_fail`.
     pub(super) fn reconfigure(&mut self, settings: Arc<VrrpService>) {
         self.settings = settings;
         self.monitor_at = None;
@@ -127,8 +128,8 @@ impl Service {
         self.call.as_ref()
     }
 
-    /// Returns the agent call in progress, unless it is a recurring `monitor`. Only one such call runs at a
-    /// time in a `vrrp_takeover` block.
+    /// Returns the service's start, stop or probe in progress. A `vrrp_takeover` block runs only one of these
+    /// at a time, unlike recurring `monitor` actions.
     pub(super) fn exclusive_call(&self) -> Option<&Call> {
         self.call.as_ref().filter(|call| call.task() != Task::Monitor)
     }
@@ -174,7 +175,8 @@ impl Service {
         self.condition != Condition::Stopped || self.is_assumed_stopped || self.call.is_some()
     }
 
-    /// Returns when the failed service is retried next. Unless `is_active`, only a failed stop is retried.
+    /// Returns when the failed service is retried next. While the services are not meant to run here
+    /// (`is_active` is false), only a failed stop is retried.
     pub(super) fn retry_at(&self, is_active: bool) -> Option<Instant> {
         let Some(Retry::ProbeAt(at)) = self.retry else { return None };
         let applies = if is_active { self.is_managed } else { self.is_unclean() };
@@ -194,7 +196,7 @@ impl Service {
         Some(if self.needs_stop() { Task::Stop } else { Task::Start })
     }
 
-    /// When [`Self::poll`] or [`Self::monitor_if_due`] has something to do.
+    /// Returns when the service's resource agent times out, or its next `monitor` action is due.
     pub(super) fn deadline(&self, is_active: bool) -> Option<Instant> {
         let monitor_at = self.monitor_at.filter(|_| is_active && self.is_monitored());
         self.call.as_ref().map(Call::deadline).or(monitor_at)
@@ -204,8 +206,8 @@ impl Service {
         self.is_running() && self.is_managed && !self.settings.interval.is_zero()
     }
 
-    /// Starts the service's agent. If a `monitor` action is in progress, cancels it instead, and the caller
-    /// tries again when it has ended.
+    /// Starts the service's resource agent. If a `monitor` action is in progress, cancels that instead, and
+    /// the caller must try again when it has ended.
     pub(super) fn begin(
         &mut self,
         now: Instant,
@@ -222,7 +224,7 @@ impl Service {
         out.push(ServiceCommand::Call(id, self.settings.clone(), task));
     }
 
-    /// Waits for an agent that has been running since `since`.
+    /// Waits for a resource agent that has been running since `since`.
     pub(super) fn adopt(&mut self, id: CallId, task: Task, since: Instant) {
         self.monitor_at = None;
         self.call = Some(Call::new(id, task, since, &self.settings));
@@ -335,7 +337,7 @@ impl Service {
         }
     }
 
-    /// Enforces the timeout of the call in progress.
+    /// Enforces the timeout of the service's running resource agent.
     pub(super) fn poll(
         &mut self,
         now: Instant,
@@ -347,7 +349,7 @@ impl Service {
         verdict.map_or(Effect::None, |verdict| self.apply(now, context, verdict))
     }
 
-    /// Processes the result of the agent call in progress.
+    /// Processes the result of the service's running resource agent.
     pub(super) fn finish(&mut self, now: Instant, context: Context<'_>, result: CallResult) -> Effect {
         let verdict = self.call.as_mut().and_then(|call| call.finish(now, &self.settings.agent, result));
         verdict.map_or(Effect::None, |verdict| self.apply(now, context, verdict))

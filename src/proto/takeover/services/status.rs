@@ -18,9 +18,9 @@ pub struct ServiceStatus {
     pub is_managed: bool,
     /// Whether a `start` or `monitor` action has failed and the service has not run since.
     pub is_failed: bool,
-    /// Number of failed agent calls since the daemon started or since the last `vrrpd service NAME cleanup`.
+    /// Number of failed resource agent calls since the daemon started or since the last
+    /// `vrrpd service NAME cleanup`.
     pub failure_count: u32,
-    /// The most recent failed agent call.
     pub last_failure: Option<Failure>,
     /// When a failed stop, or a service with `on_fail retry`, is attempted again.
     pub retry_at: Option<Instant>,
@@ -45,27 +45,23 @@ pub enum ServiceState {
     StopFailed,
 }
 
-/// A failed agent call.
+/// A failed call of a service's resource agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
     pub task: Task,
     pub cause: FailureCause,
     /// The reason for the failure that the resource agent wrote to its standard error.
     pub exit_reason: Option<String>,
-    /// When the agent call ended.
+    /// When the resource agent call ended.
     pub at: Instant,
 }
 
-/// How an agent call failed.
+/// How a resource agent call failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FailureCause {
-    /// The agent exited with this status.
     ExitStatus(i32),
-    /// The agent was killed by this signal.
     Signal(i32),
-    /// The agent exceeded its timeout.
     Timeout,
-    /// The agent could not be executed.
     NotStarted,
 }
 

@@ -6,7 +6,8 @@ use vrrpd_model::units::Instant;
 
 use super::AgentSignal;
 
-/// Time from `SIGTERM` to `SIGKILL`, and from `SIGKILL` until a process in uninterruptible sleep is abandoned.
+/// Time from `SIGTERM` to `SIGKILL` for an agent, and from `SIGKILL` until an agent in uninterruptible sleep
+/// is no longer waited for.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// The timeout of one resource agent or fence agent call.
@@ -32,7 +33,7 @@ impl CallTimeout {
         self.signal.is_some()
     }
 
-    /// Signals the agent through `send`.
+    /// Sends the signal `how` to the resource or fence agent by calling `send`.
     pub(crate) fn signal(&mut self, now: Instant, how: AgentSignal, send: impl FnOnce(AgentSignal)) {
         self.signal = Some(how);
         self.deadline = now + GRACE;

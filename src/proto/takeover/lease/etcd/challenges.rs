@@ -40,21 +40,24 @@ pub(super) fn write(
     Ok(if txn.succeeded { holder::response(&txn.into_range()?, subject) } else { Response::Free })
 }
 
-/// Of the nodes with a preemption request in `range`, returns the node that would win a VRRP election.
+/// Of the nodes whose preemption requests are in the etcd response `range`, returns the node that would win a
+/// VRRP election.
 pub(super) fn strongest(range: &RangeResponse, subject: Subject<'_>) -> Option<Challenger> {
     parse(range, subject).max_by_key(|challenger| (challenger.challenge.priority, challenger.address))
 }
 
-/// Returns the preempting node for which a free lease is reserved, or `None` if this node has requested
-/// preemption too; such nodes compete by priority. Without the reservation, a `nopreempt` backup could
-/// acquire the lease first when the lease holder steps down.
+/// Returns the higher-priority node for which a free etcd lease is reserved, because it has requested
+/// preemption. Without the reservation, a `nopreempt` backup could acquire the lease first when its holder
+/// steps down.
+///
+/// Returns `None` if this node has requested preemption too; such nodes compete by priority.
 pub(super) fn reservation(range: &RangeResponse, subject: Subject<'_>) -> Option<Challenger> {
     let is_challenger =
         parse(range, subject).any(|challenger| challenger.address.to_string() == subject.node);
     strongest(range, subject).filter(|_| !is_challenger)
 }
 
-/// Returns the nodes that have a preemption request in `range`, ignoring malformed values.
+/// Returns the nodes whose preemption requests are in the etcd response `range`, ignoring malformed values.
 fn parse(range: &RangeResponse, subject: Subject<'_>) -> impl Iterator<Item = Challenger> {
     range.kvs.iter().filter(move |entry| holder::is_challenge(entry, subject)).filter_map(|entry| {
         let value = entry.value.decode()?;

@@ -12,12 +12,12 @@ pub(super) fn list(api: &mut Api<'_>, subject: Subject<'_>) -> Result<Vec<Fencin
     parse(&api.range(&Range::prefix(&subject.record_prefix()))?, subject)
 }
 
-/// Returns the etcd operation that writes this node's fencing record, if fencing is configured.
+/// Returns the etcd operation that records this node as running services, if fencing is configured.
 pub(super) fn put_own(subject: Subject<'_>, id: LeaseId) -> Option<Op> {
     subject.fence_name.map(|node| Op::put(&(subject.record_prefix() + node), &id.0.to_string(), None))
 }
 
-/// Writes this node's fencing record if the node holds lease `id`. Returns all records.
+/// Records in etcd that this node may run services, if it holds lease `id`. Returns the records of all nodes.
 pub(super) fn write(
     api: &mut Api<'_>,
     subject: Subject<'_>,

@@ -28,7 +28,7 @@ pub(super) fn entry<'r>(range: &'r RangeResponse, subject: Subject<'_>) -> Optio
     range.kvs.iter().find(|entry| !is_challenge(entry, subject))
 }
 
-/// Returns which node holds the lease according to `range`, or that it is free.
+/// Returns which node holds the lease according to the etcd response `range`, or that the lease is free.
 pub(super) fn response(range: &RangeResponse, subject: Subject<'_>) -> Response {
     entry(range, subject).map_or(Response::Free, |entry| {
         let name = entry.value.decode().filter(|name| !name.is_empty());

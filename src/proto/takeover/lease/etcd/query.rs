@@ -8,7 +8,7 @@ use super::subject::Subject;
 use super::{challenges, fencing_records, holder};
 use crate::takeover::lease::{LeaseId, Query, Response};
 
-/// A query's response, with the fencing token if this node holds the lease.
+/// The response to an etcd query, with the fencing token if this node holds the lease.
 type Outcome = (Response, Option<u64>);
 
 /// Runs an etcd query, using `post` to send each HTTP request. If this node holds the lease, also returns the
@@ -80,8 +80,8 @@ fn renew(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Outcome
     })
 }
 
-/// Returns [`Response::Granted`] if lease `id` is alive for `ttl` and etcd's lease holder key is attached to
-/// it. Otherwise returns which node holds the lease, if any.
+/// Returns [`Response::Granted`] if the etcd lease `id` is alive and the lease holder's key in `range` is
+/// attached to it. Otherwise returns which node holds the lease, if any.
 fn confirm(range: &RangeResponse, subject: Subject<'_>, id: LeaseId, ttl: Option<Duration>) -> Outcome {
     match (holder::entry(range, subject), ttl) {
         (Some(entry), Some(ttl)) if entry.lease.get() == Some(id.0) => {
@@ -91,7 +91,7 @@ fn confirm(range: &RangeResponse, subject: Subject<'_>, id: LeaseId, ttl: Option
     }
 }
 
-/// Tests that the lease could be acquired, without changing any etcd key. Returns the current lease holder.
+/// Tests that the etcd lease could be acquired, without changing any key. Returns the current lease holder.
 fn probe(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Response, Error> {
     let holder = read_holder(api, subject)?;
     grant(api, id, subject.ttl)?;

@@ -10,7 +10,7 @@ pub struct Subject<'a> {
     /// This node's address, which is stored as the lease holder.
     pub node: &'a str,
     pub ttl: Duration,
-    /// This node's name in its fencing record, if fencing is configured.
+    /// The name under which etcd records that this node may need fencing; `None` without fencing.
     pub fence_name: Option<&'a str>,
 }
 
