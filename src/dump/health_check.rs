@@ -24,7 +24,7 @@ pub(super) fn write_check(page: &mut Page, checker: &Checker, check: &CheckSnaps
     if !matches!(checker, Checker::File(_) | Checker::Bfd(_)) {
         write_schedule(page, checker, check);
     }
-    page.field("Log all failures", yes(check.log_all_failures));
+    page.field("Log all failures", yes(check.timing.log_all_failures));
     if let Some(target) = check.target.as_ref().filter(|_| !matches!(checker, Checker::Misc(_))) {
         write_connection(page, target);
     }
@@ -51,22 +51,22 @@ pub(super) fn write_check(page: &mut Page, checker: &Checker, check: &CheckSnaps
         Checker::Bfd(bfd) => {
             page.field("Keepalive method", "BFD_CHECK");
             page.field("Name", &bfd.bfd_instance);
-            page.note(format_args!("Alpha is {}", on(check.alpha)));
+            page.note(format_args!("Alpha is {}", on(check.timing.alpha)));
         }
     }
 }
 
 fn write_schedule(page: &mut Page, checker: &Checker, check: &CheckSnapshot) {
-    page.field("Alpha", yes(check.alpha));
-    page.field("Delay loop", micros(check.delay_loop));
-    page.field("Warmup", micros(check.warmup));
-    page.field("Retries", check.retry);
-    if check.retry > 0 {
-        page.field("Delay before retry", micros(check.delay_before_retry));
+    page.field("Alpha", yes(check.timing.alpha));
+    page.field("Delay loop", micros(check.timing.delay_loop));
+    page.field("Warmup", micros(check.timing.warmup));
+    page.field("Retries", check.timing.retry);
+    if check.timing.retry > 0 {
+        page.field("Delay before retry", micros(check.timing.delay_before_retry));
         // keepalived shows the retries as used up before the first run, and after a failed HTTP check.
         let tries = match (check.has_run, checker) {
-            (false, _) => check.retry,
-            (true, Checker::Http(_)) if !check.is_up => check.retry.saturating_add(1),
+            (false, _) => check.timing.retry,
+            (true, Checker::Http(_)) if !check.is_up => check.timing.retry.saturating_add(1),
             (true, _) => check.failures,
         };
         page.field("Retries iterations", tries);

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd_model::config::virtual_server::{
-    CONNECT_TIMEOUT, Checker, Connection, DELAY_LOOP, FileCheck, HttpGet, MiscCheck, RealServer, Schedule,
-    Service, Url, VirtualServer,
+    CONNECT_TIMEOUT, Checker, Connection, DELAY_LOOP, FileCheck, HttpGet, RealServer, Schedule, Service, Url,
+    VirtualServer,
 };
 use vrrpd_model::config::{Command, Model};
 
@@ -19,20 +19,20 @@ pub(super) struct CheckPlan {
 }
 
 /// The timing and retry settings of a health check.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Timing {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Timing {
     /// Number of failed probes that are retried before the check fails.
-    pub(super) retry: u32,
-    pub(super) delay_before_retry: Duration,
+    pub retry: u32,
+    pub delay_before_retry: Duration,
     /// The period over which the first probes of all health checks are spread.
-    pub(super) warmup: Duration,
-    pub(super) delay_loop: Duration,
+    pub warmup: Duration,
+    pub delay_loop: Duration,
     /// The health check starts down and must pass before the real server gets traffic.
-    pub(super) alpha: bool,
-    pub(super) log_all_failures: bool,
+    pub alpha: bool,
+    pub log_all_failures: bool,
     /// Failures are ignored until the first success. This is set for a `MISC_CHECK` whose script keepalived
     /// would refuse to run.
-    pub(super) unproven: bool,
+    pub unproven: bool,
 }
 
 /// The input that decides whether a health check is up.
@@ -74,6 +74,11 @@ impl CheckPlan {
     /// other health checks.
     pub(super) fn unproven_command(&self) -> Option<&Command> {
         self.subject.program().filter(|_| self.timing.unproven).map(|(command, _)| command)
+    }
+
+    /// Returns the first probe of the health check; `None` for `FILE_CHECK` and `BFD_CHECK`, which send no probes.
+    pub(super) fn first_probe(&self) -> Option<&Probe> {
+        if let Subject::Probes { probes, .. } = &self.subject { Some(&probes.first) } else { None }
     }
 }
 
@@ -143,25 +148,28 @@ impl CheckContext<'_> {
                 one(&check.schedule, STANDARD, &check.connection, kind)
             }
             Checker::Misc(check) => {
-                let kind = self.misc(check);
+                let timeout = check.timeout.or(self.server.defaults.delay_loop).unwrap_or(DELAY_LOOP);
+                let command = Box::new(check.command.clone());
+                let kind = ProbeKind::Misc { command, timeout, dynamic: check.dynamic };
                 let mut plan = one(&check.schedule, MISC, &Connection::default(), kind)?;
                 plan.timing.unproven = check.unproven;
                 Some(plan)
             }
             Checker::Http(check) => self.http(check),
             Checker::File(check) => {
-                let rhythm = self.timing(&Schedule { alpha: Some(false), ..Schedule::default() }, &STANDARD);
-                Some(CheckPlan { timing: rhythm, subject: self.file(check)? })
+                let timing = self.timing(&Schedule { alpha: Some(false), ..Schedule::default() }, &STANDARD);
+                Some(CheckPlan { timing, subject: self.file(check)? })
             }
             Checker::Bfd(check) => {
-                let rhythm = self.timing(&Schedule { alpha: check.alpha, ..Schedule::default() }, &STANDARD);
-                Some(CheckPlan { timing: rhythm, subject: Subject::Session(check.bfd_instance.clone()) })
+                let timing = self.timing(&Schedule { alpha: check.alpha, ..Schedule::default() }, &STANDARD);
+                Some(CheckPlan { timing, subject: Subject::Session(check.bfd_instance.clone()) })
             }
         }
     }
 
     fn timing(&self, schedule: &Schedule, defaults: &RetryDefaults) -> Timing {
         let (real, server) = (&self.real.defaults, &self.server.defaults);
+        let global = &self.model.global.balancing;
         let delay_loop = schedule.delay_loop.or(real.delay_loop).or(server.delay_loop).unwrap_or(DELAY_LOOP);
         let before_retry = schedule.delay_before_retry.or(real.delay_before_retry);
         let before_retry = before_retry.or(server.delay_before_retry).or(defaults.delay_before_retry);
@@ -171,9 +179,7 @@ impl CheckContext<'_> {
             warmup: schedule.warmup.or(real.warmup).or(server.warmup).unwrap_or(delay_loop),
             delay_loop,
             alpha: schedule.alpha.or(real.alpha).or(server.alpha).unwrap_or(false),
-            log_all_failures: schedule
-                .log_all_failures
-                .unwrap_or(self.model.global.balancing.log_all_failures),
+            log_all_failures: schedule.log_all_failures.unwrap_or(global.log_all_failures),
             unproven: false,
         }
     }
@@ -197,17 +203,12 @@ impl CheckContext<'_> {
         }
     }
 
-    fn misc(&self, check: &MiscCheck) -> ProbeKind {
-        let timeout = check.timeout.or(self.server.defaults.delay_loop).unwrap_or(DELAY_LOOP);
-        ProbeKind::Misc { command: Box::new(check.command.clone()), timeout, dynamic: check.dynamic }
-    }
-
     fn http(&self, check: &HttpGet) -> Option<CheckPlan> {
         let target = self.target(&check.connection);
         let probe = |url: &Url| {
-            let (real, server) = (&self.real.defaults, &self.server.defaults);
             let virtualhost = url.virtualhost.as_ref().or(check.virtualhost.as_ref());
-            let (real, server) = (real.virtualhost.as_ref(), server.virtualhost.as_ref());
+            let real = self.real.defaults.virtualhost.as_ref();
+            let server = self.server.defaults.virtualhost.as_ref();
             // For SNI, keepalived takes the virtual server's name even if the real server has its own.
             let sni = virtualhost.or(server).or(real).filter(|_| check.sni);
             let kind = ProbeKind::Http(Box::new(HttpProbe {

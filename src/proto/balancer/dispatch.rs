@@ -1,27 +1,27 @@
 //! The entry point of the load balancing logic, which routes each event to the components that it concerns.
 
+use std::borrow::Borrow;
 use std::net::SocketAddr;
 
-use tracing::{debug, info};
+use tracing::{debug, info, warn};
 use vrrpd_model::config::{Model, TableAtStop, VirtualServer};
 use vrrpd_model::units::Instant;
 
-use super::check::{Verdict, cancel};
+use super::check::{Check, CheckResult, cancel};
 use super::check_plan::Subject;
-use super::factory::CheckFactory;
+use super::factory::{CheckFactory, SucceededCommands};
 use super::mail_limiter::MailLimiter;
 use super::overrides::{self, Overrides};
-use super::plan::{FullPlan, full_plan, plans, plans_of};
-use super::pool::{Pool, emit_changes};
-use super::proven::Proven;
+use super::plan::{FullPlan, full_plan, plans};
+use super::pool::Pool;
+use super::pool::status::{StatusView, describe_real};
 use super::reload::Reload;
 use super::scheduler::{Location, Scheduler};
 use super::start::Start;
-use super::status::StatusView;
 use super::table::{Outage, Table};
 use super::{
     Action, BalancerSnapshot, Change, CheckId, Event, RealServerOverride, ServiceId, StatusCursor,
-    StatusPage, TableEntry, TrafficCounters, reconcile,
+    StatusPage, TableEntry, TrafficCounters,
 };
 use crate::bfd;
 
@@ -65,23 +65,19 @@ impl Balancer {
     /// server that is missing from an existing service is assumed to have failed, and must pass its health
     /// checks.
     pub fn new(model: &Model, table: &[TableEntry], now: Instant) -> Self {
-        Self::with_plans(model, plans(model), table, now)
+        Self::with_servers(model, model.virtual_servers.iter(), table, now)
     }
 
-    /// Like [`Self::new`], but takes the virtual servers from an iterator, so that thousands of them need not
-    /// be in memory at once.
+    /// Like [`Self::new`], but takes the virtual servers from an iterator, so that thousands of them need not be in memory
+    /// at once.
     pub fn with_servers(
         model: &Model,
-        servers: impl Iterator<Item = VirtualServer>,
+        servers: impl Iterator<Item: Borrow<VirtualServer>>,
         table: &[TableEntry],
         now: Instant,
     ) -> Self {
-        Self::with_plans(model, plans_of(model, servers), table, now)
-    }
-
-    fn with_plans(model: &Model, plans: Vec<FullPlan>, table: &[TableEntry], now: Instant) -> Self {
         Self {
-            phase: Phase::New(plans, now),
+            phase: Phase::New(plans(model, servers), now),
             pools: Vec::new(),
             table: Table::new(table),
             scheduler: Scheduler::default(),
@@ -104,7 +100,7 @@ impl Balancer {
 
     /// Whether a quorum notification from startup is still waiting for health checks with `alpha` to pass.
     pub fn has_unreported_quorum(&self) -> bool {
-        self.pools.iter().any(|pool| pool.is_unconfirmed)
+        self.pools.iter().any(Pool::is_unconfirmed)
     }
 
     /// When to send [`Event::Due`].
@@ -114,9 +110,12 @@ impl Balancer {
             (Phase::Running, Some(start)) => Some(start.since()),
             (Phase::Running, None) => {
                 let Self { table, mails, overrides, scheduler, .. } = self;
-                let deadlines =
-                    [table.deadline(), mails.deadline(), overrides.deadline(), scheduler.deadline()];
-                deadlines.into_iter().flatten().min()
+                Instant::earliest(&[
+                    table.deadline(),
+                    mails.deadline(),
+                    overrides.deadline(),
+                    scheduler.deadline(),
+                ])
             }
             (Phase::Stopped, _) => None,
         }
@@ -147,7 +146,11 @@ impl Balancer {
 
     /// Records the kernel's current IPVS table for status output, without changing the table.
     pub fn observe_table(&mut self, entries: &[TableEntry]) {
-        reconcile::observe(&mut self.table, &self.pools, entries);
+        let configured = self.pools.iter().flat_map(|pool| {
+            let services = pool.plan.services.iter();
+            services.flat_map(|id| pool.members().map(|member| (*id, member.destination_in(id))))
+        });
+        self.table.observe(entries, configured);
     }
 
     /// Records the kernel's traffic counters for status reports.
@@ -158,8 +161,8 @@ impl Balancer {
     /// Returns the `MISC_CHECK` commands that have succeeded at least once, so that their failures are no
     /// longer ignored.
     //=> succeeded_commands
-    pub fn proven(&mut self) -> &mut Proven {
-        self.factory.proven()
+    pub fn proven(&mut self) -> &mut SucceededCommands {
+        self.factory.succeeded_commands()
     }
 
     /// Returns one page of the load balancer's status, starting at `from`, with at most `limit` items.
@@ -178,7 +181,7 @@ impl Balancer {
         // The IPv4 and the IPv6 service of a fwmark have the same display name.
         self.pools.iter().filter(|pool| pool.plan.title() == server).find_map(|pool| {
             let index = (0..pool.reals.len()).find(|index| pool.name_of(*index) == real)?;
-            Some(overrides::describe(pool, index))
+            Some(describe_real(pool, index))
         })
     }
 
@@ -227,19 +230,27 @@ impl Balancer {
         match event {
             Event::Due => self.due(now, out),
             Event::Checked(id, outcome) => {
-                if let Some((location, verdict)) = self.scheduler.complete(now, id, outcome, &mut self.pools)
-                {
-                    self.apply_verdict(now, location, &verdict, out);
+                if let Some((location, result)) = self.scheduler.complete(now, id, outcome, &mut self.pools) {
+                    self.apply_result(now, location, &result, out);
                 }
             }
             Event::Refused(change, reason) => self.table.record_rejection(now, &change, &reason),
             Event::Table(entries) => {
                 self.observe_table(&entries);
-                reconcile::refill(&mut self.table, out);
+                // Changes short of a flush are assumed to be deliberate, and last until the next reload.
+                if self.table.is_flushed() {
+                    warn!("The IPVS table was flushed; restoring the virtual servers");
+                    self.table.restore();
+                    self.table.emit_changes(out);
+                }
             }
             Event::Reconcile(entries) => {
                 self.observe_table(&entries);
-                reconcile::restore(&mut self.table, out);
+                let count = self.table.restore();
+                if count > 0 {
+                    warn!("The IPVS table differs from the configuration; entries to restore: {count}");
+                }
+                self.table.emit_changes(out);
             }
             Event::AddressHeld(address, is_held) => {
                 self.scheduler.set_address_held(now, address, is_held, &mut self.pools, out);
@@ -268,7 +279,7 @@ impl Balancer {
         if self.overrides.expire(now) {
             self.overrides.apply(now, &mut self.pools, &mut self.table, out);
         }
-        self.table.retry(now, &mut |change| out.push(Action::Change(change)));
+        self.table.retry(now, out);
         self.scheduler.start_due(now, &mut self.pools, out);
     }
 
@@ -277,18 +288,23 @@ impl Balancer {
         self.replay_sessions(now, out);
     }
 
-    fn apply_verdict(&mut self, now: Instant, location: Location, verdict: &Verdict, out: &mut Vec<Action>) {
+    fn apply_result(
+        &mut self,
+        now: Instant,
+        location: Location,
+        result: &CheckResult,
+        out: &mut Vec<Action>,
+    ) {
         let [pool, real, check] = location;
-        let count = self.pools.len();
+
         let pool = &mut self.pools[pool];
-        self.factory.proven().record(&pool.reals[real].checks[check].plan, verdict);
-        pool.apply_verdict(now, [real, check], verdict, count, &mut self.table, out);
+        self.factory.succeeded_commands().record(&pool.reals[real].checks[check].plan, result);
+        pool.apply_result(now, [real, check], result, &mut self.table, out);
     }
 
     fn file_changed(&mut self, now: Instant, path: String, value: i32, out: &mut Vec<Action>) {
-        let count = self.pools.len();
         for pool in &mut self.pools {
-            pool.apply_file_value(now, &path, value, count, &mut self.table, out);
+            pool.apply_file_value(now, &path, value, &mut self.table, out);
         }
         self.factory.record_file_value(path, value);
     }
@@ -306,12 +322,8 @@ impl Balancer {
     /// Applies the known BFD session states again, so that newly created `BFD_CHECK`s log their state and
     /// send notifications.
     fn replay_sessions(&mut self, now: Instant, out: &mut Vec<Action>) {
-        if self
-            .pools
-            .iter()
-            .flat_map(Pool::checks)
-            .any(|check| matches!(check.plan.subject, Subject::Session(_)))
-        {
+        let is_bfd = |check: &Check| matches!(check.plan.subject, Subject::Session(_));
+        if self.pools.iter().flat_map(Pool::checks).any(is_bfd) {
             info!("Activating BFD healthchecker");
             for (name, is_up) in self.factory.sessions().clone() {
                 self.apply_session(now, &name, is_up, out);
@@ -320,18 +332,17 @@ impl Balancer {
     }
 
     fn apply_session(&mut self, now: Instant, name: &str, is_up: bool, out: &mut Vec<Action>) {
-        let mut verdicts = Vec::new();
+        let mut results = Vec::new();
         for (pool_index, pool) in self.pools.iter_mut().enumerate() {
             for (real_index, real) in pool.reals.iter_mut().enumerate() {
                 for (check_index, check) in real.checks.iter_mut().enumerate() {
                     let location = [pool_index, real_index, check_index];
-                    verdicts
-                        .extend(check.apply_session_state(name, is_up).map(|verdict| (location, verdict)));
+                    results.extend(check.apply_session_state(name, is_up).map(|result| (location, result)));
                 }
             }
         }
-        for (location, verdict) in verdicts {
-            self.apply_verdict(now, location, &verdict, out);
+        for (location, result) in results {
+            self.apply_result(now, location, &result, out);
         }
     }
 
@@ -339,14 +350,12 @@ impl Balancer {
         self.overrides = Overrides::new(overrides);
         match &mut self.phase {
             Phase::New(plans, _) => self.overrides.assign(plans),
-            Phase::Running | Phase::Stopped => {
-                self.overrides.apply(now, &mut self.pools, &mut self.table, out)
-            }
+            _ => self.overrides.apply(now, &mut self.pools, &mut self.table, out),
         }
     }
 
     fn reload(&mut self, now: Instant, model: &Model, out: &mut Vec<Action>) {
-        let mut plans = plans(model);
+        let mut plans = plans(model, model.virtual_servers.iter());
         self.overrides.assign(&mut plans);
         self.at_stop = model.global.balancing.at_stop;
         if let Phase::New(waiting, _) = &mut self.phase {
@@ -378,7 +387,9 @@ impl Balancer {
         self.overrides.assign(&mut plans);
         let changed = servers.iter().map(|(index, _)| *index).zip(plans);
         if let Phase::New(waiting, _) = &mut self.phase {
-            changed.for_each(|(index, plan)| waiting[index] = plan);
+            for (index, plan) in changed {
+                waiting[index] = plan;
+            }
             return;
         }
         for (index, _) in servers {
@@ -415,13 +426,13 @@ impl Balancer {
                 for service in plans.iter().flat_map(|(plan, _)| &plan.services) {
                     self.table.claim_service((0, 0), service, None);
                 }
-                emit_changes(&mut self.table, out);
+                self.table.emit_changes(out);
             }
             Phase::Running => {
                 cancel(self.pools.iter().flat_map(Pool::checks), out);
                 for pool in &mut self.pools {
                     pool.withdraw(&mut self.table);
-                    emit_changes(&mut self.table, out);
+                    self.table.emit_changes(out);
                     if self.at_stop != TableAtStop::Emptied {
                         // With `lvs_flush_on_stop`, keepalived does not report individual real servers.
                         pool.reals.clear();

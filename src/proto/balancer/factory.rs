@@ -1,12 +1,14 @@
-//! Creates health checks, and keeps the tracked file values and BFD session states from which a new check
-//! starts.
+//! Creates health checks, and keeps what their initial state depends on: tracked file values, BFD session states, and which
+//! `MISC_CHECK` commands have succeeded. keepalived would disable some of those commands; vrrpd runs them, but ignores their
+//! failures until they have succeeded once.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
+
+use vrrpd_model::config::Command;
 
 use super::CheckId;
-use super::check::{Check, InitialState};
+use super::check::{Check, CheckResult, InitialState};
 use super::check_plan::{CheckPlan, Subject};
-use super::proven::Proven;
 
 /// Creates health checks, each with a unique ID and an initial state that reflects the last known file values
 /// and BFD states.
@@ -17,7 +19,7 @@ pub(super) struct CheckFactory {
     file_values: HashMap<String, i32>,
     /// Whether each BFD session is up, by instance name.
     sessions: HashMap<String, bool>,
-    proven: Proven,
+    succeeded: SucceededCommands,
 }
 
 impl CheckFactory {
@@ -28,11 +30,15 @@ impl CheckFactory {
         id
     }
 
+    pub(super) fn new_checks(&mut self, plans: Vec<CheckPlan>, initial: InitialState) -> Vec<Check> {
+        plans.into_iter().map(|plan| self.new_check(plan, initial)).collect()
+    }
+
     /// Creates a health check. A `FILE_CHECK` or `BFD_CHECK` starts from the last known state of its file or
     /// session.
     pub(super) fn new_check(&mut self, plan: CheckPlan, initial: InitialState) -> Check {
         let id = CheckId(self.new_id());
-        let is_unproven = self.proven.is_unproven(&plan);
+        let is_unproven = self.succeeded.is_unproven(&plan);
         let mut check = Check::new(id, plan, initial, is_unproven);
         match &check.plan.subject {
             Subject::Probes { .. } => {}
@@ -41,11 +47,7 @@ impl CheckFactory {
                     check.apply_file_value(path, *value);
                 }
             }
-            Subject::Session(name) => {
-                if let Some(is_up) = self.sessions.get(name) {
-                    check.is_up = *is_up;
-                }
-            }
+            Subject::Session(name) => check.is_up = self.sessions.get(name).copied().unwrap_or(check.is_up),
         }
         check
     }
@@ -66,7 +68,58 @@ impl CheckFactory {
         &self.sessions
     }
 
-    pub(super) fn proven(&mut self) -> &mut Proven {
-        &mut self.proven
+    pub(super) fn succeeded_commands(&mut self) -> &mut SucceededCommands {
+        &mut self.succeeded
+    }
+}
+
+/// The `MISC_CHECK` commands that have succeeded once, so that their failures are no longer ignored. The
+/// supervisor keeps the set across restarts of the checker process.
+#[derive(Debug, Default)]
+pub struct SucceededCommands {
+    all: HashSet<Command>,
+    /// The `MISC_CHECK` commands whose first success has not been reported to the supervisor yet.
+    unreported: Vec<Command>,
+}
+
+impl SucceededCommands {
+    /// Adds `MISC_CHECK` commands that succeeded in an earlier checker process. This affects only checks that
+    /// are created later.
+    pub fn extend(&mut self, commands: impl IntoIterator<Item = Command>) {
+        self.all.extend(commands);
+    }
+
+    /// Returns the `MISC_CHECK` commands that have had their first success since the last call.
+    pub fn take_unreported(&mut self) -> Vec<Command> {
+        std::mem::take(&mut self.unreported)
+    }
+
+    /// Whether a new health check with these settings must ignore failures until its first success.
+    pub(super) fn is_unproven(&self, plan: &CheckPlan) -> bool {
+        plan.unproven_command().is_some_and(|command| !self.all.contains(command))
+    }
+
+    /// Makes the failures of a new `MISC_CHECK` count at once if it replaces a check of the same program that
+    /// has succeeded. Otherwise, editing the arguments would send traffic to dead servers again.
+    pub(super) fn inherit(&mut self, plan: &CheckPlan, replaced: &[Check]) {
+        let Some(command) = plan.unproven_command() else { return };
+        let mut commands = replaced.iter().filter_map(|check| check.plan.unproven_command());
+        if commands.any(|old| self.all.contains(old) && old.argv.first() == command.argv.first()) {
+            self.insert(command);
+        }
+    }
+
+    /// Records the first success of a `MISC_CHECK` whose failures were ignored until then.
+    pub(super) fn record(&mut self, plan: &CheckPlan, result: &CheckResult) {
+        let CheckResult::Passed { was_up, is_first } = *result else { return };
+        if let Some(command) = plan.unproven_command().filter(|_| is_first || !was_up) {
+            self.insert(command);
+        }
+    }
+
+    fn insert(&mut self, command: &Command) {
+        if self.all.insert(command.clone()) {
+            self.unreported.push(command.clone());
+        }
     }
 }

@@ -79,12 +79,12 @@ pub(super) struct LastState(Option<(Instant, Serving)>);
 impl LastState {
     /// Records the current state of a real server or quorum. Returns the previous state if there was one and
     /// it differs.
-    pub(super) fn update(&mut self, now: Instant, is: Serving) -> Option<Serving> {
+    pub(super) fn update(&mut self, now: Instant, state: Serving) -> Option<Serving> {
         let before = self.0.map(|(_, was)| was);
-        if before != Some(is) {
-            self.0 = Some((now, is));
+        if before != Some(state) {
+            self.0 = Some((now, state));
         }
-        before.filter(|was| *was != is)
+        before.filter(|was| *was != state)
     }
 
     pub(super) fn since(self) -> Instant {
@@ -98,12 +98,18 @@ pub(super) struct History {
     pub(super) quorum: LastState,
     /// Transitions of the quorum and the real servers, oldest first.
     pub(super) transitions: VecDeque<ServerTransition>,
+    /// The virtual server's share of the limit on recorded state changes.
+    capacity: usize,
 }
 
 impl History {
     /// Drops the oldest state changes that exceed this virtual server's share of the total history limit.
-    pub(super) fn truncate(&mut self, pool_count: usize) {
-        let capacity = (MAX_TOTAL / pool_count.max(1)).clamp(1, MAX_PER_SERVER);
-        self.transitions.drain(..self.transitions.len().saturating_sub(capacity));
+    pub(super) fn truncate(&mut self) {
+        self.transitions.drain(..self.transitions.len().saturating_sub(self.capacity));
+    }
+
+    /// Divides the limit on recorded state changes among `pool_count` virtual servers.
+    pub(super) fn set_share(&mut self, pool_count: usize) {
+        self.capacity = (MAX_TOTAL / pool_count.max(1)).clamp(1, MAX_PER_SERVER);
     }
 }

@@ -1,8 +1,10 @@
-//! The entries of the kernel's IPVS table, and the changes that can be made to it.
+//! The entries of the kernel's IPVS table, the changes that can be made to it, and its traffic counters.
 
+use std::collections::HashMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use vrrpd_model::config::virtual_server::{Forwarding, Protocol};
 use vrrpd_model::units::Family;
 
@@ -104,3 +106,31 @@ pub enum Change {
     /// Remove all IPVS services, including those of other programs.
     Flush,
 }
+
+/// The counters of one IPVS service or destination since it was added.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Traffic {
+    /// Connections, packets in, packets out, bytes in and bytes out, followed by the current rate per second
+    /// of each.
+    pub counts: [u64; 10],
+    /// The active, inactive and persistent connections of a destination.
+    pub connections: [u32; 3],
+}
+
+impl Traffic {
+    /// Adds two sets of traffic counters, saturating on overflow.
+    #[must_use]
+    pub fn saturating_add(mut self, other: &Self) -> Self {
+        for (sum, count) in self.counts.iter_mut().zip(other.counts) {
+            *sum = sum.saturating_add(count);
+        }
+        for (sum, count) in self.connections.iter_mut().zip(other.connections) {
+            *sum = sum.saturating_add(count);
+        }
+        self
+    }
+}
+
+/// The traffic counters of all IPVS services and their destinations. A service's own counters have `None` as
+/// the destination.
+pub type TrafficCounters = HashMap<(ServiceId, Option<DestinationId>), Traffic>;

@@ -30,8 +30,8 @@ pub(super) struct MailLimiter {
 
 impl Default for MailLimiter {
     fn default() -> Self {
-        let pauses = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
-        Self { sent: 0, end: Instant::ZERO, periods: pauses, order: Vec::new(), delayed: HashMap::new() }
+        let periods = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
+        Self { sent: 0, end: Instant::ZERO, periods, order: Vec::new(), delayed: HashMap::new() }
     }
 }
 
@@ -70,19 +70,19 @@ impl MailLimiter {
     /// Sends the delayed email alerts now.
     pub(super) fn flush(&mut self, out: &mut Vec<Action>) {
         let order = std::mem::take(&mut self.order);
-        let mut words = std::mem::take(&mut self.delayed);
+        let mut delayed = std::mem::take(&mut self.delayed);
         if let [prefix] = &order[..] {
-            let (suffix, body) = words.remove(prefix).unwrap_or_default();
+            let (suffix, body) = delayed.remove(prefix).unwrap_or_default();
             return out.push(Action::Mail { subject: format!("{prefix} - {suffix}"), body });
         }
         if order.is_empty() {
             return;
         }
-        let is = |state: &str| words.values().filter(|(suffix, _)| suffix == state).count();
-        let subject = format!("Real and virtual servers - {} UP, {} DOWN", is("UP"), is("DOWN"));
+        let count = |state: &str| delayed.values().filter(|(suffix, _)| suffix == state).count();
+        let subject = format!("Real and virtual servers - {} UP, {} DOWN", count("UP"), count("DOWN"));
         let mut body = String::new();
         for prefix in order.iter().take(MAX_DIGEST_LINES) {
-            let suffix = words.get(prefix).map_or("", |(suffix, _)| suffix);
+            let suffix = delayed.get(prefix).map_or("", |(suffix, _)| suffix);
             // Writing to a `String` cannot fail.
             let _ = write!(body, "{prefix} - {suffix}\r\n");
         }

@@ -7,49 +7,43 @@
 mod action;
 mod check;
 mod check_plan;
-mod check_status;
-mod claims;
+
 mod dispatch;
 mod event;
 mod factory;
 mod history;
-mod hooks;
 mod ipvs;
-mod key;
 mod mail_limiter;
-mod matching;
-mod messages;
+
 mod names;
 mod notifications;
+mod notify_queue;
 mod overrides;
 mod plan;
 mod pool;
 mod probe;
-mod proven;
-mod reconcile;
+
 mod rejections;
 mod reload;
 mod scheduler;
 mod server_override;
-mod snapshot;
 mod start;
-mod status;
 mod table;
-mod traffic;
 
 pub use action::Action;
-pub use check_status::{CheckStatus, LastResult};
+pub use check::status::{CheckSnapshot, CheckStatus, LastResult};
+pub use check_plan::Timing;
 pub use dispatch::Balancer;
 pub use event::Event;
 pub use history::{Cause, ServerTransition, Serving};
-pub use hooks::{Hook, HookId, HookQueue, HookSubject};
 pub use ipvs::{
-    Change, DestinationId, DestinationSettings, Selector, ServiceId, ServiceSettings, TableEntry,
+    Change, DestinationId, DestinationSettings, Selector, ServiceId, ServiceSettings, TableEntry, Traffic,
+    TrafficCounters,
 };
 pub use names::titles;
+pub use notify_queue::{Hook, HookId, HookQueue, HookSubject};
+pub use pool::snapshot::{BalancerSnapshot, RealServerSnapshot, VirtualServerSnapshot};
+pub use pool::status::{RealStatus, ServerStatus, StatusCursor, StatusItem, StatusPage};
 pub use probe::{CheckId, HttpProbe, Outcome, Probe, ProbeKind, Target};
 pub use server_override::{OverrideKind, RealServerOverride};
-pub use snapshot::{BalancerSnapshot, CheckSnapshot, RealServerSnapshot, VirtualServerSnapshot};
-pub use status::{RealStatus, ServerStatus, StatusCursor, StatusItem, StatusPage};
 pub use table::Outage;
-pub use traffic::{Traffic, TrafficCounters};

@@ -1,12 +1,22 @@
 //! The names of virtual and real servers. Logs, FIFOs and emails use keepalived's format; status output and
 //! commands use a shorter display name, the title.
 
+use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 
 use vrrpd_model::config::virtual_server::{Protocol, Service};
 use vrrpd_model::config::{Model, VirtualServer};
 
-use super::key::{Key, keys};
+/// The address, firewall mark or group that identifies a virtual server. An IPv4 and an IPv6 virtual server
+/// can have the same key.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Key {
+    Address(IpAddr, u16, Option<Protocol>),
+    Fwmark(u32),
+    /// The name of a `virtual_server_group`, and how many earlier virtual servers in the configuration use
+    /// that group.
+    Group(String, usize),
+}
 
 /// The name of a virtual server in keepalived's format: `[10.0.0.1]:tcp:80`, `[GROUP]:0` or `FWM 5`.
 pub(super) fn of_virtual_server(key: &Key) -> String {
@@ -23,11 +33,8 @@ pub(super) fn title_of_virtual_server(key: &Key) -> String {
     match key {
         // Without a configured protocol, the IPVS service uses UDP.
         Key::Address(address, port, protocol) => {
-            format!(
-                "{}/{}",
-                SocketAddr::new(*address, *port),
-                protocol_name(Some(protocol.unwrap_or(Protocol::Udp)))
-            )
+            let protocol = protocol_name(protocol.or(Some(Protocol::Udp)));
+            format!("{}/{protocol}", SocketAddr::new(*address, *port))
         }
         Key::Fwmark(mark) => format!("fwmark:{mark}"),
         Key::Group(name, 0) => format!("group:{name}"),
@@ -46,7 +53,9 @@ pub(super) fn title_of_member(key: &Key, address: IpAddr, port: u16) -> String {
 
 /// The display name of each virtual server in `model`, with those of its real servers.
 pub fn titles(model: &Model) -> impl Iterator<Item = (String, Vec<String>)> {
-    model.virtual_servers.iter().zip(keys(model)).map(|(server, key)| {
+    let mut groups = Groups::default();
+    model.virtual_servers.iter().map(move |server| {
+        let key = groups.key(server);
         let reals = server.real_servers.iter();
         let reals = reals.map(|real| title_of_member(&key, real.address, real.port)).collect();
         (title_of_virtual_server(&key), reals)
@@ -74,5 +83,24 @@ fn protocol_name(protocol: Option<Protocol>) -> &'static str {
         Some(Protocol::Udp) => "udp",
         Some(Protocol::Sctp) => "sctp",
         None => "none",
+    }
+}
+
+/// How many virtual servers have used each `virtual_server_group` so far.
+#[derive(Default)]
+pub(super) struct Groups(HashMap<String, usize>);
+
+impl Groups {
+    /// Returns the identifying [`Key`] of `server`. Call it for each virtual server in configuration order.
+    pub(super) fn key(&mut self, server: &VirtualServer) -> Key {
+        match &server.service {
+            Service::Address { address, port } => Key::Address(*address, *port, server.protocol),
+            Service::Fwmark(mark) => Key::Fwmark(*mark),
+            Service::Group(name) => {
+                let count = self.0.entry(name.clone()).or_default();
+                *count += 1;
+                Key::Group(name.clone(), *count - 1)
+            }
+        }
     }
 }

@@ -8,7 +8,7 @@ use vrrpd_model::units::Instant;
 
 use super::history::Cause;
 use super::plan::FullPlan;
-use super::pool::{Pool, emit_changes};
+use super::pool::Pool;
 use super::table::Table;
 use super::{Action, RealServerOverride};
 
@@ -18,13 +18,13 @@ pub(super) struct Overrides(HashMap<(String, String), Arc<RealServerOverride>>);
 
 impl Overrides {
     pub(super) fn new(overrides: Vec<RealServerOverride>) -> Self {
-        let entry = |one: RealServerOverride| ((one.server.clone(), one.real.clone()), Arc::new(one));
-        Self(overrides.into_iter().map(entry).collect())
+        let key = |entry: &RealServerOverride| (entry.server.clone(), entry.real.clone());
+        Self(overrides.into_iter().map(|entry| (key(&entry), Arc::new(entry))).collect())
     }
 
     /// Returns when the next real server override expires.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.0.values().filter_map(|one| one.until).min()
+        self.0.values().filter_map(|entry| entry.until).min()
     }
 
     /// Removes the real server overrides that have expired. Returns whether there were any.
@@ -32,8 +32,10 @@ impl Overrides {
         if self.deadline().is_none_or(|at| at > now) {
             return false;
         }
-        for ((server, real), one) in self.0.extract_if(|_, one| one.until.is_some_and(|until| until <= now)) {
-            info!("{real} of {server} is as the file says again: the time of an order is over ({one})");
+        for ((server, real), entry) in
+            self.0.extract_if(|_, entry| entry.until.is_some_and(|until| until <= now))
+        {
+            info!("{real} of {server} is as the file says again: the time of an order is over ({entry})");
         }
         true
     }
@@ -51,7 +53,6 @@ impl Overrides {
 
     /// Applies changed drain and weight overrides to the running real servers.
     pub(super) fn apply(&self, now: Instant, pools: &mut [Pool], table: &mut Table, out: &mut Vec<Action>) {
-        let count = pools.len();
         for pool in pools {
             let title = pool.plan.title();
             let mut changed = Vec::new();
@@ -70,32 +71,9 @@ impl Overrides {
                 pool.update_weight(*index);
                 pool.claim_real(*index, table);
             }
-            emit_changes(table, out);
+            table.emit_changes(out);
             pool.apply_quorum(table, out);
-            pool.record_transitions(now, changed, Cause::Override, count, out);
+            pool.record_transitions(now, changed, Cause::Override, out);
         }
     }
-}
-
-/// Describes the state of real server `index` and of the quorum, in reply to an operator's drain or weight
-/// override.
-pub(super) fn describe(pool: &Pool, index: usize) -> String {
-    let (server, name, real) = (pool.plan.title(), pool.name_of(index), &pool.reals[index]);
-    let state = if real.plan.is_drained() {
-        format!("{name} gets no new connections of {server}; those that are there go on")
-    } else if real.is_alive {
-        format!("{name} is up with weight {} in {server}", real.weight)
-    } else {
-        format!("{name} is down, so it gets nothing of {server} ({})", real.reason())
-    };
-    if pool.has_quorum {
-        return state;
-    }
-    let (weight, quorum) = (pool.alive_weight(), pool.plan.quorum);
-    let consequence = match &pool.plan.sorry {
-        Some(sorry) => format!("its sorry server {} gets all new connections", pool.plan.title_of(sorry)),
-        None if weight == 0 => "no server gets new connections".to_owned(),
-        None => "those that are left get all new connections".to_owned(),
-    };
-    format!("{state}\n{server} HAS NO QUORUM (weight {weight} of {quorum}): {consequence}")
 }

@@ -14,8 +14,7 @@ use vrrpd_model::config::{Command, Model};
 use vrrpd_model::units::Family;
 
 use super::check_plan::{CheckContext, CheckPlan};
-use super::key::{Groups, Key};
-use super::names;
+use super::names::{self, Groups, Key};
 use super::{
     DestinationId, DestinationSettings, OverrideKind, RealServerOverride, Selector, ServiceId,
     ServiceSettings,
@@ -96,13 +95,13 @@ impl Plan {
 
 impl RealPlan {
     pub(super) fn is_drained(&self) -> bool {
-        self.active_override.as_ref().is_some_and(|order| order.task == OverrideKind::Drain)
+        self.active_override.as_ref().is_some_and(|active| active.task == OverrideKind::Drain)
     }
 
     /// Returns the real server's weight before health checks adjust it: the operator's override, or else the
     /// configured weight.
     pub(super) fn weight(&self) -> u32 {
-        match self.active_override.as_ref().map(|order| order.task) {
+        match self.active_override.as_ref().map(|active| active.task) {
             Some(OverrideKind::Weight(weight)) => weight,
             Some(OverrideKind::Drain) | None => self.member.weight,
         }
@@ -137,32 +136,22 @@ impl Member {
 }
 
 /// A virtual server with its real servers and their health checks.
-pub(super) type FullPlan = (Plan, Vec<(RealPlan, Vec<CheckPlan>)>);
-
-/// Returns all virtual servers of `model` with their defaults applied, in configuration order.
-pub(super) fn plans(model: &Model) -> Vec<FullPlan> {
-    plans_of(model, model.virtual_servers.iter())
-}
+pub(super) type FullPlan = (Plan, RealPlans);
+/// The real servers of one virtual server, each with its health checks.
+pub(super) type RealPlans = Vec<(RealPlan, Vec<CheckPlan>)>;
 
 /// Returns the virtual servers in `servers` with their defaults applied. They come from an iterator, so that
 /// they need not all be in memory at once.
-pub(super) fn plans_of(
-    model: &Model,
-    servers: impl Iterator<Item = impl Borrow<VirtualServer>>,
-) -> Vec<FullPlan> {
+pub(super) fn plans(model: &Model, servers: impl Iterator<Item: Borrow<VirtualServer>>) -> Vec<FullPlan> {
     let mut groups = Groups::default();
-    let plan = |server: _| {
-        let server: &VirtualServer = Borrow::borrow(&server);
-        full_plan(model, server, groups.key(server))
-    };
-    servers.map(plan).collect()
+    servers.map(|server| full_plan(model, server.borrow(), groups.key(server.borrow()))).collect()
 }
 
 /// Applies the defaults to one virtual server, its real servers and their health checks.
 pub(super) fn full_plan(model: &Model, server: &VirtualServer, key: Key) -> FullPlan {
     let name = names::of_virtual_server(&key);
     let services = services(model, server, &name);
-    let needs_one_of = server.ha_suspend.then(|| ranges(&entries(model, server)));
+
     let reals = server.real_servers.iter().map(|real| real_plan(model, server, real)).collect();
     let plan = Plan {
         forwarding: server.forwarding.unwrap_or(Forwarding::Nat),
@@ -174,7 +163,7 @@ pub(super) fn full_plan(model: &Model, server: &VirtualServer, key: Key) -> Full
         quorum: server.quorum.into(),
         hysteresis: server.hysteresis.into(),
         omega: server.omega,
-        ha_suspend_ranges: needs_one_of,
+        ha_suspend_ranges: server.ha_suspend.then(|| ranges(&entries(model, server))),
         smtp_alert: server.defaults.smtp_alert.or(model.global.mail.checkers).unwrap_or(false),
         quorum_up: server.quorum_up.clone(),
         quorum_down: server.quorum_down.clone(),
@@ -231,7 +220,7 @@ fn services(model: &Model, server: &VirtualServer, name: &str) -> Vec<ServiceId>
         return marked(*mark, &entries(model, server));
     }
     let (mut addresses, mut marks) = (Vec::new(), Vec::new());
-    let mut known = HashSet::new();
+    let mut seen = HashSet::new();
     for entry in entries(model, server) {
         match entry {
             GroupEntry::Range { first, last, port } => {
@@ -241,7 +230,7 @@ fn services(model: &Model, server: &VirtualServer, name: &str) -> Vec<ServiceId>
                     family: Family::of(address),
                     selector: Selector::Address { protocol, address, port },
                 });
-                addresses.extend(all.filter(|service| known.insert(*service)));
+                addresses.extend(all.filter(|service| seen.insert(*service)));
                 if range.next().is_some() {
                     warn!(
                         "VS {name} has more than {MAX_ADDRESSES} addresses; those behind them are left out"
@@ -251,7 +240,7 @@ fn services(model: &Model, server: &VirtualServer, name: &str) -> Vec<ServiceId>
             GroupEntry::Fwmark { mark, family } => {
                 let family = family.or(server.family).unwrap_or(Family::V4);
                 let service = ServiceId { family, selector: Selector::Fwmark(mark) };
-                marks.extend(Some(service).filter(|service| known.insert(*service)));
+                marks.extend(Some(service).filter(|service| seen.insert(*service)));
             }
         }
     }
@@ -314,8 +303,8 @@ fn real_plan(model: &Model, server: &VirtualServer, real: &RealServer) -> (RealP
         notify_up: real.notify_up.clone().map(Box::new),
         notify_down: real.notify_down.clone().map(Box::new),
     };
-    let origin = CheckContext { model, server, real };
+    let context = CheckContext { model, server, real };
     let mut checks = Vec::with_capacity(real.checkers.len());
-    checks.extend(real.checkers.iter().filter_map(|checker| origin.plan(checker)));
+    checks.extend(real.checkers.iter().filter_map(|checker| context.plan(checker)));
     (plan, checks)
 }

@@ -62,9 +62,7 @@ impl Rejections {
 
     /// Returns the IPVS services that the kernel has rejected permanently, with the reasons.
     pub(super) fn confirmed_services(&self) -> impl Iterator<Item = (&ServiceId, &str)> {
-        self.current
-            .iter()
-            .filter(|((_, destination), rejection)| destination.is_none() && rejection.is_confirmed)
-            .map(|((service, _), rejection)| (service, &*rejection.reason))
+        let services = self.current.iter().filter(|((_, destination), _)| destination.is_none());
+        services.filter_map(|((id, _), rejection)| rejection.is_confirmed.then_some((id, &*rejection.reason)))
     }
 }

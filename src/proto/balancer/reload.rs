@@ -5,16 +5,16 @@ use std::collections::HashMap;
 
 use rustc_hash::FxHashMap;
 use tracing::info;
-use vrrpd_model::units::Instant;
+use vrrpd_model::config::virtual_server::Protocol;
+use vrrpd_model::units::{Family, Instant};
 
 use super::check::{Check, InitialState, cancel};
 use super::check_plan::CheckPlan;
 use super::factory::CheckFactory;
-use super::history::Cause;
-use super::matching::predecessors;
+use super::names::Key;
 use super::notifications::Notifications;
 use super::plan::{FullPlan, Plan, RealPlan};
-use super::pool::{Pool, Real, emit_changes};
+use super::pool::{Pool, Real};
 use super::table::Table;
 use super::{Action, ServiceId};
 
@@ -25,8 +25,10 @@ struct Inherited {
     had_quorum: bool,
     /// For each real server by its new index: the initial state of added health checks, and copies of the
     /// health checks that it had.
-    reals: HashMap<usize, (InitialState, Vec<Check>)>,
+    reals: HashMap<usize, InheritedChecks>,
 }
+
+type InheritedChecks = (InitialState, Vec<Check>);
 
 /// A virtual server of the new configuration whose state has not been evaluated or reported yet.
 struct Rebuilt {
@@ -117,18 +119,12 @@ impl<'b> Reload<'b> {
     fn activate(&mut self, rebuilt: Rebuilt, pool_count: usize) -> Pool {
         let mut pool = rebuilt.evaluate(&mut self.notifications);
         pool.claim_all(self.table);
-        pool.record_transitions(
-            self.now,
-            0..pool.reals.len(),
-            Cause::Reload,
-            pool_count,
-            &mut self.transitions,
-        );
+        pool.record_states(self.now, pool_count, &mut self.transitions);
         pool
     }
 
     fn finish(mut self) {
-        emit_changes(self.table, self.out);
+        self.table.emit_changes(self.out);
         self.notifications.emit(self.out);
         self.out.append(&mut self.transitions);
     }
@@ -137,7 +133,7 @@ impl<'b> Reload<'b> {
     /// its removed real servers.
     fn rebuild(
         &mut self,
-        place: usize,
+        pool_index: usize,
         (plan, real_plans): FullPlan,
         mut previous: Option<Pool>,
         mut inherited: Inherited,
@@ -167,7 +163,7 @@ impl<'b> Reload<'b> {
             });
         }
         let Some(mut pool) = previous else {
-            let pool = Pool::new(self.factory.new_id(), place, plan, reals);
+            let pool = Pool::new(self.factory.new_id(), pool_index, plan, reals);
             return Rebuilt { pool, origin: Origin::New { had_quorum: inherited.had_quorum }, added };
         };
         // Removed real servers are reported under the previous name.
@@ -178,59 +174,53 @@ impl<'b> Reload<'b> {
             info!("service {} no longer exist", pool.reals[removed].plan.member.name());
             pool.end_real(removed, "Removing", true, self.notifications.of_state(false));
         }
-        Rebuilt {
-            pool: Pool { index: place, plan, reals, ..pool },
-            origin: Origin::Kept { is_renamed },
-            added,
-        }
+        pool.index = pool_index;
+        pool.plan = plan;
+        pool.reals = reals;
+        Rebuilt { pool, origin: Origin::Kept { is_renamed }, added }
     }
 
     fn kept_real(&mut self, mut real: Real, plan: RealPlan, checks: Vec<CheckPlan>) -> Real {
-        let birth = real.state_for_new_checks();
-        real.checks = self.carry_checks(real.checks, checks, birth);
+        let initial = real.state_for_new_checks();
+        real.checks = self.carry_checks(real.checks, checks, initial);
         real.plan = plan;
         real
     }
 
-    fn added_real(
-        &mut self,
-        plan: RealPlan,
-        checks: Vec<CheckPlan>,
-        inherited: Option<(InitialState, Vec<Check>)>,
-    ) -> Real {
-        let (birth, mut copies) = inherited.unwrap_or((InitialState::Added, Vec::new()));
+    fn added_real(&mut self, plan: RealPlan, checks: Vec<CheckPlan>, old: Option<InheritedChecks>) -> Real {
+        let (initial, mut copies) = old.unwrap_or((InitialState::Added, Vec::new()));
         for copy in &mut copies {
             // The original check may still exist, and a probe in progress belongs to it.
             copy.id.0 = self.factory.new_id();
             copy.suspend();
         }
-        Real::new(plan, self.carry_checks(copies, checks, birth))
+        Real::new(plan, self.carry_checks(copies, checks, initial))
     }
 
     /// Creates the health checks configured in `plans`. A check that tests the same thing as a check in
-    /// `previous` keeps that check's state.
+    ///`old` keeps that check's state.
     fn carry_checks(
         &mut self,
-        mut previous: Vec<Check>,
+        mut old: Vec<Check>,
         plans: Vec<CheckPlan>,
-        birth: InitialState,
+        initial: InitialState,
     ) -> Vec<Check> {
         let mut checks = Vec::with_capacity(plans.len());
         for plan in plans {
-            let same = previous.iter().position(|check| check.plan.subject.is_same(&plan.subject));
+            let same = old.iter().position(|check| check.plan.subject.is_same(&plan.subject));
             checks.push(match same {
                 Some(same) => {
-                    let mut check = previous.remove(same);
+                    let mut check = old.remove(same);
                     check.reconfigure(plan);
                     check
                 }
                 None => {
-                    self.factory.proven().inherit(&plan, &previous);
-                    self.factory.new_check(plan, birth)
+                    self.factory.succeeded_commands().inherit(&plan, &old);
+                    self.factory.new_check(plan, initial)
                 }
             });
         }
-        cancel(previous.iter(), self.out);
+        cancel(old.iter(), self.out);
         checks
     }
 }
@@ -243,9 +233,8 @@ impl Rebuilt {
         for (index, is_added) in added.into_iter().enumerate() {
             let mut has_changed = false;
             if is_added {
-                if notifications.replaces_removed(&pool.reals[index]) && !pool.reals[index].reports_arrival()
-                {
-                    pool.reals[index].is_reported = false;
+                if notifications.replaces_removed(&pool.reals[index]) {
+                    pool.reals[index].require_up_report();
                 }
                 pool.notify_initial_state(index, notifications.of_state(true));
             } else {
@@ -253,7 +242,7 @@ impl Rebuilt {
                 has_changed = pool.update_state(index);
             }
             if has_changed || pool.reals[index].is_up_report_due() {
-                pool.notify_real(index, notifications.of_state(pool.reals[index].is_alive));
+                pool.notify_real(index, notifications.of_state(pool.reals[index].passes()));
             }
         }
         let change = match origin {
@@ -263,7 +252,7 @@ impl Rebuilt {
             Origin::Kept { .. } => pool.assess(),
         };
         if let Some(change) = change {
-            pool.notify_quorum(change, notifications.of_state(pool.has_quorum));
+            pool.notify_quorum(change, notifications.of_state(pool.has_quorum()));
         }
         if matches!(origin, Origin::Kept { is_renamed: true }) {
             notifications.record_new_names(&pool);
@@ -286,15 +275,15 @@ fn inherit_from_others(old: &[Pool], plans: &[FullPlan], matches: &[Option<usize
             let Some(owner) = owners.get(service).filter(|owner| !visited.contains(owner)) else { continue };
             visited.push(*owner);
             let owner = &old[*owner];
-            inherited.had_quorum |= owner.has_quorum;
+            inherited.had_quorum |= owner.has_quorum();
             let destinations: HashMap<_, &Real> =
                 owner.reals.iter().map(|real| (real.plan.member.destination_in(service), real)).collect();
             for (index, (real, _)) in reals.iter().enumerate() {
                 if let Some(real) = destinations.get(&real.member.destination_in(service)) {
-                    inherited
-                        .reals
-                        .entry(index)
-                        .or_insert_with(|| (real.state_for_new_checks(), copy_probed(real)));
+                    // `FILE_CHECK` and `BFD_CHECK` get their state from their file or session instead.
+                    let probed = real.checks.iter().filter(|check| check.has_probes());
+                    let copy = || (real.state_for_new_checks(), probed.cloned().collect());
+                    inherited.reals.entry(index).or_insert_with(copy);
                 }
             }
         }
@@ -303,8 +292,44 @@ fn inherit_from_others(old: &[Pool], plans: &[FullPlan], matches: &[Option<usize
     plans.iter().zip(matches).map(inherit).collect()
 }
 
-/// Copies the health checks that send probes. `FILE_CHECK` and `BFD_CHECK` get their state from their file or
-/// session instead.
-fn copy_probed(real: &Real) -> Vec<Check> {
-    real.checks.iter().filter(|check| check.has_probes()).cloned().collect()
+/// For each virtual server in `new`, returns the index of the same virtual server in `old`.
+///
+/// A fwmark or a group can be used once per family and protocol, so both are part of the identity. The
+/// position in the configuration only decides between exact duplicates.
+fn predecessors(old: &[&Plan], new: &[&Plan]) -> Vec<Option<usize>> {
+    let mut unmatched: HashMap<Key, Vec<usize>> = HashMap::with_capacity(old.len());
+    for (index, plan) in old.iter().enumerate() {
+        unmatched.entry(without_position(&plan.key)).or_default().push(index);
+    }
+    let mut found = vec![None; new.len()];
+    let has_same_identity: fn(&Plan, &Plan) -> bool = |old, new| identity(old) == identity(new);
+    for is_match in [has_same_identity, is_same_edited_group] {
+        for (plan, found) in new.iter().zip(&mut found).filter(|(_, found)| found.is_none()) {
+            let Some(candidates) = unmatched.get_mut(&without_position(&plan.key)) else { continue };
+            let position = candidates.iter().position(|index| is_match(old[*index], plan));
+            *found = position.map(|position| candidates.remove(position));
+        }
+    }
+    found
+}
+
+fn without_position(key: &Key) -> Key {
+    match key {
+        Key::Group(name, _) => Key::Group(name.clone(), 0),
+        Key::Address(..) | Key::Fwmark(_) => key.clone(),
+    }
+}
+
+fn identity(plan: &Plan) -> (Option<Protocol>, [bool; 2]) {
+    let has = |family| plan.services.iter().any(|service| service.family == family);
+    (plan.protocol, [Family::V4, Family::V6].map(has))
+}
+
+/// Whether an old and a new virtual server are the same although a reload changed their
+/// `virtual_server_group`. The change may have added an address family, or a protocol to a group of only
+/// fwmarks.
+fn is_same_edited_group(old: &Plan, new: &Plan) -> bool {
+    let ((old_protocol, old_families), (new_protocol, new_families)) = (identity(old), identity(new));
+    let shares_family = old_families.into_iter().zip(new_families).any(|(old, new)| old && new);
+    shares_family && old_protocol.zip(new_protocol).is_none_or(|(old, new)| old == new)
 }

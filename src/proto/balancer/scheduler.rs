@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 use tracing::info;
 use vrrpd_model::units::Instant;
 
-use super::check::{Check, Verdict};
+use super::check::{Check, CheckResult};
 use super::pool::Pool;
 use super::{Action, CheckId, Outcome};
 
@@ -89,12 +89,12 @@ impl Scheduler {
         id: CheckId,
         outcome: Outcome,
         pools: &mut [Pool],
-    ) -> Option<(Location, Verdict)> {
+    ) -> Option<(Location, CheckResult)> {
         let location = self.locate(id)?;
         let check = check_at(pools, location)?;
-        let verdict = check.record_outcome(now, outcome)?;
+        let result = check.record_outcome(now, outcome)?;
         self.due.extend(check.next.map(|at| (at, id)));
-        Some((location, verdict))
+        Some((location, result))
     }
 
     /// Records whether this host has `address`, and suspends or resumes the health checks that depend on it

@@ -6,11 +6,9 @@ use vrrpd_model::units::Instant;
 
 use super::Action;
 use super::check::InitialState;
-use super::check_plan::CheckPlan;
 use super::factory::CheckFactory;
-use super::history::Cause;
-use super::plan::{FullPlan, Member, Plan, RealPlan};
-use super::pool::{Pool, QuorumChange, Real, emit_changes};
+use super::plan::{FullPlan, Member, Plan, RealPlans};
+use super::pool::{Pool, QuorumChange, Real};
 use super::table::Table;
 
 /// The load balancer's startup notifications, which are delayed until the IPVS table is filled.
@@ -52,14 +50,15 @@ impl Start {
                 let has_sorry = inherit(&mut pool, reals, factory, table);
                 if is_resumed { pool.resume(has_sorry) } else { pool.begin_over_table(has_sorry) }
             } else {
-                let new = |(plan, checks)| new_real(plan, checks, InitialState::Provisional, factory);
+                let new =
+                    |(plan, checks)| Real::new(plan, factory.new_checks(checks, InitialState::Provisional));
                 pool.reals = reals.into_iter().map(new).collect();
                 pool.begin_quorum(false)
             };
             pool.claim_all(table);
-            emit_changes(table, out);
+            table.emit_changes(out);
             // This only records the initial state; it is not a transition.
-            pool.record_transitions(now, 0..pool.reals.len(), Cause::Check, 1, out);
+            pool.record_states(now, inherits.len(), out);
             reports.push(InitialReport { is_resumed, quorum });
             pools.push(pool);
         }
@@ -80,7 +79,9 @@ impl Start {
         }
         for (pool, report) in pools.iter_mut().zip(&self.reports) {
             if !report.is_resumed {
-                (0..pool.reals.len()).for_each(|index| pool.notify_initial_state(index, out));
+                for index in 0..pool.reals.len() {
+                    pool.notify_initial_state(index, out);
+                }
             }
             if let Some(change) = report.quorum {
                 pool.notify_quorum(change, out);
@@ -103,12 +104,7 @@ fn can_inherit((plan, reals): &FullPlan, table: &Table, is_daemon_start: bool) -
 
 /// Fills `pool` with its real servers in the state that the IPVS table shows. Returns whether the sorry
 /// server is active.
-fn inherit(
-    pool: &mut Pool,
-    reals: Vec<(RealPlan, Vec<CheckPlan>)>,
-    factory: &mut CheckFactory,
-    table: &Table,
-) -> bool {
+fn inherit(pool: &mut Pool, reals: RealPlans, factory: &mut CheckFactory, table: &Table) -> bool {
     let weights: Vec<Option<u32>> =
         reals.iter().map(|(real, _)| weight_in(table, &pool.plan, &real.member)).collect();
     let sorry_weight = pool.plan.sorry.as_ref().and_then(|sorry| weight_in(table, &pool.plan, sorry));
@@ -117,7 +113,12 @@ fn inherit(
     let is_sorry = sorry_weight.is_some_and(|weight| weight > 0) && active_reals <= 1;
     for ((plan, checks), weight) in reals.into_iter().zip(weights) {
         let weight = weight.filter(|_| !is_sorry || plan.is_drained());
-        pool.reals.push(inherited_real(plan, checks, weight, factory));
+        // A server that the previous checker process had taken out as failed must pass its checks first.
+        let is_inhibited =
+            plan.member.inhibit && weight == Some(0) && plan.weight() > 0 && !plan.is_drained();
+        let weight = weight.filter(|_| !is_inhibited);
+        let initial = if weight.is_some() { InitialState::Up } else { InitialState::Down };
+        pool.reals.push(Real::inherited(plan, factory.new_checks(checks, initial), weight));
     }
     is_sorry
 }
@@ -125,37 +126,6 @@ fn inherit(
 /// Returns a real or sorry server's highest weight among the IPVS services of its virtual server; `None` if
 /// it is in none of them.
 fn weight_in(table: &Table, plan: &Plan, member: &Member) -> Option<u32> {
-    plan.services.iter().filter_map(|service| table.weight(service, &member.destination_in(service))).max()
-}
-
-/// Creates a real server from its `weight` in an existing IPVS table. If the previous checker process had
-/// taken the server out as failed, it must pass its health checks first.
-fn inherited_real(
-    plan: RealPlan,
-    checks: Vec<CheckPlan>,
-    weight: Option<u32>,
-    factory: &mut CheckFactory,
-) -> Real {
-    let is_inhibited = plan.member.inhibit && weight == Some(0) && plan.weight() > 0 && !plan.is_drained();
-    let weight = weight.filter(|_| !is_inhibited);
-    let initial = if weight.is_some() { InitialState::Up } else { InitialState::Down };
-    let mut real = new_real(plan, checks, initial, factory);
-    real.is_reported = true;
-    if let Some(weight) = weight.filter(|weight| *weight != real.weight)
-        && let Some(check) = real.checks.iter_mut().find(|check| check.is_dynamic())
-    {
-        // The `misc_dynamic` script set this weight, so it holds until the script runs again.
-        check.assume_weight(weight);
-        real.weight = real.compute_weight();
-    }
-    real
-}
-
-fn new_real(
-    plan: RealPlan,
-    checks: Vec<CheckPlan>,
-    initial: InitialState,
-    factory: &mut CheckFactory,
-) -> Real {
-    Real::new(plan, checks.into_iter().map(|check| factory.new_check(check, initial)).collect())
+    let destination = |service| table.destination(service, member.destination_in(service));
+    plan.services.iter().filter_map(destination).map(|settings| settings.weight).max()
 }

@@ -6,16 +6,12 @@ use std::net::IpAddr;
 use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_model::units::{Backoff, Instant};
 
-use super::claims::{Claims, Holder};
 use super::rejections::{Entry, Rejections};
-use super::{Change, DestinationId, DestinationSettings, ServiceId, ServiceSettings, TableEntry};
-
-/// The capacity that the list of changed IPVS entries keeps after each update, to avoid reallocation.
-const DIRTY_CAPACITY: usize = 64;
+use super::{Action, Change, DestinationId, DestinationSettings, ServiceId, ServiceSettings, TableEntry};
 
 /// The current and the desired IPVS table. Several servers can request the same entry: virtual servers may
 /// share it, and a real server may also be the sorry server.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Table {
     services: FxHashMap<ServiceId, Service>,
     /// IPVS entries whose state in the kernel may differ from the desired state.
@@ -27,7 +23,7 @@ pub(super) struct Table {
     rejections: Rejections,
     retry_at: Option<Instant>,
     backoff: Backoff,
-    refused_at: Instant,
+    rejected_at: Instant,
 }
 
 /// Virtual IPs that cannot be load balanced because the kernel rejects all of their IPVS services.
@@ -39,6 +35,9 @@ pub struct Outage {
     /// firewall mark.
     pub addresses: Option<Vec<IpAddr>>,
 }
+
+/// The capacity that the list of changed IPVS entries keeps after each update, to avoid reallocation.
+const DIRTY_CAPACITY: usize = 64;
 
 #[derive(Debug, Default)]
 struct Service {
@@ -66,13 +65,11 @@ impl<S> Default for Slot<S> {
     }
 }
 
-/// The operation that brings an IPVS entry to its desired settings.
-enum Step<S> {
-    Add(S),
-    Set(S),
-}
-
 impl<S: Clone + PartialEq> Slot<S> {
+    fn present(settings: &S) -> Self {
+        Self { presence: Presence::Present(settings.clone()), claims: Claims::default() }
+    }
+
     fn is_left_over(&self) -> bool {
         self.claims.is_empty() && self.presence != Presence::Absent
     }
@@ -93,16 +90,6 @@ impl<S: Clone + PartialEq> Slot<S> {
     fn differs_from(&self, wanted: Option<&S>) -> bool {
         self.presence == Presence::Unknown || self.settings() != wanted
     }
-
-    /// Records `wanted` as the IPVS entry's state, and returns the operation that the kernel needs, if any.
-    fn step_to(&mut self, wanted: S) -> Option<Step<S>> {
-        let before = std::mem::replace(&mut self.presence, Presence::Present(wanted.clone()));
-        match before {
-            Presence::Absent => Some(Step::Add(wanted)),
-            Presence::Present(settings) if settings == wanted => None,
-            Presence::Present(_) | Presence::Unknown => Some(Step::Set(wanted)),
-        }
-    }
 }
 
 impl Slot<DestinationSettings> {
@@ -116,34 +103,16 @@ impl Slot<DestinationSettings> {
 impl Table {
     /// Creates the model of the IPVS table from the entries that the kernel currently has.
     pub(super) fn new(entries: &[TableEntry]) -> Self {
-        let service = |entry: &TableEntry| {
-            let there = |(id, settings): &(DestinationId, DestinationSettings)| {
-                (*id, Slot { presence: Presence::Present(*settings), claims: Claims::default() })
-            };
-            let itself =
-                Slot { presence: Presence::Present(entry.settings.clone()), claims: Claims::default() };
-            (entry.id, Service { slot: itself, destinations: entry.destinations.iter().map(there).collect() })
-        };
-        Self {
-            services: entries.iter().map(service).collect(),
-            dirty: Vec::new(),
-            has_removals: false,
-            to_retry: Vec::new(),
-            rejections: Rejections::default(),
-            retry_at: None,
-            backoff: Backoff::RETRY,
-            refused_at: Instant::ZERO,
-        }
+        let services = entries.iter().map(|entry| {
+            let destinations = entry.destinations.iter().map(|(id, settings)| (*id, Slot::present(settings)));
+            (entry.id, Service { slot: Slot::present(&entry.settings), destinations: destinations.collect() })
+        });
+        Self { services: services.collect(), ..Self::default() }
     }
 
     /// Whether the kernel has the IPVS service.
     pub(super) fn has(&self, service: &ServiceId) -> bool {
         self.services.get(service).is_some_and(|service| service.slot.presence != Presence::Absent)
-    }
-
-    /// The weight of a destination in the kernel; `None` if it is absent.
-    pub(super) fn weight(&self, service: &ServiceId, destination: &DestinationId) -> Option<u32> {
-        self.destination(service, destination).map(|settings| settings.weight)
     }
 
     /// The settings that a service has in the kernel; `None` if it is absent.
@@ -152,12 +121,8 @@ impl Table {
     }
 
     /// The settings that a destination has in the kernel; `None` if it is absent.
-    pub(super) fn destination(
-        &self,
-        service: &ServiceId,
-        id: &DestinationId,
-    ) -> Option<&DestinationSettings> {
-        self.services.get(service)?.destinations.get(id)?.settings()
+    pub(super) fn destination(&self, service: &ServiceId, id: DestinationId) -> Option<&DestinationSettings> {
+        self.services.get(service)?.destinations.get(&id)?.settings()
     }
 
     /// Reserves capacity for `count` destinations in an IPVS service.
@@ -168,109 +133,94 @@ impl Table {
 
     /// Sets the settings that a virtual server requests for an IPVS service; `None` withdraws its request.
     /// Destinations in the service that no server requests will be removed.
-    pub(super) fn claim_service(
-        &mut self,
-        holder: Holder,
-        service: &ServiceId,
-        settings: Option<ServiceSettings>,
-    ) {
-        let known = self.services.entry(*service).or_default();
-        known.slot.claims.set(holder, settings.map(|settings| settings.normalized(service.family)));
-        let left_over = known.destinations.iter().filter(|(_, slot)| slot.is_left_over());
+    pub(super) fn claim_service(&mut self, by: Claimant, id: &ServiceId, settings: Option<ServiceSettings>) {
+        let service = self.services.entry(*id).or_default();
+        service.slot.claims.set(by, settings.map(|settings| settings.normalized(id.family)));
+        let left_over = service.destinations.iter().filter(|(_, slot)| slot.is_left_over());
         let before = self.dirty.len();
-        self.dirty.extend(left_over.map(|(id, _)| (*service, Some(*id))));
+        self.dirty.extend(left_over.map(|(destination, _)| (*id, Some(*destination))));
         self.has_removals |= self.dirty.len() > before;
-        self.dirty.push((*service, None));
+        self.dirty.push((*id, None));
     }
 
     /// Sets the settings that a real or sorry server requests for an IPVS destination; `None` withdraws its
     /// request.
     pub(super) fn claim_destination(
         &mut self,
-        holder: Holder,
+        by: Claimant,
         service: &ServiceId,
         destination: DestinationId,
         settings: Option<DestinationSettings>,
     ) {
         self.has_removals |= settings.is_none();
-        let known = self.services.entry(*service).or_default();
-        known.destinations.entry(destination).or_default().claims.set(holder, settings);
+        let model = self.services.entry(*service).or_default();
+        model.destinations.entry(destination).or_default().claims.set(by, settings);
         self.dirty.push((*service, Some(destination)));
     }
 
     /// Emits the changes that bring the kernel's IPVS table to the desired state, removals first. Entries
     /// that stay keep their connections.
-    pub(super) fn emit_changes(&mut self, emit: &mut dyn FnMut(Change)) {
-        let mut touched = std::mem::take(&mut self.dirty);
-        self.rejections.begin_retries(&touched);
+    pub(super) fn emit_changes(&mut self, out: &mut Vec<Action>) {
+        let mut dirty = std::mem::take(&mut self.dirty);
+        self.rejections.begin_retries(&dirty);
+        let services = || dirty.iter().filter(|(_, destination)| destination.is_none()).map(|(id, _)| *id);
+        let destinations = || dirty.iter().filter_map(|(service, id)| Some((*service, (*id)?)));
         if std::mem::take(&mut self.has_removals) {
-            for (service, destination) in &touched {
-                self.remove_destination(service, destination.as_ref(), emit);
-            }
+            let removals = destinations().filter_map(|(service, id)| self.remove_destination(service, id));
+            out.extend(removals.map(Action::Change));
         }
-        let services = || touched.iter().filter(|(_, destination)| destination.is_none());
-        for (id, _) in services() {
-            if let Some(service) = self.services.get_mut(id).filter(|service| service.slot.claims.is_empty())
-            {
-                if service.slot.presence != Presence::Absent {
-                    emit(Change::RemoveService(*id));
-                }
-                self.services.remove(id);
-            }
-        }
-        for (id, _) in services() {
-            let Some(service) = self.services.get_mut(id) else { continue };
-            let Some(wanted) = service.slot.claims.iter().next().cloned() else { continue };
-            let step = service.slot.step_to(wanted).map(|step| match step {
-                Step::Add(settings) => Change::AddService(*id, settings),
-                Step::Set(settings) => Change::SetService(*id, settings),
-            });
-            step.into_iter().for_each(&mut *emit);
-        }
-        for (service, destination) in &touched {
-            let Some(destination) = destination else { continue };
-            self.put_destination(service, destination).into_iter().for_each(&mut *emit);
-        }
+        out.extend(services().filter_map(|id| self.remove_service(id)).map(Action::Change));
+        out.extend(services().filter_map(|id| self.put_service(id)).map(Action::Change));
+        let updates = destinations().filter_map(|(service, id)| self.put_destination(service, id));
+        out.extend(updates.map(Action::Change));
         // Keep the allocation for the next virtual server.
-        touched.clear();
-        touched.shrink_to(DIRTY_CAPACITY);
-        self.dirty = touched;
+        dirty.clear();
+        dirty.shrink_to(DIRTY_CAPACITY);
+        self.dirty = dirty;
     }
 
-    fn remove_destination(
-        &mut self,
-        id: &ServiceId,
-        destination: Option<&DestinationId>,
-        emit: &mut dyn FnMut(Change),
-    ) {
-        let (Some(service), Some(destination)) = (self.services.get_mut(id), destination) else { return };
-        let unwanted = |slot: &&Slot<DestinationSettings>| slot.claims.is_empty();
-        if let Some(slot) = service.destinations.get(destination).filter(unwanted) {
-            if slot.presence != Presence::Absent {
-                emit(Change::RemoveDestination(*id, *destination));
-            }
-            service.destinations.remove(destination);
+    /// Forgets an IPVS service that no server requests, and returns its removal if the kernel has it.
+    fn remove_service(&mut self, id: ServiceId) -> Option<Change> {
+        self.services.get(&id).filter(|service| service.slot.claims.is_empty())?;
+        (self.services.remove(&id)?.slot.presence != Presence::Absent).then_some(Change::RemoveService(id))
+    }
+
+    /// Forgets an IPVS destination that no server requests, and returns its removal if the kernel has it.
+    fn remove_destination(&mut self, service: ServiceId, id: DestinationId) -> Option<Change> {
+        let slots = &mut self.services.get_mut(&service)?.destinations;
+        slots.get(&id).filter(|slot| slot.claims.is_empty())?;
+        (slots.remove(&id)?.presence != Presence::Absent).then_some(Change::RemoveDestination(service, id))
+    }
+
+    fn put_service(&mut self, id: ServiceId) -> Option<Change> {
+        let slot = &mut self.services.get_mut(&id)?.slot;
+        let wanted = slot.claims.iter().next()?.clone();
+        match std::mem::replace(&mut slot.presence, Presence::Present(wanted.clone())) {
+            Presence::Absent => Some(Change::AddService(id, wanted)),
+            Presence::Present(settings) if settings == wanted => None,
+            Presence::Present(_) | Presence::Unknown => Some(Change::SetService(id, wanted)),
         }
     }
 
-    fn put_destination(&mut self, id: &ServiceId, destination: &DestinationId) -> Option<Change> {
-        let slot = self.services.get_mut(id)?.destinations.get_mut(destination)?;
+    fn put_destination(&mut self, service: ServiceId, id: DestinationId) -> Option<Change> {
+        let slot = self.services.get_mut(&service)?.destinations.get_mut(&id)?;
         let wanted = *slot.heaviest()?;
-        Some(match slot.step_to(wanted)? {
-            Step::Add(settings) => Change::AddDestination(*id, *destination, settings),
-            Step::Set(settings) => Change::SetDestination(*id, *destination, settings),
-        })
+        match std::mem::replace(&mut slot.presence, Presence::Present(wanted)) {
+            Presence::Absent => Some(Change::AddDestination(service, id, wanted)),
+            Presence::Present(settings) if settings == wanted => None,
+            Presence::Present(_) | Presence::Unknown => Some(Change::SetDestination(service, id, wanted)),
+        }
     }
 
     /// Records that the kernel rejected `change`, and schedules a retry. Rejections must arrive in the order of the changes.
-    pub(super) fn record_rejection(&mut self, now: Instant, change: &Change, why: &str) {
+    pub(super) fn record_rejection(&mut self, now: Instant, change: &Change, reason: &str) {
         let Some(entry_id) = self.revert(change) else { return };
         // The destinations of a rejected service fail too, with an error that would hide the cause.
         if entry_id.1.is_none() || !self.is_rejected(&entry_id.0) {
-            self.rejections.record(entry_id, why);
+            self.rejections.record(entry_id, reason);
         }
         self.to_retry.push(entry_id);
-        if now.since(std::mem::replace(&mut self.refused_at, now)) > 2 * self.backoff.pause() {
+        if now.since(std::mem::replace(&mut self.rejected_at, now)) > 2 * self.backoff.pause() {
             self.backoff.reset();
         }
         if self.retry_at.is_none() {
@@ -280,22 +230,20 @@ impl Table {
 
     fn revert(&mut self, change: &Change) -> Option<Entry> {
         let (service, destination) = match change {
-            Change::AddService(service, _)
-            | Change::SetService(service, _)
-            | Change::RemoveService(service) => (service, None),
+            Change::AddService(id, _) | Change::SetService(id, _) | Change::RemoveService(id) => (id, None),
             Change::AddDestination(service, id, _)
             | Change::SetDestination(service, id, _)
             | Change::RemoveDestination(service, id) => (service, Some(*id)),
             Change::Flush => return None,
         };
         let is_new = matches!(change, Change::AddService(..) | Change::AddDestination(..));
-        let known = self.services.entry(*service).or_default();
+        let model = self.services.entry(*service).or_default();
         match destination {
             Some(id) => {
-                let slot = known.destinations.entry(id).or_default();
+                let slot = model.destinations.entry(id).or_default();
                 slot.presence = if is_new { Presence::Absent } else { Presence::Unknown };
             }
-            None => known.slot.presence = if is_new { Presence::Absent } else { Presence::Unknown },
+            None => model.slot.presence = if is_new { Presence::Absent } else { Presence::Unknown },
         }
         Some((*service, destination))
     }
@@ -327,10 +275,10 @@ impl Table {
             return None;
         }
         let usable = self.configured().filter(|(id, _)| !rejected.contains_key(id));
-        let served: FxHashSet<IpAddr> = usable.map(|(id, _)| id.address()).collect::<Option<_>>()?;
-        let is_lost = |address: &IpAddr| !served.contains(address);
+        let working: FxHashSet<IpAddr> = usable.map(|(id, _)| id.address()).collect::<Option<_>>()?;
+        let is_lost = |address: &IpAddr| !working.contains(address);
         let lost =
-            || rejected.iter().filter(|(id, _)| id.address().as_ref().map_or(served.is_empty(), is_lost));
+            || rejected.iter().filter(|(id, _)| id.address().as_ref().map_or(working.is_empty(), is_lost));
         let reason = lost().map(|(_, reason)| *reason).min()?.to_owned();
         let mut addresses: Option<Vec<IpAddr>> = lost().map(|(id, _)| id.address()).collect();
         if let Some(addresses) = &mut addresses {
@@ -401,12 +349,12 @@ impl Table {
     }
 
     /// Resends the IPVS changes that the kernel rejected, if their retry is due.
-    pub(super) fn retry(&mut self, now: Instant, emit: &mut dyn FnMut(Change)) {
+    pub(super) fn retry(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.retry_at.is_some_and(|at| at <= now) {
             self.retry_at = None;
             self.dirty.append(&mut self.to_retry);
             self.has_removals = true;
-            self.emit_changes(emit);
+            self.emit_changes(out);
         }
     }
 
@@ -418,5 +366,80 @@ impl Table {
             Some(TableEntry { id: *id, settings: service.slot.settings()?.clone(), destinations })
         };
         self.services.iter().filter_map(entry).collect()
+    }
+}
+
+/// Identifies a server that needs an IPVS entry: the index of a virtual server, and of a real server within
+/// it.
+pub(super) type Claimant = (usize, usize);
+
+/// The settings that each virtual or real server requests for one IPVS entry. The first request is stored
+/// inline to save memory, since few entries have a second.
+#[derive(Debug)]
+struct Claims<S> {
+    first: Option<(Claimant, S)>,
+    others: Vec<(Claimant, S)>,
+}
+
+impl<S> Default for Claims<S> {
+    fn default() -> Self {
+        Self { first: None, others: Vec::new() }
+    }
+}
+
+impl<S> Claims<S> {
+    /// Sets the settings that one virtual or real server requests for the IPVS entry. `None` withdraws its
+    /// request.
+    fn set(&mut self, claimant: Claimant, settings: Option<S>) {
+        let Some(settings) = settings else { return self.remove(claimant) };
+        let mut all = self.first.iter_mut().chain(&mut self.others);
+        if let Some((_, before)) = all.find(|(other, _)| *other == claimant) {
+            *before = settings;
+        } else if self.first.is_none() {
+            self.first = Some((claimant, settings));
+        } else {
+            self.others.push((claimant, settings));
+        }
+    }
+
+    fn remove(&mut self, claimant: Claimant) {
+        self.others.retain(|(other, _)| *other != claimant);
+        if self.first.as_ref().is_some_and(|(other, _)| *other == claimant) {
+            self.first = (!self.others.is_empty()).then(|| self.others.remove(0));
+        }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.first.is_none()
+    }
+
+    /// Iterates over the requested settings of this IPVS entry, oldest request first.
+    fn iter(&self) -> impl Iterator<Item = &S> {
+        self.first.iter().chain(&self.others).map(|(_, settings)| settings)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn oldest_claim_stays_first_until_it_is_withdrawn() {
+        let mut claims = Claims::default();
+        let all = |claims: &Claims<char>| claims.iter().collect::<String>();
+        let steps = [
+            ((0, 1), Some('a'), "a"),
+            ((0, 2), Some('b'), "ab"),
+            ((1, 0), Some('c'), "abc"),
+            ((0, 1), Some('d'), "dbc"),
+            ((0, 1), None, "bc"),
+            ((7, 7), None, "bc"),
+            ((1, 0), None, "b"),
+            ((0, 2), None, ""),
+        ];
+        for (claimant, settings, want) in steps {
+            claims.set(claimant, settings);
+            assert_eq!((all(&claims).as_str(), claims.is_empty()), (want, want.is_empty()), "{claimant:?}");
+        }
     }
 }

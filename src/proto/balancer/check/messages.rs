@@ -3,42 +3,43 @@
 use tracing::{info, warn};
 use vrrpd_model::config::Command;
 
-use super::check::{Check, Verdict};
-use super::check_plan::Subject;
-use super::{HttpProbe, Probe, ProbeKind};
+use super::status::keyword;
+use super::{Check, CheckResult};
+use crate::balancer::check_plan::Subject;
+use crate::balancer::{Probe, ProbeKind};
 
 /// The names, as used in the log, of the real and the virtual server that a health check belongs to.
 #[derive(Clone, Copy)]
-pub(super) struct Names<'n> {
-    pub(super) real: &'n str,
-    pub(super) server: &'n str,
+pub(in crate::balancer) struct Names<'n> {
+    pub(in crate::balancer) real: &'n str,
+    pub(in crate::balancer) server: &'n str,
 }
 
 /// Logs the result of a health check if its state changed, and every failure with `log_all_failures`.
-pub(super) fn log(names: Names<'_>, check: &Check, verdict: &Verdict) {
-    let all = check.plan.timing.log_all_failures;
+pub(in crate::balancer) fn log(names: Names<'_>, check: &Check, result: &CheckResult) {
+    let logs_all = check.plan.timing.log_all_failures;
     let probe = match &check.plan.subject {
         Subject::Probes { probes, .. } => &probes.first,
         Subject::File { .. } => return,
         Subject::Session(session) => {
-            let state = match verdict {
-                Verdict::Passed { was_up: false, .. } => "UP",
-                Verdict::Failed { .. } => "DOWN",
+            let state = match result {
+                CheckResult::Passed { was_up: false, .. } => "UP",
+                CheckResult::Failed { .. } => "DOWN",
                 _ => return,
             };
             return info!("BFD check of [{session}] RS({}) is {state}", names.real);
         }
     };
-    match verdict {
-        Verdict::Partial(passed) if !check.is_up => log_url_success(names, passed),
-        Verdict::Passed { was_up, is_first } if *is_first || !was_up => {
+    match result {
+        CheckResult::Partial(passed) if !check.is_up => log_url_success(names, passed),
+        CheckResult::Passed { was_up, is_first } if *is_first || !was_up => {
             if let (false, Subject::Probes { probes, .. }) = (was_up, &check.plan.subject) {
                 log_url_success(names, probes.last());
             }
             log_success(names, probe);
         }
-        Verdict::Failed { why, retries, was_up, is_first } if *is_first || *was_up => {
-            if all && *was_up && has_attempt_message(probe) {
+        CheckResult::Failed { why, retries, was_up, is_first } if *is_first || *was_up => {
+            if logs_all && *was_up && has_attempt_message(probe) {
                 log_attempt(names, check, probe, why);
             }
             log_reason(names, probe, why);
@@ -46,29 +47,26 @@ pub(super) fn log(names: Names<'_>, check: &Check, verdict: &Verdict) {
             let retries = if check.is_misc_check() { check.plan.timing.retry } else { *retries };
             log_failure(names, probe, why, retries);
         }
-        Verdict::Retrying(why) if all => {
+        CheckResult::Retrying(why) if logs_all => {
             log_attempt(names, check, probe, why);
             log_reason(names, probe, why);
         }
-        Verdict::Ignored { why, is_first: true } => {
+        CheckResult::Ignored { why, is_first: true } => {
             let Names { real, server } = names;
             warn!(
                 "MISC_CHECK for [{real} VS {server}] failed ({why}); it takes effect only after its first success"
             );
         }
-        Verdict::Partial(_)
-        | Verdict::Passed { .. }
-        | Verdict::Retrying(_)
-        | Verdict::Ignored { .. }
-        | Verdict::Failed { .. } => {}
-        Verdict::Unknown { again: true, .. } if !all => {}
-        Verdict::Unknown { why, .. } => info!("{} for {}: {why}. Rescheduling.", kind(probe), names.real),
+
+        CheckResult::Unknown { is_repeated: true, .. } if !logs_all => {}
+        CheckResult::Unknown { why, .. } => info!("{} for {}: {why}. Rescheduling.", kind(probe), names.real),
+        _ => {}
     }
 }
 
 fn log_url_success(names: Names<'_>, probe: &Probe) {
     if let ProbeKind::Http(page) = &probe.kind {
-        let HttpProbe { url, .. } = &**page;
+        let url = &page.url;
         let what = match (&url.regex, &url.digest) {
             (Some(_), _) => "Regex match",
             (None, Some(_)) => "MD5 digest",
@@ -95,6 +93,7 @@ fn log_success(names: Names<'_>, probe: &Probe) {
 
 fn log_failure(names: Names<'_>, probe: &Probe, why: &str, retries: u32) {
     let Names { real, server } = names;
+    let target = &probe.target;
     let after = if retries > 0 { format!(" after {retries} retries") } else { String::new() };
     match &probe.kind {
         ProbeKind::Ping if retries > 0 => {
@@ -105,10 +104,7 @@ fn log_failure(names: Names<'_>, probe: &Probe, why: &str, retries: u32) {
             info!("{} on service {real} failed{after}.", kind(probe));
         }
         ProbeKind::Dns { .. } => info!("DNS_CHECK ({real}) {why}{after}"),
-        ProbeKind::Smtp { .. } => {
-            let target = &probe.target;
-            info!("SMTP_CHECK {why}, server [{}]:{}", target.address, target.port);
-        }
+        ProbeKind::Smtp { .. } => info!("SMTP_CHECK {why}, server [{}]:{}", target.address, target.port),
         ProbeKind::Misc { command, .. } => {
             let how = match retries {
                 0 => " with retry disabled".to_owned(),
@@ -137,9 +133,7 @@ fn count_of_retries(count: u32) -> String {
 /// Logs why a health check failed, for the check types whose log lines in keepalived's format omit the
 /// reason.
 fn log_reason(names: Names<'_>, probe: &Probe, why: &str) {
-    let silent =
-        matches!(probe.kind, ProbeKind::Tcp | ProbeKind::Ping | ProbeKind::Udp { .. } | ProbeKind::Http(_));
-    if silent {
+    if has_attempt_message(probe) {
         info!("{} does not serve VS {} as it should: {why}", names.real, names.server);
     }
 }
@@ -172,18 +166,13 @@ fn log_attempt(names: Names<'_>, check: &Check, probe: &Probe, why: &str) {
 
 /// Returns the body of the email alert for a health check result; `None` if the state of the check has not
 /// changed.
-pub(super) fn alert(check: &Check, verdict: &Verdict) -> Option<String> {
-    match verdict {
-        Verdict::Passed { was_up: false, .. } => Some(mail(check, None)),
+pub(in crate::balancer) fn alert(check: &Check, result: &CheckResult) -> Option<String> {
+    match result {
+        CheckResult::Passed { was_up: false, .. } => Some(mail(check, None)),
         // keepalived reports a first success only for `MISC_CHECK`.
-        Verdict::Passed { is_first: true, .. } if check.is_misc_check() => Some(mail(check, None)),
-        Verdict::Failed { why, was_up: true, .. } => Some(mail(check, Some(why))),
-        Verdict::Partial(_)
-        | Verdict::Passed { .. }
-        | Verdict::Retrying(_)
-        | Verdict::Ignored { .. }
-        | Verdict::Failed { .. }
-        | Verdict::Unknown { .. } => None,
+        CheckResult::Passed { is_first: true, .. } if check.is_misc_check() => Some(mail(check, None)),
+        CheckResult::Failed { why, was_up: true, .. } => Some(mail(check, Some(why))),
+        _ => None,
     }
 }
 
@@ -232,15 +221,11 @@ fn smtp_failure(why: &str) -> &'static str {
     }
 }
 
+/// Returns the name of a health check type in keepalived's log lines.
 fn kind(probe: &Probe) -> &'static str {
     match &probe.kind {
-        ProbeKind::Tcp => "TCP_CHECK",
-        ProbeKind::Ping => "PING_CHECK",
-        ProbeKind::Udp { .. } => "UDP_CHECK",
-        ProbeKind::Dns { .. } => "DNS_CHECK",
-        ProbeKind::Smtp { .. } => "SMTP_CHECK",
         ProbeKind::Http(page) if page.tls => "SSL_CHECK",
         ProbeKind::Http(_) => "HTTP_CHECK",
-        ProbeKind::Misc { .. } => "MISC_CHECK",
+        other => keyword(other),
     }
 }

@@ -5,12 +5,13 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::virtual_server::Forwarding;
 use vrrpd_model::units::Instant;
 
-use super::check::Check;
-use super::check_status::CheckStatus;
-use super::history::{ServerTransition, Serving};
-use super::pool::{Pool, Real};
-use super::table::Table;
-use super::{DestinationId, RealServerOverride, ServiceId, Traffic, TrafficCounters};
+use super::{Pool, Real};
+use crate::balancer::check::Check;
+use crate::balancer::check::status::CheckStatus;
+use crate::balancer::history::{ServerTransition, Serving};
+use crate::balancer::plan::Member;
+use crate::balancer::table::Table;
+use crate::balancer::{RealServerOverride, ServiceId, Traffic, TrafficCounters};
 
 const SERVICE_MISSING: &str = "a service is missing from the IPVS table (a reload restores it)";
 const SORRY_SERVER_MISSING: &str = "the sorry server is missing from the IPVS table (a reload restores it)";
@@ -110,66 +111,89 @@ pub struct RealStatus {
 }
 
 /// A read-only view of the balancer, from which status pages are built.
-pub(super) struct StatusView<'b> {
+pub(in crate::balancer) struct StatusView<'b> {
     pools: &'b [Pool],
     table: &'b Table,
     counters: &'b TrafficCounters,
 }
 
+/// Describes the state of real server `index` and of the quorum, in reply to an operator's drain or weight
+/// override.
+pub(in crate::balancer) fn describe_real(pool: &Pool, index: usize) -> String {
+    let (server, name, real) = (pool.plan.title(), pool.name_of(index), &pool.reals[index]);
+    let state = if real.plan.is_drained() {
+        format!("{name} gets no new connections of {server}; those that are there go on")
+    } else if real.is_alive {
+        format!("{name} is up with weight {} in {server}", real.weight)
+    } else {
+        format!("{name} is down, so it gets nothing of {server} ({})", real.reason())
+    };
+    if pool.has_quorum {
+        return state;
+    }
+    let (weight, quorum) = (pool.alive_weight(), pool.plan.quorum);
+    let consequence = match &pool.plan.sorry {
+        Some(sorry) => format!("its sorry server {} gets all new connections", pool.plan.title_of(sorry)),
+        None if weight == 0 => "no server gets new connections".to_owned(),
+        None => "those that are left get all new connections".to_owned(),
+    };
+    format!("{state}\n{server} HAS NO QUORUM (weight {weight} of {quorum}): {consequence}")
+}
+
 impl<'b> StatusView<'b> {
-    pub(super) fn new(pools: &'b [Pool], table: &'b Table, counters: &'b TrafficCounters) -> Self {
+    pub(in crate::balancer) fn new(
+        pools: &'b [Pool],
+        table: &'b Table,
+        counters: &'b TrafficCounters,
+    ) -> Self {
         Self { pools, table, counters }
     }
 
     /// Returns a page of the load balancer's status with at most `limit` items. It starts at `from`, or at
     /// the beginning if there has been a reload since the previous page.
-    pub(super) fn page(&self, from: StatusCursor, limit: usize, reloads: u32) -> StatusPage {
-        let begin = StatusCursor { reloads, ..StatusCursor::default() };
-        let mut cursor = if from.reloads == reloads { from } else { begin };
-        let mut part = StatusPage { requested: from, is_first: cursor == begin, ..StatusPage::default() };
+    pub(in crate::balancer) fn page(&self, from: StatusCursor, limit: usize, reloads: u32) -> StatusPage {
+        let start = StatusCursor { reloads, ..StatusCursor::default() };
+        let mut cursor = if from.reloads == reloads { from } else { start };
+        let mut page = StatusPage { requested: from, is_first: cursor == start, ..StatusPage::default() };
         while let Some(pool) = self.pools.get(cursor.server) {
-            if part.items.len() == limit {
-                part.next = Some(cursor);
+            if page.items.len() == limit {
+                page.next = Some(cursor);
                 break;
             }
             match self.item(pool, cursor.item) {
-                Some(piece) => {
-                    part.items.push(piece);
+                Some(item) => {
+                    page.items.push(item);
                     cursor.item += 1;
                 }
                 None => cursor = StatusCursor { server: cursor.server + 1, item: 0, ..cursor },
             }
         }
-        part
+        page
     }
 
     /// Returns one status item by index: first the virtual server, then its real servers, then its state
     /// changes.
-    fn item(&self, pool: &Pool, piece: usize) -> Option<StatusItem> {
-        let Some(index) = piece.checked_sub(1) else { return Some(StatusItem::Server(self.server(pool))) };
+    fn item(&self, pool: &Pool, position: usize) -> Option<StatusItem> {
+        let Some(index) = position.checked_sub(1) else { return Some(StatusItem::Server(self.server(pool))) };
+        let transitions = &pool.history.transitions;
         match pool.reals.get(index) {
             Some(real) => Some(StatusItem::Real(self.real(pool, index, real))),
-            None => {
-                pool.history.transitions.get(index - pool.reals.len()).cloned().map(StatusItem::Transition)
-            }
+            None => Some(StatusItem::Transition(transitions.get(index - pool.reals.len())?.clone())),
         }
     }
 
-    /// Sums the traffic counters over all IPVS services of a virtual server.
-    fn traffic(
-        &self,
-        pool: &Pool,
-        destination: impl Fn(&ServiceId) -> Option<DestinationId>,
-    ) -> Option<Traffic> {
-        let services = pool.plan.services.iter();
-        let counted = services.filter_map(|service| self.counters.get(&(*service, destination(service))));
-        counted.fold(None, |sum: Option<Traffic>, one| Some(sum.unwrap_or_default().saturating_add(one)))
+    /// Sums the traffic counters of a virtual server, or of its real or sorry server `member`, over all its IPVS services.
+    fn traffic(&self, pool: &Pool, member: Option<&Member>) -> Option<Traffic> {
+        let key = |service: &ServiceId| (*service, member.map(|member| member.destination_in(service)));
+        let counters = pool.plan.services.iter().filter_map(|service| self.counters.get(&key(service)));
+        counters.copied().reduce(|sum, traffic| sum.saturating_add(&traffic))
     }
 
     fn server(&self, pool: &Pool) -> ServerStatus {
         let plan = &pool.plan;
         let sorry = plan.sorry.as_ref();
-        let in_kernel = plan.services.iter().find_map(|service| self.table.service(service));
+        let services = || plan.services.iter();
+        let in_kernel = services().find_map(|service| self.table.service(service));
         ServerStatus {
             name: plan.title(),
             scheduler: in_kernel.unwrap_or(&plan.settings).scheduler.clone(),
@@ -180,17 +204,11 @@ impl<'b> StatusView<'b> {
             quorum: plan.quorum,
             hysteresis: plan.hysteresis,
             is_suspended: pool.is_suspended,
-            traffic: self.traffic(pool, |_| None),
+            traffic: self.traffic(pool, None),
             sorry: sorry.map(|sorry| (plan.title_of(sorry), pool.is_sorry_active())),
-            sorry_traffic: sorry
-                .and_then(|sorry| self.traffic(pool, |service| Some(sorry.destination_in(service)))),
-            is_missing: !plan.services.is_empty()
-                && !plan.services.iter().any(|service| self.table.has(service)),
-            ipvs_error: plan
-                .services
-                .iter()
-                .find_map(|service| self.ipvs_error(pool, service))
-                .map(str::to_owned),
+            sorry_traffic: sorry.and_then(|sorry| self.traffic(pool, Some(sorry))),
+            is_missing: !plan.services.is_empty() && !services().any(|service| self.table.has(service)),
+            ipvs_error: services().find_map(|service| self.ipvs_error(pool, service)).map(str::to_owned),
         }
     }
 
@@ -198,34 +216,31 @@ impl<'b> StatusView<'b> {
     /// reported in its own status.
     fn ipvs_error(&self, pool: &Pool, service: &ServiceId) -> Option<&str> {
         let rejection = |destination| self.table.rejections().reason(&(*service, destination));
-        let lacks_sorry = || {
-            let sorry = pool.plan.sorry.as_ref().filter(|_| pool.is_sorry_active());
-            sorry.is_some_and(|sorry| {
-                self.table.destination(service, &sorry.destination_in(service)).is_none()
-            })
-        };
+        let sorry = pool.plan.sorry.as_ref().filter(|_| pool.is_sorry_active());
+        let is_missing =
+            |sorry: &&Member| self.table.destination(service, sorry.destination_in(service)).is_none();
         rejection(None)
             .or_else(|| (!self.table.has(service)).then_some(SERVICE_MISSING))
             .or_else(|| pool.members().find_map(|member| rejection(Some(member.destination_in(service)))))
-            .or_else(|| lacks_sorry().then_some(SORRY_SERVER_MISSING))
+            .or_else(|| sorry.filter(is_missing).map(|_| SORRY_SERVER_MISSING))
     }
 
     fn real(&self, pool: &Pool, index: usize, real: &Real) -> RealStatus {
         let member = &real.plan.member;
         let services = || pool.plan.services.iter().filter(|service| self.table.has(service));
         let destinations =
-            || services().map(|service| self.table.destination(service, &member.destination_in(service)));
+            || services().map(|service| self.table.destination(service, member.destination_in(service)));
         let in_kernel = destinations().flatten().next();
         let is_absent = in_kernel.is_none() || destinations().any(|destination| destination.is_none());
         RealStatus {
             name: pool.name_of(index),
-            serving: real.serving(),
+            serving: real.state(),
             since: real.last_state.since(),
             is_checked: real.checks.iter().all(|check| check.has_result),
             inhibits: member.inhibit,
             weight: in_kernel.map(|settings| settings.weight),
             is_missing: is_absent && pool.table_weight(real).is_some(),
-            traffic: self.traffic(pool, |service| Some(member.destination_in(service))),
+            traffic: self.traffic(pool, Some(member)),
             configured: member.weight,
             forwarding: in_kernel.map_or(member.forwarding, |settings| settings.forwarding),
             order: real.plan.active_override.as_deref().cloned(),

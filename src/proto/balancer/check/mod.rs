@@ -1,5 +1,8 @@
 //! The state of one health check: when it runs next, and how probe results and retries make it up or down.
 
+pub(super) mod messages;
+pub(super) mod status;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,15 +30,21 @@ pub(super) enum InitialState {
 
 /// What the result of one probe means for its health check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum CheckResult {
     /// One of the health check's URLs has passed, and others remain to be probed.
     Partial(Arc<Probe>),
-    Passed { was_up: bool, is_first: bool },
+    Passed {
+        was_up: bool,
+        is_first: bool,
+    },
     /// The probe has failed, but the health check has retries left.
     Retrying(String),
     /// The probe has failed, but the health check has never succeeded and its failures are ignored until it
     /// does.
-    Ignored { why: String, is_first: bool },
+    Ignored {
+        why: String,
+        is_first: bool,
+    },
     /// The probe has failed and no retries are left, so the health check is down.
     Failed {
         why: String,
@@ -48,7 +57,7 @@ pub(super) enum Verdict {
     Unknown {
         why: String,
         /// The previous probe of the health check ended with the same local error.
-        again: bool,
+        is_repeated: bool,
     },
 }
 
@@ -61,12 +70,12 @@ pub(super) struct Check {
     /// The health check's first failure takes effect without retries.
     is_provisional: bool,
     /// The health check has never succeeded, and its failures are ignored until it does.
-    pub(super) is_unproven: bool,
+    is_unproven: bool,
     pub(super) has_result: bool,
     /// Number of consecutive failed probes of the health check.
-    pub(super) failures: u32,
+    failures: u32,
     /// Index of the next probe to run, for a health check with several URLs.
-    pub(super) step: usize,
+    step: usize,
     /// Start time of the probe in progress.
     since: Option<Instant>,
     /// Start time of the next probe.
@@ -74,17 +83,17 @@ pub(super) struct Check {
     weight_effect: WeightEffect,
     /// The local error that prevented the last probe, if any.
     unknown: Option<Box<str>>,
-    pub(super) last: Option<ProbeRecord>,
+    last: Option<ProbeRecord>,
 }
 
 /// The times and the result of a completed health check probe.
 #[derive(Clone, Debug)]
-pub(super) struct ProbeRecord {
-    pub(super) began: Instant,
-    pub(super) ended: Instant,
+struct ProbeRecord {
+    started: Instant,
+    ended: Instant,
     /// Index of the probe within its health check, which has one probe per URL.
-    pub(super) step: usize,
-    pub(super) outcome: Outcome,
+    step: usize,
+    outcome: Outcome,
 }
 
 /// The effect of a health check on the weight of its real server.
@@ -99,16 +108,15 @@ enum WeightEffect {
 
 impl Check {
     /// Creates a health check. With `is_unproven`, it ignores failures until its first success.
-    pub(super) fn new(id: CheckId, plan: CheckPlan, birth: InitialState, is_unproven: bool) -> Self {
-        let alpha = plan.timing.alpha && birth != InitialState::Up;
-        let may_retry = matches!(&plan.subject, Subject::Probes { probes, .. }
-            if matches!(probes.first.kind, ProbeKind::Smtp { .. }));
+    pub(super) fn new(id: CheckId, plan: CheckPlan, initial: InitialState, is_unproven: bool) -> Self {
+        let alpha = plan.timing.alpha && initial != InitialState::Up;
+        let may_retry = matches!(plan.first_probe(), Some(Probe { kind: ProbeKind::Smtp { .. }, .. }));
         Self {
             id,
             // A check whose failures are ignored cannot be why its server was down, and it might never pass.
-            is_up: (birth != InitialState::Down || is_unproven) && !alpha,
+            is_up: (initial != InitialState::Down || is_unproven) && !alpha,
             is_unproven,
-            is_provisional: birth == InitialState::Provisional && !may_retry,
+            is_provisional: initial == InitialState::Provisional && !may_retry,
             has_result: false,
             failures: 0,
             step: 0,
@@ -126,7 +134,7 @@ impl Check {
         match self.weight_effect {
             WeightEffect::Nothing => 0,
             WeightEffect::Weight(weight) => i64::from(weight) - i64::from(configured),
-            WeightEffect::Adjustment(more) => more,
+            WeightEffect::Adjustment(adjustment) => adjustment,
         }
     }
 
@@ -137,13 +145,16 @@ impl Check {
 
     /// Whether this is a `MISC_CHECK` with `misc_dynamic`, whose exit status sets the weight.
     pub(super) fn is_dynamic(&self) -> bool {
-        matches!(&self.plan.subject, Subject::Probes { probes, .. }
-            if matches!(probes.first.kind, ProbeKind::Misc { dynamic: true, .. }))
+        matches!(self.plan.first_probe(), Some(Probe { kind: ProbeKind::Misc { dynamic: true, .. }, .. }))
     }
 
-    pub(super) fn is_misc_check(&self) -> bool {
-        matches!(&self.plan.subject, Subject::Probes { probes, .. }
-            if matches!(probes.first.kind, ProbeKind::Misc { .. }))
+    fn is_misc_check(&self) -> bool {
+        matches!(self.plan.first_probe(), Some(Probe { kind: ProbeKind::Misc { .. }, .. }))
+    }
+
+    /// Returns when the last probe of the health check ended.
+    pub(super) fn last_probed_at(&self) -> Option<Instant> {
+        self.last.as_ref().map(|last| last.ended)
     }
 
     /// Takes over the weight that a `misc_dynamic` script had set in the IPVS table, until the script runs
@@ -152,13 +163,9 @@ impl Check {
         self.weight_effect = WeightEffect::Weight(weight);
     }
 
-    pub(super) fn is_running(&self) -> bool {
-        self.since.is_some()
-    }
-
     /// Whether the health check has no scheduled or running probe, because it is new or suspended.
     pub(super) fn is_idle(&self) -> bool {
-        self.next.is_none() && !self.is_running()
+        self.next.is_none() && self.since.is_none()
     }
 
     /// Starts the next probe. Returns `None` for `FILE_CHECK` and `BFD_CHECK`, which send no probes.
@@ -187,29 +194,30 @@ impl Check {
 
     /// Records the result of the running probe and schedules the next one. Returns `None` if no probe was
     /// running.
-    pub(super) fn record_outcome(&mut self, now: Instant, outcome: Outcome) -> Option<Verdict> {
+    pub(super) fn record_outcome(&mut self, now: Instant, outcome: Outcome) -> Option<CheckResult> {
         let since = self.since.take()?;
         // A `MISC_CHECK` runs at a fixed rate, regardless of how long each run takes.
-        let is_program = self.is_misc_check();
-        self.last = Some(ProbeRecord { began: since, ended: now, step: self.step, outcome: outcome.clone() });
+        let is_misc_check = self.is_misc_check();
+        self.last =
+            Some(ProbeRecord { started: since, ended: now, step: self.step, outcome: outcome.clone() });
         let before = self.unknown.take();
-        let (pause, verdict) = match outcome {
+        let (pause, result) = match outcome {
             // `misc_dynamic` maps exit status 2 to weight 0, but shells and grep exit with 2 on a usage error.
             Outcome::Passed { weight: Some(0) } if self.is_unproven => self.ignore("weight 0".to_owned()),
             Outcome::Passed { weight } => self.passed(weight),
             Outcome::Failed(why) if self.is_unproven => self.ignore(why),
             Outcome::Failed(why) => self.failed(why),
             Outcome::Unknown(why) => {
-                let again = before.as_deref() == Some(&*why);
+                let is_repeated = before.as_deref() == Some(&*why);
                 self.unknown = Some(why.as_str().into());
-                (self.plan.timing.delay_loop, Verdict::Unknown { why, again })
+                (self.plan.timing.delay_loop, CheckResult::Unknown { why, is_repeated })
             }
         };
-        self.next = Some(if is_program { (since + pause).max(now) } else { now + pause });
-        Some(verdict)
+        self.next = Some(if is_misc_check { (since + pause).max(now) } else { now + pause });
+        Some(result)
     }
 
-    fn passed(&mut self, weight: Option<u32>) -> (Duration, Verdict) {
+    fn passed(&mut self, weight: Option<u32>) -> (Duration, CheckResult) {
         let Subject::Probes { probes, fast_recovery } = &self.plan.subject else {
             return (self.plan.timing.delay_loop, self.mark_up());
         };
@@ -222,7 +230,7 @@ impl Check {
         self.step = if last || had_failed { 0 } else { self.step + 1 };
         self.failures = 0;
         if had_failed || !last {
-            return (pause, Verdict::Partial(probe));
+            return (pause, CheckResult::Partial(probe));
         }
         self.weight_effect = match weight {
             Some(weight) if self.is_dynamic() => WeightEffect::Weight(weight),
@@ -231,45 +239,45 @@ impl Check {
         (self.plan.timing.delay_loop, self.mark_up())
     }
 
-    fn ignore(&mut self, why: String) -> (Duration, Verdict) {
+    fn ignore(&mut self, why: String) -> (Duration, CheckResult) {
         let is_first = !std::mem::replace(&mut self.has_result, true);
-        (self.plan.timing.delay_loop, Verdict::Ignored { why, is_first })
+        (self.plan.timing.delay_loop, CheckResult::Ignored { why, is_first })
     }
 
-    fn mark_up(&mut self) -> Verdict {
+    fn mark_up(&mut self) -> CheckResult {
         let was_unproven = std::mem::take(&mut self.is_unproven);
         let is_first = !std::mem::replace(&mut self.has_result, true) || was_unproven;
         self.is_provisional = false;
-        Verdict::Passed { was_up: std::mem::replace(&mut self.is_up, true), is_first }
+        CheckResult::Passed { was_up: std::mem::replace(&mut self.is_up, true), is_first }
     }
 
-    fn failed(&mut self, why: String) -> (Duration, Verdict) {
-        let Subject::Probes { probes, .. } = &self.plan.subject else {
+    fn failed(&mut self, why: String) -> (Duration, CheckResult) {
+        let Some(probe) = self.plan.first_probe() else {
             return (self.plan.timing.delay_loop, self.mark_down(why, 0));
         };
-        let rhythm = &self.plan.timing;
+        let timing = &self.plan.timing;
         // `SMTP_CHECK` is retried even while the server is down.
-        let (may_retry, http) = match probes.first.kind {
+        let (may_retry, http) = match probe.kind {
             ProbeKind::Smtp { .. } => (true, false),
             ProbeKind::Http(_) => (self.is_up, true),
             _ => (self.is_up, false),
         };
         let retries = self.failures;
-        if may_retry && !self.is_provisional && retries < rhythm.retry {
+        if may_retry && !self.is_provisional && retries < timing.retry {
             self.failures += 1;
-            return (rhythm.delay_before_retry, Verdict::Retrying(why));
+            return (timing.delay_before_retry, CheckResult::Retrying(why));
         }
-        let pause = if http { rhythm.delay_loop.max(rhythm.delay_before_retry) } else { rhythm.delay_loop };
+        let pause = if http { timing.delay_loop.max(timing.delay_before_retry) } else { timing.delay_loop };
         // A check that is retried while it is down gets all its retries again in each round.
         self.failures = if http { 1 } else { 0 };
         (pause, self.mark_down(why, retries))
     }
 
-    fn mark_down(&mut self, why: String, retries: u32) -> Verdict {
+    fn mark_down(&mut self, why: String, retries: u32) -> CheckResult {
         let is_first = !std::mem::replace(&mut self.has_result, true);
         self.is_provisional = false;
         self.weight_effect = WeightEffect::Nothing;
-        Verdict::Failed { why, retries, was_up: std::mem::replace(&mut self.is_up, false), is_first }
+        CheckResult::Failed { why, retries, was_up: std::mem::replace(&mut self.is_up, false), is_first }
     }
 
     /// Applies the value of a tracked file to a `FILE_CHECK`. Returns whether the check's state or weight
@@ -282,25 +290,23 @@ impl Check {
         let product = i64::from(value) * factor;
         let is_up = if *factor == 0 { (value != 0) == *reverse } else { product > i64::from(i32::MIN) };
         // The bound exceeds any weight, yet the sum over several files cannot overflow.
-        let more = product.clamp(-MAX_WEIGHT_ADJUSTMENT, MAX_WEIGHT_ADJUSTMENT);
-        let says = if is_up { WeightEffect::Adjustment(more) } else { WeightEffect::Nothing };
+        let adjustment = product.clamp(-MAX_WEIGHT_ADJUSTMENT, MAX_WEIGHT_ADJUSTMENT);
+        let effect = if is_up { WeightEffect::Adjustment(adjustment) } else { WeightEffect::Nothing };
         self.has_result = true;
-        let before =
-            (std::mem::replace(&mut self.is_up, is_up), std::mem::replace(&mut self.weight_effect, says));
-        before != (is_up, says)
+        let was_up = std::mem::replace(&mut self.is_up, is_up);
+        std::mem::replace(&mut self.weight_effect, effect) != effect || was_up != is_up
     }
 
     /// Applies the state of a BFD session to a `BFD_CHECK`. Returns `None` if the check tracks another
     /// session or nothing changed.
-    pub(super) fn apply_session_state(&mut self, name: &str, is_up: bool) -> Option<Verdict> {
-        let own = matches!(&self.plan.subject, Subject::Session(own) if own == name);
-        let has_changed = own && (!self.has_result || self.is_up != is_up);
-        has_changed
-            .then(|| if is_up { self.mark_up() } else { self.mark_down("session is down".to_owned(), 0) })
+    pub(super) fn apply_session_state(&mut self, name: &str, is_up: bool) -> Option<CheckResult> {
+        let is_tracked = matches!(&self.plan.subject, Subject::Session(own) if own == name);
+        let is_new = is_tracked && (!self.has_result || self.is_up != is_up);
+        is_new.then(|| if is_up { self.mark_up() } else { self.mark_down("session is down".to_owned(), 0) })
     }
 }
 
 /// Cancels the running probes of the health checks in `checks`.
 pub(super) fn cancel<'c>(checks: impl Iterator<Item = &'c Check>, out: &mut Vec<Action>) {
-    out.extend(checks.filter(|check| check.is_running()).map(|check| Action::Cancel(check.id)));
+    out.extend(checks.filter(|check| check.since.is_some()).map(|check| Action::Cancel(check.id)));
 }

@@ -1,15 +1,16 @@
 //! Health check results for status output. Unprivileged users can read them, so command lines and URL queries
 //! are left out.
 
-use std::borrow::Cow;
+use std::ffi::OsStr;
+use std::net::SocketAddr;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::Instant;
 
-use super::check::Check;
-use super::check_plan::Subject;
-use super::{Outcome, Probe, ProbeKind, Target};
+use super::Check;
+use crate::balancer::check_plan::{Subject, Timing};
+use crate::balancer::{Outcome, Probe, ProbeKind, Target};
 
 /// Maximum length of a failure reason in characters. OpenSSL's messages can be long.
 const MAX_REASON_CHARS: usize = 200;
@@ -39,39 +40,57 @@ pub struct LastResult {
     pub reason: String,
 }
 
+/// The state and the timing settings of a health check, for dump files.
+#[derive(Clone, Debug)]
+pub struct CheckSnapshot {
+    /// The health check has passed, or is assumed to pass until its first result.
+    pub is_up: bool,
+    /// The health check has had at least one result.
+    pub has_run: bool,
+    /// The amount that the health check adds to the real server's weight.
+    pub weight_adjustment: i64,
+    pub timing: Timing,
+    /// Number of consecutive failed probes.
+    pub failures: u32,
+    /// Index of the URL that has failed in an `HTTP_GET` or `SSL_GET` check.
+    pub failed_url: Option<usize>,
+    /// The endpoint that the health check probes. It is unused by `MISC_CHECK`, and `None` for `FILE_CHECK`
+    /// and `BFD_CHECK`.
+    pub target: Option<Target>,
+    /// The start time and result of the last run of a `MISC_CHECK`.
+    pub last_run: Option<(Instant, Outcome)>,
+}
+
 impl CheckStatus {
     /// A one-line summary, such as `TCP_CHECK 10.0.0.5:80: connection refused`.
-    pub(super) fn summary(&self) -> String {
-        let found = match &self.last {
+    pub(in crate::balancer) fn summary(&self) -> String {
+        let result = match &self.last {
             None => "not checked yet",
-            Some(LastResult { passed: Some(true), reason: words, .. }) if words.is_empty() => "passed",
+            Some(LastResult { passed: Some(true), reason, .. }) if reason.is_empty() => "passed",
             Some(last) => &last.reason,
         };
-        format!("{} {}: {found}", self.keyword, self.target)
+        format!("{} {}: {result}", self.keyword, self.target)
     }
 }
 
 impl Check {
     /// Returns the status of the health check without command lines and URL queries, which may contain
     /// passwords.
-    pub(super) fn status(&self) -> CheckStatus {
-        let unprobed = |words: &str| {
-            let (passed, words) = (Some(self.is_up), words.to_owned());
-            self.has_result.then_some(LastResult { at: None, passed, reason: words })
+    pub(in crate::balancer) fn status(&self) -> CheckStatus {
+        let unprobed = |reason_if_down: &str| {
+            let reason = if self.is_up { "" } else { reason_if_down }.to_owned();
+            self.has_result.then_some(LastResult { at: None, passed: Some(self.is_up), reason })
         };
         let (keyword, target, last) = match &self.plan.subject {
             Subject::File { path, .. } => {
-                let words = if self.is_up { "" } else { "its number takes the real server out" };
-                ("FILE_CHECK", path.clone(), unprobed(words))
+                ("FILE_CHECK", path.clone(), unprobed("its number takes the real server out"))
             }
-            Subject::Session(name) => {
-                ("BFD_CHECK", name.clone(), unprobed(if self.is_up { "" } else { "the session is down" }))
-            }
+            Subject::Session(name) => ("BFD_CHECK", name.clone(), unprobed("the session is down")),
             Subject::Probes { probes, .. } => {
                 // A check with several URLs shows the URL that was probed last.
                 let step = self.last.as_ref().map_or(0, |last| last.step);
                 let probe = probes.get(step).unwrap_or(&probes.first);
-                let finding = |last: &super::check::ProbeRecord| LastResult {
+                let last = self.last.as_ref().map(|last| LastResult {
                     at: Some(last.ended),
                     passed: match last.outcome {
                         Outcome::Passed { .. } => Some(true),
@@ -79,16 +98,26 @@ impl Check {
                         Outcome::Unknown(_) => None,
                     },
                     reason: reason(probe, &last.outcome),
-                };
-                (keyword(&probe.kind), target(probe), self.last.as_ref().map(finding))
+                });
+                (keyword(&probe.kind), target(probe), last)
             }
         };
-        CheckStatus {
-            keyword: keyword.to_owned(),
-            target,
+        let Self { is_up, is_unproven, .. } = *self;
+        CheckStatus { keyword: keyword.to_owned(), target, is_up, is_unproven, last }
+    }
+
+    /// Returns the state of the health check for dump files. `configured` is the weight of its real server.
+    pub(in crate::balancer) fn snapshot(&self, configured: u32) -> CheckSnapshot {
+        let last_run = self.last.as_ref().filter(|_| self.is_misc_check());
+        CheckSnapshot {
             is_up: self.is_up,
-            is_unproven: self.is_unproven,
-            last,
+            has_run: self.has_result,
+            weight_adjustment: self.weight_adjustment(configured),
+            timing: self.plan.timing,
+            failures: self.failures,
+            failed_url: (self.failures > 0).then_some(self.step),
+            target: self.plan.first_probe().map(|probe| probe.target.clone()),
+            last_run: last_run.map(|record| (record.started, record.outcome.clone())),
         }
     }
 }
@@ -105,7 +134,7 @@ fn reason(probe: &Probe, outcome: &Outcome) -> String {
     }
 }
 
-fn keyword(kind: &ProbeKind) -> &'static str {
+pub(super) fn keyword(kind: &ProbeKind) -> &'static str {
     match kind {
         ProbeKind::Tcp => "TCP_CHECK",
         ProbeKind::Ping => "PING_CHECK",
@@ -127,13 +156,10 @@ fn target(Probe { target: Target { address, port, .. }, kind }: &Probe) -> Strin
         }
         ProbeKind::Misc { command, .. } => {
             let program = command.argv.first().map_or("", |program| program);
-            Path::new(program)
-                .file_name()
-                .map_or(Cow::Borrowed(program), |name| name.to_string_lossy())
-                .into()
+            Path::new(program).file_name().and_then(OsStr::to_str).unwrap_or(program).to_owned()
         }
         ProbeKind::Tcp | ProbeKind::Udp { .. } | ProbeKind::Dns { .. } | ProbeKind::Smtp { .. } => {
-            std::net::SocketAddr::new(*address, *port).to_string()
+            SocketAddr::new(*address, *port).to_string()
         }
     }
 }

@@ -1,12 +1,15 @@
 //! The state of one virtual server: which real servers get traffic, and whether they meet the quorum.
 
+pub(super) mod snapshot;
+pub(super) mod status;
+
 use tracing::info;
 use vrrpd_model::config::Command;
 use vrrpd_model::units::Instant;
 
-use super::check::{Check, InitialState, Verdict};
+use super::check::messages::{self, Names};
+use super::check::{Check, CheckResult, InitialState};
 use super::history::{Cause, History, LastState, ServerTransition, Serving};
-use super::messages::{self, Names};
 use super::plan::{Member, Plan, RealPlan};
 use super::table::Table;
 use super::{Action, Hook, HookSubject};
@@ -19,18 +22,18 @@ const SORRY: usize = usize::MAX;
 pub(super) struct Pool {
     /// Identifies the virtual server in the notify script queue, also across reloads. Its name is neither
     /// unique nor stable.
-    pub(super) id: u32,
+    id: u32,
     /// The index of the virtual server in the configuration.
     pub(super) index: usize,
     pub(super) plan: Plan,
     pub(super) reals: Vec<Real>,
-    pub(super) has_quorum: bool,
+    has_quorum: bool,
     /// The quorum was derived from an existing IPVS table. Its notification waits until the health checks
     /// with `alpha` have passed.
-    pub(super) is_unconfirmed: bool,
+    is_unconfirmed: bool,
     /// The health checks are suspended by `ha_suspend`, because this host has none of the virtual IPs.
     pub(super) is_suspended: bool,
-    pub(super) history: History,
+    history: History,
 }
 
 /// A running real server with its health checks.
@@ -38,14 +41,14 @@ pub(super) struct Pool {
 pub(super) struct Real {
     pub(super) plan: RealPlan,
     pub(super) checks: Vec<Check>,
-    pub(super) is_alive: bool,
+    is_alive: bool,
     /// The real server's effective weight: its configured or overridden weight plus the adjustments of its
     /// health checks.
-    pub(super) weight: u32,
+    weight: u32,
     /// The real server's current state needs no notification: its notify script has run, or scripts assume
     /// that state at startup.
-    pub(super) is_reported: bool,
-    pub(super) last_state: LastState,
+    is_reported: bool,
+    last_state: LastState,
 }
 
 /// A gain or loss of a virtual server's quorum. Its message is formatted later, so that thousands of messages
@@ -76,12 +79,30 @@ pub(super) struct QuorumTest {
 impl Real {
     /// Creates a real server that is up if all of its health checks start up.
     pub(super) fn new(plan: RealPlan, checks: Vec<Check>) -> Self {
-        let seen = LastState::default();
-        let mut real = Self { plan, checks, is_alive: false, weight: 0, is_reported: true, last_state: seen };
+        let last_state = LastState::default();
+        let mut real = Self { plan, checks, is_alive: false, weight: 0, is_reported: true, last_state };
         real.is_alive = real.passes();
         real.weight = real.compute_weight();
         real.is_reported = real.is_alive;
         real
+    }
+
+    /// Creates a real server that had `weight` in an existing IPVS table, or was not in it. Its state needs no notification.
+    pub(super) fn inherited(plan: RealPlan, checks: Vec<Check>, weight: Option<u32>) -> Self {
+        let mut real = Self { is_reported: true, ..Self::new(plan, checks) };
+        if let Some(weight) = weight.filter(|weight| *weight != real.weight)
+            && let Some(check) = real.checks.iter_mut().find(|check| check.is_dynamic())
+        {
+            // The `misc_dynamic` script set this weight, so it holds until the script runs again.
+            check.assume_weight(weight);
+            real.weight = real.compute_weight();
+        }
+        real
+    }
+
+    /// Makes sure that an added real server gets an UP notification, at the latest when all its health checks have passed.
+    pub(super) fn require_up_report(&mut self) {
+        self.is_reported = self.reports_arrival();
     }
 
     pub(super) fn passes(&self) -> bool {
@@ -94,7 +115,7 @@ impl Real {
 
     /// Whether adding this real server triggers an UP notification. With `alpha` it does, because notify
     /// scripts assume that the server starts down.
-    pub(super) fn reports_arrival(&self) -> bool {
+    fn reports_arrival(&self) -> bool {
         self.is_alive && self.is_reported && (self.plan.notifies_at_start || self.has_alpha_check())
     }
 
@@ -103,21 +124,17 @@ impl Real {
         !self.is_reported && self.is_alive && self.checks.iter().all(|check| check.has_result)
     }
 
-    pub(super) fn compute_weight(&self) -> u32 {
+    fn compute_weight(&self) -> u32 {
         if self.plan.is_drained() {
             return 0;
         }
         let configured = self.plan.weight();
-        let more: i64 = self.checks.iter().map(|check| check.weight_adjustment(configured)).sum();
-        u32::try_from((i64::from(configured) + more).clamp(0, i32::MAX.into())).unwrap_or(0)
-    }
-
-    fn name(&self) -> String {
-        self.plan.member.name()
+        let adjustment: i64 = self.checks.iter().map(|check| check.weight_adjustment(configured)).sum();
+        u32::try_from((i64::from(configured) + adjustment).clamp(0, i32::MAX.into())).unwrap_or(0)
     }
 
     /// The real server's state as shown to operators.
-    pub(super) fn serving(&self) -> Serving {
+    fn state(&self) -> Serving {
         match (self.is_alive, self.plan.is_drained()) {
             (true, true) => Serving::Drained,
             (true, false) => Serving::Up,
@@ -127,11 +144,15 @@ impl Real {
 
     /// Explains the real server's state by its first failed health check, or else by the health check with
     /// the latest result.
-    pub(super) fn reason(&self) -> String {
+    fn reason(&self) -> String {
         let failed = self.checks.iter().find(|check| !check.is_up);
-        let last = || self.checks.iter().max_by_key(|check| check.last.as_ref().map(|last| last.ended));
+        let last = || self.checks.iter().max_by_key(|check| check.last_probed_at());
         let check = failed.or_else(last);
         check.map_or_else(|| "it has no checks".to_owned(), |check| check.status().summary())
+    }
+
+    fn name(&self) -> String {
+        self.plan.member.name()
     }
 
     /// Returns the initial state of health checks that a reload adds to the real server.
@@ -142,22 +163,21 @@ impl Real {
 
 impl Pool {
     /// Creates a virtual server whose quorum has not been evaluated yet.
-    pub(super) fn new(id: u32, place: usize, plan: Plan, reals: Vec<Real>) -> Self {
-        let history = History::default();
-        Self {
-            id,
-            index: place,
-            plan,
-            reals,
-            has_quorum: false,
-            is_unconfirmed: false,
-            is_suspended: false,
-            history,
-        }
+    pub(super) fn new(id: u32, index: usize, plan: Plan, reals: Vec<Real>) -> Self {
+        let (has_quorum, history) = (false, History::default());
+        Self { id, index, plan, reals, has_quorum, is_unconfirmed: false, is_suspended: false, history }
+    }
+
+    pub(super) fn has_quorum(&self) -> bool {
+        self.has_quorum
+    }
+
+    pub(super) fn is_unconfirmed(&self) -> bool {
+        self.is_unconfirmed
     }
 
     /// Whether the sorry server is active in place of the real servers.
-    pub(super) fn is_sorry_active(&self) -> bool {
+    fn is_sorry_active(&self) -> bool {
         !self.has_quorum && self.plan.sorry.is_some()
     }
 
@@ -184,14 +204,14 @@ impl Pool {
     }
 
     /// The weight that a real server should have in the IPVS table; `None` if it should be absent.
-    pub(super) fn table_weight(&self, real: &Real) -> Option<u32> {
-        let gets = (real.is_alive && !self.is_sorry_active()).then_some(real.weight);
+    fn table_weight(&self, real: &Real) -> Option<u32> {
+        let weight = (real.is_alive && !self.is_sorry_active()).then_some(real.weight);
         // A drained server would lose its connections if it were removed from the table.
         let stays = real.plan.member.inhibit || (real.is_alive && real.plan.is_drained());
-        gets.or(stays.then_some(0))
+        weight.or(stays.then_some(0))
     }
 
-    pub(super) fn sorry_table_weight(&self, sorry: &Member) -> Option<u32> {
+    fn sorry_table_weight(&self, sorry: &Member) -> Option<u32> {
         self.is_sorry_active().then_some(sorry.weight).or(sorry.inhibit.then_some(0))
     }
 
@@ -218,7 +238,9 @@ impl Pool {
     }
 
     fn claim_members(&self, table: &mut Table) {
-        (0..self.reals.len()).for_each(|index| self.claim_real(index, table));
+        for index in 0..self.reals.len() {
+            self.claim_real(index, table);
+        }
         if let Some(sorry) = &self.plan.sorry {
             self.claim_member(SORRY, sorry, self.sorry_table_weight(sorry), table);
         }
@@ -239,16 +261,16 @@ impl Pool {
 
     /// Applies the result of a health check to its real server: first to the IPVS table, then to notify
     /// scripts and the history. The email alert comes last, since it is the least urgent.
-    pub(super) fn apply_verdict(
+    pub(super) fn apply_result(
         &mut self,
         now: Instant,
         [index, check]: [usize; 2],
-        verdict: &Verdict,
-        pool_count: usize,
+        result: &CheckResult,
+
         table: &mut Table,
         out: &mut Vec<Action>,
     ) {
-        let has_failed = matches!(verdict, Verdict::Failed { .. });
+        let has_failed = matches!(result, CheckResult::Failed { .. });
         if has_failed {
             // The server gets no traffic, so the new weight is neither logged nor sent to the kernel.
             self.reals[index].weight = self.reals[index].compute_weight();
@@ -257,14 +279,14 @@ impl Pool {
         }
         let real = &self.reals[index];
         let check = &real.checks[check];
-        messages::log(Names { real: &real.name(), server: &self.plan.name }, check, verdict);
-        let alert = messages::alert(check, verdict);
+        messages::log(Names { real: &real.name(), server: &self.plan.name }, check, result);
+        let alert = messages::alert(check, result);
         let has_changed = self.apply_state(index, table, out);
         if (has_failed && !self.reals[index].is_reported) || self.reals[index].is_up_report_due() {
             self.notify_real(index, out);
         }
         self.apply_quorum(table, out);
-        self.record_transitions(now, [index], Cause::Check, pool_count, out);
+        self.record_transitions(now, [index], Cause::Check, out);
         if let Some(body) = alert.filter(|_| has_changed || self.reals[index].plan.alerts_on_checks) {
             self.mail(index, body, out);
         }
@@ -276,7 +298,7 @@ impl Pool {
         now: Instant,
         path: &str,
         value: i32,
-        pool_count: usize,
+
         table: &mut Table,
         out: &mut Vec<Action>,
     ) {
@@ -288,7 +310,7 @@ impl Pool {
             }
         }
         self.apply_quorum(table, out);
-        self.record_transitions(now, 0..self.reals.len(), Cause::Check, pool_count, out);
+        self.record_transitions(now, 0..self.reals.len(), Cause::Check, out);
     }
 
     /// Publishes and records the state changes of the quorum and of the real servers at `indices`.
@@ -297,7 +319,7 @@ impl Pool {
         now: Instant,
         indices: impl IntoIterator<Item = usize>,
         cause: Cause,
-        pool_count: usize,
+
         out: &mut Vec<Action>,
     ) {
         let mut record = |pool: &mut Self, real, from, to, cause, detail| {
@@ -308,7 +330,7 @@ impl Pool {
         };
         for index in indices {
             let real = &mut self.reals[index];
-            let to = real.serving();
+            let to = real.state();
             if let Some(from) = real.last_state.update(now, to) {
                 let by_operator = real.plan.active_override.as_ref().filter(|_| cause == Cause::Override);
                 let detail = by_operator.map_or_else(|| real.reason(), ToString::to_string);
@@ -321,14 +343,21 @@ impl Pool {
             let detail = format!("weight {} is up, quorum {}", self.alive_weight(), self.plan.quorum);
             record(self, None, from, to, Cause::Quorum, detail);
         }
-        self.history.truncate(pool_count);
+        self.history.truncate();
+    }
+
+    /// Records the state of the quorum and of all real servers at startup or after a reload. `pool_count`, the number of
+    /// virtual servers, determines how many state changes each may keep.
+    pub(super) fn record_states(&mut self, now: Instant, pool_count: usize, out: &mut Vec<Action>) {
+        self.history.set_share(pool_count);
+        self.record_transitions(now, 0..self.reals.len(), Cause::Reload, out);
     }
 
     /// Recomputes the weight of a real server and applies a change to the IPVS table.
     fn apply_weight(&mut self, index: usize, table: &mut Table, out: &mut Vec<Action>) {
         if self.update_weight(index) {
             self.claim_real(index, table);
-            emit_changes(table, out);
+            table.emit_changes(out);
         }
     }
 
@@ -340,8 +369,8 @@ impl Pool {
         let before = std::mem::replace(&mut real.weight, weight);
         if before != weight {
             let active = if is_active { "active" } else { "inactive" };
-            let (name, own) = (real.name(), &self.plan.name);
-            info!("Changing weight from {before} to {weight} for {active} service {name} of VS {own}");
+            let (name, server) = (real.name(), &self.plan.name);
+            info!("Changing weight from {before} to {weight} for {active} service {name} of VS {server}");
         }
         before != weight
     }
@@ -352,7 +381,7 @@ impl Pool {
         let has_changed = self.update_state(index);
         if has_changed {
             self.claim_real(index, table);
-            emit_changes(table, out);
+            table.emit_changes(out);
             self.notify_real(index, out);
         }
         has_changed
@@ -366,13 +395,13 @@ impl Pool {
             return false;
         }
         real.is_alive = is_alive;
-        let words = match (is_alive, real.plan.member.inhibit) {
+        let [verb, preposition] = match (is_alive, real.plan.member.inhibit) {
             (true, false) => ["Adding", "to"],
             (true, true) => ["Enabling", "of"],
             (false, false) => ["Removing", "from"],
             (false, true) => ["Disabling", "of"],
         };
-        info!("{} service {} {} VS {}", words[0], real.name(), words[1], self.plan.name);
+        info!("{verb} service {} {preposition} VS {}", real.name(), self.plan.name);
         true
     }
 
@@ -421,16 +450,16 @@ impl Pool {
     }
 
     /// The total weight of the real servers that are up.
-    pub(super) fn alive_weight(&self) -> u64 {
+    fn alive_weight(&self) -> u64 {
         self.reals.iter().filter(|real| real.is_alive).map(|real| u64::from(real.weight)).sum()
     }
 
     /// Evaluates the virtual server's quorum. If it was gained or lost, logs and returns the change.
     pub(super) fn assess(&mut self) -> Option<QuorumChange> {
-        let judgement = self.test_quorum(false);
-        let change = if judgement.is_enough != self.has_quorum {
-            self.has_quorum = judgement.is_enough;
-            QuorumChange::Evaluated(judgement)
+        let test = self.test_quorum(false);
+        let change = if test.is_enough != self.has_quorum {
+            self.has_quorum = test.is_enough;
+            QuorumChange::Evaluated(test)
         } else if self.is_unconfirmed && self.has_confirmed_quorum() {
             self.initial_change()
         } else {
@@ -469,11 +498,11 @@ impl Pool {
     }
 
     fn initial_change(&self) -> QuorumChange {
-        let judgement = self.test_quorum(true);
-        if judgement.is_enough == self.has_quorum {
-            QuorumChange::Evaluated(judgement)
+        let test = self.test_quorum(true);
+        if test.is_enough == self.has_quorum {
+            QuorumChange::Evaluated(test)
         } else {
-            QuorumChange::Repeated { alive: judgement.alive }
+            QuorumChange::Repeated { alive: test.alive }
         }
     }
 
@@ -482,22 +511,22 @@ impl Pool {
     fn test_quorum(&self, is_new: bool) -> QuorumTest {
         let (alive, quorum, hysteresis) = (self.alive_weight(), self.plan.quorum, self.plan.hysteresis);
         // The upper threshold is capped at the total weight, so that it can be reached.
-        let all: u64 = self.reals.iter().map(|real| u64::from(real.weight)).sum();
-        let more = hysteresis.min(all.saturating_sub(quorum));
+        let total: u64 = self.reals.iter().map(|real| u64::from(real.weight)).sum();
+        let margin = hysteresis.min(total.saturating_sub(quorum));
         let needed =
-            if self.has_quorum && !is_new { quorum.saturating_sub(hysteresis) } else { quorum + more };
-        QuorumTest { is_enough: alive > 0 && alive >= needed, is_new, alive, margin: more }
+            if self.has_quorum && !is_new { quorum.saturating_sub(hysteresis) } else { quorum + margin };
+        QuorumTest { is_enough: alive > 0 && alive >= needed, is_new, alive, margin }
     }
 
     pub(super) fn log_quorum(&self, change: QuorumChange) {
-        let QuorumChange::Evaluated(judgement) = change else { return };
+        let QuorumChange::Evaluated(test) = change else { return };
         let name = &self.plan.name;
-        let QuorumTest { is_enough, is_new, alive, .. } = judgement;
+        let QuorumTest { is_enough, is_new, alive, .. } = test;
         if is_enough {
-            info!("Gained quorum {} for VS {name}", self.needed(judgement));
+            info!("Gained quorum {} for VS {name}", self.threshold_met(test));
         } else {
-            let (quorum, hysteresis) = (self.plan.quorum, self.plan.hysteresis);
-            let (phrase, sum) = self.missed(judgement);
+            let Plan { quorum, hysteresis, .. } = self.plan;
+            let (phrase, sum) = self.threshold_missed(test);
             info!("{phrase} {quorum}-{hysteresis}={sum} > {alive} for VS {name}");
         }
         // The sorry server is added or removed.
@@ -506,14 +535,14 @@ impl Pool {
         }
     }
 
-    fn needed(&self, QuorumTest { alive, margin: more, .. }: QuorumTest) -> String {
+    fn threshold_met(&self, QuorumTest { alive, margin, .. }: QuorumTest) -> String {
         let quorum = self.plan.quorum;
-        format!("{quorum}+{more}={} <= {alive}", quorum + more)
+        format!("{quorum}+{margin}={} <= {alive}", quorum + margin)
     }
 
     /// Returns keepalived's log wording for a quorum that is not met, and the threshold that keepalived
     /// prints.
-    fn missed(&self, QuorumTest { is_new, .. }: QuorumTest) -> (&'static str, u64) {
+    fn threshold_missed(&self, QuorumTest { is_new, .. }: QuorumTest) -> (&'static str, u64) {
         let (quorum, hysteresis) = (self.plan.quorum, self.plan.hysteresis);
         if is_new {
             // At startup keepalived adds the hysteresis, although its message shows a minus sign.
@@ -527,14 +556,14 @@ impl Pool {
     fn describe_quorum(&self, change: QuorumChange) -> String {
         let (quorum, hysteresis) = (self.plan.quorum, self.plan.hysteresis);
         match change {
-            QuorumChange::Evaluated(judgement) if judgement.is_enough => {
-                let up = if judgement.is_new { "Starting with quorum up" } else { "Gained quorum" };
-                format!("{up} {}", self.needed(judgement))
+            QuorumChange::Evaluated(test) if test.is_enough => {
+                let up = if test.is_new { "Starting with quorum up" } else { "Gained quorum" };
+                format!("{up} {}", self.threshold_met(test))
             }
-            QuorumChange::Evaluated(judgement) => {
+            QuorumChange::Evaluated(test) => {
                 // keepalived's emails print `+` and `<=` for a lost quorum too.
-                let (phrase, sum) = self.missed(judgement);
-                format!("{phrase} {quorum}+{hysteresis}={sum} <= {}", judgement.alive)
+                let (phrase, sum) = self.threshold_missed(test);
+                format!("{phrase} {quorum}+{hysteresis}={sum} <= {}", test.alive)
             }
             QuorumChange::Repeated { alive } => format!("Quorum {quorum}-{hysteresis} <= {alive}"),
             QuorumChange::Ended(phrase) => phrase.to_owned(),
@@ -551,21 +580,21 @@ impl Pool {
         }
         let (alive, quorum, hysteresis) = (self.alive_weight(), self.plan.quorum, self.plan.hysteresis);
         self.has_quorum = alive > 0 && alive >= quorum.saturating_sub(hysteresis);
-        let again = self.has_quorum && alive < quorum + hysteresis;
-        again.then_some(QuorumChange::Repeated { alive })
+        let is_repeated = self.has_quorum && alive < quorum + hysteresis;
+        is_repeated.then_some(QuorumChange::Repeated { alive })
     }
 
     fn log_sorry_switch(&self) {
         let Some(sorry) = &self.plan.sorry else { return };
-        let words = match (self.has_quorum, sorry.inhibit) {
+        let [verb, preposition, consequence] = match (self.has_quorum, sorry.inhibit) {
             (true, true) => ["Disabling", "from", "Adding alive servers to"],
             (true, false) => ["Removing", "from", "Adding alive servers to"],
             (false, true) => ["Enabling", "to", "Removing alive servers from"],
             (false, false) => ["Adding", "to", "Removing alive servers from"],
         };
         let name = &self.plan.name;
-        info!("{} sorry server {} {} VS {name}", words[0], sorry.name(), words[1]);
-        info!("{} the pool for VS {name}", words[2]);
+        info!("{verb} sorry server {} {preposition} VS {name}", sorry.name());
+        info!("{consequence} the pool for VS {name}");
     }
 
     /// Reports a quorum change to the notify script and the FIFOs, and by email.
@@ -586,7 +615,7 @@ impl Pool {
         if let Some(change) = self.assess() {
             if self.plan.sorry.is_some() {
                 self.claim_members(table);
-                emit_changes(table, out);
+                table.emit_changes(out);
             }
             self.notify_quorum(change, out);
         }
@@ -613,10 +642,6 @@ impl Pool {
             self.mail(index, format!("=> {phrase} <="), out);
         }
     }
-}
-
-pub(super) fn emit_changes(table: &mut Table, out: &mut Vec<Action>) {
-    table.emit_changes(&mut |change| out.push(Action::Change(change)));
 }
 
 /// The FIFO line that reports the state of the server called `name`.

@@ -79,10 +79,10 @@ impl HookQueue {
     const STOP_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 
     /// Queues a notify script. If it replaces a queued script of the same server, returns that script.
-    pub fn push(&mut self, hook: Hook) -> Option<Hook> {
-        let subject = hook.subject;
-        self.waiting_down += usize::from(!hook.is_up);
-        let replaced = self.waiting.insert(subject, hook);
+    pub fn push(&mut self, script: Hook) -> Option<Hook> {
+        let subject = script.subject;
+        self.waiting_down += usize::from(!script.is_up);
+        let replaced = self.waiting.insert(subject, script);
         match &replaced {
             Some(replaced) => self.waiting_down -= usize::from(!replaced.is_up),
             None => self.order.push_back(subject),
@@ -122,13 +122,13 @@ impl HookQueue {
         };
         let index = self.order.iter().position(may_start)?;
         let subject = self.order.remove(index)?;
-        let hook = self.waiting.remove(&subject)?;
-        self.waiting_down -= usize::from(!hook.is_up);
+        let script = self.waiting.remove(&subject)?;
+        self.waiting_down -= usize::from(!script.is_up);
         self.last += 1;
         let id = HookId(self.last);
-        self.awaited.push_back(Awaited { id, subject, is_up: hook.is_up, until: now + Self::WAIT_TIMEOUT });
+        self.awaited.push_back(Awaited { id, subject, is_up: script.is_up, until: now + Self::WAIT_TIMEOUT });
         self.running += 1;
-        Some((id, hook))
+        Some((id, script))
     }
 
     fn expire(&mut self, now: Instant) {
@@ -160,13 +160,13 @@ impl HookQueue {
 mod tests {
     use super::*;
 
-    fn hook(pool: u32, label: &str) -> Hook {
+    fn script(pool: u32, label: &str) -> Hook {
         let command = Command { argv: vec![label.to_owned()], account: None };
         Hook { subject: HookSubject { pool, real: None }, is_up: label.contains("up"), command }
     }
 
     fn start(queue: &mut HookQueue, now: Instant) -> Vec<(HookId, String)> {
-        let next = || queue.next(now).map(|(id, hook)| (id, hook.command.argv[0].clone()));
+        let next = || queue.next(now).map(|(id, script)| (id, script.command.argv[0].clone()));
         std::iter::from_fn(next).collect()
     }
 
@@ -177,12 +177,12 @@ mod tests {
     #[test]
     fn scripts_of_one_server_run_in_sequence_and_the_latest_replaces_waiting_ones() {
         let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
-        queue.push(hook(1, "a down"));
-        queue.push(hook(2, "b down"));
+        queue.push(script(1, "a down"));
+        queue.push(script(2, "b down"));
         let first = start(&mut queue, now);
         assert_eq!(labels(&first), ["a down", "b down"]);
         for label in ["a up", "a down again", "a up again"] {
-            queue.push(hook(1, label));
+            queue.push(script(1, label));
         }
         assert!(start(&mut queue, now).is_empty());
         queue.ended(first[1].0);
@@ -195,15 +195,15 @@ mod tests {
     #[test]
     fn hanging_script_delays_the_next_for_ten_seconds() {
         let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
-        queue.push(hook(1, "down"));
+        queue.push(script(1, "down"));
         let endless = start(&mut queue, now);
         assert_eq!(queue.deadline(), None);
-        queue.push(hook(1, "up"));
+        queue.push(script(1, "up"));
         let later = now + HookQueue::WAIT_TIMEOUT;
         assert_eq!(queue.deadline(), Some(later));
         assert!(start(&mut queue, later - Duration::from_millis(1)).is_empty());
         assert_eq!(labels(&start(&mut queue, later)), ["up"]);
-        queue.push(hook(1, "down"));
+        queue.push(script(1, "down"));
         queue.ended(endless[0].0);
         assert!(start(&mut queue, later).is_empty(), "the second one still runs");
     }
@@ -211,7 +211,9 @@ mod tests {
     #[test]
     fn concurrent_scripts_are_limited() {
         let (mut queue, mut now, mut completed) = (HookQueue::default(), Instant::ZERO, 0);
-        (0..10_000).for_each(|server| drop(queue.push(hook(server, "down"))));
+        for server in 0..10_000 {
+            queue.push(script(server, "down"));
+        }
         let mut running = start(&mut queue, now);
         while let Some((id, _)) = running.pop() {
             assert!(running.len() < HookQueue::MAX_AWAITED);
@@ -221,7 +223,9 @@ mod tests {
         }
         assert_eq!(completed, 10_000);
         // The limit also holds if no script ever exits.
-        (0..10_000).for_each(|server| drop(queue.push(hook(server, "down"))));
+        for server in 0..10_000 {
+            queue.push(script(server, "down"));
+        }
         let mut endless = 0;
         for _ in 0..100 {
             let started = start(&mut queue, now).len();
@@ -235,11 +239,11 @@ mod tests {
     #[test]
     fn up_scripts_of_a_reload_wait_for_down_scripts() {
         let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
-        queue.push(hook(1, "old down"));
+        queue.push(script(1, "old down"));
         let old = start(&mut queue, now);
         queue.await_down_scripts(now);
-        queue.push(hook(2, "new up"));
-        queue.push(hook(3, "other down"));
+        queue.push(script(2, "new up"));
+        queue.push(script(3, "other down"));
         let other = start(&mut queue, now);
         assert_eq!(labels(&other), ["other down"]);
         queue.ended(other[0].0);
@@ -247,8 +251,8 @@ mod tests {
         queue.ended(old[0].0);
         assert_eq!(labels(&start(&mut queue, now)), ["new up"]);
 
-        queue.push(hook(4, "later down"));
-        queue.push(hook(5, "later up"));
+        queue.push(script(4, "later down"));
+        queue.push(script(5, "later up"));
         assert_eq!(labels(&start(&mut queue, now)), ["later down", "later up"]);
     }
 
@@ -256,13 +260,13 @@ mod tests {
     fn hanging_down_scripts_delay_up_scripts_for_a_bounded_time() {
         for (count, delay) in [(1, HookQueue::WAIT_TIMEOUT), (3, HookQueue::DOWN_FIRST_TIMEOUT)] {
             let (mut queue, mut now) = (HookQueue::default(), Instant::ZERO);
-            queue.push(hook(0, "down"));
+            queue.push(script(0, "down"));
             queue.await_down_scripts(now);
-            queue.push(hook(9, "up"));
+            queue.push(script(9, "up"));
             let mut more = 1..count;
             while !labels(&start(&mut queue, now)).contains(&"up") {
                 now = queue.deadline().unwrap();
-                more.next().and_then(|pool| queue.push(hook(pool, "down")));
+                more.next().and_then(|pool| queue.push(script(pool, "down")));
             }
             assert_eq!(now, Instant::ZERO + delay);
         }
@@ -271,9 +275,13 @@ mod tests {
     #[test]
     fn every_waiting_script_starts_one_second_after_a_stop() {
         let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
-        (0..200).for_each(|pool| drop(queue.push(hook(pool, "up"))));
+        for pool in 0..200 {
+            queue.push(script(pool, "up"));
+        }
         assert_eq!(start(&mut queue, now).len(), HookQueue::MAX_AWAITED);
-        (0..200).for_each(|pool| drop(queue.push(hook(pool, "down"))));
+        for pool in 0..200 {
+            queue.push(script(pool, "down"));
+        }
         queue.stop(now);
         assert!(start(&mut queue, now).is_empty());
         let later = queue.deadline().unwrap();
