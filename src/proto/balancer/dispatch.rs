@@ -11,7 +11,7 @@ use super::check::{Check, CheckResult, cancel};
 use super::check_plan::Subject;
 use super::factory::{CheckFactory, SucceededCommands};
 use super::mail_limiter::MailLimiter;
-use super::overrides::{self, Overrides};
+use super::overrides::Overrides;
 use super::plan::{FullPlan, full_plan, plans};
 use super::pool::Pool;
 use super::pool::status::{StatusView, describe_real};

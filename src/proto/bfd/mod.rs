@@ -6,13 +6,11 @@ mod packet;
 mod scope;
 mod session;
 mod sessions;
-mod update;
 
 pub use packet::{LENGTH, MULTIHOP_PORT, Packet, PacketError, SINGLE_HOP_PORT, State};
 pub use scope::{Arrival, Scope, is_link_local, needs_interface};
 pub use session::{Action, Session};
-pub use sessions::{SessionAction, Sessions};
-pub use update::SessionUpdate;
+pub use sessions::{SessionAction, SessionUpdate, Sessions};
 
 #[cfg(test)]
 pub(crate) mod tests;

@@ -18,8 +18,6 @@ const FINAL: u8 = 0x10;
 const AUTHENTICATION: u8 = 0x04;
 const DEMAND: u8 = 0x02;
 const MULTIPOINT: u8 = 0x01;
-/// Mask of the flag bits in the second byte. It includes Control Plane Independent, which receivers ignore.
-const FLAGS: u8 = 0x3f;
 
 /// The state of a BFD session at one end (RFC 5880 §6.2).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,12 +47,7 @@ impl State {
 /// Formats the BFD state as keepalived does.
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::AdminDown => "AdminDown",
-            Self::Down => "Down",
-            Self::Init => "Init",
-            Self::Up => "Up",
-        })
+        fmt::Debug::fmt(self, f)
     }
 }
 
@@ -186,8 +179,8 @@ impl Packet {
         }
         // The diagnostic is informational, and later RFCs add codes. `Diagnostic` is serialized and cannot
         // get new variants.
-        let known = Diagnostic::ALL.get(usize::from(first & 0x1f));
-        let diagnostic = known.map_or(Diagnostic::None, |(diagnostic, _)| *diagnostic);
+        let entry = Diagnostic::ALL.get(usize::from(first & 0x1f));
+        let diagnostic = entry.map_or(Diagnostic::None, |(diagnostic, _)| *diagnostic);
         let interval = |at| number(at).map(|micros| Duration::from_micros(micros.into()));
         let packet = Self {
             diagnostic,
@@ -210,15 +203,11 @@ impl Packet {
         let micros = |interval: Duration| u32::try_from(interval.as_micros()).unwrap_or(u32::MAX);
         let mut bytes = [0; LENGTH];
         bytes[0] = VERSION << 5 | self.diagnostic as u8;
-        bytes[1] = (self.state as u8) << 6 | flags & FLAGS;
+        bytes[1] = (self.state as u8) << 6 | flags;
         bytes[2] = self.multiplier;
         bytes[3] = LENGTH as u8;
-        let words = [
-            self.my_discriminator,
-            self.your_discriminator,
-            micros(self.desired_tx),
-            micros(self.required_rx),
-        ];
+        let (tx, rx) = (micros(self.desired_tx), micros(self.required_rx));
+        let words = [self.my_discriminator, self.your_discriminator, tx, rx];
         for (field, word) in bytes[4..].chunks_exact_mut(4).zip(words) {
             field.copy_from_slice(&word.to_be_bytes());
         }

@@ -130,13 +130,13 @@ impl Session {
     /// Extends the BFD detection time by `late`, the time for which this process was stalled, and returns
     /// whether it did. The stall must have lasted at least one receive interval, and only one extension is
     /// granted per received packet.
-    pub(super) fn grace(&mut self, now: Instant, late: Duration) -> bool {
-        let heard = self.last_received.filter(|_| late >= self.rx_interval() && !self.is_stall_compensated);
-        if let Some(heard) = heard {
+    pub(super) fn compensate_stall(&mut self, now: Instant, late: Duration) -> bool {
+        let at = self.last_received.filter(|_| late >= self.rx_interval() && !self.is_stall_compensated);
+        if let Some(at) = at {
             self.is_stall_compensated = true;
-            self.last_received = Some(heard.max(now.min(heard + late)));
+            self.last_received = Some(at.max(now.min(at + late)));
         }
-        heard.is_some()
+        at.is_some()
     }
 
     pub fn config(&self) -> &BfdInstance {
@@ -198,11 +198,8 @@ impl Session {
 
     /// Returns when [`Self::handle_timeout`] is due.
     pub fn deadline(&self) -> Instant {
-        let returning = match self.grace {
-            Grace::Recovering(until) => until,
-            Grace::None | Grace::AdminDown => Instant::MAX,
-        };
-        self.sends_at().min(self.expires_at()).min(returning)
+        let recovery = if let Grace::Recovering(until) = self.grace { until } else { Instant::MAX };
+        self.sends_at().min(self.expires_at()).min(recovery)
     }
 
     /// Whether the BFD detection time has expired.
@@ -211,7 +208,7 @@ impl Session {
     }
 
     fn expires_at(&self) -> Instant {
-        self.last_received.map_or(Instant::MAX, |heard| heard + self.detection_time)
+        self.last_received.map_or(Instant::MAX, |at| at + self.detection_time)
     }
 
     /// Returns when the next periodic packet is due, or [`Instant::MAX`] if none is to be sent.

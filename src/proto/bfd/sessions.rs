@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::{IfIndex, Instant};
 
@@ -70,26 +71,27 @@ impl Sessions {
     ) {
         let paths: HashMap<u32, Path> =
             self.all.iter().map(Session::discriminator).zip(self.paths.drain(..)).collect();
-        let known = restored.into_iter().map(|mut session| {
+        let existing = restored.into_iter().map(|mut session| {
             session.resume(now);
             session
         });
-        let known = std::mem::take(&mut self.all).into_iter().chain(known);
-        let mut known: HashMap<String, Session> =
-            known.map(|session| (session.config().name.clone(), session)).collect();
-        let mut taken: HashSet<u32> = known.values().map(Session::discriminator).collect();
+        let existing = std::mem::take(&mut self.all).into_iter().chain(existing);
+        let mut existing: HashMap<String, Session> =
+            existing.map(|session| (session.config().name.clone(), session)).collect();
+        let mut taken: HashSet<u32> = existing.values().map(Session::discriminator).collect();
         for block in blocks {
-            let same = known.remove(&block.name).filter(|known| is_same_path(known.config(), &block));
+            let same =
+                existing.remove(&block.name).filter(|existing| is_same_path(existing.config(), &block));
             let session = match same {
-                Some(mut known) if *known.config() != block => {
-                    known.reload(block);
-                    known
+                Some(mut existing) if *existing.config() != block => {
+                    existing.reload(block);
+                    existing
                 }
-                Some(known) => known,
+                Some(existing) => existing,
                 None => {
                     let numbers = std::iter::repeat_with(|| (random() >> 32) as u32);
-                    let mine = numbers.into_iter().find(|number| *number != 0 && taken.insert(*number));
-                    Session::new(block, mine.unwrap_or(1), random())
+                    let own = numbers.into_iter().find(|number| *number != 0 && taken.insert(*number));
+                    Session::new(block, own.unwrap_or(1), random())
                 }
             };
             self.paths.push(paths.get(&session.discriminator()).copied().unwrap_or_default());
@@ -103,10 +105,8 @@ impl Sessions {
     pub fn end_removed(&mut self, now: Instant, blocks: &[BfdInstance], out: &mut Vec<SessionAction>) {
         let mut actions = Vec::new();
         for (index, session) in self.all.iter_mut().enumerate() {
-            if !blocks
-                .iter()
-                .any(|block| block.name == session.config().name && is_same_path(session.config(), block))
-            {
+            let config = session.config();
+            if !blocks.iter().any(|block| block.name == config.name && is_same_path(config, block)) {
                 session.end(now, &mut actions);
                 out.extend(actions.drain(..).map(|action| (index, action)));
             }
@@ -116,9 +116,8 @@ impl Sessions {
     fn rebuild_indexes(&mut self) {
         self.drops.clear_all();
         self.deadlines = self.all.iter().map(Session::deadline).collect();
-        self.next = self.deadlines.iter().copied().enumerate().map(|(index, at)| (at, index)).collect();
-        self.by_discriminator =
-            self.all.iter().enumerate().map(|(index, session)| (session.discriminator(), index)).collect();
+        self.next = self.deadlines.iter().copied().zip(0..).collect();
+        self.by_discriminator = self.all.iter().map(Session::discriminator).zip(0..).collect();
         self.by_neighbor.clear();
         for (index, session) in self.all.iter().enumerate() {
             self.by_neighbor.entry(session.config().neighbor).or_default().push(index);
@@ -177,11 +176,11 @@ impl Sessions {
     ///
     /// Returns for how long this process was stalled, if that has extended a detection time.
     pub fn handle_timeout(&mut self, now: Instant, out: &mut Vec<SessionAction>) -> Option<Duration> {
-        let late = self.expected_wakeup.map_or(Duration::ZERO, |awaited| now.since(awaited));
-        let excused = late > BATCH_WINDOW && self.compensate_stall(now, late);
+        let late = self.expected_wakeup.map_or(Duration::ZERO, |expected| now.since(expected));
+        let is_compensated = late > BATCH_WINDOW && self.compensate_stall(now, late);
         self.run_due_sessions(now, out);
         self.expected_wakeup = Some(now.max(self.deadline()));
-        excused.then_some(late)
+        is_compensated.then_some(late)
     }
 
     /// Extends the detection times after this process was stalled, because the stall is not a failure of the
@@ -190,7 +189,7 @@ impl Sessions {
     fn compensate_stall(&mut self, now: Instant, late: Duration) -> bool {
         let mut any = false;
         for index in 0..self.all.len() {
-            if self.all[index].grace(now, late) {
+            if self.all[index].compensate_stall(now, late) {
                 self.schedule(index);
                 any = true;
             }
@@ -232,11 +231,8 @@ impl Sessions {
             Err((error, index)) => {
                 *self.discarded.entry(error).or_default() += 1;
                 if let Some((index, reason)) = self.explain(error, index, arrival) {
-                    self.drops.record(
-                        index,
-                        &self.all[index],
-                        Dropped { at: now, from: arrival.source, reason },
-                    );
+                    let dropped = Dropped { at: now, from: arrival.source, reason };
+                    self.drops.record(index, &self.all[index], dropped);
                 }
             }
         }
@@ -337,19 +333,18 @@ impl Sessions {
         out: &mut Vec<SessionAction>,
         event: impl FnOnce(&mut Session, &mut Vec<Action>),
     ) {
-        let (session, mut actions) = (&mut self.all[index], std::mem::take(&mut self.actions));
+        let session = &mut self.all[index];
         let before = session.persistent_state();
-        event(session, &mut actions);
+        event(session, &mut self.actions);
         self.changed |= before != session.persistent_state();
-        out.extend(actions.drain(..).map(|action| (index, action)));
-        self.actions = actions;
+        out.extend(self.actions.drain(..).map(|action| (index, action)));
         self.schedule(index);
     }
 
     fn schedule(&mut self, index: usize) {
-        let (deadline, known) = (self.all[index].deadline(), self.deadlines[index]);
-        if deadline != known {
-            self.next.remove(&(known, index));
+        let (deadline, existing) = (self.all[index].deadline(), self.deadlines[index]);
+        if deadline != existing {
+            self.next.remove(&(existing, index));
             self.next.insert((deadline, index));
             self.deadlines[index] = deadline;
         }
@@ -359,4 +354,16 @@ impl Sessions {
 /// Whether two `bfd_instance` blocks monitor the same path, regardless of their names.
 fn is_same_path(one: &BfdInstance, two: &BfdInstance) -> bool {
     (one.neighbor, one.source, one.multihop) == (two.neighbor, two.source, two.multihop)
+}
+
+/// The status of one BFD session. It is sent on every change, at startup, after a reload and to a restarted
+/// process.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SessionUpdate {
+    /// The name of the session's `bfd_instance`.
+    pub name: String,
+    /// Whether the session counts as up. Init and AdminDown count as down, as in keepalived.
+    pub up: bool,
+    /// When the BFD process sent the update.
+    pub sent: Instant,
 }

@@ -35,8 +35,8 @@ use crate::bfd;
 use crate::packet::vrrp::vrid;
 use crate::packet::{Claim, Datagram};
 use crate::takeover::coordinator::{
-    Coordinator, InstanceView, MemberCommand, SavedLease, SavedTakeover, TakeoverEffect, TakeoverEntry,
-    TakeoverStep,
+    Context, Coordinator, InstanceView, MemberCommand, SavedLease, SavedTakeover, TakeoverEffect,
+    TakeoverEntry, TakeoverStep,
 };
 use crate::takeover::lease::BlockedBy;
 use crate::takeover::services::Condition;
@@ -502,9 +502,7 @@ impl Engine {
         while self.is_running() && self.advance_commands(now, out) && self.has_takeovers() {
             self.advance_takeovers(now, out);
         }
-        self.run_coordinator(now, out, |takeovers, view, effects| {
-            takeovers.announce_readiness(now, view, effects)
-        });
+        self.run_coordinator(now, out, |takeovers, cx| takeovers.announce_readiness(cx));
         for (number, reply) in self.service_commands.take_replies(now, &self.takeovers) {
             self.commands.reply(number, OperatorReply::Service(reply));
         }
@@ -609,9 +607,7 @@ impl Engine {
         let was_master = |slot: usize| previous[slot].is_some_and(|past| past.state == State::Master);
 
         let model = self.model.clone();
-        self.run_coordinator(now, out, |takeovers, view, effects| {
-            takeovers.start(now, &model, &previous, view, effects)
-        });
+        self.run_coordinator(now, out, |takeovers, cx| takeovers.start(&model, &previous, cx));
         self.withhold_vips();
         self.service_commands.apply_unmanaged(&mut self.takeovers);
         for slot in 0..self.instances.len() {
@@ -667,7 +663,7 @@ impl Engine {
         let removed = self.configure(now, model, out);
         self.service_commands.apply_unmanaged(&mut self.takeovers);
         self.withhold_vips();
-        self.run_coordinator(now, out, |takeovers, view, effects| takeovers.reapply_leases(view, effects));
+        self.run_coordinator(now, out, |takeovers, cx| takeovers.reapply_leases(cx));
         self.assess_groups();
         self.reload = ReloadPlan::new(&self.model, &self.instances, removed, removed_interfaces);
         self.continue_reload(now, out);
@@ -766,7 +762,7 @@ impl Engine {
         }
         out[first..].sort_by_key(shutdown_order);
         self.groups.notify_stop(out);
-        self.run_coordinator(now, out, |takeovers, view, effects| takeovers.stop(now, view, effects));
+        self.run_coordinator(now, out, |takeovers, cx| takeovers.stop(cx));
         self.statics.remove_all(out);
         self.tracking.stop(out);
         out.extend(self.own_interfaces.all().map(Action::RemoveInterface));
@@ -1282,9 +1278,7 @@ impl Engine {
     /// VIP after its lease has expired.
     fn expire_leases(&mut self, now: Instant, out: &mut Vec<Action>) {
         let is_running = self.is_running();
-        self.run_coordinator(now, out, |takeovers, view, effects| {
-            takeovers.expire_leases(now, is_running, view, effects)
-        });
+        self.run_coordinator(now, out, |takeovers, cx| takeovers.expire_leases(is_running, cx));
     }
 
     /// Advances each `vrrp_takeover` block until it has to wait, and completes a shutdown that was waiting
@@ -1293,18 +1287,17 @@ impl Engine {
         if self.is_reloading() {
             return;
         }
-        self.run_coordinator(now, out, |takeovers, view, effects| takeovers.clean_up(now, view, effects));
+        self.run_coordinator(now, out, |takeovers, cx| takeovers.clean_up(cx));
         for index in 0..self.takeovers.entries().len() {
             let mut has_progressed = true;
             while std::mem::take(&mut has_progressed) {
                 for step in TakeoverStep::ROUND {
-                    has_progressed |= self.run_coordinator(now, out, |takeovers, view, effects| {
-                        takeovers.advance(now, index, step, view, effects)
-                    });
+                    has_progressed |=
+                        self.run_coordinator(now, out, |takeovers, cx| takeovers.advance(index, step, cx));
                 }
             }
         }
-        self.run_coordinator(now, out, |takeovers, view, effects| takeovers.report(now, view, effects));
+        self.run_coordinator(now, out, |takeovers, cx| takeovers.report(cx));
         if self.takeovers.may_finish_shutdown() {
             self.stop(now, out);
         }
@@ -1316,13 +1309,13 @@ impl Engine {
         &mut self,
         now: Instant,
         out: &mut Vec<Action>,
-        act: impl FnOnce(&mut Coordinator, &dyn InstanceView, &mut Vec<TakeoverEffect>) -> T,
+        act: impl FnOnce(&mut Coordinator, &mut Context<'_>) -> T,
     ) -> T {
         let (instances, admin, commands) = (&self.instances, &self.admin, &self.commands);
         let view = TakeoverView { instances, admin, commands, unix_time: self.unix_time(now) };
-        let mut effects = Vec::new();
-        let result = act(&mut self.takeovers, &view, &mut effects);
-        for effect in effects {
+        let mut cx = Context { now, view: &view, effects: Vec::new() };
+        let result = act(&mut self.takeovers, &mut cx);
+        for effect in cx.effects {
             self.apply_takeover_effect(now, effect, out);
         }
         result
@@ -1390,9 +1383,7 @@ impl Engine {
         }
         let (commands, view) = self.commands_and_view();
         match commands.defer(command, view) {
-            Some(slots) => self.run_coordinator(now, out, |takeovers, view, effects| {
-                takeovers.probe_leases(now, &slots, view, effects);
-            }),
+            Some(slots) => self.run_coordinator(now, out, |takeovers, cx| takeovers.probe_leases(&slots, cx)),
             None => self.execute_command(now, command, out),
         }
     }

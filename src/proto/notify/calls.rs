@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use vrrpd_model::config::Command;
 
-use super::format::{alert_arguments, arguments, state_name};
+use super::format::{alert_arguments, arguments, fifo_state};
 use crate::vrrp::{Notice, NoticeKind, State};
 
 /// One invocation of a notify script for a VRRP instance or sync group.
@@ -28,27 +28,27 @@ pub fn command_lines(notice: &Notice) -> Vec<Vec<String>> {
 /// `notify`.
 pub fn calls(notice: &Notice) -> Vec<Call> {
     let scripts = &notice.scripts;
-    let (own, word) = match notice.kind {
-        NoticeKind::Entered(state) => match state {
-            State::Init => (&None, state_name(state)),
-            State::Backup => (&scripts.backup, state_name(state)),
-            State::Master => (&scripts.master, state_name(state)),
-            State::Fault => (&scripts.fault, state_name(state)),
-        },
-        NoticeKind::Stopped => (&scripts.stop, Some("STOP")),
-        NoticeKind::Deleted if scripts.reports_deleted => (&scripts.deleted, Some("DELETED")),
+    let own = match notice.kind {
+        NoticeKind::Entered(State::Backup) => &scripts.backup,
+        NoticeKind::Entered(State::Master) => &scripts.master,
+        NoticeKind::Entered(State::Fault) => &scripts.fault,
+        NoticeKind::Stopped => &scripts.stop,
+        NoticeKind::Deleted if scripts.reports_deleted => &scripts.deleted,
         // `notify_fault` does not run, because nothing has failed.
-        NoticeKind::Deleted => (&None, Some("FAULT")),
-        NoticeKind::HeardLowerPriority => (&scripts.master_rx_lower_pri, None),
-        NoticeKind::Conflict { .. } | NoticeKind::Trouble { .. } => (&scripts.alert, None),
-        NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => (&None, None),
+        NoticeKind::Deleted => &None,
+        NoticeKind::HeardLowerPriority => &scripts.master_rx_lower_pri,
+        NoticeKind::Conflict { .. } | NoticeKind::Trouble { .. } => &scripts.alert,
+        NoticeKind::Entered(State::Init) | NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => &None,
     };
+    let is_state_change =
+        matches!(notice.kind, NoticeKind::Entered(_) | NoticeKind::Stopped | NoticeKind::Deleted);
+    let state = fifo_state(notice).filter(|_| is_state_change);
     let call = |command: &Command, appended| {
         let (instance, command) = (Arc::clone(&notice.name), command.clone());
         Call { instance, command, appended, variables: Vec::new() }
     };
     let own = own.iter().map(|command| call(command, alert_arguments(notice).unwrap_or_default()));
-    let every = word.and_then(|word| Some(call(scripts.every.as_ref()?, arguments(notice, word))));
+    let every = state.and_then(|state| Some(call(scripts.every.as_ref()?, arguments(notice, state))));
     own.chain(every).collect()
 }
 

@@ -21,9 +21,9 @@ pub(super) fn arguments(notice: &Notice, state: &str) -> Vec<String> {
 /// Returns the newline-terminated notify FIFO line, such as `INSTANCE "VI_1" MASTER 150`, or `None` if the
 /// event has none.
 pub fn fifo_line(notice: &Notice) -> Option<String> {
-    if let Some(mut words) = alert_arguments(notice) {
-        words[1] = format!("\"{}\"", notice.name);
-        return Some(words.join(" ") + "\n");
+    if let Some(mut fields) = alert_arguments(notice) {
+        fields[1] = format!("\"{}\"", notice.name);
+        return Some(fields.join(" ") + "\n");
     }
     let (kind, priority) = kind_and_priority(notice);
     Some(format!("{kind} \"{}\" {} {priority}\n", notice.name, fifo_state(notice)?))
@@ -36,7 +36,7 @@ pub fn fifo_line(notice: &Notice) -> Option<String> {
 /// The state is in the same position as in all other lines, so readers that check only that field stay
 /// correct.
 pub(super) fn alert_arguments(notice: &Notice) -> Option<Vec<String>> {
-    let (topic, what, with, state, is_over) = match notice.kind {
+    let (topic, code, peer, state, is_over) = match notice.kind {
         NoticeKind::Conflict { what, state, is_over } => {
             ("CONFLICT", what.code(), Some(what.peer()), state, is_over)
         }
@@ -44,13 +44,13 @@ pub(super) fn alert_arguments(notice: &Notice) -> Option<Vec<String>> {
         _ => return None,
     };
     let (state, event) = (state_name(state).unwrap_or("INIT"), if is_over { "END" } else { "BEGIN" });
-    let words = ["ALERT", &notice.name, state, &kind_and_priority(notice).1.to_string(), topic, event, what];
-    Some(words.map(str::to_owned).into_iter().chain(with).collect())
+    let fields = ["ALERT", &notice.name, state, &kind_and_priority(notice).1.to_string(), topic, event, code];
+    Some(fields.map(str::to_owned).into_iter().chain(peer).collect())
 }
 
 /// Returns the state field of a FIFO line. A removed instance is reported as FAULT unless `notify_deleted` is
 /// configured.
-fn fifo_state(notice: &Notice) -> Option<&'static str> {
+pub(super) fn fifo_state(notice: &Notice) -> Option<&'static str> {
     match notice.kind {
         NoticeKind::Entered(state) | NoticeKind::Kept(state) => state_name(state),
         NoticeKind::Stopped => Some("STOP"),

@@ -195,8 +195,8 @@ impl TrailerProof<'_> {
         key.mac_of(source, message, head).verify_truncated_left(hash).map_err(|_| TrailerError::Hash)?;
         // A remembered timestamp outside the window is ignored, so that a clock step does not lock the sender
         // out.
-        let mark = self.after.filter(|mark| self.window.is_none_or(|w| mark.is_within(w, self.unix)));
-        if mark.is_some_and(|mark| !stamp.is_after(mark)) {
+        let last = self.after.filter(|last| self.window.is_none_or(|w| last.is_within(w, self.unix)));
+        if last.is_some_and(|last| !stamp.is_after(last)) {
             return Err(TrailerError::Replayed);
         }
         Ok(stamp)

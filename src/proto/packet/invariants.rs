@@ -49,11 +49,12 @@ fn demands(settings: u8, interval: u8) -> Demands<'static> {
 
 /// Checks that a message rejected for its checksum passes that check once the checksum is corrected.
 fn message(mut payload: Vec<u8>, demands: &Demands<'_>) {
-    let first = decode(&datagram(&payload, demands), demands).map(|heard| assert_round_trip(&heard, demands));
+    let first =
+        decode(&datagram(&payload, demands), demands).map(|received| assert_round_trip(&received, demands));
     if let (Err(DecodeError::Checksum { want, .. }), true) = (first, payload.len() >= HEADER_LEN) {
         payload[6..HEADER_LEN].copy_from_slice(&want.to_be_bytes());
         match decode(&datagram(&payload, demands), demands) {
-            Ok(heard) => assert_round_trip(&heard, demands),
+            Ok(received) => assert_round_trip(&received, demands),
             Err(error) => assert!(!matches!(error, DecodeError::Checksum { .. }), "{error}"),
         }
     }
@@ -74,21 +75,28 @@ fn endpoints(demands: &Demands<'_>) -> (IpAddr, IpAddr) {
 }
 
 /// Checks that a decoded advert can be encoded and decodes to the same values.
-fn assert_round_trip(heard: &Heard<'_>, demands: &Demands<'_>) {
-    let addresses = Addresses::new(demands.family, heard.listing.iter()).expect("addresses of the family");
-    assert_eq!(addresses.len(), heard.listing.count());
-    let advert = Advert { vrid: heard.vrid, priority: heard.priority, interval: heard.interval, addresses };
+fn assert_round_trip(received: &Heard<'_>, demands: &Demands<'_>) {
+    let addresses = Addresses::new(demands.family, received.listing.iter()).expect("addresses of the family");
+    assert_eq!(addresses.len(), received.listing.count());
+    let advert =
+        Advert { vrid: received.vrid, priority: received.priority, interval: received.interval, addresses };
     let (source, destination) = endpoints(demands);
     let mut sent = Vec::new();
     let authentication = match demands.proof {
         Proof::Pass(password) => Authentication::Pass(password),
         _ => Authentication::None,
     };
-    advert.encode(&authentication, heard.form, source, destination, &mut sent);
+    advert.encode(&authentication, received.form, source, destination, &mut sent);
     let again = decode(&datagram(&sent, demands), demands).expect("an encoded advert decodes");
-    assert_eq!((again.vrid, again.priority, again.interval), (heard.vrid, heard.priority, heard.interval));
-    assert!(again.listing.iter().eq(heard.listing.iter()));
-    assert!(again.form == heard.form || heard.form == ChecksumForm::MessageOnly, "{again:?} {heard:?}");
+    assert_eq!(
+        (again.vrid, again.priority, again.interval),
+        (received.vrid, received.priority, received.interval)
+    );
+    assert!(again.listing.iter().eq(received.listing.iter()));
+    assert!(
+        again.form == received.form || received.form == ChecksumForm::MessageOnly,
+        "{again:?} {received:?}"
+    );
 }
 
 /// Checks that ARP and neighbor announcements can be built for arbitrary addresses.

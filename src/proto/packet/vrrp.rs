@@ -3,17 +3,18 @@
 //! [`Advert`] is an advert to send. [`Heard`] is a received advert: it borrows from the receive buffer, and
 //! [`decode`] creates it only from bytes that meet an instance's [`Demands`].
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 use nom::Parser;
 use nom::bytes::complete::take;
-use vrrpd_model::units::{AdvertInterval, Centiseconds, Family, Seconds, Version, Vrid, WirePriority};
+use vrrpd_model::units::{AdvertInterval, Centiseconds, Family, Version, Vrid, WirePriority};
 
 use super::Datagram;
 use super::authentication::{Authentication, Freshness, Proof};
 use super::authentication_header::{self, HeaderError};
 use super::checksum::Sum;
+
 pub use super::decode_error::DecodeError;
 use super::hmac_trailer::{self, TrailerError};
 use super::listing::Listing;
@@ -43,12 +44,9 @@ pub struct Advert {
 
 /// The address list of an advert: 0 to 255 addresses of one family.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Addresses(List);
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum List {
-    V4(Arc<[Ipv4Addr]>),
-    V6(Arc<[Ipv6Addr]>),
+pub struct Addresses {
+    family: Family,
+    list: Arc<[IpAddr]>,
 }
 
 impl Addresses {
@@ -58,52 +56,24 @@ impl Addresses {
     /// Collects an address list. Returns `None` if an address is not of `family` or there are more than
     /// [`Self::MAX`].
     pub fn new(family: Family, addresses: impl IntoIterator<Item = IpAddr>) -> Option<Self> {
-        let list = match family {
-            Family::V4 => List::V4(
-                addresses
-                    .into_iter()
-                    .map(|address| match address {
-                        IpAddr::V4(address) => Some(address),
-                        IpAddr::V6(_) => None,
-                    })
-                    .collect::<Option<_>>()?,
-            ),
-            Family::V6 => List::V6(
-                addresses
-                    .into_iter()
-                    .map(|address| match address {
-                        IpAddr::V6(address) => Some(address),
-                        IpAddr::V4(_) => None,
-                    })
-                    .collect::<Option<_>>()?,
-            ),
-        };
-        let addresses = Self(list);
-        u8::try_from(addresses.len()).is_ok().then_some(addresses)
+        let list: Arc<[IpAddr]> = addresses.into_iter().collect();
+        let is_valid = list.len() <= Self::MAX && list.iter().all(|address| Family::of(*address) == family);
+        is_valid.then_some(Self { family, list })
     }
 
     /// Returns an empty address list, for `no_virtual_ipaddress`.
     pub fn none(family: Family) -> Self {
-        Self(match family {
-            Family::V4 => List::V4(Arc::new([])),
-            Family::V6 => List::V6(Arc::new([])),
-        })
+        Self { family, list: Arc::new([]) }
     }
 
     /// Returns the address family of the list.
     pub fn family(&self) -> Family {
-        match &self.0 {
-            List::V4(_) => Family::V4,
-            List::V6(_) => Family::V6,
-        }
+        self.family
     }
 
     /// Returns the number of addresses.
     pub fn len(&self) -> usize {
-        match &self.0 {
-            List::V4(list) => list.len(),
-            List::V6(list) => list.len(),
-        }
+        self.list.len()
     }
 
     /// Whether the list has no addresses.
@@ -113,11 +83,7 @@ impl Addresses {
 
     /// Iterates over the addresses in order.
     pub fn iter(&self) -> impl Iterator<Item = IpAddr> {
-        let (v4, v6): (&[Ipv4Addr], &[Ipv6Addr]) = match &self.0 {
-            List::V4(list) => (list, &[]),
-            List::V6(list) => (&[], list),
-        };
-        v4.iter().copied().map(IpAddr::V4).chain(v6.iter().copied().map(IpAddr::V6))
+        self.list.iter().copied()
     }
 }
 
@@ -159,9 +125,11 @@ impl Advert {
         };
         let first = version.number() << 4 | ADVERTISEMENT;
         out.extend_from_slice(&[first, self.vrid.get(), self.priority.byte(), count, fifth, sixth, 0, 0]);
-        match &self.addresses.0 {
-            List::V4(list) => list.iter().for_each(|address| out.extend_from_slice(&address.octets())),
-            List::V6(list) => list.iter().for_each(|address| out.extend_from_slice(&address.octets())),
+        for address in self.addresses.iter() {
+            match address {
+                IpAddr::V4(address) => out.extend_from_slice(&address.octets()),
+                IpAddr::V6(address) => out.extend_from_slice(&address.octets()),
+            }
         }
         if version == Version::V2 && family == Family::V4 {
             out.extend_from_slice(&authentication.data());
@@ -242,9 +210,8 @@ impl Header {
     /// Returns the message length that follows from the version and address count.
     fn message_len(&self, family: Family) -> usize {
         let authenticated = self.version == Version::V2.number() && family == Family::V4;
-        HEADER_LEN
-            + usize::from(self.count) * family.address_len()
-            + if authenticated { AUTH_DATA_LEN } else { 0 }
+        let auth_len = if authenticated { AUTH_DATA_LEN } else { 0 };
+        HEADER_LEN + usize::from(self.count) * family.address_len() + auth_len
     }
 }
 
@@ -280,7 +247,7 @@ pub fn vrid(payload: &[u8]) -> Result<Vrid, DecodeError> {
 /// packet is truncated or not an advert.
 pub fn glance<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)> {
     let (rest, header) = header(datagram.payload).ok()?;
-    let family = if datagram.source.is_ipv4() { Family::V4 } else { Family::V6 };
+    let family = Family::of(datagram.source);
     let addresses = rest.get(..usize::from(header.count) * family.address_len())?;
     let listing = Listing::new(family, addresses);
     (header.kind == ADVERTISEMENT).then_some((WirePriority::from_byte(header.priority), listing))
@@ -290,8 +257,8 @@ pub fn glance<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)
 /// multicast, so that no instance would accept it.
 pub fn is_garbled(datagram: &Datagram<'_>) -> bool {
     let Datagram { source, destination, payload, .. } = *datagram;
-    let alone = Sum::default().add(payload);
-    let is_right = alone.is_valid() || alone.pseudo_header(source, destination, payload.len()).is_valid();
+    let sum = Sum::default().add(payload);
+    let is_right = sum.is_valid() || sum.pseudo_header(source, destination, payload.len()).is_valid();
     !is_right
         && header(payload).is_ok_and(|(_, header)| header.message_len(Family::of(source)) == payload.len())
 }
@@ -330,8 +297,7 @@ pub fn decode<'a>(datagram: &Datagram<'a>, demands: &Demands<'_>) -> Result<Hear
     if datagram.claimed_len > datagram.payload.len() {
         return Err(DecodeError::Claimed { claimed: datagram.claimed_len, got: datagram.payload.len() });
     }
-    let covered = if demands.family == Family::V6 { datagram.payload } else { message };
-    let covered = if trailer.is_some() { covered } else { message };
+    let covered = if demands.family == Family::V6 && trailer.is_some() { datagram.payload } else { message };
     let form = check_checksum(covered, &header, datagram, demands)?;
     if datagram.destination.is_multicast() != demands.multicast {
         return Err(DecodeError::Destination);
@@ -441,11 +407,8 @@ fn interval(field: u16, own: AdvertInterval) -> Result<AdvertInterval, DecodeErr
     match own {
         AdvertInterval::V2(seconds) => {
             let [_, got] = field.to_be_bytes();
-            let want = u16::from(seconds.get());
-            match Seconds::new(got) {
-                Some(heard) if heard == seconds => Ok(own),
-                Some(_) | None => Err(DecodeError::Interval { got: u16::from(got), want }),
-            }
+            let error = DecodeError::Interval { got: got.into(), want: seconds.get().into() };
+            if got == seconds.get() { Ok(own) } else { Err(error) }
         }
         AdvertInterval::V3(centiseconds) => Centiseconds::new(field & Centiseconds::MAX)
             .map(AdvertInterval::V3)
@@ -461,19 +424,19 @@ fn check_checksum(
     datagram: &Datagram<'_>,
     demands: &Demands<'_>,
 ) -> Result<ChecksumForm, DecodeError> {
-    let alone = Sum::default().add(covered);
-    let with_pseudo = alone.pseudo_header(datagram.source, datagram.destination, covered.len());
+    let sum = Sum::default().add(covered);
+    let with_pseudo = sum.pseudo_header(datagram.source, datagram.destination, covered.len());
     let message_only = demands.family == Family::V4 && demands.interval.version() == Version::V2;
     let any_form = demands.family == Family::V4 && demands.interval.version() == Version::V3;
-    let usual = if message_only { alone } else { with_pseudo };
+    let usual = if message_only { sum } else { with_pseudo };
     if usual.is_valid() {
         return Ok(ChecksumForm::PseudoHeader);
     }
-    if any_form && alone.is_valid() {
+    if any_form && sum.is_valid() {
         return Ok(ChecksumForm::MessageOnly);
     }
     let to_group = |group: &Ipv4Addr| {
-        any_form && alone.pseudo_header(datagram.source, IpAddr::V4(*group), covered.len()).is_valid()
+        any_form && sum.pseudo_header(datagram.source, IpAddr::V4(*group), covered.len()).is_valid()
     };
     if let Some(group) = demands.old_group.filter(to_group) {
         return Ok(ChecksumForm::GroupHeader(group));

@@ -2,7 +2,7 @@
 //! come from our own encoder.
 
 use proptest::prelude::*;
-use vrrpd_model::units::Priority;
+use vrrpd_model::units::{Priority, Seconds};
 
 use super::*;
 use crate::packet::ipv4_datagram;

@@ -96,20 +96,17 @@ impl Interfaces {
     /// Adds or updates an interface. Returns the affected names, which include the old name after a rename.
     pub fn insert(&mut self, link: Link) -> Vec<IfName> {
         let mut affected = vec![link.name.clone()];
-        match self.links.get_mut(&link.index) {
-            Some(entry) => {
-                if entry.link.name != link.name {
-                    // Another interface may have taken the old name already.
-                    if self.by_name.get(&entry.link.name) == Some(&link.index) {
-                        self.by_name.remove(&entry.link.name);
-                    }
-                    affected.push(entry.link.name.clone());
-                }
-                entry.link = link.clone();
+        let entry = self
+            .links
+            .entry(link.index)
+            .or_insert_with(|| Entry { link: link.clone(), addresses: Vec::new() });
+        let old_name = std::mem::replace(&mut entry.link, link.clone()).name;
+        if old_name != link.name {
+            // Another interface may have taken the old name already.
+            if self.by_name.get(&old_name) == Some(&link.index) {
+                self.by_name.remove(&old_name);
             }
-            None => {
-                self.links.insert(link.index, Entry { link: link.clone(), addresses: Vec::new() });
-            }
+            affected.push(old_name);
         }
         self.by_name.insert(link.name, link.index);
         affected

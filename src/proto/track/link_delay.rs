@@ -54,10 +54,9 @@ impl LinkDelays {
     /// Removes and returns the links whose delay has elapsed. The caller must invert the debounced state of
     /// each.
     pub fn take_due(&mut self, now: Instant) -> Vec<IfName> {
-        let is_due = |(name, at): (&IfName, &Instant)| (*at <= now).then(|| name.clone());
-        let mut due: Vec<IfName> = self.waiting.iter().filter_map(is_due).collect();
+        let mut due: Vec<IfName> =
+            self.waiting.extract_if(|_, at| *at <= now).map(|(name, _)| name).collect();
         due.sort_unstable();
-        self.waiting.retain(|_, at| *at > now);
         due
     }
 }

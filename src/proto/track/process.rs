@@ -52,7 +52,7 @@ impl Quorum {
         let met = self.settings.is_met_by(processes);
         let delay = match self.met {
             None => Duration::ZERO,
-            Some(known) if known == met => {
+            Some(previous) if previous == met => {
                 self.changes_at = None;
                 return false;
             }

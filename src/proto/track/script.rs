@@ -103,7 +103,7 @@ struct Run {
 impl ScriptMonitor {
     /// Creates a tracked script whose first run is due at `now`.
     pub fn new(settings: Arc<VrrpScript>, now: Instant) -> Self {
-        let verdict = match (settings.unproven, settings.init_fail) {
+        let state = match (settings.unproven, settings.init_fail) {
             (true, _) => ScriptState::Unproven,
             (false, true) => ScriptState::Down,
             (false, false) => ScriptState::Unknown,
@@ -112,7 +112,7 @@ impl ScriptMonitor {
             settings,
             next_run: now,
             run: None,
-            state: verdict,
+            state,
             contrary_results: 0,
             last_status: 0,
             has_result: false,
@@ -150,9 +150,9 @@ impl ScriptMonitor {
 
     /// Sets the track script's state until its first result, as inherited from the previous VRRP process.
     /// This has no effect on a script whose failures are ignored until its first success.
-    pub fn assume(&mut self, verdict: ScriptState) {
+    pub fn assume(&mut self, state: ScriptState) {
         if !self.has_result && self.state != ScriptState::Unproven {
-            self.state = verdict;
+            self.state = state;
         }
     }
 
@@ -224,10 +224,8 @@ impl ScriptMonitor {
     fn kill_if_late(&mut self, now: Instant, out: &mut Vec<ScriptAction>) -> bool {
         let Some(run) = self.run.as_mut().filter(|run| run.kill_at <= now) else { return false };
         let first = run.kills == 0;
-        if first
-            && now.since(run.kill_at) >= STALL_THRESHOLD
-            && !std::mem::replace(&mut run.is_extended, true)
-        {
+        if first && !run.is_extended && now.since(run.kill_at) >= STALL_THRESHOLD {
+            run.is_extended = true;
             run.kill_at = now + STALL_THRESHOLD / 2;
             return false;
         }
@@ -347,8 +345,8 @@ mod tests {
     fn the_first_result_sets_the_state_and_later_changes_need_rise_or_fall() {
         let mut check = check(script(3, 2));
         let results = [OK, BAD, OK, BAD, BAD, OK, OK, BAD, OK, OK, OK];
-        let verdicts: Vec<bool> = results.map(|result| run(&mut check, result) == ScriptState::Up).into();
-        assert_eq!(verdicts, [true, true, true, true, false, false, false, false, false, false, true]);
+        let states: Vec<bool> = results.map(|result| run(&mut check, result) == ScriptState::Up).into();
+        assert_eq!(states, [true, true, true, true, false, false, false, false, false, false, true]);
     }
 
     #[test]
@@ -357,8 +355,8 @@ mod tests {
         assert_eq!(init_fail().state(), ScriptState::Down);
         assert_eq!(run(&mut init_fail(), OK), ScriptState::Up);
         let mut failing = init_fail();
-        let verdicts = [BAD, OK, OK].map(|result| run(&mut failing, result));
-        assert_eq!(verdicts, [ScriptState::Down, ScriptState::Down, ScriptState::Up]);
+        let states = [BAD, OK, OK].map(|result| run(&mut failing, result));
+        assert_eq!(states, [ScriptState::Down, ScriptState::Down, ScriptState::Up]);
     }
 
     #[test]
@@ -421,10 +419,10 @@ mod tests {
         for init_fail in [false, true] {
             let mut check = check(VrrpScript { unproven: true, init_fail, ..script(3, 2) });
             check.assume(ScriptState::Up);
-            let verdicts = [BAD, Outcome::Killed(9), BAD, OK, BAD, BAD].map(|result| run(&mut check, result));
-            assert_eq!(verdicts[..3], [ScriptState::Unproven; 3], "init_fail: {init_fail}");
+            let states = [BAD, Outcome::Killed(9), BAD, OK, BAD, BAD].map(|result| run(&mut check, result));
+            assert_eq!(states[..3], [ScriptState::Unproven; 3], "init_fail: {init_fail}");
             assert_eq!(
-                verdicts[3..],
+                states[3..],
                 [ScriptState::Up, ScriptState::Up, ScriptState::Down],
                 "then like any other"
             );

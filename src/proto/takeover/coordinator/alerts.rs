@@ -7,7 +7,7 @@ use vrrpd_model::units::Instant;
 
 use super::effect::{MemberCommand, TakeoverEffect};
 use super::entry::TakeoverEntry;
-use super::view::InstanceView;
+use super::view::Context;
 use crate::vrrp::{InstanceId, TakeoverAlert};
 
 /// How long a failure must last, or be absent, before its alert is raised or cleared. An etcd leader election
@@ -45,13 +45,8 @@ impl Alerts {
 
     /// Records the current failures of all `vrrp_takeover` blocks, and raises or clears the alerts that are
     /// due.
-    pub(super) fn update(
-        &mut self,
-        now: Instant,
-        takeovers: &[TakeoverEntry],
-        view: &dyn InstanceView,
-        out: &mut Vec<TakeoverEffect>,
-    ) {
+    pub(super) fn update(&mut self, takeovers: &[TakeoverEntry], cx: &mut Context<'_>) {
+        let Context { now, view, .. } = *cx;
         let mut present = Vec::new();
         for takeover in takeovers {
             let Some(member) = takeover.members().first().map(|slot| view.id(*slot)) else { continue };
@@ -73,7 +68,7 @@ impl Alerts {
             alert.is_raised = alert.is_present;
             let slot = (0..view.count()).find(|slot| view.id(*slot) == alert.member);
             let command = MemberCommand::Alert { alert: alert.kind, is_over: !alert.is_present };
-            out.extend(slot.map(|slot| TakeoverEffect::Member(slot, command)));
+            cx.effects.extend(slot.map(|slot| TakeoverEffect::Member(slot, command)));
         }
         self.list.retain(|alert| alert.is_present || alert.is_raised);
     }

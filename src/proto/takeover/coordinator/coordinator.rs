@@ -1,7 +1,7 @@
 //! Starts, reloads and shuts down all `vrrp_takeover` blocks, and dispatches agent results and etcd responses
 //! to them.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,12 +12,12 @@ use vrrpd_model::units::Instant;
 use super::alerts::Alerts;
 use super::effect::{MemberCommand, TakeoverEffect};
 use super::entry::{TakeoverEntry, TakeoverStep};
-use super::permit::{Permit, SavedLease};
 use super::readiness::Readiness;
 use super::saved::SavedTakeover;
 use super::selection::Selection;
-use super::view::InstanceView;
-use crate::takeover::fence::{self, ConfirmationResult, Fencing, SharedCalls};
+use super::session::{EtcdSession, SavedLease};
+use super::view::{Context, InstanceView};
+use crate::takeover::fence::{ConfirmationResult, FenceCommand, Fencing, SharedCalls};
 use crate::takeover::lease::{Intent, QueryReply};
 use crate::takeover::services::{CallId, CallResult, Condition, Takeover};
 use crate::vrrp::{Instance, InstanceConditions, InstanceId, ResumeState, State};
@@ -60,9 +60,9 @@ struct Inherited {
 struct Removed {
     /// The etcd leases to release, each with whether its services have stopped. If they have not, this node
     /// stays recorded in etcd as needing to be fenced.
-    leases: Vec<(Permit, bool)>,
+    leases: Vec<(EtcdSession, bool)>,
     /// Commands that kill the fence agents that were running.
-    fence_orders: Vec<fence::FenceCommand>,
+    fence_commands: Vec<FenceCommand>,
     /// The `vrrpd fenced` commands in progress, each as its ID and the name of a `vrrp_takeover` block.
     confirmations: Vec<(u32, Arc<str>)>,
 }
@@ -70,14 +70,13 @@ struct Removed {
 impl Removed {
     fn add_lease(&mut self, entry: &mut TakeoverEntry) {
         let is_clean = entry.services().is_clean();
-        self.leases.extend(entry.take_permit().map(|permit| (permit, is_clean)));
+        self.leases.extend(entry.take_session().map(|session| (session, is_clean)));
     }
 
     fn add_fencing(&mut self, entry: &mut TakeoverEntry) {
         let Some(mut fencing) = entry.take_fencing() else { return };
-        fencing.stop(&mut self.fence_orders);
-        let numbers = fencing.unconfirmed().chain(fencing.confirmed());
-        self.confirmations.extend(numbers.map(|number| (number, entry.name().into())));
+        fencing.stop(&mut self.fence_commands);
+        self.confirmations.extend(fencing.command_ids().map(|number| (number, entry.name().into())));
     }
 }
 
@@ -107,7 +106,7 @@ impl Coordinator {
     }
 
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        let removed = self.removed.leases.iter().filter_map(|(permit, _)| permit.lease().deadline());
+        let removed = self.removed.leases.iter().filter_map(|(session, _)| session.lease().deadline());
         let entries = self.entries.iter().filter_map(TakeoverEntry::deadline);
         entries.chain(removed).chain(self.alerts.deadline()).chain(self.readiness.deadline()).min()
     }
@@ -122,8 +121,8 @@ impl Coordinator {
 
     /// Returns the indices of the instances whose VIPs must wait for services to start.
     pub(crate) fn withheld_members(&self) -> impl Iterator<Item = usize> {
-        let closed = self.entries.iter().filter(|entry| !entry.services().permits_vips());
-        closed.flat_map(|entry| entry.members().iter().copied())
+        let withheld = self.entries.iter().filter(|entry| !entry.services().permits_vips());
+        withheld.flat_map(|entry| entry.members().iter().copied())
     }
 
     /// Applies a configuration. A `vrrp_takeover` block whose name is unchanged keeps its state.
@@ -168,9 +167,9 @@ impl Coordinator {
 
     /// Passes the state of each etcd lease to its instances during a reload, before any instance acts on the
     /// new configuration.
-    pub(crate) fn reapply_leases(&self, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) {
+    pub(crate) fn reapply_leases(&self, cx: &mut Context<'_>) {
         for entry in &self.entries {
-            entry.reapply_lease(view, out);
+            entry.reapply_lease(cx);
         }
     }
 
@@ -199,22 +198,15 @@ impl Coordinator {
 
     /// Resumes the inherited leases and services before the first instance starts. `previous` has the saved
     /// state of each instance, by index.
-    pub(crate) fn start(
-        &mut self,
-        now: Instant,
-        model: &Model,
-        previous: &[Option<&ResumeState>],
-        view: &dyn InstanceView,
-        out: &mut Vec<TakeoverEffect>,
-    ) {
+    pub(crate) fn start(&mut self, model: &Model, previous: &[Option<&ResumeState>], cx: &mut Context<'_>) {
         let Inherited { conditions, mut takeovers, leases } = std::mem::take(&mut self.inherited);
         let adopted = takeovers.iter().filter_map(SavedTakeover::call);
         self.next_call = adopted.map(|call| call.id.0.wrapping_add(1)).fold(self.next_call, u32::max);
         for entry in &mut self.entries {
-            entry.resume_lease(now, &leases, view, out);
+            entry.resume_lease(&leases, cx);
             let index = takeovers.iter().position(|saved| saved.name() == entry.name());
             let saved = index.map(|index| takeovers.swap_remove(index));
-            self.resuming.extend(entry.resume_services(now, model, previous, saved, &conditions));
+            self.resuming.extend(entry.resume_services(cx.now, model, previous, saved, &conditions));
         }
     }
 
@@ -240,151 +232,115 @@ impl Coordinator {
 
     pub(crate) fn saved_leases(&self) -> impl Iterator<Item = SavedLease> {
         self.entries.iter().filter_map(|entry| {
-            let (id, until) = entry.permit()?.lease().resume_state()?;
+            let (id, until) = entry.session()?.lease().resume_state()?;
             Some((entry.name().to_owned(), id, until))
         })
     }
 
     /// After a reload, releases removed leases, aborts removed fencing, and unblocks the VIPs of instances
     /// that no longer have services.
-    pub(crate) fn clean_up(&mut self, now: Instant, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) {
+    pub(crate) fn clean_up(&mut self, cx: &mut Context<'_>) {
         if std::mem::take(&mut self.needs_cleanup) {
-            let free = (0..view.count()).filter(|slot| self.of_member(*slot).is_none());
-            out.extend(free.map(|slot| TakeoverEffect::Member(slot, MemberCommand::AllowVips)));
-            out.push(TakeoverEffect::NotifyAllGroups);
-            self.clear_unneeded_leases(view, out);
-            self.end_removed_fencing(out);
+            let free = (0..cx.view.count()).filter(|slot| self.of_member(*slot).is_none());
+            cx.effects.extend(free.map(|slot| TakeoverEffect::Member(slot, MemberCommand::AllowVips)));
+            cx.effects.push(TakeoverEffect::NotifyAllGroups);
+            self.clear_unneeded_leases(cx);
+            self.end_removed_fencing(cx);
         }
-        self.release_removed_leases(now, out);
+        self.release_removed_leases(cx);
     }
 
-    fn clear_unneeded_leases(&mut self, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) {
+    fn clear_unneeded_leases(&mut self, cx: &mut Context<'_>) {
         let with_lease = self.entries.iter().filter(|entry| entry.needs_lease());
-        let leased = with_lease.flat_map(TakeoverEntry::members).map(|slot| view.id(*slot)).collect();
+        let leased = with_lease.flat_map(TakeoverEntry::members).map(|slot| cx.view.id(*slot)).collect();
         let before = std::mem::replace(&mut self.leased, leased);
-        for slot in 0..view.count() {
-            let id = view.id(slot);
+        for slot in 0..cx.view.count() {
+            let id = cx.view.id(slot);
             if before.contains(&id) && !self.leased.contains(&id) {
-                out.extend([TakeoverEffect::ClearLease(slot), TakeoverEffect::Expire(id, None)]);
+                cx.effects.extend([TakeoverEffect::ClearLease(slot), TakeoverEffect::Expire(id, None)]);
             }
         }
     }
 
     /// Kills the fence agents whose configuration was removed, and replies to the `vrrpd fenced` commands
     /// that no remaining `vrrp_takeover` block will answer.
-    fn end_removed_fencing(&mut self, out: &mut Vec<TakeoverEffect>) {
-        let orders = std::mem::take(&mut self.removed.fence_orders);
-        out.extend(self.fence_calls.merge(orders).map(TakeoverEffect::Fence));
+    fn end_removed_fencing(&mut self, cx: &mut Context<'_>) {
+        let commands = std::mem::take(&mut self.removed.fence_commands);
+        cx.effects.extend(self.fence_calls.merge(commands).map(TakeoverEffect::Fence));
         let mut confirmations = std::mem::take(&mut self.removed.confirmations);
         confirmations.sort_unstable();
         confirmations.dedup_by_key(|(number, _)| *number);
         for (number, takeover) in confirmations {
-            let mut pending =
-                self.fencings().flat_map(|fencing| fencing.unconfirmed().chain(fencing.confirmed()));
-            if !pending.any(|other| other == number) {
-                out.push(TakeoverEffect::FenceRemoved(number, takeover));
+            if !self.fencings().flat_map(Fencing::command_ids).any(|other| other == number) {
+                cx.effects.push(TakeoverEffect::FenceRemoved(number, takeover));
             }
         }
     }
 
-    fn release_removed_leases(&mut self, now: Instant, out: &mut Vec<TakeoverEffect>) {
-        self.removed.leases.retain_mut(|(permit, is_clean)| {
-            let query = permit.advance_lease(
-                now,
-                Intent::Release,
-                &mut self.next_query,
-                "",
-                Duration::ZERO,
-                *is_clean,
-            );
-            out.extend(query.map(TakeoverEffect::Query));
-            permit.lease().resume_state().is_some()
+    fn release_removed_leases(&mut self, cx: &mut Context<'_>) {
+        self.removed.leases.retain_mut(|(session, is_clean)| {
+            session.advance_lease(Intent::Release, "", *is_clean, &mut self.next_query, cx);
+            session.lease().resume_state().is_some()
         });
     }
 
     /// Runs one update step for the `vrrp_takeover` block at `index`. Returns whether it changed something,
     /// in which case all steps must run again.
-    pub(crate) fn advance(
-        &mut self,
-        now: Instant,
-        index: usize,
-        step: TakeoverStep,
-        view: &dyn InstanceView,
-        out: &mut Vec<TakeoverEffect>,
-    ) -> bool {
+    pub(crate) fn advance(&mut self, index: usize, step: TakeoverStep, cx: &mut Context<'_>) -> bool {
         let Self { entries, fence_calls, next_call, next_query, is_shutting_down, is_dirty, .. } = self;
         let Some(entry) = entries.get_mut(index) else { return false };
         match step {
-            TakeoverStep::Fence => {
-                entry.advance_fencing(now, [next_query, next_call], fence_calls, view, out)
-            }
-            TakeoverStep::SyncLease => entry.sync_lease(view, out),
-            TakeoverStep::QueryStore => {
-                entry.query_store(now, next_query, view, out);
+            TakeoverStep::Fence => entry.advance_fencing([next_query, next_call], fence_calls, cx),
+            TakeoverStep::SyncLease => entry.sync_lease(cx),
+            TakeoverStep::QueryEtcd => {
+                entry.query_etcd(next_query, cx);
                 false
             }
-            TakeoverStep::Services => {
-                entry.advance_services(now, *is_shutting_down, next_call, is_dirty, view, out)
-            }
-            TakeoverStep::Election => entry.update_election(now, out),
+            TakeoverStep::Services => entry.advance_services(*is_shutting_down, next_call, is_dirty, cx),
+            TakeoverStep::Election => entry.update_election(cx),
         }
     }
 
     /// Replies to finished `vrrpd fenced` commands, and raises or clears alerts. Call it after
     /// [`Self::advance`] has run for all blocks.
-    pub(crate) fn report(&mut self, now: Instant, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) {
-        self.reply_to_confirmations(out);
-        self.alerts.update(now, &self.entries, view, out);
+    pub(crate) fn report(&mut self, cx: &mut Context<'_>) {
+        self.reply_to_confirmations(cx);
+        self.alerts.update(&self.entries, cx);
     }
 
     /// Sends the gratuitous ARPs or neighbor advertisements that are due to announce that all services have
     /// started.
-    pub(crate) fn announce_readiness(
-        &mut self,
-        now: Instant,
-        view: &dyn InstanceView,
-        out: &mut Vec<TakeoverEffect>,
-    ) {
-        self.readiness.announce(now, &self.entries, view, out);
+    pub(crate) fn announce_readiness(&mut self, cx: &mut Context<'_>) {
+        self.readiness.announce(&self.entries, cx);
     }
 
     /// Ends the etcd leases that have expired. If the engine `is_running`, the VRRP instances that depend on
     /// them leave MASTER.
-    pub(crate) fn expire_leases(
-        &mut self,
-        now: Instant,
-        is_running: bool,
-        view: &dyn InstanceView,
-        out: &mut Vec<TakeoverEffect>,
-    ) {
+    pub(crate) fn expire_leases(&mut self, is_running: bool, cx: &mut Context<'_>) {
         for entry in &mut self.entries {
-            if entry.permit_mut().is_some_and(|permit| permit.lease_mut().expire_if_due(now)) && is_running {
-                entry.sync_lease(view, out);
+            let has_expired =
+                entry.session_mut().is_some_and(|session| session.lease_mut().expire_if_due(cx.now));
+            if has_expired && is_running {
+                entry.sync_lease(cx);
             }
         }
     }
 
     /// Shortens the etcd leases by the time for which the machine was suspended.
     pub(crate) fn record_suspend(&mut self, duration: Duration) {
-        for permit in self.entries.iter_mut().filter_map(TakeoverEntry::permit_mut) {
-            permit.lease_mut().account_for_suspend(duration);
+        for session in self.entries.iter_mut().filter_map(TakeoverEntry::session_mut) {
+            session.lease_mut().account_for_suspend(duration);
         }
     }
 
     /// Tests whether etcd would grant a peer the leases that the VRRP instances at the indices `slots` hold.
-    pub(crate) fn probe_leases(
-        &mut self,
-        now: Instant,
-        slots: &[usize],
-        view: &dyn InstanceView,
-        out: &mut Vec<TakeoverEffect>,
-    ) {
+    pub(crate) fn probe_leases(&mut self, slots: &[usize], cx: &mut Context<'_>) {
         for entry in &mut self.entries {
             if entry.members().iter().any(|slot| slots.contains(slot))
-                && let Some(permit) = entry.permit_mut().filter(|permit| permit.peer_needs_grant())
+                && let Some(session) = entry.session_mut().filter(|session| session.peer_needs_grant())
             {
-                permit.request_probe(now);
-                entry.advance_probe(now, &mut self.next_query, view, out);
+                session.request_probe(cx.now);
+                entry.advance_probe(&mut self.next_query, cx);
             }
         }
     }
@@ -392,15 +348,15 @@ impl Coordinator {
     /// Passes an etcd response to the component that sent the request: the health probe, fencing or the
     /// lease.
     pub(crate) fn handle_response(&mut self, now: Instant, response: &QueryReply) {
-        let mut permits = self.entries.iter_mut().filter_map(TakeoverEntry::permit_mut);
-        if permits.any(|permit| permit.handle_probe_response(now, response))
+        let mut sessions = self.entries.iter_mut().filter_map(TakeoverEntry::session_mut);
+        if sessions.any(|session| session.handle_probe_response(now, response))
             || self.fencings_mut().any(|fencing| fencing.handle_reply(now, response))
         {
             return;
         }
-        let removed = self.removed.leases.iter_mut().map(|(permit, _)| permit);
-        for permit in self.entries.iter_mut().filter_map(TakeoverEntry::permit_mut).chain(removed) {
-            permit.lease_mut().handle_reply(now, response.clone());
+        let removed = self.removed.leases.iter_mut().map(|(session, _)| session);
+        for session in self.entries.iter_mut().filter_map(TakeoverEntry::session_mut).chain(removed) {
+            session.lease_mut().handle_reply(now, response.clone());
         }
     }
 
@@ -412,13 +368,11 @@ impl Coordinator {
             self.is_dirty = true;
         } else if let CallResult::Ended(outcome, _) = result {
             for (id, outcome) in self.fence_calls.handle_exit(id, outcome) {
-                let mut fencings = self.entries.iter_mut().filter_map(TakeoverEntry::fencing_mut);
-                let _ = fencings.any(|fencing| fencing.handle_exit(now, id, outcome));
+                let _ = self.fencings_mut().any(|fencing| fencing.handle_exit(now, id, outcome));
             }
         } else if result == CallResult::Postponed {
             for id in self.fence_calls.postponed(id) {
-                let mut fencings = self.entries.iter_mut().filter_map(TakeoverEntry::fencing_mut);
-                let _ = fencings.any(|fencing| fencing.postpone(now, id));
+                let _ = self.fencings_mut().any(|fencing| fencing.postpone(now, id));
             }
         }
     }
@@ -435,60 +389,43 @@ impl Coordinator {
     }
 
     /// Replies to each `vrrpd fenced` command that all `vrrp_takeover` blocks have processed.
-    fn reply_to_confirmations(&mut self, out: &mut Vec<TakeoverEffect>) {
-        let is_pending =
-            |number: u32| self.fencings().flat_map(Fencing::unconfirmed).any(|other| other == number);
-        let mut finished: Vec<u32> =
-            self.fencings().flat_map(Fencing::confirmed).filter(|number| !is_pending(*number)).collect();
-        finished.sort_unstable();
-        finished.dedup();
+    fn reply_to_confirmations(&mut self, cx: &mut Context<'_>) {
+        let mut finished: BTreeSet<u32> = self.fencings().flat_map(Fencing::confirmed).collect();
+        finished
+            .retain(|number| !self.fencings().flat_map(Fencing::unconfirmed).any(|other| other == *number));
         for number in finished {
             let mut results: Vec<(Arc<str>, Arc<str>, ConfirmationResult)> = Vec::new();
             for entry in &mut self.entries {
                 let name: Arc<str> = entry.name().into();
-                let confirmed =
-                    entry.fencing_mut().into_iter().flat_map(|fencing| fencing.take_confirmed(number));
+                let Some(fencing) = entry.fencing_mut() else { continue };
+                let confirmed = fencing.take_confirmed(number).into_iter();
                 results.extend(confirmed.map(|(node, result)| (name.clone(), node.into(), result)));
             }
             // A node need not be listed in every `vrrp_takeover` block, so it is reported as unknown only if
             // none lists it.
             let is_unknown = |result: &ConfirmationResult| matches!(result, ConfirmationResult::Unknown(_));
-            let known: Vec<Arc<str>> = results
-                .iter()
-                .filter(|(.., result)| !is_unknown(result))
-                .map(|(_, node, _)| node.clone())
-                .collect();
-            results.retain(|(_, node, result)| !is_unknown(result) || !known.contains(node));
-            out.push(TakeoverEffect::FenceConfirmed(number, results));
+            let listed = results.iter().filter(|(.., result)| !is_unknown(result));
+            let listed: Vec<Arc<str>> = listed.map(|(_, node, _)| node.clone()).collect();
+            results.retain(|(_, node, result)| !is_unknown(result) || !listed.contains(node));
+            cx.effects.push(TakeoverEffect::FenceConfirmed(number, results));
         }
     }
 
     /// Returns the services of the `vrrp_takeover` block that lists `service`.
     pub(crate) fn of_service(&self, service: &str) -> Option<&Takeover> {
-        self.index_of_service(service).map(|index| self.entries[index].services())
+        self.entries.iter().map(TakeoverEntry::services).find(|takeover| takeover.has_service(service))
     }
 
     /// Like [`Self::of_service`], but mutable, for a `vrrpd service` command.
     pub(crate) fn of_service_mut(&mut self, service: &str) -> Option<&mut Takeover> {
-        let index = self.index_of_service(service)?;
+        let entry = self.entries.iter_mut().find(|entry| entry.services().has_service(service))?;
         self.is_dirty = true;
-        Some(self.entries[index].services_mut())
-    }
-
-    fn index_of_service(&self, service: &str) -> Option<usize> {
-        self.entries
-            .iter()
-            .position(|entry| entry.services().settings().services().any(|own| own.name == service))
+        Some(entry.services_mut())
     }
 
     /// Suspends or resumes the monitoring of `service`. Returns whether the service exists.
     pub(crate) fn set_managed(&mut self, service: &str, is_managed: bool) -> bool {
-        let exists = self
-            .entries
-            .iter_mut()
-            .any(|entry| entry.services_mut().set_managed(service, is_managed).is_ok());
-        self.is_dirty |= exists;
-        exists
+        self.of_service_mut(service).is_some_and(|takeover| takeover.set_managed(service, is_managed).is_ok())
     }
 
     /// Continues a shutdown during which the previous VRRP worker died: no service is started any more.
@@ -512,19 +449,19 @@ impl Coordinator {
     }
 
     /// Aborts fencing and releases all leases, as the daemon exits.
-    pub(crate) fn stop(&mut self, now: Instant, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) {
-        let mut orders = Vec::new();
+    pub(crate) fn stop(&mut self, cx: &mut Context<'_>) {
+        let mut commands = Vec::new();
         for fencing in self.fencings_mut() {
-            fencing.stop(&mut orders);
+            fencing.stop(&mut commands);
         }
-        out.extend(self.fence_calls.merge(orders).map(TakeoverEffect::Fence));
+        cx.effects.extend(self.fence_calls.merge(commands).map(TakeoverEffect::Fence));
         for entry in &mut self.entries {
-            entry.release_lease(now, &mut self.next_query, view, out);
+            entry.release_lease(&mut self.next_query, cx);
         }
-        for (permit, _) in &mut self.removed.leases {
-            permit.lease_mut().abandon_query(now);
+        for (session, _) in &mut self.removed.leases {
+            session.lease_mut().abandon_query(cx.now);
         }
-        self.release_removed_leases(now, out);
+        self.release_removed_leases(cx);
     }
 
     fn is_idle(&self) -> bool {

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::LeaseStore;
 use vrrpd_model::units::{Instant, Priority};
 
-use crate::takeover::fence::{self, ConfirmationResult};
+use crate::takeover::fence::{ConfirmationResult, FenceCommand};
 use crate::takeover::lease::{Query, QueryId, Timeouts};
-use crate::takeover::services;
+use crate::takeover::services::ServiceCommand;
 use crate::vrrp::{Announcement, InstanceId, TakeoverAlert};
 
 /// A change that the VRRP engine must make for a `vrrp_takeover` block. Each `usize` is the index of an
@@ -17,9 +17,9 @@ use crate::vrrp::{Announcement, InstanceId, TakeoverAlert};
 #[derive(Debug)]
 pub(crate) enum TakeoverEffect {
     /// Start or abort a service's resource agent.
-    Service(services::ServiceCommand),
+    Service(ServiceCommand),
     /// Start or abort a fence agent.
-    Fence(fence::FenceCommand),
+    Fence(FenceCommand),
     /// Send a request to etcd.
     Query(EtcdQuery),
     /// Set or clear the time at which the kernel removes the instance's VIPs by itself, in case vrrpd hangs

@@ -8,13 +8,13 @@ use vrrpd_model::config::{Model, VrrpTakeover};
 use vrrpd_model::units::{Instant, Priority, skew};
 
 use super::effect::{MemberCommand, TakeoverEffect};
-use super::permit::{Permit, SavedLease};
 use super::preemption::LeasePreemption;
 use super::saved::SavedTakeover;
-use super::view::InstanceView;
-use crate::takeover::fence::{self, Fencing, NodeState, SharedCalls};
+use super::session::{EtcdSession, SavedLease};
+use super::view::{Context, InstanceView};
+use crate::takeover::fence::{Fencing, NodeState, SharedCalls};
 use crate::takeover::lease::{BlockedBy, Challenge, Intent, Lease, Query, QueryId};
-use crate::takeover::services::{self, Condition, Goal, Takeover};
+use crate::takeover::services::{Condition, Goal, ServiceCommand, Takeover};
 use crate::vrrp::{AdminState, Instance, InstanceConditions, ResumeState, State, TakeoverAlert};
 
 /// How long a new master without an etcd lease waits before it starts a service. Two backups with equal
@@ -30,7 +30,7 @@ pub(crate) enum TakeoverStep {
     /// Pass the state of the etcd lease to the VRRP instances.
     SyncLease,
     /// Acquire, renew or release the etcd lease, and probe etcd.
-    QueryStore,
+    QueryEtcd,
     /// Start, monitor or stop the services.
     Services,
     /// Update the priority and eligibility of the instances from the state of their services.
@@ -43,7 +43,7 @@ impl TakeoverStep {
     pub(crate) const ROUND: [Self; 6] = [
         Self::Fence,
         Self::SyncLease,
-        Self::QueryStore,
+        Self::QueryEtcd,
         // The instances leave MASTER as soon as the lease is being released.
         Self::SyncLease,
         Self::Services,
@@ -57,7 +57,7 @@ pub(crate) struct TakeoverEntry {
     services: Takeover,
     /// The indices of the block's VRRP instances.
     members: Vec<usize>,
-    permit: Option<Permit>,
+    session: Option<EtcdSession>,
     /// The state of the etcd lease that was last passed to the VRRP instances.
     applied: AppliedLease,
     preemption: LeasePreemption,
@@ -74,7 +74,7 @@ pub(crate) struct TakeoverEntry {
 struct AppliedLease {
     valid_until: Option<Instant>,
     /// The instances may be MASTER without etcd (`on_store_loss`).
-    is_alone: bool,
+    is_without_etcd: bool,
 }
 
 /// Whether this node has won the VRRP election, or a peer with equal priority may have become MASTER too.
@@ -103,7 +103,7 @@ impl TakeoverEntry {
         let mut entry = Self {
             services: Takeover::new(settings.clone(), has_vips, |_| Condition::Unknown),
             members,
-            permit: Permit::new(settings),
+            session: EtcdSession::new(settings),
             applied: AppliedLease::default(),
             preemption: LeasePreemption::default(),
             fencing: None,
@@ -119,9 +119,9 @@ impl TakeoverEntry {
     /// Applies a reload to a `vrrp_takeover` block. If `settings` has no lease or no fencing, the caller must
     /// first call [`Self::take_session`] or [`Self::take_fencing`].
     pub(super) fn reconfigure(&mut self, settings: &VrrpTakeover, members: Vec<usize>) {
-        match &mut self.permit {
-            Some(permit) => permit.reconfigure(settings),
-            None => self.permit = Permit::new(settings),
+        match &mut self.session {
+            Some(session) => session.reconfigure(settings),
+            None => self.session = EtcdSession::new(settings),
         }
         self.services.reconfigure(settings.clone());
         self.configure_fencing(settings);
@@ -138,11 +138,11 @@ impl TakeoverEntry {
     }
 
     /// Removes the etcd lease from a `vrrp_takeover` block, and resets the state that depends on the lease.
-    pub(super) fn take_permit(&mut self) -> Option<Permit> {
+    pub(super) fn take_session(&mut self) -> Option<EtcdSession> {
         self.applied = AppliedLease::default();
         self.preemption = LeasePreemption::default();
         self.fence_penalty_until = None;
-        self.permit.take()
+        self.session.take()
     }
 
     /// Removes the fencing state, and ends any priority penalty for a failure to fence.
@@ -168,12 +168,12 @@ impl TakeoverEntry {
         &mut self.services
     }
 
-    pub(super) fn permit(&self) -> Option<&Permit> {
-        self.permit.as_ref()
+    pub(super) fn session(&self) -> Option<&EtcdSession> {
+        self.session.as_ref()
     }
 
-    pub(super) fn permit_mut(&mut self) -> Option<&mut Permit> {
-        self.permit.as_mut()
+    pub(super) fn session_mut(&mut self) -> Option<&mut EtcdSession> {
+        self.session.as_mut()
     }
 
     pub(crate) fn fencing(&self) -> Option<&Fencing> {
@@ -186,18 +186,18 @@ impl TakeoverEntry {
 
     /// Whether the instances may be MASTER only while this node holds an etcd lease.
     pub(crate) fn needs_lease(&self) -> bool {
-        self.permit.is_some()
+        self.session.is_some()
     }
 
     /// Returns why this node does not get the etcd lease although it won the VRRP election, and since when.
     pub(crate) fn lease_blocker(&self) -> Option<(Instant, &BlockedBy)> {
-        self.permit()?.lease().blocked_by()
+        self.session()?.lease().blocked_by()
     }
 
     /// Returns why etcd does not, or would not, grant the lease, and since when.
     //=> etcd_error
     pub(crate) fn store_error(&self) -> Option<&(Instant, String)> {
-        self.permit()?.store_error()
+        self.session()?.etcd_error()
     }
 
     /// Whether a priority 0 advert would let a peer start services that still run on this node.
@@ -218,13 +218,13 @@ impl TakeoverEntry {
 
     /// Whether the lease, fencing or service failure that `alert` reports is present.
     pub(super) fn has_alert(&self, alert: TakeoverAlert) -> bool {
-        let lease = self.permit().map(Permit::lease);
+        let lease = self.session().map(EtcdSession::lease);
         match alert {
             TakeoverAlert::Store => lease.is_some_and(Lease::is_failing) || self.store_error().is_some(),
             TakeoverAlert::Path => lease.is_some_and(Lease::is_held_by_unreachable_node),
             TakeoverAlert::Unguarded => {
                 lease.is_some_and(Lease::has_unleased_master)
-                    || self.permit().is_some_and(|permit| permit.probe().finds_unleased_master())
+                    || self.session().is_some_and(|session| session.probe().finds_unleased_master())
             }
             TakeoverAlert::Fence => self.fencing().is_some_and(Fencing::is_stuck),
             TakeoverAlert::Unclean => self.services.has_failed_stop(),
@@ -232,13 +232,10 @@ impl TakeoverEntry {
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let tie_break = match self.election {
-            Election::ContestedUntil(until) => Some(until),
-            Election::NotMaster | Election::Won => None,
-        };
+        let tie_break = if let Election::ContestedUntil(until) = self.election { Some(until) } else { None };
         Instant::earliest(&[
             self.services.deadline(),
-            self.permit().and_then(Permit::deadline),
+            self.session().and_then(EtcdSession::deadline),
             self.fencing().and_then(Fencing::deadline),
             self.fence_penalty_until,
             tie_break,
@@ -278,21 +275,15 @@ impl TakeoverEntry {
 
     /// Resumes the etcd lease of the previous VRRP worker. Instances without a valid lease will give up their
     /// VIPs.
-    pub(super) fn resume_lease(
-        &mut self,
-        now: Instant,
-        saved: &[SavedLease],
-        view: &dyn InstanceView,
-        out: &mut Vec<TakeoverEffect>,
-    ) {
+    pub(super) fn resume_lease(&mut self, saved: &[SavedLease], cx: &mut Context<'_>) {
         let saved = saved.iter().find(|(name, ..)| name == self.name());
-        let Some(lease) = self.permit.as_mut().map(Permit::lease_mut) else { return };
+        let Some(lease) = self.session.as_mut().map(EtcdSession::lease_mut) else { return };
         if let Some((_, id, until)) = saved {
-            lease.resume(now, *id, until.filter(|until| *until > now));
+            lease.resume(cx.now, *id, until.filter(|until| *until > cx.now));
         }
         self.applied.valid_until = lease.valid_until();
         for slot in &self.members {
-            self.apply_lease(*slot, view, out);
+            self.apply_lease(*slot, cx);
         }
     }
 
@@ -309,16 +300,16 @@ impl TakeoverEntry {
         saved: Option<SavedTakeover>,
         conditions: &HashMap<String, Condition>,
     ) -> Vec<usize> {
-        let was_master = |slot: &usize| previous[*slot].is_some_and(|past| past.state == State::Master);
-        let may_resume = self.permit.is_none() || self.applied.valid_until.is_some();
+        let was_master = |slot: &usize| previous[*slot].is_some_and(|state| state.state == State::Master);
+        let may_resume = self.session.is_none() || self.applied.valid_until.is_some();
         let has_vips = may_resume && self.members.iter().any(was_master);
         let was_withheld = |saved: &SavedTakeover| {
             self.members.iter().all(|slot| {
-                previous[*slot].is_some_and(|past| saved.was_withheld(now, &model.instances[*slot], past))
+                previous[*slot].is_some_and(|state| saved.was_withheld(now, &model.instances[*slot], state))
             })
         };
         let is_withheld = may_resume && saved.as_ref().is_some_and(was_withheld);
-        let lease = self.permit().and_then(|permit| permit.lease().resume_state());
+        let lease = self.session().and_then(|session| session.lease().resume_state());
         if has_vips && let (Some(fencing), Some((lease, _))) = (&mut self.fencing, lease) {
             fencing.resume(lease);
         }
@@ -340,14 +331,14 @@ impl TakeoverEntry {
     /// new configuration.
     ///
     /// A MASTER without a valid lease continues until the reload has finished.
-    pub(super) fn reapply_lease(&self, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) {
-        if self.permit.is_none() {
+    pub(super) fn reapply_lease(&self, cx: &mut Context<'_>) {
+        if self.session.is_none() {
             return;
         }
         for slot in &self.members {
-            if self.applied.valid_until.is_some() || view.instance(*slot).state() != State::Master {
-                self.apply_lease(*slot, view, out);
-                out.push(TakeoverEffect::Member(*slot, MemberCommand::ReapplyVips));
+            if self.applied.valid_until.is_some() || cx.view.instance(*slot).state() != State::Master {
+                self.apply_lease(*slot, cx);
+                cx.effects.push(TakeoverEffect::Member(*slot, MemberCommand::ReapplyVips));
             }
         }
     }
@@ -356,144 +347,116 @@ impl TakeoverEntry {
     /// acquire the etcd lease.
     pub(super) fn advance_fencing(
         &mut self,
-        now: Instant,
-        next_ids: [&mut u32; 2],
+        ids: [&mut u32; 2],
         calls: &mut SharedCalls,
-        view: &dyn InstanceView,
-        out: &mut Vec<TakeoverEffect>,
+        cx: &mut Context<'_>,
     ) -> bool {
-        let node = self.node_name(view);
-        let (Some(fencing), Some(permit)) = (&mut self.fencing, &self.permit) else { return false };
-        let known = permit.lease().resume_state();
-        let lease = known.filter(|(_, until)| until.is_some()).map(|(id, _)| id);
-        let is_returning = known.is_some() && lease.is_none();
-        let situation =
-            NodeState { lease, has_unconfirmed_lease: is_returning, is_clean: self.services.is_clean() };
+        let (now, node) = (cx.now, self.node_name(cx.view));
+        let (Some(fencing), Some(session)) = (&mut self.fencing, &self.session) else { return false };
+        let lease = session.lease().resume_state();
+        let node_state = NodeState {
+            lease: lease.filter(|(_, until)| until.is_some()).map(|(id, _)| id),
+            has_unconfirmed_lease: lease.is_some_and(|(_, until)| until.is_none()),
+            is_clean: self.services.is_clean(),
+        };
         let before = (fencing.is_clear(), fencing.is_backing_off());
-        let mut orders: Vec<fence::FenceCommand> = Vec::new();
-        let request = fencing.poll(now, situation, next_ids, &mut orders);
-        out.extend(calls.merge(orders).map(TakeoverEffect::Fence));
-        out.extend(request.map(|request| TakeoverEffect::Query(permit.query(request, &node, true))));
+        let mut commands = Vec::new();
+        let request = fencing.poll(now, node_state, ids, &mut commands);
+        cx.effects.extend(calls.merge(commands).map(TakeoverEffect::Fence));
+        cx.effects.extend(request.map(|request| session.query(request, &node, true)));
         self.fence_penalty_until.take_if(|until| *until <= now || fencing.is_clear());
         let must_resign = fencing.take_resignation();
         let has_changed = (fencing.is_clear(), fencing.is_backing_off()) != before;
         if must_resign {
             // Without the penalty this node would preempt the next master, and fail to fence again.
             self.fence_penalty_until = Some(now + self.services.settings().fail_time);
-            self.command_members(MemberCommand::Resign, out);
-            self.notify_group(out);
+            self.command_members(MemberCommand::Resign, cx);
+            self.notify_group(cx);
         }
         has_changed
     }
 
     /// Passes a change of the etcd lease to the instances. Returns whether they gained or lost the right to
     /// be MASTER.
-    pub(super) fn sync_lease(&mut self, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) -> bool {
-        let Some(lease) = self.permit().map(Permit::lease) else { return false };
-        let current =
-            AppliedLease { valid_until: lease.valid_until(), is_alone: lease.is_held_without_etcd() };
-        let is_valid = current.valid_until.is_some();
+    pub(super) fn sync_lease(&mut self, cx: &mut Context<'_>) -> bool {
+        let Some(lease) = self.session().map(EtcdSession::lease) else { return false };
+        let (valid_until, is_without_etcd) = (lease.valid_until(), lease.is_held_without_etcd());
+        let (current, is_valid) = (AppliedLease { valid_until, is_without_etcd }, valid_until.is_some());
         let before = std::mem::replace(&mut self.applied, current);
-        if before == current && self.instances(view).all(|member| member.lacks_lease() != is_valid) {
+        if before == current && self.instances(cx.view).all(|member| member.lacks_lease() != is_valid) {
             return false;
         }
         for slot in &self.members {
-            self.apply_lease(*slot, view, out);
+            self.apply_lease(*slot, cx);
         }
         if is_valid && before.valid_until.is_some() {
             return false;
         }
-        if !is_valid {
-            self.command_members(MemberCommand::LoseLease, out);
-        } else if self.lease_intent(view).is_acquiring() {
-            self.command_members(MemberCommand::Claim, out);
+        let command = if !is_valid {
+            MemberCommand::LoseLease
+        } else if self.lease_intent(cx.view).is_acquiring() {
+            MemberCommand::Claim
         } else {
-            self.command_members(MemberCommand::Refresh, out);
-        }
-        self.notify_group(out);
+            MemberCommand::Refresh
+        };
+        self.command_members(command, cx);
+        self.notify_group(cx);
         true
     }
 
-    fn apply_lease(&self, slot: usize, view: &dyn InstanceView, out: &mut Vec<TakeoverEffect>) {
-        let Some(permit) = &self.permit else { return };
+    fn apply_lease(&self, slot: usize, cx: &mut Context<'_>) {
+        let Some(session) = &self.session else { return };
         let is_valid = self.applied.valid_until.is_some();
-        out.push(TakeoverEffect::SetLease { slot, is_valid, is_alone: self.applied.is_alone });
+        cx.effects.push(TakeoverEffect::SetLease { slot, is_valid, is_alone: self.applied.is_without_etcd });
         if is_valid {
-            out.push(TakeoverEffect::Expire(view.id(slot), permit.lease().expires()));
+            cx.effects.push(TakeoverEffect::Expire(cx.view.id(slot), session.lease().expires()));
         }
     }
 
     /// Sends the lease queries and health probes that are due to etcd.
-    pub(super) fn query_store(
-        &mut self,
-        now: Instant,
-        next_id: &mut u32,
-        view: &dyn InstanceView,
-        out: &mut Vec<TakeoverEffect>,
-    ) {
+    pub(super) fn query_etcd(&mut self, next_id: &mut u32, cx: &mut Context<'_>) {
+        let Context { now, view, .. } = *cx;
         let (can_be_fenced, is_fencing) = (self.can_be_fenced(), self.is_fencing());
-        let Some(lease) = self.permit.as_mut().map(Permit::lease_mut) else { return };
+        let Some(lease) = self.session.as_mut().map(EtcdSession::lease_mut) else { return };
         for slot in &self.members {
             if view.instance(*slot).doubts_lease() {
                 lease.record_rival();
-                out.push(TakeoverEffect::ClearDoubt(*slot));
+                cx.effects.push(TakeoverEffect::ClearDoubt(*slot));
             }
         }
         let members = self.members.iter().map(|slot| view.instance(*slot));
         self.preemption.update(now, lease.challenger(), members, &self.services, can_be_fenced, is_fencing);
-        self.advance_lease(now, self.lease_intent(view), next_id, view, out);
-        self.advance_probe(now, next_id, view, out);
+        self.advance_lease(self.lease_intent(view), next_id, cx);
+        self.advance_probe(next_id, cx);
     }
 
-    fn advance_lease(
-        &mut self,
-        now: Instant,
-        intent: Intent,
-        next_id: &mut u32,
-        view: &dyn InstanceView,
-        out: &mut Vec<TakeoverEffect>,
-    ) {
-        let node = self.node_name(view);
-        let Some(permit) = &mut self.permit else { return };
-        let query =
-            permit.advance_lease(now, intent, next_id, &node, view.unix_time(), self.services.is_clean());
-        out.extend(query.map(TakeoverEffect::Query));
+    fn advance_lease(&mut self, intent: Intent, next_id: &mut u32, cx: &mut Context<'_>) {
+        let node = self.node_name(cx.view);
+        let Some(session) = &mut self.session else { return };
+        session.advance_lease(intent, &node, self.services.is_clean(), next_id, cx);
     }
 
     /// Sends the etcd probe if it is due.
-    pub(super) fn advance_probe(
-        &mut self,
-        now: Instant,
-        next_id: &mut u32,
-        view: &dyn InstanceView,
-        out: &mut Vec<TakeoverEffect>,
-    ) {
-        let node = self.node_name(view);
-        let has_master = self.instances(view).any(Instance::follows_a_master);
-        let Some(permit) = &mut self.permit else { return };
-        let query = permit.advance_probe(now, has_master, next_id, &node, view.unix_time());
-        out.extend(query.map(TakeoverEffect::Query));
+    pub(super) fn advance_probe(&mut self, next_id: &mut u32, cx: &mut Context<'_>) {
+        let node = self.node_name(cx.view);
+        let has_master = self.instances(cx.view).any(Instance::follows_a_master);
+        let Some(session) = &mut self.session else { return };
+        session.advance_probe(has_master, &node, next_id, cx);
     }
 
     /// Releases the etcd lease at shutdown. If no lease is left and no service may run here, deletes the etcd
     /// record that marks this node for fencing.
-    pub(super) fn release_lease(
-        &mut self,
-        now: Instant,
-        next_id: &mut u32,
-        view: &dyn InstanceView,
-        out: &mut Vec<TakeoverEffect>,
-    ) {
-        let Some(permit) = &mut self.permit else { return };
-        permit.lease_mut().abandon_query(now);
-        self.advance_lease(now, Intent::Release, next_id, view, out);
-        if let (Some(permit), Some(fencing)) = (&self.permit, &self.fencing)
-            && permit.lease().resume_state().is_none()
+    pub(super) fn release_lease(&mut self, next_id: &mut u32, cx: &mut Context<'_>) {
+        let Some(session) = &mut self.session else { return };
+        session.lease_mut().abandon_query(cx.now);
+        self.advance_lease(Intent::Release, next_id, cx);
+        if let (Some(session), Some(fencing)) = (&self.session, &self.fencing)
+            && session.lease().resume_state().is_none()
             && self.services.is_clean()
             && let Some(lease) = fencing.remaining_record()
         {
             let request = (QueryId::allocate(next_id), Query::Release(lease));
-            out.push(TakeoverEffect::Query(permit.query(request, &self.node_name(view), true)));
+            cx.effects.push(session.query(request, &self.node_name(cx.view), true));
         }
     }
 
@@ -537,34 +500,33 @@ impl TakeoverEntry {
     /// Returns whether the VIPs must be added or removed as a result.
     pub(super) fn advance_services(
         &mut self,
-        now: Instant,
         is_shutting_down: bool,
         next_call: &mut u32,
         is_dirty: &mut bool,
-        view: &dyn InstanceView,
-        out: &mut Vec<TakeoverEffect>,
+        cx: &mut Context<'_>,
     ) -> bool {
+        let Context { now, view, .. } = *cx;
         self.target = self.await_tie_break(now, self.choose_target(is_shutting_down, view));
-        let mut orders = Vec::new();
+        let mut commands = Vec::new();
         let left_running = self.services.left_running().count();
         let is_due = self.services.deadline().is_some_and(|at| at <= now);
-        self.services.poll(now, self.target, next_call, &mut orders);
-        *is_dirty |= is_due || !orders.is_empty() || self.services.left_running().count() != left_running;
+        self.services.poll(now, self.target, next_call, &mut commands);
+        *is_dirty |= is_due || !commands.is_empty() || self.services.left_running().count() != left_running;
         let mut have_vips_changed = false;
-        for order in orders {
-            let command = match order {
-                services::ServiceCommand::AssignVips => MemberCommand::AllowVips,
-                services::ServiceCommand::WithholdVips => MemberCommand::WithholdVips,
-                order => {
-                    out.push(TakeoverEffect::Service(order));
+        for command in commands {
+            let member_command = match command {
+                ServiceCommand::AssignVips => MemberCommand::AllowVips,
+                ServiceCommand::WithholdVips => MemberCommand::WithholdVips,
+                command => {
+                    cx.effects.push(TakeoverEffect::Service(command));
                     continue;
                 }
             };
-            self.command_members(command, out);
+            self.command_members(member_command, cx);
             have_vips_changed = true;
         }
         if have_vips_changed {
-            self.notify_group(out);
+            self.notify_group(cx);
         }
         have_vips_changed
     }
@@ -573,15 +535,13 @@ impl TakeoverEntry {
         if !self.is_master(view) {
             return Goal::Stop;
         }
-        let must_leave = is_shutting_down
-            || self.members.iter().any(|slot| {
-                view.instance(*slot).defers_fault()
-                    || view.is_in_maintenance(*slot)
-                    || view.is_forced_away(*slot)
-            });
+        let must_leave = |slot| {
+            view.instance(slot).defers_fault() || view.is_in_maintenance(slot) || view.is_forced_away(slot)
+        };
+        let is_leaving = is_shutting_down || self.members.iter().copied().any(must_leave);
         let is_moving =
             self.preemption.is_in_progress() || self.members.iter().any(|slot| view.is_moving_away(*slot));
-        if must_leave || (is_moving && self.can_be_fenced()) {
+        if is_leaving || (is_moving && self.can_be_fenced()) {
             Goal::Leave
         } else if is_moving {
             Goal::Move
@@ -595,7 +555,7 @@ impl TakeoverEntry {
     /// Delays the start of services for the first [`TIE_BREAK_DELAY`] as MASTER, in case a peer has become
     /// MASTER too. An etcd lease rules that out, so it needs no delay.
     fn await_tie_break(&mut self, now: Instant, target: Goal) -> Goal {
-        let has_lease = self.permit().is_some_and(|permit| !permit.lease().is_held_without_etcd());
+        let has_lease = self.session().is_some_and(|session| !session.lease().is_held_without_etcd());
         self.election = match self.election {
             _ if target == Goal::Stop => Election::NotMaster,
             Election::NotMaster if !has_lease => Election::ContestedUntil(now + TIE_BREAK_DELAY),
@@ -607,11 +567,11 @@ impl TakeoverEntry {
 
     /// Updates the priority and eligibility of the instances from the state of their services. Returns
     /// whether anything changed.
-    pub(super) fn update_election(&mut self, now: Instant, out: &mut Vec<TakeoverEffect>) -> bool {
+    pub(super) fn update_election(&mut self, cx: &mut Context<'_>) -> bool {
         let is_stopped = self.services.is_stopped();
         let has_given_up = is_stopped && self.services.is_giving_up();
         if has_given_up {
-            self.services.finish_giving_up(now);
+            self.services.finish_giving_up(cx.now);
         }
         let restrictions = Restrictions {
             awaits_cleanup: self.restrictions.awaits_cleanup && !is_stopped,
@@ -622,35 +582,35 @@ impl TakeoverEntry {
         // Instances in maintenance or with a deferred fault leave MASTER once the services have stopped.
         let may_leave = is_stopped && matches!(self.target, Goal::Leave | Goal::Move);
         if has_changed || may_leave {
-            out.extend(self.members.iter().copied().map(TakeoverEffect::Reassess));
+            cx.effects.extend(self.members.iter().copied().map(TakeoverEffect::Reassess));
         }
         if has_given_up {
-            self.command_members(MemberCommand::Resign, out);
+            self.command_members(MemberCommand::Resign, cx);
         }
-        let has_yielded = may_leave && self.yield_to_challenger(now, out);
+        let has_yielded = may_leave && self.yield_to_challenger(cx);
         if has_changed || may_leave || has_given_up {
-            self.notify_group(out);
+            self.notify_group(cx);
         }
         has_changed || has_given_up || has_yielded
     }
 
     /// Steps down for a higher-priority node if it still requests the etcd lease. Returns whether the
     /// instances leave MASTER.
-    fn yield_to_challenger(&mut self, now: Instant, out: &mut Vec<TakeoverEffect>) -> bool {
-        if self.permit().and_then(|permit| permit.lease().challenger()).is_none() {
+    fn yield_to_challenger(&mut self, cx: &mut Context<'_>) -> bool {
+        if self.session().and_then(|session| session.lease().challenger()).is_none() {
             return false;
         }
-        let Some(challenger) = self.preemption.finish(now) else { return false };
-        self.command_members(MemberCommand::YieldTo(challenger.address, challenger.challenge.priority), out);
+        let Some(challenger) = self.preemption.finish(cx.now) else { return false };
+        self.command_members(MemberCommand::YieldTo(challenger.address, challenger.challenge.priority), cx);
         true
     }
 
-    fn command_members(&self, command: MemberCommand, out: &mut Vec<TakeoverEffect>) {
-        out.extend(self.members.iter().map(|slot| TakeoverEffect::Member(*slot, command)));
+    fn command_members(&self, command: MemberCommand, cx: &mut Context<'_>) {
+        cx.effects.extend(self.members.iter().map(|slot| TakeoverEffect::Member(*slot, command)));
     }
 
-    fn notify_group(&self, out: &mut Vec<TakeoverEffect>) {
-        out.extend(self.members.first().copied().map(TakeoverEffect::NotifyGroup));
+    fn notify_group(&self, cx: &mut Context<'_>) {
+        cx.effects.extend(self.members.first().copied().map(TakeoverEffect::NotifyGroup));
     }
 
     fn instances<'a>(&'a self, view: &'a dyn InstanceView) -> impl Iterator<Item = &'a Instance> {

@@ -9,22 +9,21 @@ mod alerts;
 mod coordinator;
 mod effect;
 mod entry;
-mod penalty;
-mod permit;
 mod preemption;
 mod readiness;
 mod saved;
 mod selection;
+mod session;
 mod view;
 
 pub(crate) use coordinator::Coordinator;
 pub use effect::EtcdQuery;
 pub(crate) use effect::{MemberCommand, TakeoverEffect};
 pub(crate) use entry::{TakeoverEntry, TakeoverStep};
-pub use penalty::GaveUp;
-pub use permit::SavedLease;
+
 pub(crate) use readiness::needs_readiness_announcement;
 pub use saved::SavedTakeover;
-pub use selection::FailedService;
 pub(crate) use selection::Selection;
-pub(crate) use view::InstanceView;
+pub use selection::{FailedService, GaveUp};
+pub use session::SavedLease;
+pub(crate) use view::{Context, InstanceView};

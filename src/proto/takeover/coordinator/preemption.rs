@@ -66,9 +66,8 @@ impl LeasePreemption {
         });
         let name = &takeover.settings().name;
         if let Some((Challenger { address, .. }, last_seen)) = &mut self.challenger {
-            if (takeover.is_blocked() || (takeover.is_stopped() && takeover.has_failed_stop()))
-                && !can_be_fenced
-            {
+            let is_stuck = takeover.is_blocked() || (takeover.is_stopped() && takeover.has_failed_stop());
+            if is_stuck && !can_be_fenced {
                 warn!(
                     "({name}) not giving way to {address}: a service failed to stop; staying MASTER until \
                      `vrrpd service NAME cleanup` or a switchover"

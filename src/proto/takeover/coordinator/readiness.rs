@@ -11,7 +11,7 @@ use vrrpd_model::units::Instant;
 
 use super::effect::TakeoverEffect;
 use super::entry::TakeoverEntry;
-use super::view::InstanceView;
+use super::view::Context;
 use crate::vrrp::InstanceId;
 
 /// How many times a master announces that its services have started. The announcements are not acknowledged
@@ -48,28 +48,23 @@ impl Readiness {
 
     /// Announces on the link, for the first VIP of each instance, that all services have started, if an
     /// announcement is due.
-    pub(super) fn announce(
-        &mut self,
-        now: Instant,
-        takeovers: &[TakeoverEntry],
-        view: &dyn InstanceView,
-        out: &mut Vec<TakeoverEffect>,
-    ) {
+    pub(super) fn announce(&mut self, takeovers: &[TakeoverEntry], cx: &mut Context<'_>) {
+        let Context { now, view, .. } = *cx;
         let before = std::mem::take(&mut self.schedules);
         for takeover in takeovers {
             if !needs_readiness_announcement(takeover.services().settings()) || !takeover.is_fully_up(view) {
                 continue;
             }
             let Some(member) = takeover.members().first().map(|slot| view.id(*slot)) else { continue };
-            let known = before.iter().find(|known| known.member == member).copied();
-            let mut schedule = known.unwrap_or(Schedule { member, remaining: REPEAT, next_at: now });
+            let previous = before.iter().find(|previous| previous.member == member).copied();
+            let mut schedule = previous.unwrap_or(Schedule { member, remaining: REPEAT, next_at: now });
             if schedule.remaining > 0 && schedule.next_at <= now {
                 schedule.remaining -= 1;
                 schedule.next_at = now + INTERVAL;
                 let members = takeover.members().iter().map(|slot| view.instance(*slot));
                 let active = members.filter(|member| !member.is_stalled(now));
                 let vips = active.filter_map(|member| member.announced().first().copied());
-                out.extend(vips.map(TakeoverEffect::AnnounceReady));
+                cx.effects.extend(vips.map(TakeoverEffect::AnnounceReady));
             }
             self.schedules.push(schedule);
         }

@@ -31,16 +31,9 @@ pub struct SavedTakeover {
 
 impl SavedTakeover {
     pub(super) fn of(takeover: &Takeover, is_master: bool) -> Self {
-        Self {
-            former: takeover
-                .former_services()
-                .map(|(service, is_above)| (service.clone(), is_above))
-                .collect(),
-            call: takeover.running_call(),
-            failures: takeover.failure_record(),
-            is_master,
-            ..Self::blank(takeover.settings())
-        }
+        let (call, failures) = (takeover.running_call(), takeover.failure_record());
+        let former = takeover.former_services().map(|(service, is_above)| (service.clone(), is_above));
+        Self { former: former.collect(), call, failures, is_master, ..Self::blank(takeover.settings()) }
     }
 
     /// Returns the initial state of a `vrrp_takeover` block that no earlier VRRP worker has run.
@@ -88,11 +81,11 @@ impl SavedTakeover {
 
     /// Whether the VRRP instance `member` was advertising without its VIPs before the restart, and so
     /// recently that no peer has taken over.
-    pub(super) fn was_withheld(&self, now: Instant, member: &VrrpInstance, past: &ResumeState) -> bool {
-        let peers_wait = member.advert_interval.duration() * u32::from(member.down_timer_adverts.max(2));
+    pub(super) fn was_withheld(&self, now: Instant, member: &VrrpInstance, saved: &ResumeState) -> bool {
+        let master_down = member.advert_interval.duration() * u32::from(member.down_timer_adverts.max(2));
         self.is_master
-            && matches!(past.state, State::Init | State::Backup)
-            && now.since(past.last_advert) < peers_wait
+            && matches!(saved.state, State::Init | State::Backup)
+            && now.since(saved.last_advert) < master_down
     }
 
     /// Rebuilds the services of a `vrrp_takeover` block from the saved state, then applies `settings` as a
@@ -100,12 +93,12 @@ impl SavedTakeover {
     pub(super) fn resume(
         self,
         settings: &VrrpTakeover,
-        is_open: bool,
+        permits_vips: bool,
         condition: impl Fn(&str) -> Condition,
         mut left_running: Vec<u64>,
     ) -> Takeover {
         let before = VrrpTakeover { above: self.above, below: self.below, ..settings.clone() };
-        let mut takeover = Takeover::new(before, is_open, condition);
+        let mut takeover = Takeover::new(before, permits_vips, condition);
         for (service, is_above) in self.former {
             left_running.retain(|number| *number != service.number());
             takeover.add_former(service, is_above);

@@ -1,12 +1,14 @@
-//! The combined state of the services, leases and fencing of a set of instances, for operator commands.
+//! The combined state of the services, leases and fencing of a set of instances, for operator commands and
+//! status output.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{OnFail, VrrpService};
+use vrrpd_model::units::Instant;
 
 use super::entry::TakeoverEntry;
-use super::permit::Permit;
+use super::session::EtcdSession;
 use crate::takeover::services::{Failure, ServiceState, ServiceStatus, Takeover, Task};
 
 /// Time to terminate a resource or fence agent after its timeout, plus slack.
@@ -90,10 +92,7 @@ impl<'a> Selection<'a> {
     /// Returns the name of an unmanaged service, if any. This node could not start it again after a failed
     /// switchover.
     pub(crate) fn unmanaged_service(self) -> Option<String> {
-        self.takeovers()
-            .flat_map(Takeover::statuses)
-            .find(|status| !status.is_managed)
-            .map(|status| status.name)
+        self.statuses().find(|status| !status.is_managed).map(|status| status.name)
     }
 
     /// Returns the service that could not be stopped.
@@ -109,7 +108,7 @@ impl<'a> Selection<'a> {
     }
 
     fn last_failure(self, matches: impl Fn(&ServiceStatus, &Failure) -> bool) -> Option<FailedService> {
-        let failures = self.takeovers().flat_map(Takeover::statuses).filter_map(|status| {
+        let failures = self.statuses().filter_map(|status| {
             let failure = status.last_failure.clone().filter(|failure| matches(&status, failure))?;
             Some(FailedService { service: status.name, failure })
         });
@@ -118,32 +117,30 @@ impl<'a> Selection<'a> {
 
     /// Whether no peer could take over, because etcd is unreachable and `on_store_loss keep` is set.
     pub(crate) fn is_pinned(self) -> bool {
-        self.permits().any(Permit::pins_vips)
+        self.sessions().any(EtcdSession::pins_vips)
     }
 
     /// Whether this node holds a lease that etcd must grant to a peer before the peer can take over.
     pub(crate) fn peer_needs_grant(self) -> bool {
-        self.permits().any(Permit::peer_needs_grant)
+        self.sessions().any(EtcdSession::peer_needs_grant)
     }
 
     /// Whether the etcd health probe has finished for every lease that a peer would need to take over.
     pub(crate) fn is_probed(self) -> bool {
-        self.permits()
-            .filter(|permit| permit.peer_needs_grant())
-            .all(|permit| permit.probe().result().is_some())
+        self.sessions().all(|session| !session.peer_needs_grant() || session.probe().result().is_some())
     }
 
     /// Returns why etcd would not grant a peer the lease, according to the latest probe.
     pub(crate) fn grant_error(self) -> Option<String> {
-        let mut held = self.permits().filter(|permit| permit.peer_needs_grant());
-        held.find_map(|permit| permit.probe().result()?.as_ref().err()).map(ToString::to_string)
+        let mut held = self.sessions().filter(|session| session.peer_needs_grant());
+        held.find_map(|session| session.probe().result()?.as_ref().err()).map(ToString::to_string)
     }
 
     /// Returns the extra time that moving the lease to a peer may take because its TTL is longer than the
     /// default.
     pub(crate) fn handover_extension(self) -> Duration {
-        self.permits().map(|permit| permit.timeouts().extension()).max().unwrap_or_default()
-            * QUERIES_PER_HANDOVER
+        let extensions = self.sessions().map(|session| session.timeouts().extension());
+        extensions.max().unwrap_or_default() * QUERIES_PER_HANDOVER
     }
 
     /// Returns the longest lease TTL among the selected `vrrp_takeover` blocks with services, or zero.
@@ -159,10 +156,8 @@ impl<'a> Selection<'a> {
 
     /// Returns the longest time that probing, stopping and starting every service can take.
     pub(crate) fn time_to_restart(self) -> Duration {
-        let each = |service: &VrrpService| {
-            service.timeout + service.start_timeout + service.stop_timeout + KILL_TIMEOUT * 3
-        };
-        self.services().map(each).sum()
+        let probes: Duration = self.services().map(|service| service.timeout + KILL_TIMEOUT).sum();
+        probes + self.time_to_start_or_resign()
     }
 
     /// Returns the longest time that a peer with this configuration needs to start its services, or to stop
@@ -186,11 +181,43 @@ impl<'a> Selection<'a> {
         self.with_services().map(TakeoverEntry::services)
     }
 
+    fn statuses(self) -> impl Iterator<Item = ServiceStatus> {
+        self.takeovers().flat_map(Takeover::statuses)
+    }
+
     fn services(self) -> impl Iterator<Item = &'a VrrpService> {
         self.takeovers().flat_map(|takeover| takeover.settings().services()).map(|service| &**service)
     }
 
-    fn permits(self) -> impl Iterator<Item = &'a Permit> {
-        self.entries().filter_map(TakeoverEntry::permit)
+    fn sessions(self) -> impl Iterator<Item = &'a EtcdSession> {
+        self.entries().filter_map(TakeoverEntry::session)
+    }
+}
+
+/// The priority penalty of a node whose services have failed: its cause and its duration.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> FailurePenalty
+pub struct GaveUp {
+    /// The service whose failure lowered the node's priority, unless a reload has removed that service.
+    pub service: Option<String>,
+    /// When the configured priority is restored; `None` while the services are still stopping.
+    pub until: Option<Instant>,
+    /// Until when the node refuses to become MASTER after its services have failed.
+    pub backoff_until: Option<Instant>,
+}
+
+impl GaveUp {
+    /// Returns the priority penalty for failed services, or `None` if the node has its configured priority.
+    pub(crate) fn of(takeover: &Takeover) -> Option<Self> {
+        let until = takeover.unfit_until();
+        if until.is_none() && !takeover.is_giving_up() {
+            return None;
+        }
+        let failures = takeover.statuses().filter_map(|service| {
+            let is_cause = service.is_failed && service.state != ServiceState::Retrying;
+            Some((is_cause, service.last_failure?.at, service.name))
+        });
+        let service = failures.max().map(|(.., name)| name);
+        Some(Self { service, until, backoff_until: takeover.backoff_until() })
     }
 }

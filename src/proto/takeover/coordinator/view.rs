@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use vrrpd_model::units::Instant;
+
+use super::effect::TakeoverEffect;
 use crate::vrrp::{Instance, InstanceId};
 
 /// Read access to the VRRP instances and to the operator commands that affect them.
@@ -29,4 +32,12 @@ pub(crate) trait InstanceView {
 
     /// Returns the wall-clock time of the current event, since the Unix epoch.
     fn unix_time(&self) -> Duration;
+}
+
+/// The input and output of one update of the `vrrp_takeover` blocks.
+pub(crate) struct Context<'a> {
+    pub(crate) now: Instant,
+    pub(crate) view: &'a dyn InstanceView,
+    /// The changes that the VRRP engine must apply, in order.
+    pub(crate) effects: Vec<TakeoverEffect>,
 }

@@ -55,7 +55,7 @@ impl Attempt {
     }
 
     pub(super) fn result(&self) -> Option<AttemptResult> {
-        if let Step::Over(ending) = self.step { Some(ending) } else { None }
+        if let Step::Over(result) = self.step { Some(result) } else { None }
     }
 
     /// Abandons the fencing attempt and returns the fence agent call in progress, if any.
@@ -78,49 +78,51 @@ impl Attempt {
         {
             self.record_result(now, takeover, CallResult::TimedOut, None);
         }
-        let task = match self.step {
+        let action = match self.step {
             Step::Ready => {
                 self.deadline = now + self.node.timeout;
-                let task = AgentAction::from(self.node.action);
-                info!("({takeover}) fencing {}: {task}", self.node.name);
-                task
+                let action = AgentAction::from(self.node.action);
+                info!("({takeover}) fencing {}: {action}", self.node.name);
+                action
             }
             Step::Verifying(at) if at <= now => AgentAction::Status,
-            Step::Postponed(at, task) if at <= now => {
+            Step::Postponed(at, action) if at <= now => {
                 self.deadline = now + self.node.timeout;
-                task
+                action
             }
             Step::Verifying(_) | Step::Postponed(..) | Step::Calling(_) | Step::Over(_) => return,
         };
-        self.step = Step::Calling(Call::begin(&self.node, task, self.deadline, next, out));
+        self.step = Step::Calling(Call::begin(&self.node, action, self.deadline, next, out));
     }
 
     /// Processes the exit of a fence agent. Returns whether this fencing attempt had started the agent.
     pub(super) fn handle_exit(&mut self, now: Instant, takeover: &str, id: CallId, outcome: Outcome) -> bool {
-        let Step::Calling(call) = &self.step else { return false };
-        if !call.is(id) {
-            return false;
-        }
-        let (task, answer) = (call.task, call.result(outcome));
-        self.record_result(now, takeover, answer, Some(task));
+        let Some(call) = self.call(id) else { return false };
+        self.record_result(now, takeover, call.result(outcome), Some(call.action));
         true
+    }
+
+    fn call(&self, id: CallId) -> Option<&Call> {
+        if let Step::Calling(call) = &self.step { call.is(id).then_some(call) } else { None }
     }
 
     /// Schedules a retry of a fence agent that could not be started, without counting a failure. Returns
     /// `false` if `id` is not the agent call in progress.
     pub(super) fn postpone(&mut self, now: Instant, id: CallId) -> bool {
-        match &self.step {
-            Step::Calling(call) if call.is(id) => {
-                self.step = Step::Postponed(now + RETRY_INTERVAL, call.task)
-            }
-            _ => return false,
-        }
+        let Some(call) = self.call(id) else { return false };
+        self.step = Step::Postponed(now + RETRY_INTERVAL, call.action);
         true
     }
 
-    fn record_result(&mut self, now: Instant, takeover: &str, answer: CallResult, task: Option<AgentAction>) {
+    fn record_result(
+        &mut self,
+        now: Instant,
+        takeover: &str,
+        result: CallResult,
+        action: Option<AgentAction>,
+    ) {
         let name = &self.node.name;
-        self.step = match (task, answer) {
+        self.step = match (action, result) {
             // An agent may report success too early, or for a node that it does not know.
             (Some(AgentAction::Off), CallResult::Succeeded) => Step::Verifying(now),
             (Some(AgentAction::Status), CallResult::Succeeded | CallResult::Failed)
@@ -135,7 +137,7 @@ impl Attempt {
             }
             _ => {
                 self.failures += 1;
-                let reason = match (task, answer) {
+                let reason = match (action, result) {
                     (_, CallResult::TimedOut) => "its agent did not end in time",
                     (Some(AgentAction::Status), CallResult::Succeeded) => {
                         "its agent says that it is still on"

@@ -17,7 +17,7 @@ pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     id: CallId,
-    pub(super) task: AgentAction,
+    pub(super) action: AgentAction,
     timeout: CallTimeout,
 }
 
@@ -37,14 +37,14 @@ pub(super) enum CallResult {
 impl Call {
     pub(super) fn begin(
         node: &Arc<FenceNode>,
-        task: AgentAction,
+        action: AgentAction,
         until: Instant,
         next: &mut u32,
         out: &mut Vec<FenceCommand>,
     ) -> Self {
         let id = CallId::allocate(next);
-        out.push(FenceCommand::Call(id, node.clone(), task));
-        Self { id, task, timeout: CallTimeout::new(until) }
+        out.push(FenceCommand::Call(id, node.clone(), action));
+        Self { id, action, timeout: CallTimeout::new(until) }
     }
 
     /// Returns when [`Self::enforce_timeout`] is due.
@@ -71,12 +71,9 @@ impl Call {
     /// Signals a fence agent that has timed out. Returns `true` once it has survived `SIGKILL` and is no
     /// longer waited for.
     pub(super) fn enforce_timeout(&mut self, now: Instant, out: &mut Vec<FenceCommand>) -> bool {
-        self.timeout.enforce(now, |how| {
-            out.push(if how == AgentSignal::Term {
-                FenceCommand::TimedOut(self.id)
-            } else {
-                FenceCommand::Signal(self.id, how)
-            });
+        self.timeout.enforce(now, |signal| match signal {
+            AgentSignal::Term => out.push(FenceCommand::TimedOut(self.id)),
+            AgentSignal::Kill => out.push(FenceCommand::Signal(self.id, signal)),
         })
     }
 
@@ -85,10 +82,8 @@ impl Call {
         match outcome {
             _ if self.timeout.was_signalled() => CallResult::TimedOut,
             Outcome::Exited(0) => CallResult::Succeeded,
-            Outcome::Exited(2) if self.task == AgentAction::Status => CallResult::Off,
-            Outcome::Exited(_) | Outcome::Killed(_) | Outcome::NotStarted | Outcome::Refused => {
-                CallResult::Failed
-            }
+            Outcome::Exited(2) if self.action == AgentAction::Status => CallResult::Off,
+            _ => CallResult::Failed,
         }
     }
 }

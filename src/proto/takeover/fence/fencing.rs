@@ -124,7 +124,7 @@ impl Fencing {
         Self {
             takeover: takeover.to_owned(),
             settings,
-            self_check: SelfCheck::new(),
+            self_check: SelfCheck::default(),
             node_state: NodeState::default(),
             records: None,
             has_read_records: false,
@@ -164,11 +164,6 @@ impl Fencing {
         self.cleared = Some(lease);
     }
 
-    /// Returns this node's name in its fencing record.
-    pub fn node(&self) -> &str {
-        &self.settings.own
-    }
-
     /// Whether services may start here, because no other node can still be running them.
     pub fn is_clear(&self) -> bool {
         self.cleared.is_some() && self.cleared == self.node_state.lease
@@ -189,15 +184,15 @@ impl Fencing {
     /// Whether fencing has failed while services wait for it, or this node's own fence device fails its
     /// check.
     pub fn is_stuck(&self) -> bool {
-        let waits = self.node_state.lease.is_some() || self.is_backing_off();
-        self.self_check_problem().is_some() || (self.has_failed && waits)
+        let is_waiting = self.node_state.lease.is_some() || self.is_backing_off();
+        self.self_check_problem().is_some() || (self.has_failed && is_waiting)
     }
 
     /// Returns the unfenced node or the etcd error that keeps services from starting here.
     pub fn blocker(&self) -> Option<&FenceProblem> {
-        let waits = self.node_state.lease.is_some() || self.is_backing_off();
-        let obstacle = self.blocker.as_ref().map(|(_, remark)| remark);
-        self.outage.as_ref().or(obstacle).filter(|_| waits && !self.is_clear())
+        let is_waiting = self.node_state.lease.is_some() || self.is_backing_off();
+        let problem = self.blocker.as_ref().map(|(_, problem)| problem);
+        self.outage.as_ref().or(problem).filter(|_| is_waiting && !self.is_clear())
     }
 
     /// Returns why other nodes may be unable to fence this node.
@@ -211,17 +206,16 @@ impl Fencing {
         if node == self.settings.own {
             return self.confirmed.push((number, node.to_owned(), ConfirmationResult::Itself));
         }
-        let until = now + CONFIRMATION_TIMEOUT;
-        let (node, is_asked, was_asked) = (node.to_owned(), false, false);
+        let (node, deadline) = (node.to_owned(), now + CONFIRMATION_TIMEOUT);
         self.confirmations.push(Confirmation {
             number,
             node,
-            is_in_flight: is_asked,
-            was_sent: was_asked,
-            deadline: until,
+            is_in_flight: false,
+            was_sent: false,
+            deadline,
         });
         // Only records that are read after the command are relevant.
-        (self.records, self.in_flight, self.next_query_at) = (None, None, now);
+        self.reread_records(now);
     }
 
     /// Returns the IDs of the `vrrpd fenced` commands that are waiting for etcd.
@@ -234,40 +228,47 @@ impl Fencing {
         self.confirmed.iter().map(|(number, ..)| *number)
     }
 
+    /// Returns the IDs of the `vrrpd fenced` commands that have not been replied to.
+    pub fn command_ids(&self) -> impl Iterator<Item = u32> {
+        self.unconfirmed().chain(self.confirmed())
+    }
+
     /// Removes and returns the per-node results of the `vrrpd fenced` command with ID `number`.
     pub fn take_confirmed(&mut self, number: u32) -> Vec<(String, ConfirmationResult)> {
-        let theirs = self.confirmed.extract_if(.., |(known, ..)| *known == number);
-        theirs.map(|(_, node, outcome)| (node, outcome)).collect()
+        let results = self.confirmed.extract_if(.., |(other, ..)| *other == number);
+        results.map(|(_, node, outcome)| (node, outcome)).collect()
     }
 
     /// Returns when [`Self::poll`] is due.
     pub fn deadline(&self) -> Option<Instant> {
-        let question = match self.in_flight {
+        let query = match self.in_flight {
             Some((.., since)) => Some(since + self.query_timeout),
             None => self.next_query().map(|_| self.next_query_at),
         };
-        let shot = self.attempt.as_ref().and_then(Attempt::deadline);
-        let own = self.settings.of(self.node()).map(|_| self.self_check.deadline());
-        let unwanted = self.abandoned.as_ref().map(|call| call.deadline());
+        let attempt = self.attempt.as_ref().and_then(Attempt::deadline);
+        let own = self.settings.of(&self.settings.own).map(|_| self.self_check.deadline());
+        let abandoned = self.abandoned.as_ref().map(Call::deadline);
         let confirmations = self.confirmations.iter().map(|one| one.deadline);
-        [question, shot, own, unwanted, self.backoff_until].into_iter().flatten().chain(confirmations).min()
+        Instant::earliest(&[query, attempt, own, abandoned, self.backoff_until, confirmations.min()])
     }
 
     /// Processes a reply from etcd, and returns whether it was for a fencing query. The caller must call
     /// [`Self::poll`] afterwards.
-    pub fn handle_reply(&mut self, now: Instant, answer: &QueryReply) -> bool {
-        let Some((_, question, _)) = self.in_flight.take_if(|(id, ..)| *id == answer.query_id) else {
+    pub fn handle_reply(&mut self, now: Instant, reply: &QueryReply) -> bool {
+        let Some((_, query, _)) = self.in_flight.take_if(|(id, ..)| *id == reply.query_id) else {
             return false;
         };
-        match &answer.response {
-            Response::Records(marks) => {
-                (self.records, self.outage, self.has_read_records) = (Some(marks.clone()), None, true);
-                self.fenced.retain(|lease| marks.iter().any(|mark| mark.lease == *lease));
+        match &reply.response {
+            Response::Records(records) => {
+                self.records = Some(records.clone());
+                self.outage = None;
+                self.has_read_records = true;
+                self.fenced.retain(|lease| records.iter().any(|record| record.lease == *lease));
                 // A record cannot be deleted until its node's lease has expired, so deletions are retried.
                 self.confirmations.iter_mut().for_each(|one| one.is_in_flight = false);
                 // Repeating a query that changed nothing would not help yet.
                 self.next_query_at =
-                    if self.next_query() == Some(question) { now + SLOW_RETRY_INTERVAL } else { now };
+                    if self.next_query() == Some(query) { now + SLOW_RETRY_INTERVAL } else { now };
             }
             Response::Failed(reason) => {
                 if self.outage.is_none() && self.node_state.lease.is_some() && !self.is_clear() {
@@ -281,63 +282,62 @@ impl Fencing {
                 self.record_query_failure(now);
             }
             // The etcd client never gives these responses to a query for fencing records.
-            Response::Free | Response::HeldBy(_) | Response::Granted(_) | Response::Challenged(..) => {
-                self.record_query_failure(now)
-            }
+            _ => self.record_query_failure(now),
         }
         true
     }
 
     /// Handles a failed etcd query. It may have taken effect, so the fencing records must be read again.
     fn record_query_failure(&mut self, now: Instant) {
-        let pause = if self.node_state.lease.is_some() || !self.has_read_records {
-            RETRY_INTERVAL
-        } else {
-            SLOW_RETRY_INTERVAL
-        };
-        (self.records, self.in_flight, self.next_query_at) = (None, None, now + pause);
+        let is_urgent = self.node_state.lease.is_some() || !self.has_read_records;
+        self.reread_records(now + if is_urgent { RETRY_INTERVAL } else { SLOW_RETRY_INTERVAL });
         self.confirmations.iter_mut().for_each(|one| one.is_in_flight = false);
+    }
+
+    /// Discards the cached list of nodes to fence and any pending etcd query, so that the list is read again at `at`.
+    fn reread_records(&mut self, at: Instant) {
+        self.records = None;
+        self.in_flight = None;
+        self.next_query_at = at;
     }
 
     /// Processes the exit of a fence agent, and returns whether this `vrrp_takeover` block had started it.
     /// The caller must call [`Self::poll`] afterwards.
     pub fn handle_exit(&mut self, now: Instant, id: CallId, outcome: Outcome) -> bool {
-        let Self { takeover, settings, self_check: own, attempt: shot, abandoned: unwanted, .. } = self;
-        unwanted.take_if(|call| call.is(id)).is_some()
-            || shot.as_mut().is_some_and(|shot| shot.handle_exit(now, takeover, id, outcome))
-            || settings
-                .of(&settings.own)
-                .is_some_and(|node| own.handle_exit(now, takeover, node, id, outcome))
+        let Self { takeover, settings, self_check, attempt, abandoned, .. } = self;
+        let own = settings.of(&settings.own);
+        abandoned.take_if(|call| call.is(id)).is_some()
+            || attempt.as_mut().is_some_and(|attempt| attempt.handle_exit(now, takeover, id, outcome))
+            || own.is_some_and(|node| self_check.handle_exit(now, takeover, node, id, outcome))
     }
 
     /// Schedules a retry of a fence agent that could not be started for lack of resources. Returns whether
     /// this `vrrp_takeover` block had requested the agent.
     pub fn postpone(&mut self, now: Instant, id: CallId) -> bool {
         self.abandoned.take_if(|call| call.is(id)).is_some()
-            || self.attempt.as_mut().is_some_and(|shot| shot.postpone(now, id))
+            || self.attempt.as_mut().is_some_and(|attempt| attempt.postpone(now, id))
             || self.self_check.postpone(now, id)
     }
 
-    /// Advances fencing and returns the etcd query to send, if any. `next` holds the counters for query IDs
+    /// Advances fencing and returns the etcd query to send, if any. The array holds the counters for query IDs
     /// and call IDs.
     pub fn poll(
         &mut self,
         now: Instant,
-        situation: NodeState,
-        next: [&mut u32; 2],
+        node_state: NodeState,
+        [next_query, next_call]: [&mut u32; 2],
         out: &mut Vec<FenceCommand>,
     ) -> Option<(QueryId, Query)> {
-        let [next_question, next_call] = next;
-        if situation.lease != self.node_state.lease {
+        if node_state.lease != self.node_state.lease {
             // Only the lease holder may fence.
             self.abandon_attempt(now, false, out);
         }
         // Acquiring or releasing a lease changes the fencing records.
         let leases = |one: NodeState| (one.lease, one.has_unconfirmed_lease);
-        if leases(situation) != leases(self.node_state) {
-            (self.records, self.in_flight, self.next_query_at) = (None, None, now);
+        if leases(node_state) != leases(self.node_state) {
+            self.reread_records(now);
         }
-        self.node_state = situation;
+        self.node_state = node_state;
         self.backoff_until.take_if(|until| *until <= now);
         if let Some(node) = self.settings.of(&self.settings.own) {
             self.self_check.poll(now, &self.takeover, node, next_call, out);
@@ -348,34 +348,35 @@ impl Fencing {
         }
         self.resolve_confirmations(now);
         while self.step(now, next_call, out) {}
-        let question = self.next_query().filter(|_| self.in_flight.is_none() && self.next_query_at <= now)?;
-        let id = QueryId::allocate(next_question);
-        self.in_flight = Some((id, question, now));
-        if let Query::DeleteRecord(lease) = question {
-            let node = self.records.iter().flatten().find(|mark| mark.lease == lease).map(|mark| &mark.node);
-            self.confirmations
-                .iter_mut()
-                .filter(|one| Some(&one.node) == node)
-                .for_each(|one| (one.is_in_flight, one.was_sent) = (true, true));
+        let query = self.next_query().filter(|_| self.in_flight.is_none() && self.next_query_at <= now)?;
+        let id = QueryId::allocate(next_query);
+        self.in_flight = Some((id, query, now));
+        if let Query::DeleteRecord(lease) = query {
+            let node =
+                self.records.iter().flatten().find(|record| record.lease == lease).map(|record| &record.node);
+            for one in self.confirmations.iter_mut().filter(|one| Some(&one.node) == node) {
+                one.is_in_flight = true;
+                one.was_sent = true;
+            }
         }
-        Some((id, question))
+        Some((id, query))
     }
 
     /// Kills all fence agents at shutdown. The next lease holder starts fencing again.
     pub fn stop(&mut self, out: &mut Vec<FenceCommand>) {
-        let shot = self.attempt.take().and_then(Attempt::into_call);
-        shot.iter().chain(&self.abandoned).chain(self.self_check.call()).for_each(|call| call.kill(out));
+        let attempt = self.attempt.take().and_then(Attempt::into_call);
+        attempt.iter().chain(&self.abandoned).chain(self.self_check.call()).for_each(|call| call.kill(out));
     }
 
     /// Returns the etcd records of the peers that may still run services and have not been fenced.
     fn unfenced_records(&self) -> impl Iterator<Item = &FencingRecord> {
-        let marks = self.records.iter().flatten();
-        marks.filter(|mark| mark.node != self.settings.own && !self.fenced.contains(&mark.lease))
+        let records = self.records.iter().flatten();
+        records.filter(|record| record.node != self.settings.own && !self.fenced.contains(&record.lease))
     }
 
     fn own_record(&self) -> Option<LeaseId> {
-        let own = self.records.iter().flatten().find(|mark| mark.node == self.settings.own);
-        own.map(|mark| mark.lease)
+        let own = self.records.iter().flatten().find(|record| record.node == self.settings.own);
+        own.map(|record| record.lease)
     }
 
     /// Returns the lease ID in the etcd record that marks this node as running services, if that record may
@@ -386,20 +387,20 @@ impl Fencing {
 
     /// Returns the next etcd query that fencing needs, if any.
     fn next_query(&self) -> Option<Query> {
-        let Some(marks) = &self.records else { return Some(Query::ListRecords) };
-        let is_confirmed = |mark: &&FencingRecord| {
-            self.confirmations.iter().any(|one| one.node == mark.node && !one.is_in_flight)
+        let Some(records) = &self.records else { return Some(Query::ListRecords) };
+        let is_confirmed = |record: &&FencingRecord| {
+            self.confirmations.iter().any(|one| one.node == record.node && !one.is_in_flight)
         };
-        let is_off = |mark: &&FencingRecord| self.fenced.contains(&mark.lease);
-        if let Some(mark) = marks.iter().find(is_confirmed).or_else(|| marks.iter().find(is_off)) {
-            return Some(Query::DeleteRecord(mark.lease));
+        let is_fenced = |record: &&FencingRecord| self.fenced.contains(&record.lease);
+        if let Some(record) = records.iter().find(is_confirmed).or_else(|| records.iter().find(is_fenced)) {
+            return Some(Query::DeleteRecord(record.lease));
         }
-        let NodeState { lease, has_unconfirmed_lease: is_returning, is_clean } = self.node_state;
+        let NodeState { lease, has_unconfirmed_lease, is_clean } = self.node_state;
         match (lease, self.own_record()) {
             (Some(lease), own) if own != Some(lease) => Some(Query::WriteRecord(lease)),
             // The other node may have deleted its record itself.
             (Some(_), _) => (!self.is_clear()).then_some(Query::ListRecords),
-            (None, Some(own)) if is_clean && !is_returning => Some(Query::DeleteRecord(own)),
+            (None, Some(own)) if is_clean && !has_unconfirmed_lease => Some(Query::DeleteRecord(own)),
             (None, _) => None,
         }
     }
@@ -414,7 +415,7 @@ impl Fencing {
         if self.records.is_none() || self.own_record() != Some(lease) {
             return self.poll_attempt(now, next_call, out);
         }
-        let Some(mark) = self.unfenced_records().next().cloned() else {
+        let Some(record) = self.unfenced_records().next().cloned() else {
             self.abandon_attempt(now, true, out);
             if let Some((_, FenceProblem { node, .. })) = self.blocker.take() {
                 info!("({}) nothing runs on {node} any more: services start here", self.takeover);
@@ -422,33 +423,33 @@ impl Fencing {
             (self.cleared, self.has_failed) = (Some(lease), false);
             return false;
         };
-        let FencingRecord { node, lease: theirs } = mark;
-        if self.attempt.as_ref().is_some_and(|shot| shot.lease != theirs) {
+        let FencingRecord { node, lease: peer_lease } = record;
+        if self.attempt.as_ref().is_some_and(|attempt| attempt.lease != peer_lease) {
             self.abandon_attempt(now, true, out);
         }
         if self.attempt.is_none() && self.abandoned.is_none() {
-            if self.blocker.as_ref().is_none_or(|(known, _)| *known != theirs) {
+            if self.blocker.as_ref().is_none_or(|(other, _)| *other != peer_lease) {
                 warn!("({}) {node} may still run its services", self.takeover);
                 let detail = "it may still run its services, and is being fenced".to_owned();
-                self.blocker = Some((theirs, FenceProblem { since: now, node: node.clone(), detail }));
+                self.blocker = Some((peer_lease, FenceProblem { since: now, node: node.clone(), detail }));
                 self.has_failed = false;
             }
             let Some(entry) = self.settings.of(&node) else {
                 self.resign(now, &format!("there is no `fence {node}`"));
                 return false;
             };
-            self.attempt = Some(Attempt::new(entry.clone(), theirs));
+            self.attempt = Some(Attempt::new(entry.clone(), peer_lease));
         }
         self.poll_attempt(now, next_call, out)
     }
 
     fn poll_attempt(&mut self, now: Instant, next_call: &mut u32, out: &mut Vec<FenceCommand>) -> bool {
-        let Some(shot) = &mut self.attempt else { return false };
-        shot.poll(now, &self.takeover, next_call, out);
-        match shot.result() {
+        let Some(attempt) = &mut self.attempt else { return false };
+        attempt.poll(now, &self.takeover, next_call, out);
+        match attempt.result() {
             None => return false,
             Some(AttemptResult::Fenced) => {
-                self.fenced.push(shot.lease);
+                self.fenced.push(attempt.lease);
                 // The fenced node's record is deleted at once.
                 self.next_query_at = now;
             }
@@ -461,16 +462,16 @@ impl Fencing {
     /// Gives up fencing, so that another node can try.
     fn resign(&mut self, now: Instant, reason: &str) {
         (self.backoff_until, self.resigns, self.has_failed) = (Some(now + BACKOFF), true, true);
-        let Some((_, obstacle)) = &mut self.blocker else { return };
+        let Some((_, problem)) = &mut self.blocker else { return };
         let detail = format!("it may still run its services, and cannot be fenced from here: {reason}");
-        if obstacle.detail != detail {
-            let node = &obstacle.node;
+        if problem.detail != detail {
+            let node = &problem.node;
             error!(
                 "({}) {node} cannot be fenced: {reason}. Services stay down until another node fences it, {node} returns, or an operator \
                  confirms that it is off with `vrrpd fenced {node}`",
                 self.takeover
             );
-            obstacle.detail = detail;
+            problem.detail = detail;
         }
     }
 
@@ -479,25 +480,17 @@ impl Fencing {
     fn abandon_attempt(&mut self, now: Instant, has_lease: bool, out: &mut Vec<FenceCommand>) {
         self.abandoned = self.attempt.take().and_then(Attempt::into_call).or_else(|| self.abandoned.take());
         if let Some(call) =
-            self.abandoned.as_mut().filter(|call| !has_lease || call.task != AgentAction::Reboot)
+            self.abandoned.as_mut().filter(|call| !has_lease || call.action != AgentAction::Reboot)
         {
             call.cancel(now, out);
         }
     }
 
     fn resolve_confirmations(&mut self, now: Instant) {
-        let Self {
-            records: marks,
-            confirmations,
-            confirmed,
-            takeover,
-            settings,
-            backoff_until: rests_until,
-            ..
-        } = self;
+        let Self { records, confirmations, confirmed, takeover, settings, backoff_until, .. } = self;
         confirmations.retain(|one| {
-            let is_marked = marks.as_ref().map(|marks| marks.iter().any(|mark| mark.node == one.node));
-            let outcome = match is_marked {
+            let has_record = records.as_ref().map(|all| all.iter().any(|record| record.node == one.node));
+            let outcome = match has_record {
                 Some(false) if one.was_sent => ConfirmationResult::Done,
                 Some(false) if settings.of(&one.node).is_some() => ConfirmationResult::Unmarked,
                 Some(false) => {
@@ -511,7 +504,7 @@ impl Fencing {
             if outcome == ConfirmationResult::Done {
                 info!("({takeover}) an operator says that {} is off", one.node);
                 // The fencing that failed is no longer needed.
-                *rests_until = None;
+                *backoff_until = None;
             }
             confirmed.push((one.number, one.node.clone(), outcome));
             false

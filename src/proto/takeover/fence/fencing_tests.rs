@@ -8,33 +8,33 @@ use super::*;
 use crate::takeover::services::AgentSignal;
 
 const OURS: LeaseId = LeaseId(70);
-const HOLDS: NodeState = NodeState { lease: Some(OURS), has_unconfirmed_lease: false, is_clean: true };
-const RESTS: NodeState = NodeState { lease: None, has_unconfirmed_lease: false, is_clean: true };
+const HAS_LEASE: NodeState = NodeState { lease: Some(OURS), has_unconfirmed_lease: false, is_clean: true };
+const NO_LEASE: NodeState = NodeState { lease: None, has_unconfirmed_lease: false, is_clean: true };
 
 fn at(millis: u64) -> Instant {
     Instant::ZERO + Duration::from_millis(1_000_000 + millis)
 }
 
-fn mark(node: &str, lease: u64) -> FencingRecord {
+fn record(node: &str, lease: u64) -> FencingRecord {
     FencingRecord { node: node.to_owned(), lease: LeaseId(lease) }
 }
 
 /// A test fixture for node `a`. Its peer `b` is fenced by a reboot, and its peer `c` by a power-off.
 struct Fixture {
     fencing: Fencing,
-    situation: NodeState,
+    node_state: NodeState,
     now: u64,
-    questions: u32,
+    queries: u32,
     calls: u32,
     open: BTreeMap<String, CallId>,
     /// The fencing records in the mock etcd.
-    marks: Vec<FencingRecord>,
-    is_silent: bool,
+    records: Vec<FencingRecord>,
+    is_unreachable: bool,
     trace: String,
 }
 
 impl Fixture {
-    fn new(situation: NodeState, marks: &[FencingRecord]) -> Self {
+    fn new(node_state: NodeState, records: &[FencingRecord]) -> Self {
         let node = |(name, action): (&str, FenceAction)| {
             Arc::new(FenceNode {
                 name: name.to_owned(),
@@ -47,27 +47,36 @@ impl Fixture {
         let off = ["c", "delta"].map(|name| (name, FenceAction::Off));
         let nodes = [("a", FenceAction::Reboot), ("b", FenceAction::Reboot)].into_iter().chain(off);
         let settings = Arc::new(Fences { own: "a".to_owned(), nodes: nodes.map(node).collect() });
-        let (calls, open, marks) = (0, BTreeMap::new(), marks.to_vec());
+        let (calls, open, records) = (0, BTreeMap::new(), records.to_vec());
         let fencing = Fencing::new("web", settings);
         let trace = String::new();
-        let mut fixture =
-            Self { fencing, situation, now: 0, questions: 0, calls, open, marks, is_silent: false, trace };
-        fixture.go_on();
+        let mut fixture = Self {
+            fencing,
+            node_state,
+            now: 0,
+            queries: 0,
+            calls,
+            open,
+            records,
+            is_unreachable: false,
+            trace,
+        };
+        fixture.poll();
         fixture.end("status a", 0);
         fixture.trace.clear();
         fixture
     }
 
     /// Polls the state machine and answers its queries until it sends no more.
-    fn go_on(&mut self) {
+    fn poll(&mut self) {
         for _ in 0..10 {
-            let mut orders = Vec::new();
-            let next = [&mut self.questions, &mut self.calls];
-            let asked = self.fencing.poll(at(self.now), self.situation, next, &mut orders);
-            for order in orders {
-                let label = match order {
-                    FenceCommand::Call(id, node, task) => {
-                        let label = format!("{task} {}", node.name);
+            let mut commands = Vec::new();
+            let next = [&mut self.queries, &mut self.calls];
+            let request = self.fencing.poll(at(self.now), self.node_state, next, &mut commands);
+            for command in commands {
+                let label = match command {
+                    FenceCommand::Call(id, node, action) => {
+                        let label = format!("{action} {}", node.name);
                         self.open.insert(label.clone(), id);
                         label
                     }
@@ -78,11 +87,11 @@ impl Fixture {
                 };
                 self.trace += &format!("{label}, ");
             }
-            let Some((to, question)) = asked else { break };
-            if self.is_silent {
+            let Some((to, query)) = request else { break };
+            if self.is_unreachable {
                 break;
             }
-            self.answer(to, question);
+            self.answer(to, query);
         }
         if self.fencing.take_resignation() {
             self.trace += "gives up, ";
@@ -94,41 +103,39 @@ impl Fixture {
     }
 
     fn call(&self, id: CallId) -> &str {
-        self.open.iter().find(|(_, known)| **known == id).unwrap().0
+        self.open.iter().find(|(_, other)| **other == id).unwrap().0
     }
 
-    fn answer(&mut self, to: QueryId, question: Query) {
-        match question {
+    fn answer(&mut self, to: QueryId, query: Query) {
+        match query {
             Query::WriteRecord(id) => {
-                self.marks.retain(|mark| mark.node != "a");
-                self.marks.push(mark("a", id.0));
+                self.records.retain(|record| record.node != "a");
+                self.records.push(record("a", id.0));
             }
             // Node `c` has the lease.
-            Query::DeleteRecord(id) if id != LeaseId(99) => self.marks.retain(|mark| mark.lease != id),
+            Query::DeleteRecord(id) if id != LeaseId(99) => self.records.retain(|record| record.lease != id),
             _ => {}
         }
-        if question != Query::ListRecords {
-            self.trace += &format!("{question:?}, ");
+        if query != Query::ListRecords {
+            self.trace += &format!("{query:?}, ");
         }
-        let finding = Response::Records(self.marks.clone());
+        let response = Response::Records(self.records.clone());
         assert!(
-            self.fencing.handle_reply(
-                at(self.now),
-                &QueryReply { query_id: to, sent: at(self.now), response: finding }
-            )
+            self.fencing
+                .handle_reply(at(self.now), &QueryReply { query_id: to, sent: at(self.now), response })
         );
     }
 
     fn wait(&mut self, millis: u64) {
         self.now += millis;
-        self.go_on();
+        self.poll();
     }
 
     /// Simulates the exit of the fence agent labelled `call` with `status`.
     fn end(&mut self, call: &str, status: i32) {
         let id = self.open.remove(call).unwrap_or_else(|| panic!("`{call}` was not ordered: {}", self.trace));
         assert!(self.fencing.handle_exit(at(self.now), id, Outcome::Exited(status)));
-        self.go_on();
+        self.poll();
     }
 
     fn take_trace(&mut self) -> String {
@@ -138,47 +145,46 @@ impl Fixture {
 
 #[test]
 fn services_start_at_once_if_only_our_own_record_exists() {
-    let mut fixture = Fixture::new(RESTS, &[]);
-    fixture.marks = vec![mark("a", 70)];
-    fixture.situation = HOLDS;
+    let mut fixture = Fixture::new(NO_LEASE, &[]);
+    fixture.records = vec![record("a", 70)];
+    fixture.node_state = HAS_LEASE;
     fixture.wait(1);
     assert_eq!(fixture.take_trace(), "clear\n");
 }
 
 #[test]
 fn a_missing_own_record_is_written_before_services_start() {
-    let mut fixture = Fixture::new(RESTS, &[]);
-    fixture.situation = HOLDS;
+    let mut fixture = Fixture::new(NO_LEASE, &[]);
+    fixture.node_state = HAS_LEASE;
     fixture.wait(1);
     assert_eq!(fixture.take_trace(), "WriteRecord(LeaseId(70)), clear\n");
 }
 
 #[test]
 fn services_do_not_start_while_records_cannot_be_read() {
-    let mut fixture = Fixture::new(RESTS, &[]);
-    (fixture.situation, fixture.is_silent) = (HOLDS, true);
+    let mut fixture = Fixture::new(NO_LEASE, &[]);
+    (fixture.node_state, fixture.is_unreachable) = (HAS_LEASE, true);
     for _ in 0..51 {
         fixture.wait(1_000);
         assert!(!fixture.take_trace().contains("clear"));
     }
     let (to, ..) = fixture.fencing.in_flight.unwrap();
-    let finding = Response::Failed("no leader".to_owned());
-    fixture.fencing.handle_reply(
-        at(fixture.now),
-        &QueryReply { query_id: to, sent: at(fixture.now), response: finding },
-    );
-    let says = fixture.fencing.blocker().map(|remark| remark.detail.clone()).unwrap();
-    assert_eq!(says, "it does not say whose services may still run: no leader");
+    let response = Response::Failed("no leader".to_owned());
+    fixture
+        .fencing
+        .handle_reply(at(fixture.now), &QueryReply { query_id: to, sent: at(fixture.now), response });
+    let detail = fixture.fencing.blocker().map(|problem| problem.detail.clone()).unwrap();
+    assert_eq!(detail, "it does not say whose services may still run: no leader");
 }
 
 #[test]
 fn a_node_with_a_record_is_rebooted_before_services_start() {
-    let mut fixture = Fixture::new(HOLDS, &[mark("a", 70), mark("b", 60)]);
+    let mut fixture = Fixture::new(HAS_LEASE, &[record("a", 70), record("b", 60)]);
     assert!(!fixture.fencing.is_clear());
-    assert_eq!(fixture.fencing.blocker().map(|remark| remark.node.as_str()), Some("b"));
+    assert_eq!(fixture.fencing.blocker().map(|problem| problem.node.as_str()), Some("b"));
     fixture.end("reboot b", 0);
     assert_eq!(
-        (fixture.take_trace().as_str(), fixture.marks.len()),
+        (fixture.take_trace().as_str(), fixture.records.len()),
         ("DeleteRecord(LeaseId(60)), clear\n", 1)
     );
     assert_eq!(fixture.fencing.blocker(), None);
@@ -186,7 +192,7 @@ fn a_node_with_a_record_is_rebooted_before_services_start() {
 
 #[test]
 fn power_off_is_verified_by_status() {
-    let mut fixture = Fixture::new(HOLDS, &[mark("a", 70), mark("c", 60)]);
+    let mut fixture = Fixture::new(HAS_LEASE, &[record("a", 70), record("c", 60)]);
     fixture.end("off c", 0);
     assert_eq!(fixture.take_trace(), "status c\n");
     fixture.end("status c", 0);
@@ -197,7 +203,7 @@ fn power_off_is_verified_by_status() {
 
 #[test]
 fn a_postponed_call_is_repeated_and_is_no_failed_attempt() {
-    let mut fixture = Fixture::new(HOLDS, &[mark("a", 70), mark("c", 60)]);
+    let mut fixture = Fixture::new(HAS_LEASE, &[record("a", 70), record("c", 60)]);
     // Each call is postponed for longer than its timeout, and the periodic status call of this node falls into that time.
     for (call, status) in [("off c", 0), ("status c", 2)] {
         for _ in 0..35 {
@@ -216,7 +222,7 @@ fn a_postponed_call_is_repeated_and_is_no_failed_attempt() {
 
 #[test]
 fn two_tries_fail_and_another_node_may_try_for_ten_seconds() {
-    let mut fixture = Fixture::new(HOLDS, &[mark("a", 70), mark("b", 60)]);
+    let mut fixture = Fixture::new(HAS_LEASE, &[record("a", 70), record("b", 60)]);
     fixture.end("reboot b", 1);
     assert_eq!(fixture.take_trace(), "reboot b\n");
     // The second attempt hangs.
@@ -225,29 +231,29 @@ fn two_tries_fail_and_another_node_may_try_for_ten_seconds() {
     }
     assert_eq!(fixture.take_trace(), "\nend reboot b\nkill reboot b\ngives up\n");
     assert!(fixture.fencing.is_backing_off() && fixture.fencing.blocker().is_some());
-    fixture.situation = RESTS;
+    fixture.node_state = NO_LEASE;
     fixture.wait(9_999);
     assert!(fixture.fencing.is_backing_off());
     fixture.wait(1);
     assert!(!fixture.fencing.is_backing_off() && fixture.fencing.blocker().is_none());
     fixture.take_trace();
-    fixture.situation = HOLDS;
+    fixture.node_state = HAS_LEASE;
     fixture.wait(1);
     assert_eq!(fixture.take_trace(), "WriteRecord(LeaseId(70)), reboot b\n");
 }
 
 #[test]
 fn a_node_without_a_fence_block_is_left_to_others_at_once() {
-    let fixture = Fixture::new(HOLDS, &[mark("a", 70), mark("e", 60)]);
+    let fixture = Fixture::new(HAS_LEASE, &[record("a", 70), record("e", 60)]);
     assert!(fixture.fencing.is_backing_off() && !fixture.fencing.is_clear());
 }
 
 #[test]
 fn a_resumed_lease_needs_no_fencing() {
-    let mut fixture = Fixture::new(RESTS, &[]);
-    fixture.marks = vec![mark("a", 70), mark("b", 60)];
+    let mut fixture = Fixture::new(NO_LEASE, &[]);
+    fixture.records = vec![record("a", 70), record("b", 60)];
     fixture.fencing.resume(OURS);
-    fixture.situation = HOLDS;
+    fixture.node_state = HAS_LEASE;
     fixture.wait(1);
     assert_eq!(fixture.take_trace(), "clear\n");
 }
@@ -256,8 +262,8 @@ fn a_resumed_lease_needs_no_fencing() {
 fn fencing_ends_when_the_node_deletes_its_own_record() {
     // An interrupted reboot would leave the node off.
     for (node, told) in [("b", "clear\n"), ("c", "end off c, clear\n")] {
-        let mut fixture = Fixture::new(HOLDS, &[mark("a", 70), mark(node, 60)]);
-        fixture.marks.pop();
+        let mut fixture = Fixture::new(HAS_LEASE, &[record("a", 70), record(node, 60)]);
+        fixture.records.pop();
         fixture.wait(1_000);
         assert_eq!(fixture.take_trace(), told);
     }
@@ -265,27 +271,27 @@ fn fencing_ends_when_the_node_deletes_its_own_record() {
 
 #[test]
 fn a_new_failure_of_the_same_node_is_reported_separately() {
-    let mut fixture = Fixture::new(HOLDS, &[mark("a", 70), mark("b", 60)]);
+    let mut fixture = Fixture::new(HAS_LEASE, &[record("a", 70), record("b", 60)]);
     (0..2).for_each(|_| fixture.end("reboot b", 1));
-    let says =
-        |fixture: &Fixture| fixture.fencing.blocker().map(|remark| (remark.since, remark.detail.clone()));
-    let first = says(&fixture).unwrap();
+    let detail =
+        |fixture: &Fixture| fixture.fencing.blocker().map(|problem| (problem.since, problem.detail.clone()));
+    let first = detail(&fixture).unwrap();
     assert!(first.1.contains("cannot be fenced"), "{first:?}");
     // The node recovers by itself, acquires the lease and fails again.
-    (fixture.situation, fixture.marks) = (RESTS, vec![mark("b", 61)]);
+    (fixture.node_state, fixture.records) = (NO_LEASE, vec![record("b", 61)]);
     fixture.wait(60_000);
-    fixture.situation = HOLDS;
+    fixture.node_state = HAS_LEASE;
     fixture.wait(1);
-    let second = says(&fixture).unwrap();
+    let second = detail(&fixture).unwrap();
     assert!(second.0 > first.0 && second.1.contains("is being fenced"), "{second:?}");
     assert!(!fixture.fencing.is_stuck());
 }
 
 #[test]
 fn a_manual_confirmation_ends_the_backoff() {
-    let mut fixture = Fixture::new(HOLDS, &[mark("a", 70), mark("b", 60)]);
+    let mut fixture = Fixture::new(HAS_LEASE, &[record("a", 70), record("b", 60)]);
     (0..2).for_each(|_| fixture.end("reboot b", 1));
-    fixture.situation = RESTS;
+    fixture.node_state = NO_LEASE;
     fixture.wait(1);
     assert!(fixture.fencing.is_backing_off());
     fixture.fencing.confirm(at(fixture.now), 7, "b");
@@ -296,41 +302,41 @@ fn a_manual_confirmation_ends_the_backoff() {
 
 #[test]
 fn a_starting_node_retries_quickly_until_it_has_read_the_records() {
-    let mut fixture = Fixture::new(RESTS, &[]);
+    let mut fixture = Fixture::new(NO_LEASE, &[]);
     for (has_heard, pause) in [(true, SLOW_RETRY_INTERVAL), (false, RETRY_INTERVAL)] {
         (fixture.fencing.has_read_records, fixture.fencing.records) = (has_heard, None);
-        fixture.is_silent = true;
+        fixture.is_unreachable = true;
         fixture.wait(1_000);
         let (to, ..) = fixture.fencing.in_flight.unwrap();
-        let finding = Response::Failed("no leader".to_owned());
-        fixture.fencing.handle_reply(
-            at(fixture.now),
-            &QueryReply { query_id: to, sent: at(fixture.now), response: finding },
-        );
+        let response = Response::Failed("no leader".to_owned());
+        fixture
+            .fencing
+            .handle_reply(at(fixture.now), &QueryReply { query_id: to, sent: at(fixture.now), response });
         assert_eq!(fixture.fencing.next_query_at, at(fixture.now) + pause);
     }
 }
 
 #[test]
 fn losing_the_lease_cancels_fencing() {
-    let mut fixture = Fixture::new(HOLDS, &[mark("a", 70), mark("b", 60)]);
-    fixture.situation = NodeState { has_unconfirmed_lease: true, ..RESTS };
+    let mut fixture = Fixture::new(HAS_LEASE, &[record("a", 70), record("b", 60)]);
+    fixture.node_state = NodeState { has_unconfirmed_lease: true, ..NO_LEASE };
     fixture.wait(1);
     assert_eq!(fixture.take_trace(), "end reboot b\n");
     fixture.end("reboot b", 0);
     assert!(!fixture.fencing.is_clear());
-    assert_eq!(fixture.marks.len(), 2);
+    assert_eq!(fixture.records.len(), 2);
 }
 
 #[test]
 fn our_own_record_is_deleted_once_services_have_stopped() {
-    let mut fixture = Fixture::new(NodeState { is_clean: false, ..RESTS }, &[mark("a", 50), mark("b", 60)]);
+    let mut fixture =
+        Fixture::new(NodeState { is_clean: false, ..NO_LEASE }, &[record("a", 50), record("b", 60)]);
     fixture.wait(60_000);
     assert_eq!(fixture.take_trace(), "status a\n");
-    fixture.situation = RESTS;
+    fixture.node_state = NO_LEASE;
     fixture.wait(1);
     assert_eq!(fixture.take_trace(), "DeleteRecord(LeaseId(50))\n");
-    assert_eq!(fixture.marks, [mark("b", 60)], "a node without the lease does not fence");
+    assert_eq!(fixture.records, [record("b", 60)], "a node without the lease does not fence");
 }
 
 #[test]
@@ -342,7 +348,7 @@ fn a_manual_confirmation_has_the_right_result_for_each_node() {
         ("detla", ConfirmationResult::Unknown(Some("delta".to_owned()))),
         ("a", ConfirmationResult::Itself),
     ] {
-        let mut fixture = Fixture::new(RESTS, &[mark("b", 60), mark("c", 99)]);
+        let mut fixture = Fixture::new(NO_LEASE, &[record("b", 60), record("c", 99)]);
         fixture.fencing.confirm(at(fixture.now), 7, node);
         (0..3).for_each(|_| fixture.wait(10));
         if node == "c" {
@@ -350,17 +356,17 @@ fn a_manual_confirmation_has_the_right_result_for_each_node() {
             (0..10).for_each(|_| fixture.wait(1_000));
         }
         assert_eq!(fixture.fencing.take_confirmed(7), [(node.to_owned(), outcome)]);
-        assert_eq!(fixture.marks.len(), if node == "b" { 1 } else { 2 });
+        assert_eq!(fixture.records.len(), if node == "b" { 1 } else { 2 });
     }
     // The node lost power a moment ago, so its lease has not expired yet.
-    let mut fixture = Fixture::new(RESTS, &[mark("c", 99)]);
+    let mut fixture = Fixture::new(NO_LEASE, &[record("c", 99)]);
     fixture.fencing.confirm(at(fixture.now), 7, "c");
     (0..5).for_each(|_| fixture.wait(1_000));
-    fixture.marks = vec![mark("c", 98)];
+    fixture.records = vec![record("c", 98)];
     (0..3).for_each(|_| fixture.wait(1_000));
     assert_eq!(fixture.fencing.take_confirmed(7), [("c".to_owned(), ConfirmationResult::Done)]);
-    let mut fixture = Fixture::new(RESTS, &[mark("b", 60)]);
-    fixture.is_silent = true;
+    let mut fixture = Fixture::new(NO_LEASE, &[record("b", 60)]);
+    fixture.is_unreachable = true;
     fixture.fencing.confirm(at(fixture.now), 7, "b");
     fixture.wait(9_999);
     assert_eq!(fixture.fencing.take_confirmed(7), []);
@@ -370,7 +376,7 @@ fn a_manual_confirmation_has_the_right_result_for_each_node() {
 
 #[test]
 fn a_node_checks_its_own_fence_device_every_minute() {
-    let mut fixture = Fixture::new(RESTS, &[]);
+    let mut fixture = Fixture::new(NO_LEASE, &[]);
     assert_eq!(fixture.fencing.self_check_problem(), None);
     for (status, is_well) in [(2, false), (1, false), (0, true)] {
         fixture.wait(59_999);
@@ -384,9 +390,9 @@ fn a_node_checks_its_own_fence_device_every_minute() {
 
 #[test]
 fn a_fence_that_goes_leaves_no_agent_behind() {
-    let mut fixture = Fixture::new(RESTS, &[]);
+    let mut fixture = Fixture::new(NO_LEASE, &[]);
     fixture.wait(60_000);
-    let mut orders = Vec::new();
-    fixture.fencing.stop(&mut orders);
-    assert_eq!(orders, [FenceCommand::Signal(fixture.open["status a"], AgentSignal::Kill)]);
+    let mut commands = Vec::new();
+    fixture.fencing.stop(&mut commands);
+    assert_eq!(commands, [FenceCommand::Signal(fixture.open["status a"], AgentSignal::Kill)]);
 }

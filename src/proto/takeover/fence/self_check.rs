@@ -17,7 +17,7 @@ use crate::track::Outcome;
 const INTERVAL: Duration = Duration::from_secs(60);
 
 /// The periodic `status` check of this node's own fence device.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct SelfCheck {
     call: Option<Call>,
     next_check_at: Instant,
@@ -25,17 +25,13 @@ pub(super) struct SelfCheck {
 }
 
 impl SelfCheck {
-    pub(super) fn new() -> Self {
-        Self { call: None, next_check_at: Instant::ZERO, problem: None }
-    }
-
     /// Schedules a check of the fence device at once, because its `fence` block has changed.
     pub(super) fn check_now(&mut self) {
         self.next_check_at = Instant::ZERO;
     }
 
     pub(super) fn deadline(&self) -> Instant {
-        self.call.as_ref().map_or(self.next_check_at, |call| call.deadline())
+        self.call.as_ref().map_or(self.next_check_at, Call::deadline)
     }
 
     /// Returns the fence agent's `status` call in progress, if any.
@@ -89,8 +85,8 @@ impl SelfCheck {
         is_current
     }
 
-    fn record_result(&mut self, now: Instant, takeover: &str, node: &FenceNode, answer: CallResult) {
-        let detail = match answer {
+    fn record_result(&mut self, now: Instant, takeover: &str, node: &FenceNode, result: CallResult) {
+        let detail = match result {
             CallResult::Succeeded => None,
             CallResult::Off => Some("its agent says that this node is off, so it looks at another one"),
             CallResult::Failed => Some("its agent cannot tell whether this node is on"),
@@ -99,15 +95,15 @@ impl SelfCheck {
         let name = &node.name;
         match (detail, &mut self.problem) {
             (None, None) => {}
-            (None, trouble) => {
+            (None, problem) => {
                 info!("({takeover}) fence {name}: others can switch this node off again");
-                *trouble = None;
+                *problem = None;
             }
-            (Some(detail), Some(known)) if known.detail == detail => {}
-            (Some(detail), trouble) => {
+            (Some(detail), Some(previous)) if previous.detail == detail => {}
+            (Some(detail), problem) => {
                 warn!("({takeover}) fence {name}: {detail}; others may not be able to take over");
-                let since = trouble.as_ref().map_or(now, |known| known.since);
-                *trouble = Some(FenceProblem { since, node: name.clone(), detail: detail.to_owned() });
+                let since = problem.as_ref().map_or(now, |previous| previous.since);
+                *problem = Some(FenceProblem { since, node: name.clone(), detail: detail.to_owned() });
             }
         }
     }

@@ -19,59 +19,64 @@ pub struct SharedCalls(Vec<SharedCall>);
 #[derive(Debug)]
 struct SharedCall {
     node: Arc<FenceNode>,
-    task: AgentAction,
+    action: AgentAction,
     /// The IDs of the requests that share one fence agent process, each with the signal that its requester
     /// wants sent, if any. The process runs under the first ID.
     callers: Vec<(CallId, Option<AgentSignal>)>,
 }
 
+impl SharedCall {
+    fn runs_as(&self, id: CallId) -> bool {
+        self.callers.first().is_some_and(|(first, _)| *first == id)
+    }
+}
+
 impl SharedCalls {
     /// Returns the fence agent commands that must be executed. Duplicates of a running call are dropped, as
     /// are signals to an agent that another caller still needs.
-    pub fn merge(&mut self, orders: Vec<FenceCommand>) -> impl Iterator<Item = FenceCommand> {
-        orders.into_iter().filter_map(|order| self.take(order))
+    pub fn merge(&mut self, commands: Vec<FenceCommand>) -> impl Iterator<Item = FenceCommand> {
+        commands.into_iter().filter_map(|command| self.take(command))
     }
 
-    fn take(&mut self, order: FenceCommand) -> Option<FenceCommand> {
-        match order {
-            FenceCommand::Call(id, node, task) => {
+    fn take(&mut self, command: FenceCommand) -> Option<FenceCommand> {
+        match command {
+            FenceCommand::Call(id, node, action) => {
                 // An agent that a caller has given up on may be hung, so no new caller joins it.
-                let matches = |one: &&mut SharedCall| {
-                    one.task == task
-                        && one.node == node
-                        && one.callers.iter().all(|(_, signal)| signal.is_none())
+                let matches = |call: &&mut SharedCall| {
+                    call.action == action
+                        && call.node == node
+                        && call.callers.iter().all(|(_, signal)| signal.is_none())
                 };
-                if let Some(one) = self.0.iter_mut().find(matches) {
-                    one.callers.push((id, None));
+                if let Some(call) = self.0.iter_mut().find(matches) {
+                    call.callers.push((id, None));
                     return None;
                 }
-                self.0.push(SharedCall { node: node.clone(), task, callers: vec![(id, None)] });
-                Some(FenceCommand::Call(id, node, task))
+                self.0.push(SharedCall { node: node.clone(), action, callers: vec![(id, None)] });
+                Some(FenceCommand::Call(id, node, action))
             }
             FenceCommand::Signal(id, how) => {
-                let one =
-                    self.0.iter_mut().find(|one| one.callers.iter().any(|(caller, _)| *caller == id))?;
-                one.callers
-                    .iter_mut()
-                    .filter(|(caller, _)| *caller == id)
-                    .for_each(|(_, signal)| *signal = Some(how));
-                let is_wanted = one.callers.iter().any(|(_, signal)| signal.is_none());
-                let is_forced = one.callers.iter().all(|(_, signal)| *signal == Some(AgentSignal::Kill));
-                let (first, _) = one.callers.first()?;
+                let call =
+                    self.0.iter_mut().find(|call| call.callers.iter().any(|(caller, _)| *caller == id))?;
+                for (_, signal) in call.callers.iter_mut().filter(|(caller, _)| *caller == id) {
+                    *signal = Some(how);
+                }
+                let is_wanted = call.callers.iter().any(|(_, signal)| signal.is_none());
+                let is_forced = call.callers.iter().all(|(_, signal)| *signal == Some(AgentSignal::Kill));
+                let (first, _) = call.callers.first()?;
                 let how = if is_forced { AgentSignal::Kill } else { AgentSignal::Term };
                 (!is_wanted).then_some(FenceCommand::Signal(*first, how))
             }
             FenceCommand::TimedOut(id) => {
-                let began =
-                    |one: &&mut SharedCall| one.callers.first().is_some_and(|(first, _)| *first == id);
-                let Some(one) = self.0.iter_mut().find(began) else {
+                let Some(call) = self.0.iter_mut().find(|call| call.runs_as(id)) else {
                     // A caller that joined later may have had less time left than the agent needs.
                     return self.take(FenceCommand::Signal(id, AgentSignal::Term));
                 };
                 // The agent is hung for all callers. If any caller kept waiting, the agent would still run
                 // during the next attempt.
-                one.callers.iter_mut().for_each(|(_, signal)| *signal = Some(AgentSignal::Kill));
-                Some(order)
+                for (_, signal) in &mut call.callers {
+                    *signal = Some(AgentSignal::Kill);
+                }
+                Some(command)
             }
         }
     }
@@ -91,8 +96,8 @@ impl SharedCalls {
     }
 
     fn remove(&mut self, id: CallId) -> Vec<(CallId, Option<AgentSignal>)> {
-        let matches = |one: &SharedCall| one.callers.first().is_some_and(|(first, _)| *first == id);
-        self.0.iter().position(matches).map(|index| self.0.swap_remove(index).callers).unwrap_or_default()
+        let index = self.0.iter().position(|call| call.runs_as(id));
+        index.map(|index| self.0.swap_remove(index).callers).unwrap_or_default()
     }
 }
 
@@ -120,14 +125,14 @@ mod tests {
     #[test]
     fn identical_calls_share_one_agent() {
         let mut calls = SharedCalls::default();
-        let call = |id, name, task| FenceCommand::Call(CallId(id), node(name), task);
-        for (order, is_new) in [
+        let call = |id, name, action| FenceCommand::Call(CallId(id), node(name), action);
+        for (command, is_new) in [
             (call(1, "a", AgentAction::Off), true),
             (call(2, "a", AgentAction::Off), false),
             (call(3, "b", AgentAction::Off), true),
             (call(4, "a", AgentAction::Status), true),
         ] {
-            assert_eq!(calls.take(order.clone()), is_new.then_some(order));
+            assert_eq!(calls.take(command.clone()), is_new.then_some(command));
         }
         assert_eq!(calls.handle_exit(CallId(1), DONE), [(CallId(1), DONE), (CallId(2), DONE)]);
         assert_eq!(calls.handle_exit(CallId(1), DONE), []);

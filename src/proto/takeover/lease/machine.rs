@@ -4,7 +4,6 @@
 //! sending adverts. A node that may not hold the VIP therefore never advertises, so switches and peers are
 //! not misled, and a node that cannot reach etcd cannot preempt.
 
-use std::fmt;
 use std::mem::discriminant;
 use std::time::Duration;
 
@@ -13,7 +12,7 @@ use tracing::{info, warn};
 use vrrpd_model::config::{LeaseStore, StoreLoss};
 use vrrpd_model::units::Instant;
 
-use super::state::{Hold, State, Upkeep};
+use super::state::{Extension, Hold, State};
 use super::{Challenge, Challenger, LeaseId, Query, QueryId, QueryReply, Response, Timeouts};
 
 /// Lease TTL used when the configuration sets none.
@@ -66,39 +65,27 @@ impl Intent {
 }
 
 /// Why a node that needs the etcd lease does not have it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum BlockedBy {
     /// etcd has not responded to the first query yet.
+    #[error("the store is being asked")]
     FirstQuery,
     /// The named node holds the etcd lease.
+    #[error("{0} has it")]
     Holder(String),
     /// The named lower-priority node holds the lease and has been requested to step down.
+    #[error("{0} has it, and is asked to leave")]
     ChallengedHolder(String),
     /// A lower-priority node is MASTER although the etcd lease is free. The flag is true if this node takes
     /// over after a delay.
+    #[error("it is free, but a lower-priority node is MASTER without a lease{}", if *.0 { "" } else { " and has to stop first" })]
     UnleasedMaster(bool),
     /// Queries to etcd fail with this error.
+    #[error("the store does not answer: {0}")]
     Outage(String),
     /// The lease is free, and this node is waiting so that higher-priority nodes can acquire it first.
+    #[error("it is free, and higher-priority nodes go first")]
     PriorityDelay,
-}
-
-impl fmt::Display for BlockedBy {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::FirstQuery => f.write_str("the store is being asked"),
-            Self::Holder(node) => write!(f, "{node} has it"),
-            Self::ChallengedHolder(node) => write!(f, "{node} has it, and is asked to leave"),
-            Self::UnleasedMaster(true) => {
-                f.write_str("it is free, but a lower-priority node is MASTER without a lease")
-            }
-            Self::UnleasedMaster(false) => f.write_str(
-                "it is free, but a lower-priority node is MASTER without a lease and has to stop first",
-            ),
-            Self::Outage(error) => write!(f, "the store does not answer: {error}"),
-            Self::PriorityDelay => f.write_str("it is free, and higher-priority nodes go first"),
-        }
-    }
 }
 
 /// The state of a node that is waiting for etcd to grant it the lease.
@@ -383,9 +370,9 @@ impl Lease {
 
     fn next_query(&mut self, new_id: impl FnOnce() -> LeaseId) -> Query {
         match &mut self.state {
-            State::Held { hold, .. } | State::HeldWithoutEtcd(hold) => match &mut hold.upkeep {
-                Upkeep::Renew(id) => Query::Renew(*id),
-                Upkeep::Acquire(id) => Query::Acquire(*id.get_or_insert_with(new_id)),
+            State::Held { hold, .. } | State::HeldWithoutEtcd(hold) => match &mut hold.extension {
+                Extension::Renew(id) => Query::Renew(*id),
+                Extension::Acquire(id) => Query::Acquire(*id.get_or_insert_with(new_id)),
             },
             State::Lapsed(id) => Query::Renew(*id),
             State::Unconfirmed(id) => Query::Release(*id),
@@ -411,9 +398,8 @@ impl Lease {
     /// Returns when the node next takes the VIP, or extends its lifetime, without a grant from etcd.
     fn local_extension_at(&self) -> Option<Instant> {
         match self.valid_until() {
-            Some(until) => self
-                .may_continue_without_etcd()
-                .then(|| until - self.local_lifetime() + LOCAL_EXTENSION_INTERVAL),
+            Some(_) if !self.may_continue_without_etcd() => None,
+            Some(until) => Some(until - self.local_lifetime() + LOCAL_EXTENSION_INTERVAL),
             None => {
                 let may_start = self.on_loss == StoreLoss::Vrrp && matches!(self.intent, Intent::Acquire(_));
                 self.failing_since.filter(|_| may_start).map(|since| since + LEADER_ELECTION_TIME)
@@ -424,11 +410,8 @@ impl Lease {
     /// Returns the lifetime that the VIP gets each time it is extended without etcd.
     fn local_lifetime(&self) -> Duration {
         let lifetime = self.granted_ttl.saturating_sub(SAFETY_MARGIN);
-        if self.is_held_without_etcd() && self.on_loss == StoreLoss::Keep {
-            lifetime.max(MIN_KEPT_LIFETIME)
-        } else {
-            lifetime
-        }
+        let is_kept = self.is_held_without_etcd() && self.on_loss == StoreLoss::Keep;
+        if is_kept { lifetime.max(MIN_KEPT_LIFETIME) } else { lifetime }
     }
 
     /// Takes the VIP or extends its lifetime without etcd. The lifetime stays finite, so the VIP expires if this process dies.
@@ -436,8 +419,8 @@ impl Lease {
         match self.state {
             State::Idle | State::Unconfirmed(_) | State::Lapsed(_) => {
                 warn!("({}) the store does not answer: serving without a lease", self.name);
-                let upkeep = Upkeep::Acquire(Some(new_id()));
-                self.state = State::HeldWithoutEtcd(Hold { until: now, upkeep, contested_since: None });
+                let extension = Extension::Acquire(Some(new_id()));
+                self.state = State::HeldWithoutEtcd(Hold { until: now, extension, contested_since: None });
                 self.granted_ttl = self.ttl;
                 // The query in flight concerns another lease ID.
                 self.in_flight = None;
@@ -458,10 +441,8 @@ impl Lease {
 
     /// Processes a reply from etcd. The caller must call [`Self::poll`] afterwards.
     pub fn handle_reply(&mut self, now: Instant, reply: QueryReply) {
-        let Some(InFlight { query, sent, .. }) = self.in_flight.take_if(|query| query.id == reply.query_id)
-        else {
-            return;
-        };
+        let in_flight = self.in_flight.take_if(|query| query.id == reply.query_id);
+        let Some(InFlight { query, sent, .. }) = in_flight else { return };
         self.next_query_at = now + RETRY_INTERVAL;
         let (response, challenger) = match reply.response {
             Response::Challenged(ttl, challenger) => (Response::Granted(ttl), Some(challenger)),
@@ -610,7 +591,7 @@ impl Lease {
     fn reacquire(&mut self, now: Instant) {
         info!("({}) the lease has ended meanwhile: taking another one", self.name);
         if let Some(hold) = self.state.hold_mut() {
-            hold.upkeep = Upkeep::Acquire(None);
+            hold.extension = Extension::Acquire(None);
         }
         self.next_query_at = now;
     }

@@ -8,7 +8,7 @@ use super::*;
 
 const TTL: Duration = Duration::from_secs(6);
 const SKEW: Duration = Duration::from_millis(400);
-const SERVE: Intent = Intent::Acquire(SKEW);
+const ACQUIRE: Intent = Intent::Acquire(SKEW);
 
 fn at(ms: u64) -> Instant {
     Instant::ZERO + Duration::from_millis(1_000_000 + ms)
@@ -31,19 +31,19 @@ impl Fixture {
         Self { lease: Lease::new("web", TTL, on_loss), questions: 0, leases: 0 }
     }
 
-    fn step(&mut self, ms: u64, wish: Intent) -> Option<(QueryId, Query)> {
+    fn step(&mut self, ms: u64, intent: Intent) -> Option<(QueryId, Query)> {
         let Self { lease, questions, leases } = self;
         lease.expire_if_due(at(ms));
-        lease.poll(at(ms), wish, questions, || {
+        lease.poll(at(ms), intent, questions, || {
             *leases += 1;
             LeaseId(*leases)
         })
     }
 
     /// Polls the lease at time `ms`, expects an etcd query, and delivers the given response after 2 ms.
-    fn respond(&mut self, ms: u64, wish: Intent, finding: Response) -> Query {
-        let (to, question) = self.step(ms, wish).unwrap_or_else(|| panic!("nothing is asked at {ms}"));
-        self.lease.handle_reply(at(ms + 2), QueryReply { query_id: to, sent: at(ms), response: finding });
+    fn respond(&mut self, ms: u64, intent: Intent, response: Response) -> Query {
+        let (to, question) = self.step(ms, intent).unwrap_or_else(|| panic!("nothing is asked at {ms}"));
+        self.lease.handle_reply(at(ms + 2), QueryReply { query_id: to, sent: at(ms), response });
         question
     }
 
@@ -53,8 +53,8 @@ impl Fixture {
 
     fn held_with(on_loss: StoreLoss) -> Self {
         let mut fixture = Self::with(on_loss);
-        assert_eq!(fixture.respond(0, SERVE, Response::Free), Query::ReadHolder);
-        assert_eq!(fixture.respond(2, SERVE, Response::Granted(TTL)), Query::Acquire(LeaseId(1)));
+        assert_eq!(fixture.respond(0, ACQUIRE, Response::Free), Query::ReadHolder);
+        assert_eq!(fixture.respond(2, ACQUIRE, Response::Granted(TTL)), Query::Acquire(LeaseId(1)));
         assert_eq!(fixture.lease.valid_until(), Some(at(4_002)), "2 s before the store gives it away");
         fixture
     }
@@ -72,40 +72,40 @@ fn held_by(node: &str) -> Response {
 fn a_free_lease_is_taken_and_renewed_once_a_second() {
     let mut fixture = Fixture::held();
     assert_eq!(fixture.lease.deadline(), Some(at(1_002)));
-    assert_eq!(fixture.step(1_001, SERVE), None);
-    assert_eq!(fixture.respond(1_002, SERVE, Response::Granted(TTL)), Query::Renew(LeaseId(1)));
+    assert_eq!(fixture.step(1_001, ACQUIRE), None);
+    assert_eq!(fixture.respond(1_002, ACQUIRE, Response::Granted(TTL)), Query::Renew(LeaseId(1)));
     assert_eq!((fixture.lease.valid_until(), fixture.lease.expires()), (Some(at(5_002)), Some(at(7_002))));
 }
 
 #[test]
 fn a_waiting_node_applies_its_priority_delay_when_the_lease_becomes_free() {
     let mut fixture = Fixture::new();
-    assert_eq!(fixture.respond(0, SERVE, held_by("10.0.0.1")), Query::ReadHolder);
+    assert_eq!(fixture.respond(0, ACQUIRE, held_by("10.0.0.1")), Query::ReadHolder);
     assert_eq!(fixture.lease.blocked_by(), Some((at(0), &BlockedBy::Holder("10.0.0.1".to_owned()))));
-    assert_eq!(fixture.respond(102, SERVE, Response::Free), Query::ReadHolder);
-    assert_eq!((fixture.step(503, SERVE), fixture.lease.deadline()), (None, Some(at(504))));
-    assert_eq!(fixture.respond(504, SERVE, held_by("10.0.0.3")), Query::Acquire(LeaseId(1)));
+    assert_eq!(fixture.respond(102, ACQUIRE, Response::Free), Query::ReadHolder);
+    assert_eq!((fixture.step(503, ACQUIRE), fixture.lease.deadline()), (None, Some(at(504))));
+    assert_eq!(fixture.respond(504, ACQUIRE, held_by("10.0.0.3")), Query::Acquire(LeaseId(1)));
     assert_eq!(fixture.lease.valid_until(), None, "a higher-priority node was faster");
     assert_eq!(
-        fixture.respond(606, SERVE, Response::Free),
+        fixture.respond(606, ACQUIRE, Response::Free),
         Query::Release(LeaseId(1)),
         "nothing is left behind"
     );
-    assert_eq!(fixture.respond(608, SERVE, held_by("10.0.0.3")), Query::ReadHolder);
+    assert_eq!(fixture.respond(608, ACQUIRE, held_by("10.0.0.3")), Query::ReadHolder);
 }
 
 #[test]
 fn the_address_goes_when_the_lease_does() {
-    for (finding, ends) in [(unknown(), 4_002), (Response::Free, 1_004), (held_by("10.0.0.2"), 1_004)] {
+    for (response, ends) in [(unknown(), 4_002), (Response::Free, 1_004), (held_by("10.0.0.2"), 1_004)] {
         let mut fixture = Fixture::held();
-        fixture.respond(1_002, SERVE, finding.clone());
+        fixture.respond(1_002, ACQUIRE, response.clone());
         for ms in 1_004..4_002 {
-            if let Some((to, _)) = fixture.step(ms, SERVE) {
+            if let Some((to, _)) = fixture.step(ms, ACQUIRE) {
                 fixture
                     .lease
                     .handle_reply(at(ms), QueryReply { query_id: to, sent: at(ms), response: unknown() });
             }
-            assert_eq!(fixture.lease.valid_until().is_some(), ms < ends, "{finding:?} {ms}");
+            assert_eq!(fixture.lease.valid_until().is_some(), ms < ends, "{response:?} {ms}");
         }
         assert!(fixture.lease.expire_if_due(at(4_002)) || ends < 4_002);
         assert_eq!(fixture.lease.valid_until(), None);
@@ -117,7 +117,7 @@ fn keep_and_vrrp_hold_the_vip_until_etcd_names_another_holder() {
     for on_loss in [StoreLoss::Keep, StoreLoss::Vrrp] {
         let mut fixture = Fixture::held_with(on_loss);
         for ms in 1_002..60_000 {
-            if let Some((to, question)) = fixture.step(ms, SERVE) {
+            if let Some((to, question)) = fixture.step(ms, ACQUIRE) {
                 assert_eq!(question, Query::Renew(LeaseId(1)));
                 fixture
                     .lease
@@ -128,16 +128,16 @@ fn keep_and_vrrp_hold_the_vip_until_etcd_names_another_holder() {
             assert_eq!(fixture.lease.is_held_without_etcd(), ms >= 4_802, "{ms}");
         }
         let mut back = fixture.clone();
-        back.respond(61_000, SERVE, Response::Free);
-        back.respond(61_002, SERVE, unknown());
+        back.respond(61_000, ACQUIRE, Response::Free);
+        back.respond(61_002, ACQUIRE, unknown());
         assert_eq!(
-            back.respond(62_004, SERVE, Response::Granted(TTL)),
+            back.respond(62_004, ACQUIRE, Response::Granted(TTL)),
             Query::Acquire(LeaseId(2)),
             "it may be granted late"
         );
         assert!(!back.lease.is_held_without_etcd() && back.lease.valid_until() == Some(at(66_004)));
-        assert_eq!(back.respond(63_004, SERVE, Response::Granted(TTL)), Query::Renew(LeaseId(2)));
-        fixture.respond(61_000, SERVE, held_by("10.0.0.2"));
+        assert_eq!(back.respond(63_004, ACQUIRE, Response::Granted(TTL)), Query::Renew(LeaseId(2)));
+        fixture.respond(61_000, ACQUIRE, held_by("10.0.0.2"));
         assert_eq!(fixture.lease.valid_until(), None);
     }
 }
@@ -147,7 +147,7 @@ fn only_on_store_loss_vrrp_takes_the_vip_without_etcd() {
     for on_loss in [StoreLoss::Release, StoreLoss::Keep, StoreLoss::Vrrp] {
         let mut fixture = Fixture::with(on_loss);
         for ms in 0..10_000 {
-            if let Some((to, _)) = fixture.step(ms, SERVE) {
+            if let Some((to, _)) = fixture.step(ms, ACQUIRE) {
                 fixture
                     .lease
                     .handle_reply(at(ms), QueryReply { query_id: to, sent: at(ms), response: unknown() });
@@ -166,15 +166,15 @@ fn only_on_store_loss_vrrp_takes_the_vip_without_etcd() {
 fn a_node_without_a_grant_outwaits_the_lease_of_a_dead_master() {
     for is_heard in [false, true] {
         let mut fixture = Fixture::with(StoreLoss::Vrrp);
-        fixture.respond(0, SERVE, unknown());
-        assert_eq!(fixture.step(2_002, SERVE), None);
+        fixture.respond(0, ACQUIRE, unknown());
+        assert_eq!(fixture.step(2_002, ACQUIRE), None);
         assert!(fixture.lease.is_held_without_etcd());
         let (mut ms, mut last) = (3_002, 3_002);
         while fixture.lease.valid_until().is_some() {
             if is_heard {
                 fixture.lease.record_rival();
             }
-            if let Some((to, question)) = fixture.step(ms, SERVE) {
+            if let Some((to, question)) = fixture.step(ms, ACQUIRE) {
                 assert_eq!(question, Query::Acquire(LeaseId(1)));
                 fixture.lease.handle_reply(
                     at(ms),
@@ -191,12 +191,12 @@ fn a_node_without_a_grant_outwaits_the_lease_of_a_dead_master() {
 #[test]
 fn another_outage_restarts_the_wait_for_a_dead_master_s_lease() {
     let mut fixture = Fixture::with(StoreLoss::Vrrp);
-    fixture.respond(0, SERVE, unknown());
-    assert_eq!(fixture.step(2_002, SERVE), None);
+    fixture.respond(0, ACQUIRE, unknown());
+    assert_eq!(fixture.step(2_002, ACQUIRE), None);
     for ms in 3_002..26_000 {
-        if let Some((to, _)) = fixture.step(ms, SERVE) {
-            let finding = if (12_000..16_000).contains(&ms) { unknown() } else { held_by("10.0.0.1") };
-            fixture.lease.handle_reply(at(ms), QueryReply { query_id: to, sent: at(ms), response: finding });
+        if let Some((to, _)) = fixture.step(ms, ACQUIRE) {
+            let response = if (12_000..16_000).contains(&ms) { unknown() } else { held_by("10.0.0.1") };
+            fixture.lease.handle_reply(at(ms), QueryReply { query_id: to, sent: at(ms), response });
         }
         assert!(fixture.lease.is_held_without_etcd(), "{ms}");
     }
@@ -205,11 +205,11 @@ fn another_outage_restarts_the_wait_for_a_dead_master_s_lease() {
 #[test]
 fn an_outage_is_counted_from_when_the_first_failed_query_was_sent() {
     let mut fixture = Fixture::with(StoreLoss::Vrrp);
-    let (to, _) = fixture.step(0, SERVE).unwrap();
+    let (to, _) = fixture.step(0, ACQUIRE).unwrap();
     fixture.lease.handle_reply(at(1_500), QueryReply { query_id: to, sent: at(0), response: unknown() });
-    fixture.step(1_999, SERVE);
+    fixture.step(1_999, ACQUIRE);
     assert!(!fixture.lease.is_held_without_etcd());
-    fixture.step(2_000, SERVE);
+    fixture.step(2_000, ACQUIRE);
     assert!(fixture.lease.is_held_without_etcd());
 }
 
@@ -217,9 +217,9 @@ fn an_outage_is_counted_from_when_the_first_failed_query_was_sent() {
 fn a_reload_to_release_ends_a_hold_without_a_grant() {
     let mut fixture = Fixture::held_with(StoreLoss::Keep);
     let mut alone = fixture.clone();
-    assert_eq!(alone.respond(1_002, SERVE, unknown()), Query::Renew(LeaseId(1)));
+    assert_eq!(alone.respond(1_002, ACQUIRE, unknown()), Query::Renew(LeaseId(1)));
     for ms in 1_003..4_500 {
-        alone.step(ms, SERVE);
+        alone.step(ms, ACQUIRE);
     }
     alone.lease.reconfigure(TTL, StoreLoss::Release);
     fixture.lease.reconfigure(TTL, StoreLoss::Release);
@@ -230,21 +230,21 @@ fn a_reload_to_release_ends_a_hold_without_a_grant() {
 #[test]
 fn a_lost_answer_is_never_taken_for_a_lease() {
     let mut fixture = Fixture::new();
-    fixture.respond(0, SERVE, Response::Free);
-    let (lost, question) = fixture.step(2, SERVE).unwrap();
+    fixture.respond(0, ACQUIRE, Response::Free);
+    let (lost, question) = fixture.step(2, ACQUIRE).unwrap();
     assert_eq!(question, Query::Acquire(LeaseId(1)));
-    assert_eq!(fixture.step(2_001, SERVE), None);
+    assert_eq!(fixture.step(2_001, ACQUIRE), None);
     // The lost query may have acquired the lease, or may still do so.
-    assert_eq!(fixture.respond(2_002, SERVE, unknown()), Query::Release(LeaseId(1)));
+    assert_eq!(fixture.respond(2_002, ACQUIRE, unknown()), Query::Release(LeaseId(1)));
     fixture.lease.handle_reply(
         at(2_050),
         QueryReply { query_id: lost, sent: at(2), response: Response::Granted(TTL) },
     );
     assert_eq!(fixture.lease.valid_until(), None);
-    assert_eq!(fixture.respond(2_104, SERVE, Response::Free), Query::Release(LeaseId(1)));
-    assert_eq!(fixture.respond(2_106, SERVE, Response::Free), Query::ReadHolder);
+    assert_eq!(fixture.respond(2_104, ACQUIRE, Response::Free), Query::Release(LeaseId(1)));
+    assert_eq!(fixture.respond(2_106, ACQUIRE, Response::Free), Query::ReadHolder);
     assert_eq!(
-        fixture.respond(2_508, SERVE, Response::Granted(TTL)),
+        fixture.respond(2_508, ACQUIRE, Response::Granted(TTL)),
         Query::Acquire(LeaseId(2)),
         "a number is never used again"
     );
@@ -271,10 +271,10 @@ fn a_release_is_retried_until_etcd_confirms_it() {
 
 #[test]
 fn a_lapsed_lease_is_renewed_while_services_stop() {
-    for (finding, then) in [(Response::Granted(TTL), true), (held_by("10.0.0.2"), false)] {
+    for (response, then) in [(Response::Granted(TTL), true), (held_by("10.0.0.2"), false)] {
         let mut fixture = Fixture::held();
-        fixture.respond(1_002, SERVE, unknown());
-        assert_eq!(fixture.respond(4_002, Intent::Keep, finding), Query::Renew(LeaseId(1)));
+        fixture.respond(1_002, ACQUIRE, unknown());
+        assert_eq!(fixture.respond(4_002, Intent::Keep, response), Query::Renew(LeaseId(1)));
         assert_eq!(fixture.lease.valid_until(), None, "no address comes back by it");
         let next = fixture.step(5_002, Intent::Keep).map(|(_, question)| question);
         assert_eq!(next, then.then_some(Query::Renew(LeaseId(1))));
@@ -285,11 +285,11 @@ fn a_lapsed_lease_is_renewed_while_services_stop() {
 
 #[test]
 fn a_grant_that_is_no_longer_needed_is_released() {
-    for wish in [Intent::Release, Intent::Keep] {
+    for intent in [Intent::Release, Intent::Keep] {
         let mut fixture = Fixture::new();
-        fixture.respond(0, SERVE, Response::Free);
-        let (to, _) = fixture.step(2, SERVE).unwrap();
-        assert_eq!(fixture.step(3, wish), None);
+        fixture.respond(0, ACQUIRE, Response::Free);
+        let (to, _) = fixture.step(2, ACQUIRE).unwrap();
+        assert_eq!(fixture.step(3, intent), None);
         fixture
             .lease
             .handle_reply(at(5), QueryReply { query_id: to, sent: at(2), response: Response::Granted(TTL) });
@@ -301,8 +301,8 @@ fn a_grant_that_is_no_longer_needed_is_released() {
 #[test]
 fn shutdown_releases_a_lease_that_is_being_acquired() {
     let mut fixture = Fixture::new();
-    fixture.respond(0, SERVE, Response::Free);
-    assert_eq!(fixture.step(2, SERVE).unwrap().1, Query::Acquire(LeaseId(1)));
+    fixture.respond(0, ACQUIRE, Response::Free);
+    assert_eq!(fixture.step(2, ACQUIRE).unwrap().1, Query::Acquire(LeaseId(1)));
     assert_eq!(fixture.step(3, Intent::Release), None, "its answer comes first");
     fixture.lease.abandon_query(at(4));
     assert_eq!(fixture.step(4, Intent::Release).unwrap().1, Query::Release(LeaseId(1)));
@@ -312,8 +312,8 @@ fn shutdown_releases_a_lease_that_is_being_acquired() {
 fn a_rival_master_triggers_a_rate_limited_early_renewal() {
     let mut fixture = Fixture::held();
     fixture.lease.record_rival();
-    assert_eq!(fixture.step(50, SERVE), None);
-    assert_eq!(fixture.respond(102, SERVE, Response::Granted(TTL)), Query::Renew(LeaseId(1)));
+    assert_eq!(fixture.step(50, ACQUIRE), None);
+    assert_eq!(fixture.respond(102, ACQUIRE, Response::Granted(TTL)), Query::Renew(LeaseId(1)));
     fixture.lease.record_rival();
     assert_eq!(fixture.lease.deadline(), Some(at(202)));
 }
@@ -321,7 +321,7 @@ fn a_rival_master_triggers_a_rate_limited_early_renewal() {
 #[test]
 fn time_in_suspend_counts_against_the_lease() {
     let mut fixture = Fixture::held();
-    let (to, _) = fixture.step(1_002, SERVE).unwrap();
+    let (to, _) = fixture.step(1_002, ACQUIRE).unwrap();
     fixture.lease.account_for_suspend(Duration::from_secs(10));
     fixture.lease.handle_reply(
         at(1_010),
@@ -336,7 +336,7 @@ fn a_resumed_lease_is_renewed_or_released() {
     {
         let mut fixture = Fixture::new();
         fixture.lease.resume(at(0), LeaseId(7), until);
-        assert_eq!(fixture.respond(0, SERVE, unknown()), question);
+        assert_eq!(fixture.respond(0, ACQUIRE, unknown()), question);
         assert_eq!(fixture.lease.valid_until(), until);
     }
 }
@@ -346,17 +346,17 @@ fn an_outage_ends_with_a_grant_but_not_with_a_read() {
     let mut fixture = Fixture::held();
     for ms in [1_002, 2_004] {
         assert!(!fixture.lease.is_failing());
-        fixture.respond(ms, SERVE, unknown());
+        fixture.respond(ms, ACQUIRE, unknown());
         assert!(fixture.lease.is_failing());
         assert_eq!(fixture.lease.outage(), None, "the lease is still valid");
-        fixture.respond(ms + 102, SERVE, Response::Granted(TTL));
+        fixture.respond(ms + 102, ACQUIRE, Response::Granted(TTL));
         fixture.lease.next_query_at = at(2_004);
     }
     let mut fixture = Fixture::new();
-    fixture.respond(0, SERVE, Response::Free);
-    fixture.respond(2, SERVE, unknown());
-    assert_eq!(fixture.respond(104, SERVE, Response::Free), Query::Release(LeaseId(1)));
-    assert_eq!(fixture.respond(106, SERVE, Response::Free), Query::ReadHolder);
+    fixture.respond(0, ACQUIRE, Response::Free);
+    fixture.respond(2, ACQUIRE, unknown());
+    assert_eq!(fixture.respond(104, ACQUIRE, Response::Free), Query::Release(LeaseId(1)));
+    assert_eq!(fixture.respond(106, ACQUIRE, Response::Free), Query::ReadHolder);
     assert_eq!(fixture.lease.outage(), Some(&(at(4), "no".to_owned())), "a successful read does not end it");
 }
 
@@ -365,9 +365,9 @@ fn timeouts_scale_with_the_ttl_but_leave_time_to_retry_a_renewal() {
     let long = Duration::from_secs(40);
     let mut fixture = Fixture::new();
     fixture.lease.reconfigure(long, StoreLoss::Release);
-    fixture.respond(0, SERVE, Response::Free);
-    let (to, _) = fixture.step(2, SERVE).unwrap();
-    assert_eq!(fixture.step(9_000, SERVE), None);
+    fixture.respond(0, ACQUIRE, Response::Free);
+    let (to, _) = fixture.step(2, ACQUIRE).unwrap();
+    assert_eq!(fixture.step(9_000, ACQUIRE), None);
     fixture
         .lease
         .handle_reply(at(9_000), QueryReply { query_id: to, sent: at(2), response: Response::Granted(long) });
@@ -376,7 +376,7 @@ fn timeouts_scale_with_the_ttl_but_leave_time_to_retry_a_renewal() {
     // The lease that was granted before this reload still expires after 6 s.
     let mut fixture = Fixture::held();
     fixture.lease.reconfigure(long, StoreLoss::Release);
-    fixture.step(1_002, SERVE).unwrap();
+    fixture.step(1_002, ACQUIRE).unwrap();
     assert_eq!(fixture.lease.deadline(), Some(at(3_002)));
 }
 
@@ -397,11 +397,9 @@ fn a_preempting_node_challenges_the_master_and_waits_for_it_to_step_down() {
         let (mut taken_at, mut in_vain) = (None, 0);
         for ms in 2_004..60_000 {
             if let Some((to, question)) = fixture.step(ms, replace) {
-                let finding = if ms < 30_000 { unknown() } else { Response::Free };
+                let response = if ms < 30_000 { unknown() } else { Response::Free };
                 in_vain += u32::from(ms < 30_000);
-                fixture
-                    .lease
-                    .handle_reply(at(ms), QueryReply { query_id: to, sent: at(ms), response: finding });
+                fixture.lease.handle_reply(at(ms), QueryReply { query_id: to, sent: at(ms), response });
                 if matches!(question, Query::Acquire(_)) {
                     taken_at.get_or_insert(ms);
                 }
@@ -420,38 +418,38 @@ fn a_preempting_node_challenges_the_master_and_waits_for_it_to_step_down() {
     // The lower-priority master has stopped advertising, so the lease is acquired normally.
     let mut fixture = Fixture::new();
     fixture.respond(0, replace, held_by("10.0.0.1"));
-    assert_eq!(fixture.respond(3_000, SERVE, Response::Free), Query::ReadHolder);
-    assert_eq!(fixture.respond(3_002, SERVE, Response::Granted(TTL)), Query::Acquire(LeaseId(2)));
+    assert_eq!(fixture.respond(3_000, ACQUIRE, Response::Free), Query::ReadHolder);
+    assert_eq!(fixture.respond(3_002, ACQUIRE, Response::Granted(TTL)), Query::Acquire(LeaseId(2)));
 }
 
 #[test]
 fn the_holder_sees_a_challenger_while_the_challenge_lasts() {
     let claim = Challenge { priority: Priority::clamped(200), is_manual: false };
-    let asker = Challenger { address: "10.0.0.2".parse().unwrap(), challenge: claim };
+    let challenger = Challenger { address: "10.0.0.2".parse().unwrap(), challenge: claim };
     let mut fixture = Fixture::held();
-    for (ms, finding, want) in [
-        (1_002, Response::Challenged(TTL, asker), Some(asker)),
+    for (ms, response, want) in [
+        (1_002, Response::Challenged(TTL, challenger), Some(challenger)),
         (2_002, unknown(), None),
-        (2_104, Response::Challenged(TTL, asker), Some(asker)),
+        (2_104, Response::Challenged(TTL, challenger), Some(challenger)),
         (3_104, Response::Granted(TTL), None),
     ] {
-        assert_eq!(fixture.respond(ms, SERVE, finding), Query::Renew(LeaseId(1)));
+        assert_eq!(fixture.respond(ms, ACQUIRE, response), Query::Renew(LeaseId(1)));
         assert_eq!((fixture.lease.challenger(), fixture.lease.valid_until().is_some()), (want, true), "{ms}");
     }
 }
 
 /// Generates any well-formed response, whether plausible or not.
-fn any_finding() -> impl Strategy<Value = Response> {
+fn any_response() -> impl Strategy<Value = Response> {
     let ttl = prop_oneof![0..10_u64, Just(u64::MAX), any::<u64>()].prop_map(Duration::from_secs);
     let claim = Challenge { priority: Priority::clamped(200), is_manual: false };
-    let asker = Challenger { address: [10, 0, 0, 9].into(), challenge: claim };
+    let challenger = Challenger { address: [10, 0, 0, 9].into(), challenge: claim };
     prop_oneof![
         Just(Response::Free),
         Just(held_by("10.0.0.9")),
         Just(unknown()),
         Just(Response::Records(Vec::new())),
         ttl.clone().prop_map(Response::Granted),
-        ttl.prop_map(move |ttl| Response::Challenged(ttl, asker)),
+        ttl.prop_map(move |ttl| Response::Challenged(ttl, challenger)),
     ]
 }
 
@@ -459,13 +457,13 @@ proptest! {
     #[test]
     fn arbitrary_responses_cause_no_busy_loop_and_no_unbounded_hold(
         on_loss in prop::sample::select(&[StoreLoss::Release, StoreLoss::Keep, StoreLoss::Vrrp]),
-        findings in prop::collection::vec(prop::option::weighted(0.9, any_finding()), 1..60),
+        responses in prop::collection::vec(prop::option::weighted(0.9, any_response()), 1..60),
     ) {
         let (mut fixture, mut now) = (Fixture::with(on_loss), 0);
-        for finding in findings {
-            match (fixture.step(now, SERVE), finding) {
-                (Some((to, _)), Some(finding)) => {
-                    fixture.lease.handle_reply(at(now + 2), QueryReply { query_id: to, sent: at(now), response: finding });
+        for response in responses {
+            match (fixture.step(now, ACQUIRE), response) {
+                (Some((to, _)), Some(response)) => {
+                    fixture.lease.handle_reply(at(now + 2), QueryReply { query_id: to, sent: at(now), response });
                     now += 2;
                 }
                 _ => {

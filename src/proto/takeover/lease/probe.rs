@@ -20,7 +20,7 @@ pub struct ProbeError(String);
 
 /// The periodic test that etcd would grant a lease. It runs on backups and on the lease holder, and pauses
 /// while the node acquires or releases the lease.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Probe {
     /// The ID of the etcd health probe in progress, and its deadline.
     pending: Option<(QueryId, Instant)>,
@@ -38,21 +38,6 @@ pub struct Probe {
     is_master_present: bool,
 }
 
-impl Default for Probe {
-    fn default() -> Self {
-        Self {
-            pending: None,
-            next_at: Instant::ZERO,
-            is_paused: false,
-            has_failed: false,
-            error: None,
-            result: None,
-            free: 0,
-            is_master_present: false,
-        }
-    }
-}
-
 impl Probe {
     /// Returns why etcd would not grant the lease, and since when, after two consecutive failures.
     pub fn error(&self) -> Option<&(Instant, String)> {
@@ -67,8 +52,8 @@ impl Probe {
 
     /// Records whether adverts from a master arrive. When they begin, etcd is probed again if the last probe
     /// found the lease free.
-    pub fn set_master_present(&mut self, now: Instant, follows: bool) {
-        if !std::mem::replace(&mut self.is_master_present, follows) && follows && self.free > 0 {
+    pub fn set_master_present(&mut self, now: Instant, is_present: bool) {
+        if !std::mem::replace(&mut self.is_master_present, is_present) && is_present && self.free > 0 {
             (self.free, self.next_at) = (0, now);
         }
     }
@@ -100,13 +85,13 @@ impl Probe {
         now: Instant,
         lease: &Lease,
         next: &mut u32,
-        fresh: impl FnOnce() -> LeaseId,
+        new_id: impl FnOnce() -> LeaseId,
     ) -> Option<(QueryId, Query)> {
         let takeover = lease.name();
         if !may_probe(lease) {
             (self.pending, self.next_at, self.free) = (None, now, 0);
             (self.is_paused, self.has_failed) = (true, lease.is_failing());
-            if is_answered(lease) {
+            if etcd_responds(lease) {
                 self.clear_error(takeover);
             }
             return None;
@@ -123,18 +108,18 @@ impl Probe {
         }
         let id = QueryId::allocate(next);
         self.pending = Some((id, now + Timeouts::for_ttl(lease.ttl()).response()));
-        Some((id, Query::Probe(fresh())))
+        Some((id, Query::Probe(new_id())))
     }
 
     /// Processes a reply from etcd. Returns whether it answers the probe in progress.
-    pub fn handle_reply(&mut self, now: Instant, takeover: &str, answer: &QueryReply) -> bool {
-        if self.pending.take_if(|(id, _)| *id == answer.query_id).is_none() {
+    pub fn handle_reply(&mut self, now: Instant, takeover: &str, reply: &QueryReply) -> bool {
+        if self.pending.take_if(|(id, _)| *id == reply.query_id).is_none() {
             return false;
         }
-        if let Response::Failed(error) = &answer.response {
+        if let Response::Failed(error) = &reply.response {
             self.record_failure(now, takeover, error.clone());
         } else {
-            self.free = if answer.response == Response::Free { self.free.saturating_add(1) } else { 0 };
+            self.free = if reply.response == Response::Free { self.free.saturating_add(1) } else { 0 };
             self.record_success(now + if self.free == 1 { RETRY_INTERVAL } else { INTERVAL }, takeover);
         }
         true
@@ -157,7 +142,7 @@ impl Probe {
             return;
         }
         match &mut self.error {
-            Some((_, known)) => *known = error,
+            Some((_, previous)) => *previous = error,
             None => {
                 warn!("({takeover}) the store does not answer: {error}; this node could not get its lease");
                 self.error = Some((now, error));
@@ -172,10 +157,9 @@ fn may_probe(lease: &Lease) -> bool {
 }
 
 /// Whether the node is waiting for the lease and etcd responds to its queries.
-fn is_answered(lease: &Lease) -> bool {
-    let is_known =
-        |(_, obstacle): (_, &BlockedBy)| !matches!(obstacle, BlockedBy::FirstQuery | BlockedBy::Outage(_));
-    !lease.is_failing() && lease.blocked_by().is_some_and(is_known)
+fn etcd_responds(lease: &Lease) -> bool {
+    let Some((_, blocker)) = lease.blocked_by() else { return false };
+    !lease.is_failing() && !matches!(blocker, BlockedBy::FirstQuery | BlockedBy::Outage(_))
 }
 
 #[cfg(test)]
@@ -185,7 +169,7 @@ mod tests {
     use super::*;
     use crate::takeover::lease::Intent;
 
-    fn fresh() -> LeaseId {
+    fn new_id() -> LeaseId {
         LeaseId(9)
     }
 
@@ -195,22 +179,22 @@ mod tests {
 
     #[test]
     fn etcd_is_probed_every_minute_and_reported_after_two_failures() {
-        let (mut probe, mut questions) = (Probe::default(), 0);
+        let (mut probe, mut next_id) = (Probe::default(), 0);
         let lease = Lease::new("web", Duration::from_secs(6), StoreLoss::Release);
-        let unknown = |why: &str| Response::Failed(why.to_owned());
-        for (seconds, finding, fault, next) in [
+        let failed = |why: &str| Response::Failed(why.to_owned());
+        for (seconds, response, error, next) in [
             (0, Response::HeldBy("10.0.0.1".to_owned()), None, 60),
-            (60, unknown("an election"), None, 65),
+            (60, failed("an election"), None, 65),
             (65, Response::HeldBy("10.0.0.1".to_owned()), None, 125),
-            (125, unknown("a certificate"), None, 130),
-            (130, unknown("a certificate"), Some((130, "a certificate")), 135),
-            (135, unknown("a password"), Some((130, "a password")), 140),
+            (125, failed("a certificate"), None, 130),
+            (130, failed("a certificate"), Some((130, "a certificate")), 135),
+            (135, failed("a password"), Some((130, "a password")), 140),
             (140, Response::HeldBy("10.0.0.1".to_owned()), None, 200),
         ] {
             let before = at(seconds) - Duration::from_nanos(1);
-            assert!(seconds == 0 || probe.poll(before, &lease, &mut questions, fresh).is_none());
-            let (to, question) = probe.poll(at(seconds), &lease, &mut questions, fresh).unwrap();
-            assert_eq!(question, Query::Probe(fresh()));
+            assert!(seconds == 0 || probe.poll(before, &lease, &mut next_id, new_id).is_none());
+            let (to, query) = probe.poll(at(seconds), &lease, &mut next_id, new_id).unwrap();
+            assert_eq!(query, Query::Probe(new_id()));
             assert!(!probe.handle_reply(
                 at(seconds),
                 "web",
@@ -219,55 +203,54 @@ mod tests {
             assert!(probe.handle_reply(
                 at(seconds),
                 "web",
-                &QueryReply { query_id: to, sent: at(seconds), response: finding }
+                &QueryReply { query_id: to, sent: at(seconds), response }
             ));
             assert_eq!(
                 probe.error().map(|(since, why)| (*since, why.as_str())),
-                fault.map(|(since, why)| (at(since), why))
+                error.map(|(since, why)| (at(since), why))
             );
             assert_eq!(probe.deadline(&lease), Some(at(next)));
         }
-        probe.poll(at(200), &lease, &mut questions, fresh).unwrap();
+        probe.poll(at(200), &lease, &mut next_id, new_id).unwrap();
         assert_eq!(probe.deadline(&lease), Some(at(202)));
-        assert_eq!(probe.poll(at(202), &lease, &mut questions, fresh), None);
+        assert_eq!(probe.poll(at(202), &lease, &mut next_id, new_id), None);
         assert_eq!(probe.deadline(&lease), Some(at(207)), "no answer is none");
     }
 
     #[test]
     fn probes_pause_during_acquisition_and_the_error_stays_until_etcd_responds() {
-        let (mut probe, mut questions) = (Probe::default(), 0);
+        let (mut probe, mut next_id) = (Probe::default(), 0);
         let mut lease = Lease::new("web", Duration::from_secs(6), StoreLoss::Release);
         probe.error = Some((at(0), "a certificate".to_owned()));
-        let serve = Intent::Acquire(Duration::ZERO);
-        for (seconds, finding, is_faulty) in [
+        let acquire = Intent::Acquire(Duration::ZERO);
+        for (seconds, response, has_error) in [
             (1, Response::Failed("a certificate".to_owned()), true),
             (2, Response::HeldBy("10.0.0.1".to_owned()), false),
         ] {
-            let (to, _) = lease.poll(at(seconds), serve, &mut questions, || LeaseId(1)).unwrap();
-            assert_eq!(probe.poll(at(seconds), &lease, &mut questions, fresh), None);
+            let (to, _) = lease.poll(at(seconds), acquire, &mut next_id, || LeaseId(1)).unwrap();
+            assert_eq!(probe.poll(at(seconds), &lease, &mut next_id, new_id), None);
             assert!(probe.error().is_some());
-            lease
-                .handle_reply(at(seconds), QueryReply { query_id: to, sent: at(seconds), response: finding });
-            assert_eq!(probe.poll(at(seconds), &lease, &mut questions, fresh), None);
-            assert_eq!((probe.error().is_some(), probe.deadline(&lease)), (is_faulty, None));
+            lease.handle_reply(at(seconds), QueryReply { query_id: to, sent: at(seconds), response });
+            assert_eq!(probe.poll(at(seconds), &lease, &mut next_id, new_id), None);
+            assert_eq!((probe.error().is_some(), probe.deadline(&lease)), (has_error, None));
         }
     }
 
     #[test]
     fn the_holder_probes_a_minute_after_its_grant_or_on_request() {
-        let (mut probe, mut questions) = (Probe::default(), 0);
+        let (mut probe, mut next_id) = (Probe::default(), 0);
         let ttl = Duration::from_secs(60);
         let mut lease = Lease::new("web", ttl, StoreLoss::Release);
-        for finding in [Response::Free, Response::Granted(ttl)] {
-            let (to, _) = lease.poll(at(0), Intent::Acquire(Duration::ZERO), &mut questions, fresh).unwrap();
-            assert_eq!(probe.poll(at(0), &lease, &mut questions, fresh), None);
-            lease.handle_reply(at(0), QueryReply { query_id: to, sent: at(0), response: finding });
+        for response in [Response::Free, Response::Granted(ttl)] {
+            let (to, _) = lease.poll(at(0), Intent::Acquire(Duration::ZERO), &mut next_id, new_id).unwrap();
+            assert_eq!(probe.poll(at(0), &lease, &mut next_id, new_id), None);
+            lease.handle_reply(at(0), QueryReply { query_id: to, sent: at(0), response });
         }
-        assert_eq!(probe.poll(at(0), &lease, &mut questions, fresh), None);
+        assert_eq!(probe.poll(at(0), &lease, &mut next_id, new_id), None);
         assert_eq!(probe.deadline(&lease), Some(at(60)));
 
         probe.request(at(1));
-        let (to, _) = probe.poll(at(1), &lease, &mut questions, fresh).unwrap();
+        let (to, _) = probe.poll(at(1), &lease, &mut next_id, new_id).unwrap();
         assert_eq!(probe.result(), None);
         probe.handle_reply(
             at(9),
@@ -279,13 +262,13 @@ mod tests {
 
     #[test]
     fn an_acquisition_that_is_abandoned_before_a_reply_keeps_the_error() {
-        let (mut probe, mut questions) = (Probe::default(), 0);
+        let (mut probe, mut next_id) = (Probe::default(), 0);
         let mut lease = Lease::new("web", Duration::from_secs(6), StoreLoss::Release);
         probe.error = Some((at(0), "a certificate".to_owned()));
-        for wish in [Intent::Acquire(Duration::ZERO), Intent::Release] {
-            lease.poll(at(1), wish, &mut questions, || LeaseId(1));
-            assert_eq!(probe.poll(at(1), &lease, &mut questions, fresh), None);
-            assert!(probe.error().is_some(), "{wish:?}");
+        for intent in [Intent::Acquire(Duration::ZERO), Intent::Release] {
+            lease.poll(at(1), intent, &mut next_id, || LeaseId(1));
+            assert_eq!(probe.poll(at(1), &lease, &mut next_id, new_id), None);
+            assert!(probe.error().is_some(), "{intent:?}");
         }
     }
 }

@@ -25,14 +25,14 @@ pub(super) enum State {
 pub(super) struct Hold {
     /// When the VIP must be removed, unless the lease is renewed or `on_store_loss` extends the time.
     pub(super) until: Instant,
-    pub(super) upkeep: Upkeep,
+    pub(super) extension: Extension,
     /// Since when etcd has continuously reported another node as the lease holder.
     pub(super) contested_since: Option<Instant>,
 }
 
 /// The etcd query with which a node keeps its VIP: a renewal of its lease, or the acquisition of a new lease.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Upkeep {
+pub(super) enum Extension {
     Renew(LeaseId),
     /// The node needs a new etcd lease. The lease ID is chosen at the first attempt and then reused, because
     /// that attempt may take effect late.
@@ -43,7 +43,7 @@ impl State {
     /// Returns the state after etcd has granted lease `id`, with which the node may hold the VIP until
     /// `until`.
     pub(super) fn granted(id: LeaseId, until: Instant) -> Self {
-        let hold = Hold { until, upkeep: Upkeep::Renew(id), contested_since: None };
+        let hold = Hold { until, extension: Extension::Renew(id), contested_since: None };
         Self::Held { hold, grant_expires: until }
     }
 
@@ -52,9 +52,9 @@ impl State {
         match self {
             Self::Idle => None,
             Self::Unconfirmed(id) | Self::Lapsed(id) => Some(*id),
-            Self::Held { hold, .. } | Self::HeldWithoutEtcd(hold) => match hold.upkeep {
-                Upkeep::Renew(id) => Some(id),
-                Upkeep::Acquire(id) => id,
+            Self::Held { hold, .. } | Self::HeldWithoutEtcd(hold) => match hold.extension {
+                Extension::Renew(id) => Some(id),
+                Extension::Acquire(id) => id,
             },
         }
     }

@@ -27,7 +27,7 @@ pub(super) struct Call {
 
 /// What the result of an agent call implies for its service.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum CallOutcome {
     Success,
     /// A probe found the service cleanly stopped.
     NotRunning,
@@ -84,7 +84,7 @@ impl Call {
         service: &Arc<VrrpService>,
         is_active: bool,
         out: &mut Vec<ServiceCommand>,
-    ) -> Option<Verdict> {
+    ) -> Option<CallOutcome> {
         let Some(relaunch_at) = self.relaunch_at else {
             let is_abandoned =
                 self.timeout.enforce(now, |how| out.push(ServiceCommand::Signal(self.id, how)));
@@ -95,7 +95,7 @@ impl Call {
         }
         // A shutdown or a FAULT waits for these calls, so they cannot be postponed without a limit.
         if (self.task == Task::Stop || !is_active) && now.since(self.since) >= self.task.timeout(service) {
-            return Some(Verdict::Failed(self.failure(now, FailureCause::NotStarted, None)));
+            return Some(self.failed(now, FailureCause::NotStarted, None));
         }
         self.relaunch_at = None;
         self.timeout = CallTimeout::new(now + self.task.timeout(service));
@@ -105,18 +105,18 @@ impl Call {
 
     /// Interprets the result of the agent. Returns `None` if the agent could not be started and will be
     /// retried.
-    pub(super) fn finish(&mut self, now: Instant, agent: &Agent, result: CallResult) -> Option<Verdict> {
+    pub(super) fn finish(&mut self, now: Instant, agent: &Agent, result: CallResult) -> Option<CallOutcome> {
         Some(match result {
             CallResult::Ended(_, reason) if self.timeout.was_signalled() => self.interrupted(now, reason),
             _ if self.timeout.was_signalled() => self.interrupted(now, None),
             CallResult::Ended(Outcome::Exited(status), reason) => self.exited(now, agent, status, reason),
             CallResult::Ended(Outcome::Killed(signal), reason) => {
-                Verdict::Failed(self.failure(now, FailureCause::Signal(signal), reason))
+                self.failed(now, FailureCause::Signal(signal), reason)
             }
             CallResult::Ended(Outcome::NotStarted | Outcome::Refused, reason) => {
-                Verdict::Failed(self.failure(now, FailureCause::NotStarted, reason))
+                self.failed(now, FailureCause::NotStarted, reason)
             }
-            CallResult::Unknown => Verdict::Unknown,
+            CallResult::Unknown => CallOutcome::Unknown,
             CallResult::Postponed => {
                 self.relaunch_at = Some(now + RELAUNCH_INTERVAL);
                 return None;
@@ -124,30 +124,31 @@ impl Call {
         })
     }
 
-    fn exited(&self, now: Instant, agent: &Agent, status: i32, reason: Option<String>) -> Verdict {
-        let failure = self.failure(now, FailureCause::ExitStatus(status), reason);
+    fn exited(&self, now: Instant, agent: &Agent, status: i32, exit_reason: Option<String>) -> CallOutcome {
+        let failure =
+            Failure { task: self.task, cause: FailureCause::ExitStatus(status), exit_reason, at: now };
         match (self.task, agent, u8::try_from(status).unwrap_or(ocf::ERR_GENERIC)) {
-            (_, _, ocf::SUCCESS) | (Task::Monitor | Task::Probe, _, ocf::DEGRADED) => Verdict::Success,
+            (_, _, ocf::SUCCESS) | (Task::Monitor | Task::Probe, _, ocf::DEGRADED) => CallOutcome::Success,
             // As in Pacemaker, a probe treats these errors as "not running": what the agent lacks is often
             // provided by a service earlier in the list. Non-OCF programs exit with 2 for an unknown action.
             (Task::Probe, _, ocf::NOT_RUNNING | ocf::ERR_INSTALLED)
-            | (Task::Probe, Agent::Ocf { .. }, ocf::ERR_ARGS) => Verdict::NotRunning,
-            (_, _, ocf::ERR_ARGS..=ocf::ERR_CONFIGURED) => Verdict::FailedHard(failure),
-            _ => Verdict::Failed(failure),
+            | (Task::Probe, Agent::Ocf { .. }, ocf::ERR_ARGS) => CallOutcome::NotRunning,
+            (_, _, ocf::ERR_ARGS..=ocf::ERR_CONFIGURED) => CallOutcome::FailedHard(failure),
+            _ => CallOutcome::Failed(failure),
         }
     }
 
     /// Returns the result for a resource agent that was sent a signal: cancelled or timed out, whatever its
     /// exit status.
-    fn interrupted(&self, now: Instant, reason: Option<String>) -> Verdict {
+    fn interrupted(&self, now: Instant, reason: Option<String>) -> CallOutcome {
         if self.is_cancelled {
-            Verdict::Cancelled
+            CallOutcome::Cancelled
         } else {
-            Verdict::Failed(self.failure(now, FailureCause::Timeout, reason))
+            self.failed(now, FailureCause::Timeout, reason)
         }
     }
 
-    fn failure(&self, at: Instant, cause: FailureCause, exit_reason: Option<String>) -> Failure {
-        Failure { task: self.task, cause, exit_reason, at }
+    fn failed(&self, at: Instant, cause: FailureCause, exit_reason: Option<String>) -> CallOutcome {
+        CallOutcome::Failed(Failure { task: self.task, cause, exit_reason, at })
     }
 }

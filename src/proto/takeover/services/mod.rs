@@ -30,9 +30,7 @@ pub struct CallId(pub u32);
 impl CallId {
     /// Returns an unused call ID and advances the counter `next`.
     pub fn allocate(next: &mut u32) -> Self {
-        let id = Self(*next);
-        *next = next.wrapping_add(1);
-        id
+        Self(std::mem::replace(next, next.wrapping_add(1)))
     }
 }
 

@@ -65,7 +65,7 @@ pub struct Takeover {
     /// Whether the VIPs may be assigned while the node is MASTER.
     permits_vips: bool,
     failures: Failures,
-    aim: Goal,
+    goal: Goal,
     /// Whether the services were meant to run on this node at the previous poll.
     was_active: bool,
 }
@@ -80,16 +80,16 @@ struct Former {
 impl Takeover {
     /// Creates the services of a `vrrp_takeover` block. `condition` returns the state in which a previous
     /// VRRP worker left the service of that name.
-    pub fn new(settings: VrrpTakeover, is_open: bool, known: impl Fn(&str) -> Condition) -> Self {
-        let service = |service: &Arc<VrrpService>| Service::new(service.clone(), known(&service.name));
+    pub fn new(settings: VrrpTakeover, permits_vips: bool, condition: impl Fn(&str) -> Condition) -> Self {
+        let service = |service: &Arc<VrrpService>| Service::new(service.clone(), condition(&service.name));
         Self {
             services: settings.services().map(service).collect(),
             settings,
             former: Vec::new(),
             left_running: Vec::new(),
-            permits_vips: is_open,
+            permits_vips,
             failures: Failures::default(),
-            aim: Goal::Stop,
+            goal: Goal::Stop,
             was_active: false,
         }
     }
@@ -136,17 +136,15 @@ impl Takeover {
 
     /// Whether the VIPs are assigned and every service is running.
     pub fn is_complete(&self) -> bool {
-        self.permits_vips
-            && self.is_active()
-            && self.former.is_empty()
-            && self.services.iter().all(Service::is_running)
+        let all_run = self.former.is_empty() && self.services.iter().all(Service::is_running);
+        self.permits_vips && self.is_active() && all_run
     }
 
     /// Whether no service is left to stop, so that the node may leave MASTER.
     pub fn is_stopped(&self) -> bool {
         let is_idle = |service: &Service| {
             // The retries of a failed stop may never end.
-            (self.aim == Goal::Stop && service.is_unclean())
+            (self.goal == Goal::Stop && service.is_unclean())
                 || (!service.needs_stop() && service.call().is_none())
         };
         (!self.permits_vips || self.is_empty()) && self.all().all(is_idle) && !self.is_blocked()
@@ -175,7 +173,7 @@ impl Takeover {
     /// Whether the node leaves MASTER even if a service fails to stop: either it must, or the next master
     /// will fence it.
     fn ignores_failed_stops(&self) -> bool {
-        match self.aim {
+        match self.goal {
             Goal::Leave | Goal::Stop => true,
             Goal::Move => false,
             Goal::Run | Goal::Hold => self.is_giving_up() && self.settings.fence.is_some(),
@@ -265,7 +263,7 @@ impl Takeover {
     /// [`Self::handle_exit`] under `call.id`.
     pub fn adopt(&mut self, call: RunningCall) {
         let RunningCall { id, service: settings, task, since } = call;
-        if let Some(service) = self.all_mut().find(|known| known.settings().is_same(&settings)) {
+        if let Some(service) = self.all_mut().find(|other| other.settings().is_same(&settings)) {
             return service.adopt(id, task, since);
         }
         let mut service = Service::new(settings, Condition::Unknown);
@@ -319,6 +317,11 @@ impl Takeover {
 
     fn position(&self, name: &str) -> Result<usize, ServiceError> {
         self.services.iter().position(|service| service.name() == name).ok_or(ServiceError::Unknown)
+    }
+
+    /// Whether the `vrrp_takeover` block lists a service of this name.
+    pub fn has_service(&self, name: &str) -> bool {
+        self.position(name).is_ok()
     }
 
     /// Clears the failures of a service and checks it again. The node gets its configured priority back
@@ -382,7 +385,7 @@ impl Takeover {
     /// Returns the time of the next retry of a failed service, and that service's index. Retries must not
     /// delay a node that has to leave MASTER.
     fn next_retry(&self) -> Option<(Instant, usize)> {
-        let has_left = self.aim == Goal::Stop && self.is_stopped();
+        let has_left = self.goal == Goal::Stop && self.is_stopped();
         if self.is_busy() || (self.ignores_failed_stops() && !has_left) {
             return None;
         }
@@ -416,7 +419,7 @@ impl Takeover {
 
     /// Starts, stops or monitors services as `goal` requires. `next_id` is the counter for agent call IDs.
     pub fn poll(&mut self, now: Instant, goal: Goal, next_id: &mut u32, out: &mut Vec<ServiceCommand>) {
-        self.aim = goal;
+        self.goal = goal;
         if self.failures.expire(now) && !self.is_giving_up() {
             self.services.iter_mut().for_each(Service::expire_failure);
         }
@@ -426,7 +429,7 @@ impl Takeover {
             self.services.iter_mut().for_each(|service| service.change_direction(now, is_active));
         }
         if goal == Goal::Stop && !self.is_empty() {
-            self.set_open(false, out);
+            self.permit_vips(false, out);
         }
         while let Some(step) = self.next_step(now) {
             match step {
@@ -436,7 +439,7 @@ impl Takeover {
                     }
                     break;
                 }
-                Step::SetOpen(is_open) => self.set_open(is_open, out),
+                Step::PermitVips(is_permitted) => self.permit_vips(is_permitted, out),
                 Step::DropFormer => self.drop_former(),
             }
         }
@@ -447,7 +450,7 @@ impl Takeover {
 
     /// Whether the services are to run on this node.
     pub fn is_active(&self) -> bool {
-        matches!(self.aim, Goal::Run | Goal::Hold) && !self.is_giving_up()
+        matches!(self.goal, Goal::Run | Goal::Hold) && !self.is_giving_up()
     }
 
     fn poll_calls(&mut self, now: Instant, out: &mut Vec<ServiceCommand>) {
@@ -465,7 +468,7 @@ impl Takeover {
     /// finish first.
     fn next_step(&self, now: Instant) -> Option<Step> {
         if self.is_empty() {
-            return (!self.permits_vips).then_some(Step::SetOpen(true));
+            return (!self.permits_vips).then_some(Step::PermitVips(true));
         }
         // Not even an unwanted start is interrupted: its agent may have delegated it to another daemon, which
         // would carry on.
@@ -477,14 +480,12 @@ impl Takeover {
             return Some(self.call(index, Task::Probe));
         }
         let is_active = self.is_active();
-        if is_active
-            && self.unmanaged().next().is_some()
-            && self.former.iter().any(|one| one.service.needs_stop())
-        {
+        let has_unmanaged = self.unmanaged().next().is_some();
+        if is_active && has_unmanaged && self.former.iter().any(|one| one.service.needs_stop()) {
             // A reload takes effect only when no service is unmanaged, and the VIPs stay until then.
             return None;
         }
-        let is_left = |service: &Service| {
+        let must_stop = |service: &Service| {
             if is_active {
                 !service.is_retrying() && service.condition() != Condition::Stopped
             } else {
@@ -492,19 +493,18 @@ impl Takeover {
             }
         };
         let first_to_stop = if is_active { self.first_to_restart() } else { 0 };
-        if let Some(index) =
-            (first_to_stop..self.services.len()).rfind(|index| is_left(&self.services[*index]))
+        if let Some(index) = self.services.iter().rposition(must_stop).filter(|index| *index >= first_to_stop)
         {
             let is_held = is_active && self.services[first_to_stop..].iter().any(|one| !one.is_managed());
             return if is_held { None } else { self.stop_step(index) };
         }
         if self.permits_vips && !is_active {
-            return Some(Step::SetOpen(false));
+            return Some(Step::PermitVips(false));
         }
         if let Some(last) = self.former.last() {
             return self.former_step(last);
         }
-        if is_active && self.aim == Goal::Run { self.start_step() } else { None }
+        if is_active && self.goal == Goal::Run { self.start_step() } else { None }
     }
 
     /// Returns the index of the first service that must be restarted. It and all later services are stopped
@@ -524,7 +524,7 @@ impl Takeover {
         if self.services[index].is_stuck() {
             None
         } else if self.permits_vips && index < self.settings.above.len() {
-            Some(Step::SetOpen(false))
+            Some(Step::PermitVips(false))
         } else {
             Some(self.call(index, Task::Stop))
         }
@@ -535,7 +535,7 @@ impl Takeover {
         if !last.service.needs_stop() {
             Some(Step::DropFormer)
         } else if self.permits_vips && self.former.iter().any(|former| former.is_above) {
-            Some(Step::SetOpen(false))
+            Some(Step::PermitVips(false))
         } else if last.service.is_unknown() {
             Some(Step::Call(index, Task::Probe))
         } else {
@@ -546,7 +546,7 @@ impl Takeover {
     fn start_step(&self) -> Option<Step> {
         let first_stopped = self.services.iter().position(|one| !one.is_running() && !one.is_retrying());
         if !self.permits_vips && first_stopped.is_none_or(|index| index >= self.settings.above.len()) {
-            return Some(Step::SetOpen(true));
+            return Some(Step::PermitVips(true));
         }
         if let Some(index) = first_stopped {
             return self.services[index].is_managed().then(|| self.call(index, Task::Start));
@@ -559,20 +559,17 @@ impl Takeover {
         Step::Call(self.former.len() + index, task)
     }
 
-    fn set_open(&mut self, is_open: bool, out: &mut Vec<ServiceCommand>) {
-        if std::mem::replace(&mut self.permits_vips, is_open) != is_open {
-            out.push(if is_open { ServiceCommand::AssignVips } else { ServiceCommand::WithholdVips });
+    fn permit_vips(&mut self, is_permitted: bool, out: &mut Vec<ServiceCommand>) {
+        if std::mem::replace(&mut self.permits_vips, is_permitted) != is_permitted {
+            out.push(if is_permitted { ServiceCommand::AssignVips } else { ServiceCommand::WithholdVips });
         }
     }
 
     fn drop_former(&mut self) {
         // The probe of a changed or renamed service may have found the process of its old version.
         self.services.iter_mut().for_each(Service::probe_again);
-        if let Some(Former { service, .. }) = self.former.pop()
-            && service.is_unclean()
-        {
-            self.left_running.push(service.settings().number());
-        }
+        let unclean = self.former.pop().filter(|former| former.service.is_unclean());
+        self.left_running.extend(unclean.map(|former| former.service.settings().number()));
     }
 
     fn apply(&mut self, now: Instant, index: usize, effect: Effect) {
@@ -611,7 +608,7 @@ impl Takeover {
 enum Step {
     /// Run the resource agent of the service at this index of [`Takeover::all`].
     Call(usize, Task),
-    SetOpen(bool),
+    PermitVips(bool),
     /// Forget the last of the services that a reload removed or changed, because nothing of it is left to
     /// stop.
     DropFormer,

@@ -8,7 +8,7 @@ use vrrpd_model::config::{OnFail, VrrpService};
 use vrrpd_model::units::Instant;
 
 use super::backoff::Backoff;
-use super::call::{Call, Verdict};
+use super::call::{Call, CallOutcome};
 use super::{CallId, CallResult, Failure, ServiceCommand, ServiceState, ServiceStatus, Task};
 
 /// The last known state of a service on this node. Stored in the state file.
@@ -208,18 +208,12 @@ impl Service {
 
     /// Starts the service's resource agent. If a `monitor` action is in progress, cancels that instead, and
     /// the caller must try again when it has ended.
-    pub(super) fn begin(
-        &mut self,
-        now: Instant,
-        task: Task,
-        next_id: &mut u32,
-        out: &mut Vec<ServiceCommand>,
-    ) {
+    pub(super) fn begin(&mut self, now: Instant, task: Task, next: &mut u32, out: &mut Vec<ServiceCommand>) {
         self.call.take_if(|call| call.is_postponed());
         if let Some(call) = &mut self.call {
             return call.cancel_monitor(now, out);
         }
-        let id = CallId::allocate(next_id);
+        let id = CallId::allocate(next);
         self.adopt(id, task, now);
         out.push(ServiceCommand::Call(id, self.settings.clone(), task));
     }
@@ -338,46 +332,40 @@ impl Service {
     }
 
     /// Enforces the timeout of the service's running resource agent.
-    pub(super) fn poll(
-        &mut self,
-        now: Instant,
-        context: Context<'_>,
-        out: &mut Vec<ServiceCommand>,
-    ) -> Effect {
-        let verdict =
-            self.call.as_mut().and_then(|call| call.poll(now, &self.settings, context.is_active, out));
-        verdict.map_or(Effect::None, |verdict| self.apply(now, context, verdict))
+    pub(super) fn poll(&mut self, now: Instant, cx: Context<'_>, out: &mut Vec<ServiceCommand>) -> Effect {
+        let outcome = self.call.as_mut().and_then(|call| call.poll(now, &self.settings, cx.is_active, out));
+        outcome.map_or(Effect::None, |outcome| self.apply(now, cx, outcome))
     }
 
     /// Processes the result of the service's running resource agent.
     pub(super) fn finish(&mut self, now: Instant, context: Context<'_>, result: CallResult) -> Effect {
-        let verdict = self.call.as_mut().and_then(|call| call.finish(now, &self.settings.agent, result));
-        verdict.map_or(Effect::None, |verdict| self.apply(now, context, verdict))
+        let outcome = self.call.as_mut().and_then(|call| call.finish(now, &self.settings.agent, result));
+        outcome.map_or(Effect::None, |outcome| self.apply(now, context, outcome))
     }
 
-    fn apply(&mut self, now: Instant, context: Context<'_>, verdict: Verdict) -> Effect {
+    fn apply(&mut self, now: Instant, context: Context<'_>, outcome: CallOutcome) -> Effect {
         let Some(call) = self.call.take() else { return Effect::None };
         let (takeover, name) = (context.takeover, &self.settings.name);
-        match (call.task(), verdict) {
-            (_, Verdict::Cancelled) | (Task::Monitor, Verdict::Unknown) => {}
+        match (call.task(), outcome) {
+            (_, CallOutcome::Cancelled) | (Task::Monitor, CallOutcome::Unknown) => {}
             // The operator has taken control, or the service is about to be stopped or probed anyway.
             (Task::Monitor, _) if !self.is_monitored() => {}
-            (Task::Probe, verdict) => return self.apply_probe(context, verdict),
-            (_, Verdict::Unknown | Verdict::NotRunning) => self.set_condition(Condition::Unknown),
-            (Task::Start, Verdict::Success) => {
+            (Task::Probe, outcome) => return self.apply_probe(context, outcome),
+            (_, CallOutcome::Unknown | CallOutcome::NotRunning) => self.set_condition(Condition::Unknown),
+            (Task::Start, CallOutcome::Success) => {
                 info!("({takeover}) service {name} runs");
                 self.set_condition(Condition::Running);
             }
-            (Task::Stop, Verdict::Success) => {
+            (Task::Stop, CallOutcome::Success) => {
                 info!("({takeover}) service {name} has stopped");
                 self.set_condition(Condition::Stopped);
                 return Effect::Stopped;
             }
-            (Task::Monitor, Verdict::Success) => {
+            (Task::Monitor, CallOutcome::Success) => {
                 self.failures.backoff.reset();
                 return Effect::MonitorPassed;
             }
-            (Task::Stop, Verdict::Failed(failure) | Verdict::FailedHard(failure)) => {
+            (Task::Stop, CallOutcome::Failed(failure) | CallOutcome::FailedHard(failure)) => {
                 error!("({takeover}) service {name} does not stop: it may still run here ({failure})");
                 self.record(failure);
                 self.condition = Condition::Unclean;
@@ -387,15 +375,15 @@ impl Service {
                 self.failures.is_failed |= context.is_active && self.settings.on_fail == OnFail::Retry;
                 return if self.is_retrying() { Effect::None } else { Effect::StopFailed };
             }
-            (Task::Start, Verdict::Failed(failure) | Verdict::FailedHard(failure)) => {
+            (Task::Start, CallOutcome::Failed(failure) | CallOutcome::FailedHard(failure)) => {
                 error!("({takeover}) service {name} does not start ({failure})");
                 return self.fail(now, failure, Effect::CannotRun);
             }
-            (Task::Monitor, Verdict::FailedHard(failure)) => {
+            (Task::Monitor, CallOutcome::FailedHard(failure)) => {
                 error!("({takeover}) service {name} has failed and cannot run on this node ({failure})");
                 return self.fail(now, failure, Effect::CannotRun);
             }
-            (Task::Monitor, Verdict::Failed(failure)) => {
+            (Task::Monitor, CallOutcome::Failed(failure)) => {
                 warn!("({takeover}) service {name} has failed ({failure})");
                 return self.fail(now, failure, Effect::MonitorFailed);
             }
@@ -403,16 +391,16 @@ impl Service {
         Effect::None
     }
 
-    fn apply_probe(&mut self, context: Context<'_>, verdict: Verdict) -> Effect {
+    fn apply_probe(&mut self, context: Context<'_>, outcome: CallOutcome) -> Effect {
         let (takeover, name) = (context.takeover, &self.settings.name);
         // With `interval 0` the agent need not implement `monitor`: it may fail, or succeed whatever the state.
         let has_monitor = !self.settings.interval.is_zero();
-        match verdict {
-            Verdict::NotRunning => {
+        match outcome {
+            CallOutcome::NotRunning => {
                 self.set_condition(Condition::Stopped);
                 return Effect::Stopped;
             }
-            Verdict::Success if has_monitor && (context.is_active || !self.is_unclean()) => {
+            CallOutcome::Success if has_monitor && (context.is_active || !self.is_unclean()) => {
                 info!("({takeover}) service {name} is already running");
                 self.set_condition(Condition::Running);
                 self.is_found_running = true;
@@ -423,7 +411,7 @@ impl Service {
                 self.set_condition(Condition::Stopped);
                 self.is_assumed_stopped = true;
             }
-            Verdict::Failed(failure) | Verdict::FailedHard(failure) if has_monitor => {
+            CallOutcome::Failed(failure) | CallOutcome::FailedHard(failure) if has_monitor => {
                 warn!("({takeover}) the probe of service {name} failed, so it will be stopped ({failure})");
                 self.record(failure);
                 self.set_condition(Condition::Broken);
@@ -436,13 +424,12 @@ impl Service {
 
     fn set_condition(&mut self, condition: Condition) {
         self.needs_restart &= condition != Condition::Stopped;
-        let condition =
-            if condition == Condition::Running && self.needs_restart { Condition::Broken } else { condition };
-        self.condition = condition;
+        let must_restart = condition == Condition::Running && self.needs_restart;
+        self.condition = if must_restart { Condition::Broken } else { condition };
         self.is_found_running = false;
         self.is_assumed_stopped = false;
         self.retry = None;
-        self.failures.is_failed &= condition != Condition::Running;
+        self.failures.is_failed &= self.condition != Condition::Running;
     }
 
     /// Records a failed `start` or `monitor` action. With `on_fail retry` it does not affect the VIPs or

@@ -57,27 +57,22 @@ pub struct Failure {
 }
 
 /// How a resource agent call failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum FailureCause {
+    #[error("exited with status {0}")]
     ExitStatus(i32),
+    #[error("was killed by signal {0}")]
     Signal(i32),
+    #[error("timed out")]
     Timeout,
+    #[error("could not be executed")]
     NotStarted,
 }
 
 /// Formats the failure, for example as "start exited with status 1: the disk is missing".
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let task = self.task;
-        match self.cause {
-            FailureCause::ExitStatus(status) => write!(f, "{task} exited with status {status}")?,
-            FailureCause::Signal(signal) => write!(f, "{task} was killed by signal {signal}")?,
-            FailureCause::Timeout => write!(f, "{task} timed out")?,
-            FailureCause::NotStarted => write!(f, "{task} could not be executed")?,
-        }
-        match &self.exit_reason {
-            Some(reason) => write!(f, ": {reason}"),
-            None => Ok(()),
-        }
+        write!(f, "{} {}", self.task, self.cause)?;
+        self.exit_reason.as_ref().map_or(Ok(()), |reason| write!(f, ": {reason}"))
     }
 }

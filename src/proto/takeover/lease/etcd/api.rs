@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::error::{self, Error, Kind};
+use super::error::{self, Error, Kind, Result};
 use crate::takeover::lease::LeaseId;
 
 const RANGE: &str = "/v3/kv/range";
@@ -23,7 +23,7 @@ pub type Reply = (u16, Value);
 /// # Errors
 /// The endpoint has no leader or no JSON gateway, or belongs to another cluster. The caller should try the
 /// next endpoint.
-pub fn check_response((status, body): Reply, cluster: &mut Value) -> Result<Reply, Error> {
+pub fn check_response((status, body): Reply, cluster: &mut Value) -> Result<Reply> {
     match error::kind(&body) {
         None if status == 200 => {}
         None | Some(Kind::Other) => return Err(Error::from_response(status, &body)),
@@ -47,35 +47,35 @@ pub fn is_write(path: &str) -> bool {
 }
 
 /// Sends a JSON body to a path of etcd's gateway and returns the response.
-pub(super) type Post<'p> = &'p mut dyn FnMut(&str, String) -> Result<Reply, Error>;
+pub(super) type Post<'p> = &'p mut dyn FnMut(&str, String) -> Result<Reply>;
 
 /// Typed calls to etcd's KV and lease services.
 pub(super) struct Api<'p>(pub(super) Post<'p>);
 
 impl Api<'_> {
-    fn call<T: DeserializeOwned>(&mut self, path: &str, request: &impl Serialize) -> Result<T, Error> {
+    fn call<T: DeserializeOwned>(&mut self, path: &str, request: &impl Serialize) -> Result<T> {
         match (self.0)(path, json!(request).to_string())? {
             (200, body) => serde_json::from_value(body).map_err(|_| Error::NotEtcd),
             (status, body) => Err(Error::from_response(status, &body)),
         }
     }
 
-    pub(super) fn range(&mut self, range: &Range) -> Result<RangeResponse, Error> {
+    pub(super) fn range(&mut self, range: &Range) -> Result<RangeResponse> {
         self.call(RANGE, range)
     }
 
-    pub(super) fn txn(&mut self, txn: &Txn) -> Result<TxnResponse, Error> {
+    pub(super) fn txn(&mut self, txn: &Txn) -> Result<TxnResponse> {
         self.call("/v3/kv/txn", txn)
     }
 
     /// Creates a lease and returns the TTL that etcd chose for it.
-    pub(super) fn grant(&mut self, id: LeaseId, ttl: Duration) -> Result<Option<Duration>, Error> {
+    pub(super) fn grant(&mut self, id: LeaseId, ttl: Duration) -> Result<Option<Duration>> {
         let request = LeaseMessage { id: Some(id.into()), ttl: Some(Decimal(ttl.as_secs().to_string())) };
         Ok(self.call::<LeaseMessage>("/v3/lease/grant", &request)?.ttl())
     }
 
     /// Renews a lease and returns its new TTL, or `None` if it has expired.
-    pub(super) fn keep_alive(&mut self, id: LeaseId) -> Result<Option<Duration>, Error> {
+    pub(super) fn keep_alive(&mut self, id: LeaseId) -> Result<Option<Duration>> {
         #[derive(Deserialize)]
         struct Stream {
             result: Option<LeaseMessage>,
@@ -85,7 +85,7 @@ impl Api<'_> {
     }
 
     /// Revokes an etcd lease. Also succeeds if the lease has already expired.
-    pub(super) fn revoke(&mut self, id: LeaseId) -> Result<(), Error> {
+    pub(super) fn revoke(&mut self, id: LeaseId) -> Result<()> {
         match self.call::<Value>("/v3/lease/revoke", &LeaseMessage { id: Some(id.into()), ttl: None }) {
             Err(error) if !error.is(Kind::LeaseNotFound) => Err(error),
             _ => Ok(()),
@@ -283,7 +283,7 @@ struct OpResponse {
 
 impl TxnResponse {
     /// Returns the result of the transaction's last operation, which must have been a read.
-    pub(super) fn into_range(mut self) -> Result<RangeResponse, Error> {
+    pub(super) fn into_range(mut self) -> Result<RangeResponse> {
         self.responses.pop().and_then(|last| last.response_range).ok_or(Error::NotEtcd)
     }
 }

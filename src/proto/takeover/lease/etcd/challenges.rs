@@ -6,9 +6,8 @@ use std::time::Duration;
 use vrrpd_model::units::Priority;
 
 use super::api::{Api, Compare, Op, Range, RangeResponse, Txn};
-use super::error::{Error, Kind};
-use super::holder;
-use super::subject::Subject;
+use super::error::{Kind, Result};
+use super::{Subject, holder};
 use crate::takeover::lease::{Challenge, Challenger, LeaseId, Response};
 
 /// Suffix of a preemption request's value in etcd if an operator command is waiting for the preemption.
@@ -22,7 +21,7 @@ pub(super) fn write(
     subject: Subject<'_>,
     id: LeaseId,
     challenge: Challenge,
-) -> Result<Response, Error> {
+) -> Result<Response> {
     match api.grant(id, CHALLENGE_TTL) {
         // The lease exists if an earlier attempt timed out but took effect.
         Err(error) if !error.is(Kind::LeaseExists) => return Err(error),
@@ -63,9 +62,9 @@ fn parse(range: &RangeResponse, subject: Subject<'_>) -> impl Iterator<Item = Ch
         let value = entry.value.decode()?;
         let (priority, address) = value.split_once(' ')?;
         let manual = address.strip_suffix(MANUAL_SUFFIX);
-        let claim =
-            Challenge { priority: Priority::new(priority.parse().ok()?)?, is_manual: manual.is_some() };
-        Some(Challenger { address: manual.unwrap_or(address).parse().ok()?, challenge: claim })
+        let priority = Priority::new(priority.parse().ok()?)?;
+        let challenge = Challenge { priority, is_manual: manual.is_some() };
+        Some(Challenger { address: manual.unwrap_or(address).parse().ok()?, challenge })
     })
 }
 
@@ -80,16 +79,16 @@ mod tests {
     const TTL: Duration = Duration::from_secs(6);
 
     /// Runs a query against canned responses. Returns its result and the body of the last request.
-    fn run_with(question: Query, answers: &[(u16, String)]) -> (Response, String) {
+    fn run_with(query: Query, responses: &[(u16, String)]) -> (Response, String) {
         let subject = Subject { takeover: "web", node: "10.0.0.2", ttl: TTL, fence_name: None };
-        let (mut answers, mut last) = (answers.iter(), String::new());
-        let (finding, _) = etcd::run(question, subject, &mut |_, body| {
+        let (mut responses, mut last) = (responses.iter(), String::new());
+        let (response, _) = etcd::run(query, subject, &mut |_, body| {
             last = body;
-            let (status, text) = answers.next().unwrap();
+            let (status, text) = responses.next().unwrap();
             Ok((*status, serde_json::from_str(text).unwrap()))
         });
-        assert!(answers.next().is_none());
-        (finding, last)
+        assert!(responses.next().is_none());
+        (response, last)
     }
 
     fn base64(text: &str) -> String {
@@ -100,22 +99,26 @@ mod tests {
         format!(r#"{{"key":"{}","value":"{}","lease":"{lease}"}}"#, base64(key), base64(value))
     }
 
-    fn asker(last: u8, priority: u8, is_ordered: bool) -> Challenger {
-        let claim = Challenge { priority: Priority::clamped(priority.into()), is_manual: is_ordered };
-        Challenger { address: [10, 0, 0, last].into(), challenge: claim }
+    fn challenger(last: u8, priority: u8, is_manual: bool) -> Challenger {
+        let challenge = Challenge { priority: Priority::clamped(priority.into()), is_manual };
+        Challenger { address: [10, 0, 0, last].into(), challenge }
     }
 
     #[test]
     fn a_challenge_is_reported_only_to_the_holder() {
         let holder = found("/vrrpd/web/holder", "10.0.0.1", 77);
-        let request = |words: &str| found("/vrrpd/web/holder/10.0.0.2", words, 78);
+        let request = |value: &str| found("/vrrpd/web/holder/10.0.0.2", value, 78);
         let other = found("/vrrpd/web/holder/10.0.0.3", "150 10.0.0.3", 80);
-        let (asker, ordered) = (asker(2, 200, false), asker(2, 200, true));
+        let (challenger, manual) = (challenger(2, 200, false), challenger(2, 200, true));
         let held_by = Response::HeldBy("10.0.0.1".to_owned());
         for (lease, kvs, want) in [
-            (77, format!("{holder},{}", request("200 10.0.0.2")), Response::Challenged(TTL, asker)),
-            (77, format!("{holder},{other},{}", request("200 10.0.0.2")), Response::Challenged(TTL, asker)),
-            (77, format!("{holder},{}", request("200 10.0.0.2 ordered")), Response::Challenged(TTL, ordered)),
+            (77, format!("{holder},{}", request("200 10.0.0.2")), Response::Challenged(TTL, challenger)),
+            (
+                77,
+                format!("{holder},{other},{}", request("200 10.0.0.2")),
+                Response::Challenged(TTL, challenger),
+            ),
+            (77, format!("{holder},{}", request("200 10.0.0.2 ordered")), Response::Challenged(TTL, manual)),
             (77, holder.clone(), Response::Granted(TTL)),
             (77, request("200 10.0.0.2"), Response::Free),
             (79, format!("{holder},{}", request("200 10.0.0.2")), held_by.clone()),
@@ -130,20 +133,20 @@ mod tests {
             let renewed = run_with(Query::Renew(LeaseId(lease)), &[(200, alive), (200, range)]);
             assert_eq!(renewed.0, want, "{kvs}");
         }
-        let request = Query::Challenge(LeaseId(78), asker.challenge);
+        let request = Query::Challenge(LeaseId(78), challenger.challenge);
         let granted = (200, r#"{"header":{},"ID":"78","TTL":"5"}"#.to_owned());
-        let there = (412, r#"{"error":"etcdserver: lease already exists"}"#.to_owned());
+        let exists = (412, r#"{"error":"etcdserver: lease already exists"}"#.to_owned());
         let range = format!(r#"{{"response_range":{{"header":{{}},"kvs":[{holder}]}}}}"#);
         let held = (200, format!(r#"{{"succeeded":true,"responses":[{{"response_put":{{}}}},{range}]}}"#));
         let free = (200, r#"{"header":{}}"#.to_owned());
-        for (answers, want) in [
+        for (responses, want) in [
             ([granted.clone(), held.clone()], held_by.clone()),
-            ([there, held], held_by),
+            ([exists, held], held_by),
             ([granted, free], Response::Free),
         ] {
-            let (finding, asked) = run_with(request, &answers);
-            assert_eq!(finding, want);
-            assert!(asked.contains(&base64("200 10.0.0.2")) && asked.contains(r#""lease":"78""#), "{asked}");
+            let (response, body) = run_with(request, &responses);
+            assert_eq!(response, want);
+            assert!(body.contains(&base64("200 10.0.0.2")) && body.contains(r#""lease":"78""#), "{body}");
         }
     }
 
@@ -168,16 +171,16 @@ mod tests {
     fn a_role_for_the_holder_key_is_enough_to_hold_the_lease() {
         let denied = || (403, r#"{"error":"etcdserver: permission denied","code":7}"#.to_owned());
         let range = format!(r#"{{"header":{{}},"kvs":[{}]}}"#, found("/vrrpd/web/holder", "10.0.0.2", 77));
-        let (finding, last) = run_with(Query::ReadHolder, &[denied(), (200, range.clone())]);
-        assert_eq!(finding, Response::HeldBy("10.0.0.2".to_owned()));
+        let (response, last) = run_with(Query::ReadHolder, &[denied(), (200, range.clone())]);
+        assert_eq!(response, Response::HeldBy("10.0.0.2".to_owned()));
         assert!(!last.contains("range_end"), "{last}");
         let alive = (200, r#"{"result":{"header":{},"TTL":"6"}}"#.to_owned());
-        let (finding, _) = run_with(Query::Renew(LeaseId(77)), &[alive, denied(), (200, range)]);
-        assert_eq!(finding, Response::Granted(TTL));
+        let (response, _) = run_with(Query::Renew(LeaseId(77)), &[alive, denied(), (200, range)]);
+        assert_eq!(response, Response::Granted(TTL));
         let granted = (200, r#"{"header":{},"ID":"77","TTL":"6"}"#.to_owned());
         let taken = (200, r#"{"succeeded":true}"#.to_owned());
-        let (finding, last) = run_with(Query::Acquire(LeaseId(77)), &[granted, denied(), taken]);
-        assert_eq!(finding, Response::Granted(TTL));
+        let (response, last) = run_with(Query::Acquire(LeaseId(77)), &[granted, denied(), taken]);
+        assert_eq!(response, Response::Granted(TTL));
         assert!(!last.contains("delete"), "{last}");
     }
 }

@@ -21,8 +21,8 @@ pub enum Error {
     #[error(transparent)]
     Transport(Box<dyn std::error::Error + Send + Sync>),
     /// etcd responded with an error.
-    #[error("{}{}", .message.clone().unwrap_or_else(|| format!("HTTP status {}", .status)), suffix(.detail))]
-    Response { status: u16, kind: Option<Kind>, message: Option<String>, detail: Option<String> },
+    #[error("{text}")]
+    Response { kind: Option<Kind>, text: String },
     #[error("an answer that is none of etcd's")]
     NotEtcd,
     #[error("it belongs to another etcd than before")]
@@ -37,6 +37,8 @@ pub enum Error {
     ForeignKey { prefix: String },
 }
 
+pub(super) type Result<T> = std::result::Result<T, Error>;
+
 impl Error {
     pub(super) fn from_response(status: u16, body: &Value) -> Self {
         let kind = kind(body);
@@ -48,16 +50,14 @@ impl Error {
             let line = body.as_str().and_then(|text| text.lines().next()).map(str::trim);
             line.filter(|line| !line.is_empty()).map(|line| sanitize(line, MAX_MESSAGE_LENGTH))
         };
-        Self::Response { status, kind, message, detail }
+        let message = message.unwrap_or_else(|| format!("HTTP status {status}"));
+        let text = detail.map_or_else(|| message.clone(), |detail| format!("{message}: {detail}"));
+        Self::Response { kind, text }
     }
 
     pub(super) fn is(&self, expected: Kind) -> bool {
         matches!(self, Self::Response { kind, .. } if *kind == Some(expected))
     }
-}
-
-fn suffix(detail: &Option<String>) -> String {
-    detail.as_ref().map(|detail| format!(": {detail}")).unwrap_or_default()
 }
 
 /// Makes untrusted text fit for a log line: removes control characters and limits its length.
@@ -111,8 +111,8 @@ fn message(body: &Value) -> Option<&str> {
 /// Classifies the error in `body`, if there is one.
 pub(super) fn kind(body: &Value) -> Option<Kind> {
     let (status, message) = (status(body), message(body));
-    let known = MESSAGES.iter().find(|(text, _)| message.is_some_and(|message| message.contains(text)));
-    match (known, status["code"].as_u64().or_else(|| status["grpc_code"].as_u64())) {
+    let entry = MESSAGES.iter().find(|(text, _)| message.is_some_and(|message| message.contains(text)));
+    match (entry, status["code"].as_u64().or_else(|| status["grpc_code"].as_u64())) {
         (Some((_, kind)), _) => Some(*kind),
         (None, Some(UNAUTHENTICATED)) => Some(Kind::LoginRequired),
         (None, Some(PERMISSION_DENIED)) => Some(Kind::PermissionDenied),
@@ -128,12 +128,7 @@ impl Kind {
                 "etcd is full (alarm NOSPACE) and grants no lease; compact and defragment it, then run `etcdctl alarm disarm`",
             ),
             Self::PermissionDenied => Some("the etcd user needs readwrite permission on the prefix /vrrpd/"),
-            Self::LeaseNotFound
-            | Self::LeaseExists
-            | Self::LoginRequired
-            | Self::LoginRejected
-            | Self::AuthDisabled
-            | Self::Other => None,
+            _ => None,
         }
     }
 }

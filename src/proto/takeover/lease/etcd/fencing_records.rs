@@ -3,12 +3,12 @@
 //! A record is attached to no lease, so it outlives its node. Its value is the ID of the lease under which it was written, and
 //! every deletion is conditional on that value, so a delayed request cannot delete a newer record.
 
+use super::Subject;
 use super::api::{Api, Compare, KeyValue, Op, Range, RangeResponse, Relation, Txn};
-use super::error::Error;
-use super::subject::Subject;
+use super::error::{Error, Result};
 use crate::takeover::lease::{FencingRecord, LeaseId};
 
-pub(super) fn list(api: &mut Api<'_>, subject: Subject<'_>) -> Result<Vec<FencingRecord>, Error> {
+pub(super) fn list(api: &mut Api<'_>, subject: Subject<'_>) -> Result<Vec<FencingRecord>> {
     parse(&api.range(&Range::prefix(&subject.record_prefix()))?, subject)
 }
 
@@ -18,22 +18,14 @@ pub(super) fn put_own(subject: Subject<'_>, id: LeaseId) -> Option<Op> {
 }
 
 /// Records in etcd that this node may run services, if it holds lease `id`. Returns the records of all nodes.
-pub(super) fn write(
-    api: &mut Api<'_>,
-    subject: Subject<'_>,
-    id: LeaseId,
-) -> Result<Vec<FencingRecord>, Error> {
+pub(super) fn write(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Vec<FencingRecord>> {
     let Some(put) = put_own(subject, id) else { return list(api, subject) };
     let is_holder = Compare::lease(&subject.holder_key(), Relation::Equal, id);
     parse(&api.txn(&change(subject, vec![is_holder], put))?.into_range()?, subject)
 }
 
 /// Deletes the fencing record that was written under lease `id`. Returns the remaining records.
-pub(super) fn delete(
-    api: &mut Api<'_>,
-    subject: Subject<'_>,
-    id: LeaseId,
-) -> Result<Vec<FencingRecord>, Error> {
+pub(super) fn delete(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Vec<FencingRecord>> {
     let records = list(api, subject)?;
     let Some(record) = records.iter().find(|record| record.lease == id) else { return Ok(records) };
     let mut txn = deletion(subject, &record.node, id);
@@ -45,7 +37,7 @@ pub(super) fn delete(
 }
 
 /// Deletes this node's fencing record before lease `id` is released. Its services have stopped by then.
-pub(super) fn delete_own(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<(), Error> {
+pub(super) fn delete_own(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<()> {
     subject.fence_name.map_or(Ok(()), |node| api.txn(&deletion(subject, node, id)).map(drop))
 }
 
@@ -62,7 +54,7 @@ fn change(subject: Subject<'_>, compare: Vec<Compare>, op: Op) -> Txn {
 
 /// Parses fencing records. A malformed record is an error rather than ignored, because its node may need
 /// fencing.
-fn parse(range: &RangeResponse, subject: Subject<'_>) -> Result<Vec<FencingRecord>, Error> {
+fn parse(range: &RangeResponse, subject: Subject<'_>) -> Result<Vec<FencingRecord>> {
     let prefix = subject.record_prefix();
     let record = |entry: &KeyValue| {
         let node = entry.key.decode()?.strip_prefix(&prefix)?.to_owned();
@@ -100,16 +92,16 @@ mod tests {
         format!(r#"{{"header":{{}},"kvs":[{}]}}"#, kvs.join(","))
     }
 
-    fn run_with(question: Query, answers: &[(&str, String)]) -> (Response, Vec<String>) {
-        let (mut answers, mut requests) = (answers.iter(), Vec::new());
-        let (found, _) = etcd::run(question, SUBJECT, &mut |path, body| {
-            let (asked, text) = answers.next().unwrap_or_else(|| panic!("{path} is asked"));
-            assert_eq!(path, *asked);
+    fn run_with(query: Query, responses: &[(&str, String)]) -> (Response, Vec<String>) {
+        let (mut responses, mut requests) = (responses.iter(), Vec::new());
+        let (found, _) = etcd::run(query, SUBJECT, &mut |path, body| {
+            let (expected_path, text) = responses.next().unwrap_or_else(|| panic!("{path} is asked"));
+            assert_eq!(path, *expected_path);
             serde_json::from_str::<Value>(&body).unwrap_or_else(|error| panic!("{error}: {body}"));
             requests.push(body);
             Ok((200, serde_json::from_str(text).unwrap()))
         });
-        assert_eq!(answers.next(), None);
+        assert_eq!(responses.next(), None);
         (found, requests)
     }
 
@@ -118,9 +110,9 @@ mod tests {
         let long = "n".repeat(63);
         let (found, _) =
             run_with(Query::ListRecords, &[("/v3/kv/range", range(&[("node1", "7"), (&long, "8")]))]);
-        let marks = [("node1", 7), (&*long, 8)]
+        let records = [("node1", 7), (&*long, 8)]
             .map(|(node, id)| FencingRecord { node: node.into(), lease: LeaseId(id) });
-        assert_eq!(found, Response::Records(marks.into()));
+        assert_eq!(found, Response::Records(records.into()));
         assert_eq!(
             run_with(Query::ListRecords, &[("/v3/kv/range", range(&[]))]).0,
             Response::Records(Vec::new())
@@ -155,7 +147,7 @@ mod tests {
         );
         let (found, _) = run_with(Query::DeleteRecord(LeaseId(9)), &[("/v3/kv/range", both)]);
         assert!(
-            matches!(found, Response::Records(marks) if marks.len() == 2),
+            matches!(found, Response::Records(records) if records.len() == 2),
             "nothing is asked to be deleted"
         );
     }

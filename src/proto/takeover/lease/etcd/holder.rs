@@ -1,8 +1,8 @@
 //! Reads and interprets the etcd key that names the lease holder.
 
+use super::Subject;
 use super::api::{Api, KeyValue, Range, RangeResponse};
-use super::error::{Error, Kind, sanitize};
-use super::subject::Subject;
+use super::error::{Kind, Result, sanitize};
 use crate::takeover::lease::Response;
 
 /// Maximum length of the lease holder's name in characters. The name is untrusted: any etcd client may have
@@ -11,7 +11,7 @@ const MAX_NAME_LENGTH: usize = 64;
 
 /// Reads the lease holder and all preemption requests from etcd. If the etcd user may not read the requests,
 /// reads only the lease holder, which suffices for nodes that never preempt.
-pub(super) fn read(api: &mut Api<'_>, subject: Subject<'_>) -> Result<RangeResponse, Error> {
+pub(super) fn read(api: &mut Api<'_>, subject: Subject<'_>) -> Result<RangeResponse> {
     let key = subject.holder_key();
     match api.range(&Range::through_prefix(&key, &subject.challenge_prefix())) {
         Err(error) if error.is(Kind::PermissionDenied) => api.range(&Range::key(&key)),
@@ -30,10 +30,7 @@ pub(super) fn entry<'r>(range: &'r RangeResponse, subject: Subject<'_>) -> Optio
 
 /// Returns which node holds the lease according to the etcd response `range`, or that the lease is free.
 pub(super) fn response(range: &RangeResponse, subject: Subject<'_>) -> Response {
-    entry(range, subject).map_or(Response::Free, |entry| {
-        let name = entry.value.decode().filter(|name| !name.is_empty());
-        Response::HeldBy(
-            name.map_or_else(|| "an unknown node".to_owned(), |name| sanitize(&name, MAX_NAME_LENGTH)),
-        )
-    })
+    let Some(entry) = entry(range, subject) else { return Response::Free };
+    let name = entry.value.decode().filter(|name| !name.is_empty());
+    Response::HeldBy(name.map_or("an unknown node".to_owned(), |name| sanitize(&name, MAX_NAME_LENGTH)))
 }

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::api::Reply;
-use super::error::{self, Error, Kind};
+use super::error::{self, Error, Kind, Result};
 
 /// The URL path of etcd's login request.
 pub const PATH: &str = "/v3/auth/authenticate";
@@ -28,22 +28,17 @@ pub fn is_needed((_, body): &Reply) -> bool {
 ///
 /// # Errors
 /// etcd did not respond.
-pub fn log_in(
-    name: &str,
-    password: &str,
-    post: impl FnOnce(&str, &str) -> Result<Reply, Error>,
-) -> Result<Login, Error> {
-    let reply = post(PATH, &json!({"name": name, "password": password}).to_string())?;
-    if error::kind(&reply.1) == Some(Kind::AuthDisabled) {
+pub fn log_in(name: &str, password: &str, post: impl FnOnce(&str, &str) -> Result<Reply>) -> Result<Login> {
+    let (status, body) = post(PATH, &json!({"name": name, "password": password}).to_string())?;
+    if error::kind(&body) == Some(Kind::AuthDisabled) {
         return Ok(Login::NotNeeded);
     }
     // The token becomes an HTTP header, so it must not contain line breaks.
-    let is_valid = |token: &&str| reply.0 == 200 && token.bytes().all(|byte| byte.is_ascii_graphic());
-    let token = reply.1["token"].as_str().filter(is_valid).map(str::to_owned);
-    Ok(token.map_or_else(
-        || Login::Rejected(Error::from_response(reply.0, &reply.1).to_string()),
-        Login::Accepted,
-    ))
+    let is_valid = |token: &&str| status == 200 && token.bytes().all(|byte| byte.is_ascii_graphic());
+    Ok(match body["token"].as_str().filter(is_valid) {
+        Some(token) => Login::Accepted(token.to_owned()),
+        None => Login::Rejected(Error::from_response(status, &body).to_string()),
+    })
 }
 
 #[cfg(test)]

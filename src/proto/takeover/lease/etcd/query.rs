@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use super::api::{Api, Compare, Op, Post, Range, RangeResponse, Relation, Txn};
-use super::error::{Error, Kind};
-use super::subject::Subject;
-use super::{challenges, fencing_records, holder};
+use super::error::{Error, Kind, Result};
+use super::{Subject, challenges, fencing_records, holder};
 use crate::takeover::lease::{LeaseId, Query, Response};
 
 /// The response to an etcd query, with the fencing token if this node holds the lease.
@@ -19,7 +18,7 @@ pub fn run(query: Query, subject: Subject<'_>, post: Post<'_>) -> Outcome {
         .unwrap_or_else(|error| (Response::Failed(error.to_string()), None))
 }
 
-fn try_run(query: Query, subject: Subject<'_>, api: &mut Api<'_>) -> Result<Outcome, Error> {
+fn try_run(query: Query, subject: Subject<'_>, api: &mut Api<'_>) -> Result<Outcome> {
     let response = match query {
         Query::Acquire(id) => return acquire(api, subject, id),
         Query::Renew(id) => return renew(api, subject, id),
@@ -38,7 +37,7 @@ fn try_run(query: Query, subject: Subject<'_>, api: &mut Api<'_>) -> Result<Outc
     Ok((response, None))
 }
 
-fn read_holder(api: &mut Api<'_>, subject: Subject<'_>) -> Result<Response, Error> {
+fn read_holder(api: &mut Api<'_>, subject: Subject<'_>) -> Result<Response> {
     let range = holder::read(api, subject)?;
     Ok(match (holder::response(&range, subject), challenges::reservation(&range, subject)) {
         (Response::Free, Some(challenger)) => Response::HeldBy(challenger.address.to_string()),
@@ -46,7 +45,7 @@ fn read_holder(api: &mut Api<'_>, subject: Subject<'_>) -> Result<Response, Erro
     })
 }
 
-fn acquire(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Outcome, Error> {
+fn acquire(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Outcome> {
     let ttl = grant(api, id, subject.ttl)?;
     let key = subject.holder_key();
     let mut txn = Txn {
@@ -70,7 +69,7 @@ fn acquire(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Outco
     Ok(confirm(&result.into_range()?, subject, id, Some(ttl)))
 }
 
-fn renew(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Outcome, Error> {
+fn renew(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Outcome> {
     let ttl = api.keep_alive(id)?;
     // The key can be gone while the lease lives, and only a read, which needs a quorum, shows that.
     let range = holder::read(api, subject)?;
@@ -92,7 +91,7 @@ fn confirm(range: &RangeResponse, subject: Subject<'_>, id: LeaseId, ttl: Option
 }
 
 /// Tests that the etcd lease could be acquired, without changing any key. Returns the current lease holder.
-fn probe(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Response, Error> {
+fn probe(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Response> {
     let holder = read_holder(api, subject)?;
     grant(api, id, subject.ttl)?;
     // The comparison never succeeds, but etcd checks permissions and free space for the writes first.
@@ -111,7 +110,7 @@ fn holder_writes(subject: Subject<'_>, id: LeaseId) -> Vec<Op> {
 }
 
 /// Creates an etcd lease and returns its remaining TTL.
-fn grant(api: &mut Api<'_>, id: LeaseId, ttl: Duration) -> Result<Duration, Error> {
+fn grant(api: &mut Api<'_>, id: LeaseId, ttl: Duration) -> Result<Duration> {
     match api.grant(id, ttl) {
         // An earlier attempt timed out but took effect, so the lease may be about to expire.
         Err(error) if error.is(Kind::LeaseExists) => api.keep_alive(id)?.ok_or(Error::LeaseExpired),
@@ -132,17 +131,17 @@ mod tests {
     const SIX: Duration = Duration::from_secs(6);
 
     /// Runs a query against canned responses, each with the request path that it expects.
-    fn run_with(question: Query, answers: &[(&str, u16, &str)]) -> Response {
-        let mut answers = answers.iter();
-        let (finding, _) = run(question, SUBJECT, &mut |path, _| {
-            let (asked, status, text) = answers.next().unwrap_or_else(|| panic!("{path} is asked"));
-            assert_eq!(path, *asked);
+    fn run_with(query: Query, responses: &[(&str, u16, &str)]) -> Response {
+        let mut responses = responses.iter();
+        let (response, _) = run(query, SUBJECT, &mut |path, _| {
+            let (expected_path, status, text) = responses.next().unwrap_or_else(|| panic!("{path} is asked"));
+            assert_eq!(path, *expected_path);
             serde_json::from_str(text)
                 .map(|value| (*status, value))
                 .map_err(|_| Error::Transport("cut off".into()))
         });
-        assert_eq!(answers.next(), None);
-        finding
+        assert_eq!(responses.next(), None);
+        response
     }
 
     #[test]
@@ -150,22 +149,23 @@ mod tests {
         const GRANT: (&str, u16, &str) = ("/v3/lease/grant", 200, r#"{"header":{},"ID":"77","TTL":"6"}"#);
         const ALIVE: (&str, u16, &str) =
             ("/v3/lease/keepalive", 200, r#"{"result":{"header":{},"ID":"77","TTL":"6"}}"#);
-        const OVER: (&str, u16, &str) = ("/v3/lease/keepalive", 200, r#"{"result":{"header":{},"ID":"77"}}"#);
-        const THERE: (&str, u16, &str) =
+        const EXPIRED: (&str, u16, &str) =
+            ("/v3/lease/keepalive", 200, r#"{"result":{"header":{},"ID":"77"}}"#);
+        const EXISTS: (&str, u16, &str) =
             ("/v3/lease/grant", 412, r#"{"error":"etcdserver: lease already exists"}"#);
         const HELD: &str = r#"{"header":{},"kvs":[{"value":"MTAuMC4wLjE=","lease":"77"}],"count":"1"}"#;
         let range = |text| ("/v3/kv/range", 200, text);
         let held_by = |node: &str| Response::HeldBy(node.to_owned());
-        let unknown = |why: &str| Response::Failed(why.to_owned());
+        let failed = |why: &str| Response::Failed(why.to_owned());
         let taken = format!(r#"{{"header":{{}},"responses":[{{"response_range":{HELD}}}]}}"#);
         let (ours, other) = (LeaseId(77), LeaseId(78));
         let no_lease = r#"{"error":"etcdserver: requested lease not found","code":5}"#;
-        for (question, answers, want) in [
+        for (query, responses, want) in [
             (Query::ReadHolder, vec![range(r#"{"header":{}}"#)], Response::Free),
             (Query::ReadHolder, vec![range(HELD)], held_by("10.0.0.1")),
-            (Query::ReadHolder, vec![range("{}")], unknown("an answer that is none of etcd's")),
-            (Query::ReadHolder, vec![range("{")], unknown("cut off")),
-            (Query::ReadHolder, vec![("/v3/kv/range", 503, "{}")], unknown("HTTP status 503")),
+            (Query::ReadHolder, vec![range("{}")], failed("an answer that is none of etcd's")),
+            (Query::ReadHolder, vec![range("{")], failed("cut off")),
+            (Query::ReadHolder, vec![("/v3/kv/range", 503, "{}")], failed("HTTP status 503")),
             (
                 Query::Acquire(ours),
                 vec![GRANT, ("/v3/kv/txn", 200, r#"{"succeeded":true}"#)],
@@ -176,34 +176,34 @@ mod tests {
             (
                 Query::Acquire(ours),
                 vec![GRANT, ("/v3/kv/txn", 404, no_lease)],
-                unknown("etcdserver: requested lease not found"),
+                failed("etcdserver: requested lease not found"),
             ),
             (
                 Query::Acquire(ours),
                 vec![
-                    THERE,
+                    EXISTS,
                     ("/v3/lease/keepalive", 200, r#"{"result":{"header":{},"ID":"77","TTL":"4"}}"#),
                     ("/v3/kv/txn", 200, r#"{"succeeded":true}"#),
                 ],
                 Response::Granted(Duration::from_secs(4)),
             ),
-            (Query::Acquire(ours), vec![THERE, OVER], unknown("the lease has just ended")),
+            (Query::Acquire(ours), vec![EXISTS, EXPIRED], failed("the lease has just ended")),
             (
                 Query::ReadHolder,
                 vec![("/v3/kv/range", 500, "{\"error\":\"a\u{9b}2J\\u001b\\nb\"}")],
-                unknown("a2Jb"),
+                failed("a2Jb"),
             ),
             (Query::Renew(ours), vec![ALIVE, range(HELD)], Response::Granted(SIX)),
-            (Query::Renew(ours), vec![OVER, range(r#"{"header":{}}"#)], Response::Free),
-            (Query::Renew(ours), vec![OVER, range(HELD)], held_by("10.0.0.1")),
+            (Query::Renew(ours), vec![EXPIRED, range(r#"{"header":{}}"#)], Response::Free),
+            (Query::Renew(ours), vec![EXPIRED, range(HELD)], held_by("10.0.0.1")),
             (Query::Renew(other), vec![ALIVE, range(HELD)], held_by("10.0.0.1")),
-            (Query::Renew(ours), vec![ALIVE, ("/v3/kv/range", 504, "{}")], unknown("HTTP status 504")),
+            (Query::Renew(ours), vec![ALIVE, ("/v3/kv/range", 504, "{}")], failed("HTTP status 504")),
             (Query::Release(ours), vec![("/v3/lease/revoke", 200, "{}")], Response::Free),
             (Query::Release(ours), vec![("/v3/lease/revoke", 404, no_lease)], Response::Free),
-            (Query::Release(ours), vec![("/v3/lease/revoke", 500, "{}")], unknown("HTTP status 500")),
-            (Query::Release(ours), vec![("/v3/lease/revoke", 404, "{}")], unknown("HTTP status 404")),
+            (Query::Release(ours), vec![("/v3/lease/revoke", 500, "{}")], failed("HTTP status 500")),
+            (Query::Release(ours), vec![("/v3/lease/revoke", 404, "{}")], failed("HTTP status 404")),
         ] {
-            assert_eq!(run_with(question, &answers), want, "{question:?} {answers:?}");
+            assert_eq!(run_with(query, &responses), want, "{query:?} {responses:?}");
         }
     }
 
@@ -213,17 +213,17 @@ mod tests {
         let granted = ("/v3/lease/grant", 200, r#"{"TTL":"6"}"#);
         let written = ("/v3/kv/txn", 200, "{}");
         let revoked = ("/v3/lease/revoke", 200, "{}");
-        let probe = |answers: &[_]| run_with(Query::Probe(LeaseId(77)), answers);
+        let probe = |responses: &[_]| run_with(Query::Probe(LeaseId(77)), responses);
         assert_eq!(probe(&[range, granted, written, revoked]), Response::Free);
         assert_eq!(probe(&[range, granted, written, ("/v3/lease/revoke", 504, "{}")]), Response::Free);
 
         let full = ("/v3/lease/grant", 429, r#"{"message":"etcdserver: mvcc: database space exceeded"}"#);
         let denied = ("/v3/kv/txn", 403, r#"{"message":"etcdserver: permission denied"}"#);
-        for (answers, cause) in
+        for (responses, cause) in
             [(&[range, full][..], "NOSPACE"), (&[range, granted, denied, revoked], "readwrite")]
         {
-            let finding = probe(answers);
-            assert!(matches!(&finding, Response::Failed(reason) if reason.contains(cause)), "{finding:?}");
+            let response = probe(responses);
+            assert!(matches!(&response, Response::Failed(reason) if reason.contains(cause)), "{response:?}");
         }
     }
 
@@ -239,7 +239,7 @@ mod tests {
         let range = r#"{"header":{"revision":"90"},"kvs":[{"lease":"77","create_revision":"41"}]}"#;
         let found = format!(r#"{{"header":{{"revision":"90"}},"responses":[{{"response_range":{range}}}]}}"#);
         let (granted, alive) = (r#"{"TTL":"6"}"#, r#"{"result":{"TTL":"6"}}"#);
-        for (question, answers, want) in [
+        for (query, responses, want) in [
             (
                 Query::Acquire(LeaseId(77)),
                 [granted, r#"{"header":{"revision":"41"},"succeeded":true}"#],
@@ -250,9 +250,9 @@ mod tests {
             (Query::Renew(LeaseId(77)), [alive, range], Some(41)),
             (Query::Renew(LeaseId(78)), [alive, range], None),
         ] {
-            let mut texts = answers.iter();
+            let mut texts = responses.iter();
             let mut post = |_: &str, _| Ok((200, serde_json::from_str(texts.next().unwrap()).unwrap()));
-            assert_eq!(run(question, SUBJECT, &mut post).1, want, "{question:?} {answers:?}");
+            assert_eq!(run(query, SUBJECT, &mut post).1, want, "{query:?} {responses:?}");
         }
     }
 

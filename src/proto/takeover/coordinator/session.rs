@@ -6,7 +6,8 @@ use std::time::Duration;
 use vrrpd_model::config::{LeaseStore, StoreLoss, VrrpTakeover};
 use vrrpd_model::units::{Instant, stable_hash};
 
-use super::effect::EtcdQuery;
+use super::effect::{EtcdQuery, TakeoverEffect};
+use super::view::Context;
 use crate::takeover::lease::{Intent, Lease, LeaseId, Probe, Query, QueryId, QueryReply, Timeouts};
 
 /// An etcd lease as saved for a restart of the VRRP worker: the `vrrp_takeover` name, the lease ID, and until
@@ -16,7 +17,7 @@ pub type SavedLease = (String, LeaseId, Option<Instant>);
 /// The etcd state of one `vrrp_takeover` block: the lease that its instances need to be MASTER, and the etcd
 /// health probe.
 #[derive(Debug)]
-pub(super) struct Permit {
+pub(super) struct EtcdSession {
     takeover: String,
     store: Arc<LeaseStore>,
     lease: Lease,
@@ -26,20 +27,20 @@ pub(super) struct Permit {
     fencing_name: Option<String>,
 }
 
-impl Permit {
+impl EtcdSession {
     /// Creates the etcd state of a `vrrp_takeover` block, or returns `None` if `settings` configures no
     /// lease.
     pub(super) fn new(settings: &VrrpTakeover) -> Option<Self> {
         let store = settings.lease.clone()?;
-        let mut permit = Self {
+        let mut session = Self {
             takeover: settings.name.clone(),
             lease: Lease::new(&settings.name, store.ttl, store.on_loss),
             store,
             probe: Probe::default(),
             fencing_name: None,
         };
-        permit.reconfigure(settings);
-        Some(permit)
+        session.reconfigure(settings);
+        Some(session)
     }
 
     /// Applies new settings and keeps the lease: changed endpoints are assumed to belong to the same etcd cluster.
@@ -75,33 +76,33 @@ impl Permit {
     /// Acquires, keeps or releases the etcd lease according to `intent`. See [`Self::query`] for `is_clean`.
     pub(super) fn advance_lease(
         &mut self,
-        now: Instant,
         intent: Intent,
-        next_id: &mut u32,
         node: &str,
-        unix_time: Duration,
         is_clean: bool,
-    ) -> Option<EtcdQuery> {
-        let new_id = || unique_lease_id("", &self.takeover, node, unix_time);
-        let request = self.lease.poll(now, intent, next_id, new_id)?;
-        Some(self.query(request, node, is_clean))
+        next_id: &mut u32,
+        cx: &mut Context<'_>,
+    ) {
+        let new_id = || unique_lease_id("", &self.takeover, node, cx.view.unix_time());
+        if let Some(request) = self.lease.poll(cx.now, intent, next_id, new_id) {
+            cx.effects.push(self.query(request, node, is_clean));
+        }
     }
 
     /// Sends the etcd health probe if it is due. `has_master` is set while an instance receives adverts from
     /// a master.
     pub(super) fn advance_probe(
         &mut self,
-        now: Instant,
         has_master: bool,
-        next_id: &mut u32,
         node: &str,
-        unix_time: Duration,
-    ) -> Option<EtcdQuery> {
-        self.probe.set_master_present(now, has_master);
+        next: &mut u32,
+        cx: &mut Context<'_>,
+    ) {
+        self.probe.set_master_present(cx.now, has_master);
         // The probe revokes its lease, so the ID must differ from that of a real lease requested at the same instant.
-        let new_id = || unique_lease_id("probe", &self.takeover, node, unix_time);
-        let request = self.probe.poll(now, &self.lease, next_id, new_id)?;
-        Some(self.query(request, node, true))
+        let new_id = || unique_lease_id("probe", &self.takeover, node, cx.view.unix_time());
+        if let Some(request) = self.probe.poll(cx.now, &self.lease, next, new_id) {
+            cx.effects.push(self.query(request, node, true));
+        }
     }
 
     /// Schedules an etcd health probe immediately.
@@ -118,14 +119,14 @@ impl Permit {
     ///
     /// Unless `is_clean`, a service may still run here, and revoking the lease leaves the fencing record in
     /// etcd.
-    pub(super) fn query(&self, (id, question): (QueryId, Query), node: &str, is_clean: bool) -> EtcdQuery {
-        let mark = self.fencing_name.clone().filter(|_| is_clean || !matches!(question, Query::Release(_)));
-        let timeouts = match question {
+    pub(super) fn query(&self, (id, query): (QueryId, Query), node: &str, is_clean: bool) -> TakeoverEffect {
+        let mark = self.fencing_name.clone().filter(|_| is_clean || !matches!(query, Query::Release(_)));
+        let timeouts = match query {
             Query::Acquire(_) | Query::Renew(_) => self.lease.timeouts(),
             _ => self.timeouts(),
         };
-        let takeover = self.takeover.clone();
-        EtcdQuery { takeover, store: self.store.clone(), node: node.to_owned(), id, question, mark, timeouts }
+        let (takeover, store, node) = (self.takeover.clone(), self.store.clone(), node.to_owned());
+        TakeoverEffect::Query(EtcdQuery { takeover, store, node, id, question: query, mark, timeouts })
     }
 
     /// Returns the timeouts for etcd queries other than acquiring or renewing the lease.
@@ -145,7 +146,7 @@ impl Permit {
     }
 
     /// Returns why etcd does not, or would not, grant the lease, and since when.
-    pub(super) fn store_error(&self) -> Option<&(Instant, String)> {
+    pub(super) fn etcd_error(&self) -> Option<&(Instant, String)> {
         self.lease.outage().or(self.probe.error())
     }
 }
