@@ -288,14 +288,8 @@ impl Balancer {
         self.replay_sessions(now, out);
     }
 
-    fn apply_result(
-        &mut self,
-        now: Instant,
-        location: Location,
-        result: &CheckResult,
-        out: &mut Vec<Action>,
-    ) {
-        let [pool, real, check] = location;
+    fn apply_result(&mut self, now: Instant, at: Location, result: &CheckResult, out: &mut Vec<Action>) {
+        let [pool, real, check] = at;
 
         let pool = &mut self.pools[pool];
         self.factory.succeeded_commands().record(&pool.reals[real].checks[check].plan, result);
@@ -385,7 +379,7 @@ impl Balancer {
         let mut plans: Vec<FullPlan> =
             servers.iter().map(|(index, server)| full_plan(model, server, key(*index))).collect();
         self.overrides.assign(&mut plans);
-        let changed = servers.iter().map(|(index, _)| *index).zip(plans);
+        let changed: Vec<_> = servers.iter().map(|(index, _)| *index).zip(plans).collect();
         if let Phase::New(waiting, _) = &mut self.phase {
             for (index, plan) in changed {
                 waiting[index] = plan;

@@ -23,11 +23,11 @@ use super::{Action, ServiceId};
 #[derive(Default)]
 struct Inherited {
     had_quorum: bool,
-    /// For each real server by its new index: the initial state of added health checks, and copies of the
-    /// health checks that it had.
+    /// The health check state that each real server inherits, by its new index.
     reals: HashMap<usize, InheritedChecks>,
 }
 
+/// The initial state of the health checks that a reload adds to a real server, and the health checks that it had before.
 type InheritedChecks = (InitialState, Vec<Check>);
 
 /// A virtual server of the new configuration whose state has not been evaluated or reported yet.
@@ -96,11 +96,7 @@ impl<'b> Reload<'b> {
 
     /// Replaces only the virtual servers at the indices in `changed`, each of which keeps its index and IPVS
     /// service.
-    pub(super) fn replace_some(
-        mut self,
-        old: Vec<Pool>,
-        changed: impl Iterator<Item = (usize, FullPlan)>,
-    ) -> Vec<Pool> {
+    pub(super) fn replace_some(mut self, old: Vec<Pool>, changed: Vec<(usize, FullPlan)>) -> Vec<Pool> {
         let count = old.len();
         let mut pools: Vec<Option<Pool>> = old.into_iter().map(Some).collect();
         let mut rebuilt = Vec::new();
@@ -181,8 +177,7 @@ impl<'b> Reload<'b> {
     }
 
     fn kept_real(&mut self, mut real: Real, plan: RealPlan, checks: Vec<CheckPlan>) -> Real {
-        let initial = real.state_for_new_checks();
-        real.checks = self.carry_checks(real.checks, checks, initial);
+        real.checks = self.carry_checks((real.state_for_new_checks(), real.checks), checks);
         real.plan = plan;
         real
     }
@@ -194,17 +189,12 @@ impl<'b> Reload<'b> {
             copy.id.0 = self.factory.new_id();
             copy.suspend();
         }
-        Real::new(plan, self.carry_checks(copies, checks, initial))
+        Real::new(plan, self.carry_checks((initial, copies), checks))
     }
 
     /// Creates the health checks configured in `plans`. A check that tests the same thing as a check in
     ///`old` keeps that check's state.
-    fn carry_checks(
-        &mut self,
-        mut old: Vec<Check>,
-        plans: Vec<CheckPlan>,
-        initial: InitialState,
-    ) -> Vec<Check> {
+    fn carry_checks(&mut self, (initial, mut old): InheritedChecks, plans: Vec<CheckPlan>) -> Vec<Check> {
         let mut checks = Vec::with_capacity(plans.len());
         for plan in plans {
             let same = old.iter().position(|check| check.plan.subject.is_same(&plan.subject));

@@ -9,7 +9,8 @@ use tracing::info;
 use vrrpd_model::units::Instant;
 
 use super::check::{Check, CheckResult};
-use super::pool::Pool;
+use super::plan::RealPlan;
+use super::pool::{Pool, Real};
 use super::{Action, CheckId, Outcome};
 
 /// The delay from startup or a reload until the `warmup` period of a new health check begins.
@@ -130,14 +131,10 @@ impl Scheduler {
     }
 
     fn suspend(&mut self, pool: &mut Pool, out: &mut Vec<Action>) {
-        for real in &mut pool.reals {
-            for check in real.checks.iter_mut().filter(|check| check.has_probes()) {
+        for Real { plan: RealPlan { member, .. }, checks, .. } in &mut pool.reals {
+            for check in checks.iter_mut().filter(|check| check.has_probes()) {
                 let verb = if check.is_idle() { "Deactivating" } else { "Suspending" };
-                info!(
-                    "{verb} healthchecker for service {} for VS {}",
-                    real.plan.member.name(),
-                    pool.plan.name
-                );
+                info!("{verb} healthchecker for service {} for VS {}", member.name(), pool.plan.name);
                 self.unschedule(check);
                 if check.suspend() {
                     out.push(Action::Cancel(check.id));
@@ -150,13 +147,9 @@ impl Scheduler {
     /// Golden ratio offsets spread any number of checks evenly over the period.
     fn activate(&mut self, from: Instant, pool: &mut Pool) {
         const GOLDEN_RATIO: f64 = 0.618_033_988_749_895;
-        for real in &mut pool.reals {
-            for check in real.checks.iter_mut().filter(|check| check.has_probes() && check.is_idle()) {
-                info!(
-                    "Activating healthchecker for service {} for VS {}",
-                    real.plan.member.name(),
-                    pool.plan.name
-                );
+        for Real { plan: RealPlan { member, .. }, checks, .. } in &mut pool.reals {
+            for check in checks.iter_mut().filter(|check| check.has_probes() && check.is_idle()) {
+                info!("Activating healthchecker for service {} for VS {}", member.name(), pool.plan.name);
                 let fraction = (f64::from(self.activations) * GOLDEN_RATIO).fract();
                 let at = from + check.plan.timing.warmup.mul_f64(fraction);
                 self.activations = self.activations.wrapping_add(1);

@@ -37,6 +37,9 @@ const BATCH_WINDOW: Duration = Duration::from_millis(1);
 /// A packet to send or a state change to report, with the index of its BFD session.
 pub type SessionAction = (usize, Action);
 
+/// Why a BFD packet is discarded, with the index of its session if the packet's header identifies one.
+type Rejection = (PacketError, Option<usize>);
+
 /// All BFD sessions, in configuration order.
 #[derive(Debug, Default)]
 pub struct Sessions {
@@ -230,7 +233,7 @@ impl Sessions {
             }
             Err((error, index)) => {
                 *self.discarded.entry(error).or_default() += 1;
-                if let Some((index, reason)) = self.explain(error, index, arrival) {
+                if let Some((index, reason)) = self.explain((error, index), arrival) {
                     let dropped = Dropped { at: now, from: arrival.source, reason };
                     self.drops.record(index, &self.all[index], dropped);
                 }
@@ -238,12 +241,8 @@ impl Sessions {
         }
     }
 
-    /// Validates a packet and finds its session. An error includes the session if the packet's header identifies one.
-    fn accept(
-        &self,
-        arrival: &Arrival,
-        bytes: &[u8],
-    ) -> Result<(usize, Packet), (PacketError, Option<usize>)> {
+    /// Validates a BFD packet and finds the index of its session.
+    fn accept(&self, arrival: &Arrival, bytes: &[u8]) -> Result<(usize, Packet), Rejection> {
         let (packet, is_authenticated) = Packet::decode(bytes).map_err(|error| (error, None))?;
         let index = if packet.your_discriminator == 0 {
             self.of_neighbor(arrival)
@@ -265,12 +264,7 @@ impl Sessions {
 
     /// Returns the BFD session that a dropped packet was meant for and why it was dropped, or `None` for an
     /// unknown sender.
-    fn explain(
-        &self,
-        error: PacketError,
-        index: Option<usize>,
-        arrival: &Arrival,
-    ) -> Option<(usize, DropReason)> {
+    fn explain(&self, (error, index): Rejection, arrival: &Arrival) -> Option<(usize, DropReason)> {
         let (index, mismatch) = match index.or_else(|| self.of_neighbor(arrival)) {
             Some(index) if error == PacketError::NoSession => (index, self.path_mismatch(index, arrival)),
             Some(index) => (index, None),

@@ -76,12 +76,12 @@ fn due(session: &mut Session, now: Instant) -> Vec<Action> {
 /// Returns a session that has been brought into `state`.
 fn in_state(state: State) -> Session {
     let mut session = session("a");
-    let heard: &[State] = match state {
+    let received: &[State] = match state {
         State::AdminDown | State::Down => &[],
         State::Init => &[State::Down],
         State::Up => &[State::Down, State::Up],
     };
-    heard.iter().for_each(|state| drop(receive_packet(&mut session, at(0), &packet(*state))));
+    received.iter().for_each(|state| drop(receive_packet(&mut session, at(0), &packet(*state))));
     assert_eq!(session.state(), state);
     session
 }
@@ -90,7 +90,7 @@ fn in_state(state: State) -> Session {
 fn state_transitions_follow_the_rfc() {
     use State::{AdminDown, Down, Init, Up};
     // The received state, and the results for a session in Down, Init and Up (RFC 5880 §6.8.6).
-    for (heard, want) in [
+    for (received, want) in [
         (AdminDown, [Down, Down, Down]),
         (Down, [Init, Init, Down]),
         (Init, [Up, Up, Up]),
@@ -98,19 +98,23 @@ fn state_transitions_follow_the_rfc() {
     ] {
         for (before, after) in [Down, Init, Up].into_iter().zip(want) {
             let mut session = in_state(before);
-            let actions = receive_packet(&mut session, at(1), &packet(heard));
-            assert_eq!(session.state(), after, "{before} receives {heard}");
-            let tells_neighbor =
+            let actions = receive_packet(&mut session, at(1), &packet(received));
+            assert_eq!(session.state(), after, "{before} receives {received}");
+            let notifies_neighbor =
                 actions.iter().any(|action| matches!(action, Action::Send(sent) if sent.state == after));
-            assert_eq!(tells_neighbor, before != after, "{before} receives {heard}: {actions:?}");
+            assert_eq!(notifies_neighbor, before != after, "{before} receives {received}: {actions:?}");
             let left = before != Down && after == Down;
-            assert_eq!(session.diagnostic() == Diagnostic::NeighborDown, left, "{before} receives {heard}");
+            assert_eq!(
+                session.diagnostic() == Diagnostic::NeighborDown,
+                left,
+                "{before} receives {received}"
+            );
         }
     }
 }
 
 #[test]
-fn silence_ends_every_state_after_the_detection_time_and_not_before() {
+fn every_state_times_out_exactly_at_the_detection_time() {
     for state in [State::Init, State::Up] {
         let mut session = in_state(state);
         assert_eq!(session.detection_time(), 30 * MS);
@@ -131,10 +135,10 @@ fn admin_down_is_not_a_path_failure_but_a_timeout_is() {
         assert!(!actions.iter().any(|action| matches!(action, Action::Report(_))), "{actions:?}");
         assert_eq!(session.state(), State::Down);
     }
-    let mut silent = session.clone();
-    due(&mut silent, at(69));
-    assert!(silent.is_reported_up());
-    assert!(due(&mut silent, at(70)).contains(&Action::Report(false)));
+    let mut timed_out = session.clone();
+    due(&mut timed_out, at(69));
+    assert!(timed_out.is_reported_up());
+    assert!(due(&mut timed_out, at(70)).contains(&Action::Report(false)));
     // A neighbor that leaves AdminDown gets a limited time to come up.
     for time in (50..5000).step_by(10) {
         let actions = receive_packet(&mut session, at(time), &packet(State::Down));
@@ -153,10 +157,10 @@ fn demand_mode_zero_rx_interval_and_passive_mode_suppress_packets() {
         let mut count = 0;
         for now in 2..200 {
             // The neighbor keeps sending.
-            let heard = Packet { state: session.peer().state, ..packet(State::Up) };
-            let heard =
-                Packet { demand: session.peer().demand, required_rx: session.peer().required_rx, ..heard };
-            receive_packet(session, at(now), &heard);
+            let received = Packet { state: session.peer().state, ..packet(State::Up) };
+            let received =
+                Packet { demand: session.peer().demand, required_rx: session.peer().required_rx, ..received };
+            receive_packet(session, at(now), &received);
             count += due(session, at(now)).len();
         }
         count
@@ -166,9 +170,9 @@ fn demand_mode_zero_rx_interval_and_passive_mode_suppress_packets() {
     assert!((19..=28).contains(&sends(&mut session.clone())));
     receive_packet(&mut session, at(1), &Packet { demand: true, ..packet(State::Up) });
     assert_eq!(sends(&mut session.clone()), 0, "the neighbour wants no periodic packets");
-    let asked =
+    let reply =
         receive_packet(&mut session, at(2), &Packet { demand: true, poll: true, ..packet(State::Up) });
-    assert!(matches!(asked[..], [Action::Send(Packet { is_final: true, .. })]), "{asked:?}");
+    assert!(matches!(reply[..], [Action::Send(Packet { is_final: true, .. })]), "{reply:?}");
     receive_packet(&mut session, at(1), &Packet { required_rx: Duration::ZERO, ..packet(State::Up) });
     assert_eq!(sends(&mut session), 0, "the neighbour can receive nothing");
 
@@ -573,11 +577,11 @@ proptest! {
         path.carries[cut] = false;
         let began = path.now;
         path.run(10_000 * MS);
-        for (end, told) in path.reports.iter().enumerate() {
+        for (end, reports) in path.reports.iter().enumerate() {
             let late = if end == cut { Duration::ZERO } else { path.delay };
-            prop_assert_eq!(told.len(), 1, "{:?}", told);
-            prop_assert!(!told[0].1);
-            prop_assert!(told[0].0.since(began) <= 30 * MS + path.delay + late, "{:?}", told);
+            prop_assert_eq!(reports.len(), 1, "{:?}", reports);
+            prop_assert!(!reports[0].1);
+            prop_assert!(reports[0].0.since(began) <= 30 * MS + path.delay + late, "{:?}", reports);
         }
         path.carries[cut] = true;
         path.run(5000 * MS);
@@ -618,10 +622,10 @@ proptest! {
 
     #[test]
     fn arbitrary_parameter_changes_keep_the_session_consistent(
-        heard in prop::collection::vec((0_u8..4, any::<[u8; 4]>(), 0_u64..40, any::<[bool; 3]>()), 1..200),
+        received in prop::collection::vec((0_u8..4, any::<[u8; 4]>(), 0_u64..40, any::<[bool; 3]>()), 1..200),
     ) {
         let (mut session, mut now) = (session("a"), at(0));
-        for (state, [multiplier, tx, rx, mine], pause, [poll, is_final, demand]) in heard {
+        for (state, [multiplier, tx, rx, mine], pause, [poll, is_final, demand]) in received {
             now = now + Duration::from_millis(pause);
             due(&mut session, now);
             let packet = Packet {

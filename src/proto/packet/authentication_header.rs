@@ -9,7 +9,7 @@ use std::fmt;
 use hmac::{Hmac, KeyInit, Mac};
 use md5::Md5;
 
-use super::password::{AUTH_DATA_LEN, constant_time_eq};
+use super::password::{AUTH_DATA_LEN, Password, constant_time_eq};
 
 /// IP protocol number of the authentication header.
 pub const PROTOCOL: u8 = 51;
@@ -54,7 +54,8 @@ impl HeaderSeal {
         header[1] = PAYLOAD_LEN;
         header[4..8].copy_from_slice(&ip[SOURCE_AT..SOURCE_AT + 4]);
         header[8..12].copy_from_slice(&self.sequence.to_be_bytes());
-        let check = check_value(&self.password, ip, &[], header, message);
+        let check =
+            check_value(&self.password, &SealedPacket { ip_header: ip, ip_options: &[], header, message });
         header[CHECK_AT..].copy_from_slice(&check);
     }
 }
@@ -102,20 +103,13 @@ pub enum HeaderError {
 ///
 /// # Errors
 /// The first check that fails, in keepalived's order.
-pub(super) fn check(
-    packet: &SealedPacket<'_>,
-    password: &[u8; AUTH_DATA_LEN],
-    after: u32,
-) -> Result<u32, HeaderError> {
-    let SealedPacket { ip_header, ip_options, header, message } = *packet;
+pub(super) fn check(packet: &SealedPacket<'_>, password: &Password, after: u32) -> Result<u32, HeaderError> {
+    let SealedPacket { ip_header, header, .. } = *packet;
     if header[0] != VRRP || header[1] != PAYLOAD_LEN {
         return Err(HeaderError::Malformed);
     }
-    let mut emptied = *header;
-    emptied[CHECK_AT..].fill(0);
-    let want = check_value(password, ip_header, ip_options, &emptied, message);
-    let matches = header[CHECK_AT..].first_chunk().is_some_and(|got| constant_time_eq(&want, got));
-    if !matches {
+    let want = check_value(password, packet);
+    if !header[CHECK_AT..].first_chunk().is_some_and(|got| constant_time_eq(&want, got)) {
         return Err(HeaderError::CheckValue);
     }
     if header[4..8] != ip_header[SOURCE_AT..SOURCE_AT + 4] {
@@ -128,15 +122,9 @@ pub(super) fn check(
     Ok(got)
 }
 
-/// Computes the integrity check value of a packet. The check value field in `header` must be zero.
-fn check_value(
-    password: &[u8; AUTH_DATA_LEN],
-    ip_header: &[u8; IP_HEADER],
-    ip_options: &[u8],
-    header: &[u8; LEN],
-    message: &[u8],
-) -> [u8; CHECK_LEN] {
-    let mut immutable = *ip_header;
+/// Computes the integrity check value of a packet. The packet's own check value counts as zero.
+fn check_value(password: &Password, packet: &SealedPacket<'_>) -> [u8; CHECK_LEN] {
+    let mut immutable = *packet.ip_header;
     let multicast = immutable[16] >> 4 == 0xe;
     immutable[1] = 0;
     immutable[6..8].fill(0);
@@ -145,7 +133,7 @@ fn check_value(
     }
     immutable[10..12].fill(0);
     let mut mac = Hmac::<Md5>::new_from_slice(password).expect("HMAC takes keys of any length");
-    for part in [&immutable[..], ip_options, header, message] {
+    for part in [&immutable, packet.ip_options, &packet.header[..CHECK_AT], &[0; CHECK_LEN], packet.message] {
         mac.update(part);
     }
     let mut check = [0; CHECK_LEN];

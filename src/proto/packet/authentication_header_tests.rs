@@ -54,7 +54,7 @@ fn demands(after: u32, multicast: bool) -> Demands<'static> {
 
 fn receive(packet: &[u8], after: u32) -> Result<Freshness, DecodeError> {
     let datagram = ipv4_datagram(packet)?;
-    decode(&datagram, &demands(after, datagram.destination.is_multicast())).map(|heard| heard.freshness)
+    decode(&datagram, &demands(after, datagram.destination.is_multicast())).map(|received| received.freshness)
 }
 
 #[test]
@@ -106,7 +106,8 @@ fn an_index_that_is_not_the_source_is_refused_although_the_check_value_is_right(
     let (ip, rest) = packet.split_first_chunk::<20>().unwrap();
     let mut header: [u8; LEN] = *rest.first_chunk().unwrap();
     header[CHECK_AT..].fill(0);
-    let check = check_value(&PASSWORD, ip, &[], &header, &rest[LEN..]);
+    let parts = SealedPacket { ip_header: ip, ip_options: &[], header: &header, message: &rest[LEN..] };
+    let check = check_value(&PASSWORD, &parts);
     packet[32..44].copy_from_slice(&check);
     assert_eq!(receive(&packet, 0), Err(DecodeError::Header(HeaderError::Index)));
 }
@@ -155,7 +156,7 @@ proptest! {
         HeaderSeal { password, sequence }.fill(&mut packet);
         let proof = Proof::Header { password, after: sequence - 1 };
         let own = Demands { proof, ..demands(0, !unicast) };
-        let decoded = |packet: &[u8]| decode(&ipv4_datagram(packet)?, &own).map(|heard| heard.freshness);
+        let decoded = |packet: &[u8]| decode(&ipv4_datagram(packet)?, &own).map(|received| received.freshness);
         prop_assert_eq!(decoded(&packet), Ok(Freshness::Sequence(sequence)));
         prop_assert_eq!(ipv4_datagram(&packet).unwrap().source, IpAddr::from(source));
         packet[20 + at / 8] ^= 1 << (at % 8);

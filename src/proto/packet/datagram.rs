@@ -39,7 +39,7 @@ impl<'a> Datagram<'a> {
     }
 }
 
-/// Parses the IPv4 header of a packet from a raw socket, skipping any options.
+/// Parses the IPv4 header of a packet from a raw socket, skipping any options and an authentication header.
 ///
 /// # Errors
 /// [`DecodeError::Truncated`] if the header is incomplete, [`DecodeError::IpHeader`] if it is inconsistent.
@@ -64,26 +64,15 @@ pub fn ipv4_datagram(bytes: &[u8]) -> Result<Datagram<'_>, DecodeError> {
         claimed_len: total_len - header_len,
         ..Datagram::new(address(12), address(16), payload)
     };
-    if header[9] == authentication_header::PROTOCOL {
-        strip_authentication_header(datagram, header, options)
-    } else {
-        Ok(datagram)
+    if header[9] != authentication_header::PROTOCOL {
+        return Ok(datagram);
     }
-}
-
-/// Splits the authentication header off the datagram's payload.
-fn strip_authentication_header<'a>(
-    datagram: Datagram<'a>,
-    ip_header: &'a [u8; 20],
-    ip_options: &'a [u8],
-) -> Result<Datagram<'a>, DecodeError> {
-    const NEED: usize = authentication_header::LEN;
-    let Some((header, payload)) = datagram.payload.split_first_chunk::<NEED>() else {
-        return Err(DecodeError::Truncated { got: datagram.payload.len(), need: NEED });
+    let Some((ah, payload)) = payload.split_first_chunk() else {
+        return Err(DecodeError::Truncated { got: payload.len(), need: authentication_header::LEN });
     };
-    let claimed_len = datagram.claimed_len.checked_sub(NEED).ok_or(DecodeError::IpHeader)?;
+    let claimed_len = datagram.claimed_len.checked_sub(ah.len()).ok_or(DecodeError::IpHeader)?;
     let message = payload.get(..claimed_len).unwrap_or(payload);
-    let sealed = Some(SealedPacket { ip_header, ip_options, header, message });
+    let sealed = Some(SealedPacket { ip_header: header, ip_options: options, header: ah, message });
     Ok(Datagram { claimed_len, payload, sealed, ..datagram })
 }
 

@@ -11,7 +11,6 @@ use pnet::packet::icmpv6::ndp::{
 use pnet::packet::icmpv6::{self, Icmpv6Packet, Icmpv6Types};
 use pnet::packet::ip::IpNextHeaderProtocols;
 use pnet::packet::ipv6::MutableIpv6Packet;
-use pnet::util::MacAddr as PnetMac;
 use vrrpd_model::units::MacAddr;
 
 /// Bytes of a gratuitous ARP frame: Ethernet 14, ARP 28.
@@ -50,9 +49,9 @@ fn arp_frame(mac: MacAddr, address: Ipv4Addr, operation: ArpOperation, target: M
     arp.set_hw_addr_len(6);
     arp.set_proto_addr_len(4);
     arp.set_operation(operation);
-    arp.set_sender_hw_addr(pnet_mac(mac));
+    arp.set_sender_hw_addr(mac.0.into());
     arp.set_sender_proto_addr(address);
-    arp.set_target_hw_addr(pnet_mac(target));
+    arp.set_target_hw_addr(target.0.into());
     arp.set_target_proto_addr(address);
     frame
 }
@@ -83,8 +82,8 @@ fn na_frame(mac: MacAddr, address: Ipv6Addr, router: bool, flags: u8) -> [u8; NA
 
 fn fill_ethernet(bytes: &mut [u8], destination: MacAddr, source: MacAddr, ether_type: EtherType) {
     let mut ethernet = MutableEthernetPacket::new(bytes).expect("14 bytes are given for Ethernet");
-    ethernet.set_destination(pnet_mac(destination));
-    ethernet.set_source(pnet_mac(source));
+    ethernet.set_destination(destination.0.into());
+    ethernet.set_source(source.0.into());
     ethernet.set_ethertype(ether_type);
 }
 
@@ -115,10 +114,6 @@ fn fill_advertisement(message: &mut [u8], mac: MacAddr, address: Ipv6Addr, flags
     let mut advertisement =
         MutableNeighborAdvertPacket::new(message).expect("32 bytes are given for the advertisement");
     advertisement.set_checksum(sum);
-}
-
-fn pnet_mac(mac: MacAddr) -> PnetMac {
-    PnetMac::from(mac.0)
 }
 
 #[cfg(test)]

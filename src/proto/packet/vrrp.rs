@@ -14,6 +14,7 @@ use super::Datagram;
 use super::authentication::{Authentication, Freshness, Proof};
 use super::authentication_header::{self, HeaderError};
 use super::checksum::Sum;
+use super::password::Password;
 
 pub use super::decode_error::DecodeError;
 use super::hmac_trailer::{self, TrailerError};
@@ -142,19 +143,17 @@ impl Advert {
         // trailer is excluded.
         let covered = if family == Family::V6 { out.len() - start } else { message_len };
         let message = &mut out[start..];
-        let pseudo_header = match (family, version, form) {
-            (Family::V4, Version::V2, _) | (Family::V4, Version::V3, ChecksumForm::MessageOnly) => {
-                Sum::default()
+        let sum = Sum::default().add(&message[..covered]);
+        let sum = match (family, version, form) {
+            (Family::V4, Version::V2, _) | (Family::V4, _, ChecksumForm::MessageOnly) => sum,
+            (Family::V4, _, ChecksumForm::GroupHeader(group)) => {
+                sum.pseudo_header(source, group.into(), covered)
             }
-            (Family::V4, Version::V3, ChecksumForm::GroupHeader(group)) => {
-                Sum::default().pseudo_header(source, IpAddr::V4(group), covered)
-            }
-            (Family::V4, Version::V3, ChecksumForm::PseudoHeader) | (Family::V6, _, _) => {
-                Sum::default().pseudo_header(source, destination, covered)
+            (Family::V4, _, ChecksumForm::PseudoHeader) | (Family::V6, ..) => {
+                sum.pseudo_header(source, destination, covered)
             }
         };
-        let checksum = pseudo_header.add(&message[..covered]).checksum();
-        message[CHECKSUM_AT..HEADER_LEN].copy_from_slice(&checksum.to_be_bytes());
+        message[CHECKSUM_AT..HEADER_LEN].copy_from_slice(&sum.checksum().to_be_bytes());
     }
 }
 
@@ -328,12 +327,9 @@ fn message<'a>(
 ) -> Result<(&'a [u8], Option<&'a [u8]>), DecodeError> {
     let want = header.message_len(demands.family);
     let got = payload.len();
+    let has_trailer = matches!(demands.proof, Proof::Trailer(_)) && got == want + hmac_trailer::LEN;
     match payload.split_at_checked(want) {
-        Some((message, trailer))
-            if matches!(demands.proof, Proof::Trailer(_)) && trailer.len() == hmac_trailer::LEN =>
-        {
-            Ok((message, Some(trailer)))
-        }
+        Some((message, trailer)) if has_trailer => Ok((message, Some(trailer))),
         Some((message, _)) if got == want || is_padding(got, want, demands) => Ok((message, None)),
         Some(_) | None => Err(DecodeError::Length { got, want }),
     }
@@ -384,20 +380,16 @@ fn check_type(type_and_interval: u16, proof: &Proof<'_>) -> Result<(), DecodeErr
     if got != want { Err(DecodeError::AuthenticationMismatch { got, want }) } else { Ok(()) }
 }
 
-fn check_password(password: [u8; AUTH_DATA_LEN], after_list: &[u8]) -> Result<(), DecodeError> {
+fn check_password(password: Password, after_list: &[u8]) -> Result<(), DecodeError> {
     match after_list.first_chunk() {
         Some(data) if constant_time_eq(&password, data) => Ok(()),
         Some(_) | None => Err(DecodeError::Password),
     }
 }
 
-fn check_header(
-    datagram: &Datagram<'_>,
-    password: &[u8; AUTH_DATA_LEN],
-    after: u32,
-) -> Result<Freshness, DecodeError> {
-    let sealed = datagram.sealed.ok_or(DecodeError::Header(HeaderError::Presence))?;
-    let sequence = authentication_header::check(&sealed, password, after);
+fn check_header(datagram: &Datagram<'_>, password: &Password, after: u32) -> Result<Freshness, DecodeError> {
+    let sealed = datagram.sealed.ok_or(HeaderError::Presence);
+    let sequence = sealed.and_then(|sealed| authentication_header::check(&sealed, password, after));
     sequence.map(Freshness::Sequence).map_err(DecodeError::Header)
 }
 

@@ -46,12 +46,12 @@ fn datagram<'a>(payload: &'a [u8], source: &str, destination: &str) -> Datagram<
     Datagram::new(ip(source), ip(destination), payload)
 }
 
-fn owned(heard: &Heard<'_>, family: Family) -> Advert {
+fn owned(received: &Heard<'_>, family: Family) -> Advert {
     Advert {
-        vrid: heard.vrid,
-        priority: heard.priority,
-        interval: heard.interval,
-        addresses: Addresses::new(family, heard.listing.iter()).unwrap(),
+        vrid: received.vrid,
+        priority: received.priority,
+        interval: received.interval,
+        addresses: Addresses::new(family, received.listing.iter()).unwrap(),
     }
 }
 
@@ -209,10 +209,10 @@ fn we_send_what_keepalived_and_frr_send() {
 fn we_understand_what_keepalived_and_frr_send() {
     for golden in golden() {
         let payload = bytes(golden.hex);
-        let heard =
+        let received =
             decode(&datagram(&payload, golden.source, golden.destination), &golden_demands(&golden)).unwrap();
-        assert_eq!(owned(&heard, golden.advert.addresses.family()), golden.advert, "{}", golden.what);
-        assert_eq!(heard.form, golden.form, "{}", golden.what);
+        assert_eq!(owned(&received, golden.advert.addresses.family()), golden.advert, "{}", golden.what);
+        assert_eq!(received.form, golden.form, "{}", golden.what);
     }
 }
 
@@ -307,11 +307,11 @@ fn the_first_error_in_keepalived_s_order_is_reported() {
 fn passwords_are_compared_to_the_last_byte() {
     let payload = bytes("2133c8010101a6ff 0a000064 3132333400000000");
     let own = |password: &[u8; 8]| Demands { proof: Proof::Pass(*password), ..demands(v2(1)) };
-    let heard =
+    let received =
         |password| decode(&datagram(&payload, "10.0.0.1", GROUP4), &own(password)).map(|h| h.priority);
-    assert!(heard(b"1234\0\0\0\0").is_ok());
-    assert_eq!(heard(b"1234\0\0\0x"), Err(DecodeError::Password));
-    assert_eq!(heard(b"12345678"), Err(DecodeError::Password));
+    assert!(received(b"1234\0\0\0\0").is_ok());
+    assert_eq!(received(b"1234\0\0\0x"), Err(DecodeError::Password));
+    assert_eq!(received(b"12345678"), Err(DecodeError::Password));
 }
 
 #[test]
@@ -323,8 +323,8 @@ fn either_checksum_form_is_accepted_for_ipv4_v3_and_nothing_else() {
         ("3133960100642e04 0a000064", Err(())),
     ] {
         let payload = bytes(hex);
-        let heard = decode(&datagram(&payload, "10.0.0.1", GROUP4), &own);
-        assert_eq!(heard.map(|heard| heard.form).map_err(|_| ()), want, "{hex}");
+        let received = decode(&datagram(&payload, "10.0.0.1", GROUP4), &own);
+        assert_eq!(received.map(|received| received.form).map_err(|_| ()), want, "{hex}");
     }
 }
 
@@ -337,8 +337,8 @@ fn v3_ignores_the_reserved_nibble_and_refuses_interval_0() {
     sent[4] |= 0xf0;
     let sum = u16::from_be_bytes([sent[6], sent[7]]).wrapping_sub(0xf000);
     sent[6..8].copy_from_slice(&sum.to_be_bytes());
-    let heard = decode(&datagram(&sent, "10.0.0.1", GROUP4), &own).unwrap();
-    assert_eq!(heard.interval, v3(50));
+    let received = decode(&datagram(&sent, "10.0.0.1", GROUP4), &own).unwrap();
+    assert_eq!(received.interval, v3(50));
     let zero = bytes("3133c80100000000 0a000064");
     assert_eq!(
         decode(&datagram(&zero, "10.0.0.1", GROUP4), &own),
@@ -362,8 +362,8 @@ fn an_empty_address_list_is_accepted() {
         ip(GROUP4),
         &mut sent,
     );
-    let heard = decode(&datagram(&sent, "10.0.0.1", GROUP4), &demands(v2(1))).unwrap();
-    assert_eq!(heard.listing.count(), 0);
+    let received = decode(&datagram(&sent, "10.0.0.1", GROUP4), &demands(v2(1))).unwrap();
+    assert_eq!(received.listing.count(), 0);
 }
 
 #[test]
@@ -377,8 +377,8 @@ fn a_list_is_of_one_family_and_at_most_255() {
 fn a_captured_ipv4_packet_is_understood_whole() {
     let packet = bytes("45c0002000010000ff70a6aa0a0000010a0000023133c8010064e7830a000064");
     let unicast = Demands { multicast: false, ..demands(v3(100)) };
-    let heard = decode(&ipv4_datagram(&packet).unwrap(), &unicast).unwrap();
-    assert_eq!(owned(&heard, Family::V4), advert(51, 200, v3(100), &["10.0.0.100"]));
+    let received = decode(&ipv4_datagram(&packet).unwrap(), &unicast).unwrap();
+    assert_eq!(owned(&received, Family::V4), advert(51, 200, v3(100), &["10.0.0.100"]));
 }
 
 fn any_interval() -> impl Strategy<Value = AdvertInterval> {
@@ -462,7 +462,7 @@ fn the_unicast_checksum_of_keepalived_1_3_6_is_accepted_beside_the_right_one_unl
     let never = Demands { multicast: false, ..demands(v3(100)) };
     let accepted = Demands { old_group: Some(group), ..never };
     let form = |payload: &[u8], demands| {
-        decode(&datagram(payload, "10.0.0.1", "10.0.0.2"), demands).map(|heard| heard.form)
+        decode(&datagram(payload, "10.0.0.1", "10.0.0.2"), demands).map(|received| received.form)
     };
     assert_eq!(form(&old, &accepted), Ok(ChecksumForm::GroupHeader(group)));
     assert_eq!(form(&right, &accepted), Ok(ChecksumForm::PseudoHeader));

@@ -96,10 +96,8 @@ impl Interfaces {
     /// Adds or updates an interface. Returns the affected names, which include the old name after a rename.
     pub fn insert(&mut self, link: Link) -> Vec<IfName> {
         let mut affected = vec![link.name.clone()];
-        let entry = self
-            .links
-            .entry(link.index)
-            .or_insert_with(|| Entry { link: link.clone(), addresses: Vec::new() });
+        let new = || Entry { link: link.clone(), addresses: Vec::new() };
+        let entry = self.links.entry(link.index).or_insert_with(new);
         let old_name = std::mem::replace(&mut entry.link, link.clone()).name;
         if old_name != link.name {
             // Another interface may have taken the old name already.

@@ -318,9 +318,8 @@ impl Coordinator {
     /// them leave MASTER.
     pub(crate) fn expire_leases(&mut self, is_running: bool, cx: &mut Context<'_>) {
         for entry in &mut self.entries {
-            let has_expired =
-                entry.session_mut().is_some_and(|session| session.lease_mut().expire_if_due(cx.now));
-            if has_expired && is_running {
+            let Some(session) = entry.session_mut() else { continue };
+            if session.lease_mut().expire_if_due(cx.now) && is_running {
                 entry.sync_lease(cx);
             }
         }
@@ -339,7 +338,7 @@ impl Coordinator {
             if entry.members().iter().any(|slot| slots.contains(slot))
                 && let Some(session) = entry.session_mut().filter(|session| session.peer_needs_grant())
             {
-                session.request_probe(cx.now);
+                session.probe_mut().request(cx.now);
                 entry.advance_probe(&mut self.next_query, cx);
             }
         }
@@ -390,16 +389,15 @@ impl Coordinator {
 
     /// Replies to each `vrrpd fenced` command that all `vrrp_takeover` blocks have processed.
     fn reply_to_confirmations(&mut self, cx: &mut Context<'_>) {
-        let mut finished: BTreeSet<u32> = self.fencings().flat_map(Fencing::confirmed).collect();
-        finished
-            .retain(|number| !self.fencings().flat_map(Fencing::unconfirmed).any(|other| other == *number));
-        for number in finished {
+        let confirmed: BTreeSet<u32> = self.fencings().flat_map(Fencing::confirmed).collect();
+        let pending: BTreeSet<u32> = self.fencings().flat_map(Fencing::unconfirmed).collect();
+        for &number in confirmed.difference(&pending) {
             let mut results: Vec<(Arc<str>, Arc<str>, ConfirmationResult)> = Vec::new();
             for entry in &mut self.entries {
                 let name: Arc<str> = entry.name().into();
                 let Some(fencing) = entry.fencing_mut() else { continue };
-                let confirmed = fencing.take_confirmed(number).into_iter();
-                results.extend(confirmed.map(|(node, result)| (name.clone(), node.into(), result)));
+                let nodes = fencing.take_confirmed(number).into_iter();
+                results.extend(nodes.map(|(node, result)| (name.clone(), node.into(), result)));
             }
             // A node need not be listed in every `vrrp_takeover` block, so it is reported as unknown only if
             // none lists it.

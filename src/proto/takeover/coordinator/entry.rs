@@ -441,7 +441,8 @@ impl TakeoverEntry {
         let node = self.node_name(cx.view);
         let has_master = self.instances(cx.view).any(Instance::follows_a_master);
         let Some(session) = &mut self.session else { return };
-        session.advance_probe(has_master, &node, next_id, cx);
+        session.probe_mut().set_master_present(cx.now, has_master);
+        session.advance_probe(&node, next_id, cx);
     }
 
     /// Releases the etcd lease at shutdown. If no lease is left and no service may run here, deletes the etcd

@@ -68,6 +68,10 @@ impl EtcdSession {
         &self.probe
     }
 
+    pub(super) fn probe_mut(&mut self) -> &mut Probe {
+        &mut self.probe
+    }
+
     /// Returns the earliest deadline of the lease and the probe.
     pub(super) fn deadline(&self) -> Option<Instant> {
         Instant::earliest(&[self.lease.deadline(), self.probe.deadline(&self.lease)])
@@ -88,26 +92,13 @@ impl EtcdSession {
         }
     }
 
-    /// Sends the etcd health probe if it is due. `has_master` is set while an instance receives adverts from
-    /// a master.
-    pub(super) fn advance_probe(
-        &mut self,
-        has_master: bool,
-        node: &str,
-        next: &mut u32,
-        cx: &mut Context<'_>,
-    ) {
-        self.probe.set_master_present(cx.now, has_master);
+    /// Sends the etcd health probe if it is due.
+    pub(super) fn advance_probe(&mut self, node: &str, next_id: &mut u32, cx: &mut Context<'_>) {
         // The probe revokes its lease, so the ID must differ from that of a real lease requested at the same instant.
         let new_id = || unique_lease_id("probe", &self.takeover, node, cx.view.unix_time());
-        if let Some(request) = self.probe.poll(cx.now, &self.lease, next, new_id) {
+        if let Some(request) = self.probe.poll(cx.now, &self.lease, next_id, new_id) {
             cx.effects.push(self.query(request, node, true));
         }
-    }
-
-    /// Schedules an etcd health probe immediately.
-    pub(super) fn request_probe(&mut self, now: Instant) {
-        self.probe.request(now);
     }
 
     /// Passes an etcd response to the probe. Returns whether the probe was waiting for it.

@@ -76,7 +76,8 @@ impl Attempt {
         if let Step::Calling(call) = &mut self.step
             && call.enforce_timeout(now, out)
         {
-            self.record_result(now, takeover, CallResult::TimedOut, None);
+            let action = call.action;
+            self.record_result(now, takeover, CallResult::TimedOut, action);
         }
         let action = match self.step {
             Step::Ready => {
@@ -98,7 +99,7 @@ impl Attempt {
     /// Processes the exit of a fence agent. Returns whether this fencing attempt had started the agent.
     pub(super) fn handle_exit(&mut self, now: Instant, takeover: &str, id: CallId, outcome: Outcome) -> bool {
         let Some(call) = self.call(id) else { return false };
-        self.record_result(now, takeover, call.result(outcome), Some(call.action));
+        self.record_result(now, takeover, call.result(outcome), call.action);
         true
     }
 
@@ -114,24 +115,17 @@ impl Attempt {
         true
     }
 
-    fn record_result(
-        &mut self,
-        now: Instant,
-        takeover: &str,
-        result: CallResult,
-        action: Option<AgentAction>,
-    ) {
+    fn record_result(&mut self, now: Instant, takeover: &str, result: CallResult, action: AgentAction) {
         let name = &self.node.name;
         self.step = match (action, result) {
             // An agent may report success too early, or for a node that it does not know.
-            (Some(AgentAction::Off), CallResult::Succeeded) => Step::Verifying(now),
-            (Some(AgentAction::Status), CallResult::Succeeded | CallResult::Failed)
+            (AgentAction::Off, CallResult::Succeeded) => Step::Verifying(now),
+            (AgentAction::Status, CallResult::Succeeded | CallResult::Failed)
                 if now + STATUS_INTERVAL < self.deadline =>
             {
                 Step::Verifying(now + STATUS_INTERVAL)
             }
-            (Some(AgentAction::Reboot), CallResult::Succeeded)
-            | (Some(AgentAction::Status), CallResult::Off) => {
+            (AgentAction::Reboot, CallResult::Succeeded) | (AgentAction::Status, CallResult::Off) => {
                 info!("({takeover}) {name} is fenced");
                 Step::Over(AttemptResult::Fenced)
             }
@@ -139,9 +133,7 @@ impl Attempt {
                 self.failures += 1;
                 let reason = match (action, result) {
                     (_, CallResult::TimedOut) => "its agent did not end in time",
-                    (Some(AgentAction::Status), CallResult::Succeeded) => {
-                        "its agent says that it is still on"
-                    }
+                    (AgentAction::Status, CallResult::Succeeded) => "its agent says that it is still on",
                     _ => "its agent failed",
                 };
                 warn!("({takeover}) {name} could not be fenced: {reason}");

@@ -261,11 +261,11 @@ fn a_resumed_lease_needs_no_fencing() {
 #[test]
 fn fencing_ends_when_the_node_deletes_its_own_record() {
     // An interrupted reboot would leave the node off.
-    for (node, told) in [("b", "clear\n"), ("c", "end off c, clear\n")] {
+    for (node, trace) in [("b", "clear\n"), ("c", "end off c, clear\n")] {
         let mut fixture = Fixture::new(HAS_LEASE, &[record("a", 70), record(node, 60)]);
         fixture.records.pop();
         fixture.wait(1_000);
-        assert_eq!(fixture.take_trace(), told);
+        assert_eq!(fixture.take_trace(), trace);
     }
 }
 
@@ -303,8 +303,8 @@ fn a_manual_confirmation_ends_the_backoff() {
 #[test]
 fn a_starting_node_retries_quickly_until_it_has_read_the_records() {
     let mut fixture = Fixture::new(NO_LEASE, &[]);
-    for (has_heard, pause) in [(true, SLOW_RETRY_INTERVAL), (false, RETRY_INTERVAL)] {
-        (fixture.fencing.has_read_records, fixture.fencing.records) = (has_heard, None);
+    for (has_read, pause) in [(true, SLOW_RETRY_INTERVAL), (false, RETRY_INTERVAL)] {
+        (fixture.fencing.has_read_records, fixture.fencing.records) = (has_read, None);
         fixture.is_unreachable = true;
         fixture.wait(1_000);
         let (to, ..) = fixture.fencing.in_flight.unwrap();

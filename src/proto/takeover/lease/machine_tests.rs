@@ -18,7 +18,7 @@ fn at(ms: u64) -> Instant {
 #[derive(Clone)]
 struct Fixture {
     lease: Lease,
-    questions: u32,
+    queries: u32,
     leases: u64,
 }
 
@@ -28,13 +28,13 @@ impl Fixture {
     }
 
     fn with(on_loss: StoreLoss) -> Self {
-        Self { lease: Lease::new("web", TTL, on_loss), questions: 0, leases: 0 }
+        Self { lease: Lease::new("web", TTL, on_loss), queries: 0, leases: 0 }
     }
 
     fn step(&mut self, ms: u64, intent: Intent) -> Option<(QueryId, Query)> {
-        let Self { lease, questions, leases } = self;
+        let Self { lease, queries, leases } = self;
         lease.expire_if_due(at(ms));
-        lease.poll(at(ms), intent, questions, || {
+        lease.poll(at(ms), intent, queries, || {
             *leases += 1;
             LeaseId(*leases)
         })
@@ -42,9 +42,9 @@ impl Fixture {
 
     /// Polls the lease at time `ms`, expects an etcd query, and delivers the given response after 2 ms.
     fn respond(&mut self, ms: u64, intent: Intent, response: Response) -> Query {
-        let (to, question) = self.step(ms, intent).unwrap_or_else(|| panic!("nothing is asked at {ms}"));
+        let (to, query) = self.step(ms, intent).unwrap_or_else(|| panic!("nothing is asked at {ms}"));
         self.lease.handle_reply(at(ms + 2), QueryReply { query_id: to, sent: at(ms), response });
-        question
+        query
     }
 
     fn held() -> Self {
@@ -117,8 +117,8 @@ fn keep_and_vrrp_hold_the_vip_until_etcd_names_another_holder() {
     for on_loss in [StoreLoss::Keep, StoreLoss::Vrrp] {
         let mut fixture = Fixture::held_with(on_loss);
         for ms in 1_002..60_000 {
-            if let Some((to, question)) = fixture.step(ms, ACQUIRE) {
-                assert_eq!(question, Query::Renew(LeaseId(1)));
+            if let Some((to, query)) = fixture.step(ms, ACQUIRE) {
+                assert_eq!(query, Query::Renew(LeaseId(1)));
                 fixture
                     .lease
                     .handle_reply(at(ms), QueryReply { query_id: to, sent: at(ms), response: unknown() });
@@ -152,10 +152,10 @@ fn only_on_store_loss_vrrp_takes_the_vip_without_etcd() {
                     .lease
                     .handle_reply(at(ms), QueryReply { query_id: to, sent: at(ms), response: unknown() });
             }
-            let serves = on_loss == StoreLoss::Vrrp && ms >= 2_000;
+            let holds_vip = on_loss == StoreLoss::Vrrp && ms >= 2_000;
             assert_eq!(
                 (fixture.lease.valid_until().is_some(), fixture.lease.is_held_without_etcd()),
-                (serves, serves),
+                (holds_vip, holds_vip),
                 "{on_loss:?} {ms}"
             );
         }
@@ -164,18 +164,18 @@ fn only_on_store_loss_vrrp_takes_the_vip_without_etcd() {
 
 #[test]
 fn a_node_without_a_grant_outwaits_the_lease_of_a_dead_master() {
-    for is_heard in [false, true] {
+    for has_rival in [false, true] {
         let mut fixture = Fixture::with(StoreLoss::Vrrp);
         fixture.respond(0, ACQUIRE, unknown());
         assert_eq!(fixture.step(2_002, ACQUIRE), None);
         assert!(fixture.lease.is_held_without_etcd());
         let (mut ms, mut last) = (3_002, 3_002);
         while fixture.lease.valid_until().is_some() {
-            if is_heard {
+            if has_rival {
                 fixture.lease.record_rival();
             }
-            if let Some((to, question)) = fixture.step(ms, ACQUIRE) {
-                assert_eq!(question, Query::Acquire(LeaseId(1)));
+            if let Some((to, query)) = fixture.step(ms, ACQUIRE) {
+                assert_eq!(query, Query::Acquire(LeaseId(1)));
                 fixture.lease.handle_reply(
                     at(ms),
                     QueryReply { query_id: to, sent: at(ms), response: held_by("10.0.0.1") },
@@ -184,7 +184,10 @@ fn a_node_without_a_grant_outwaits_the_lease_of_a_dead_master() {
             }
             ms += 1;
         }
-        assert!(if is_heard { last == 3_002 } else { (14_002..15_500).contains(&last) }, "{is_heard} {last}");
+        assert!(
+            if has_rival { last == 3_002 } else { (14_002..15_500).contains(&last) },
+            "{has_rival} {last}"
+        );
     }
 }
 
@@ -216,14 +219,14 @@ fn an_outage_is_counted_from_when_the_first_failed_query_was_sent() {
 #[test]
 fn a_reload_to_release_ends_a_hold_without_a_grant() {
     let mut fixture = Fixture::held_with(StoreLoss::Keep);
-    let mut alone = fixture.clone();
-    assert_eq!(alone.respond(1_002, ACQUIRE, unknown()), Query::Renew(LeaseId(1)));
+    let mut without_etcd = fixture.clone();
+    assert_eq!(without_etcd.respond(1_002, ACQUIRE, unknown()), Query::Renew(LeaseId(1)));
     for ms in 1_003..4_500 {
-        alone.step(ms, ACQUIRE);
+        without_etcd.step(ms, ACQUIRE);
     }
-    alone.lease.reconfigure(TTL, StoreLoss::Release);
+    without_etcd.lease.reconfigure(TTL, StoreLoss::Release);
     fixture.lease.reconfigure(TTL, StoreLoss::Release);
-    assert!(alone.lease.expire_if_due(at(4_500)) || alone.lease.valid_until().is_none());
+    assert!(without_etcd.lease.expire_if_due(at(4_500)) || without_etcd.lease.valid_until().is_none());
     assert_eq!(fixture.lease.valid_until(), Some(at(4_002)));
 }
 
@@ -231,8 +234,8 @@ fn a_reload_to_release_ends_a_hold_without_a_grant() {
 fn a_lost_answer_is_never_taken_for_a_lease() {
     let mut fixture = Fixture::new();
     fixture.respond(0, ACQUIRE, Response::Free);
-    let (lost, question) = fixture.step(2, ACQUIRE).unwrap();
-    assert_eq!(question, Query::Acquire(LeaseId(1)));
+    let (lost, query) = fixture.step(2, ACQUIRE).unwrap();
+    assert_eq!(query, Query::Acquire(LeaseId(1)));
     assert_eq!(fixture.step(2_001, ACQUIRE), None);
     // The lost query may have acquired the lease, or may still do so.
     assert_eq!(fixture.respond(2_002, ACQUIRE, unknown()), Query::Release(LeaseId(1)));
@@ -276,9 +279,9 @@ fn a_lapsed_lease_is_renewed_while_services_stop() {
         fixture.respond(1_002, ACQUIRE, unknown());
         assert_eq!(fixture.respond(4_002, Intent::Keep, response), Query::Renew(LeaseId(1)));
         assert_eq!(fixture.lease.valid_until(), None, "no address comes back by it");
-        let next = fixture.step(5_002, Intent::Keep).map(|(_, question)| question);
+        let next = fixture.step(5_002, Intent::Keep).map(|(_, query)| query);
         assert_eq!(next, then.then_some(Query::Renew(LeaseId(1))));
-        let next = fixture.step(5_010, Intent::Release).map(|(_, question)| question);
+        let next = fixture.step(5_010, Intent::Release).map(|(_, query)| query);
         assert_eq!(next, then.then_some(Query::Release(LeaseId(1))));
     }
 }
@@ -332,11 +335,10 @@ fn time_in_suspend_counts_against_the_lease() {
 
 #[test]
 fn a_resumed_lease_is_renewed_or_released() {
-    for (until, question) in [(Some(at(3_000)), Query::Renew(LeaseId(7))), (None, Query::Release(LeaseId(7)))]
-    {
+    for (until, query) in [(Some(at(3_000)), Query::Renew(LeaseId(7))), (None, Query::Release(LeaseId(7)))] {
         let mut fixture = Fixture::new();
         fixture.lease.resume(at(0), LeaseId(7), until);
-        assert_eq!(fixture.respond(0, ACQUIRE, unknown()), question);
+        assert_eq!(fixture.respond(0, ACQUIRE, unknown()), query);
         assert_eq!(fixture.lease.valid_until(), until);
     }
 }
@@ -396,11 +398,11 @@ fn a_preempting_node_challenges_the_master_and_waits_for_it_to_step_down() {
         // During an outage a preempting node never takes the VIP, whatever `on_store_loss` is.
         let (mut taken_at, mut in_vain) = (None, 0);
         for ms in 2_004..60_000 {
-            if let Some((to, question)) = fixture.step(ms, replace) {
+            if let Some((to, query)) = fixture.step(ms, replace) {
                 let response = if ms < 30_000 { unknown() } else { Response::Free };
                 in_vain += u32::from(ms < 30_000);
                 fixture.lease.handle_reply(at(ms), QueryReply { query_id: to, sent: at(ms), response });
-                if matches!(question, Query::Acquire(_)) {
+                if matches!(query, Query::Acquire(_)) {
                     taken_at.get_or_insert(ms);
                 }
             }

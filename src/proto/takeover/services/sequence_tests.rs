@@ -47,7 +47,7 @@ fn settings(above: &[&str], below: &[&str]) -> VrrpTakeover {
 /// The services of a `vrrp_takeover` block, with a simulated clock and a trace of their commands.
 struct Node {
     takeover: Takeover,
-    aim: Goal,
+    goal: Goal,
     now: u64,
     next: u32,
     calls: BTreeMap<String, CallId>,
@@ -57,14 +57,14 @@ struct Node {
 impl Node {
     fn new(settings: VrrpTakeover) -> Self {
         let takeover = Takeover::new(settings, false, |_| Condition::Stopped);
-        Self { takeover, aim: Goal::Stop, now: 0, next: 0, calls: BTreeMap::new(), trace: String::new() }
+        Self { takeover, goal: Goal::Stop, now: 0, next: 0, calls: BTreeMap::new(), trace: String::new() }
     }
 
     /// Polls the services and returns their commands as text.
-    fn orders(&mut self) -> Vec<String> {
-        let mut orders = Vec::new();
-        self.takeover.poll(at(self.now), self.aim, &mut self.next, &mut orders);
-        let label = |order: ServiceCommand| match order {
+    fn commands(&mut self) -> Vec<String> {
+        let mut commands = Vec::new();
+        self.takeover.poll(at(self.now), self.goal, &mut self.next, &mut commands);
+        let label = |command: ServiceCommand| match command {
             ServiceCommand::Call(id, service, task) => {
                 let action = if task == Task::Probe { "probe".to_owned() } else { task.to_string() };
                 let label = format!("{action} {}", service.name);
@@ -72,13 +72,13 @@ impl Node {
                 label
             }
             ServiceCommand::Signal(id, how) => {
-                let call = self.calls.iter().find(|(_, known)| **known == id).unwrap().0;
+                let call = self.calls.iter().find(|(_, other)| **other == id).unwrap().0;
                 format!("{} {call}", if how == AgentSignal::Term { "end" } else { "kill" })
             }
             ServiceCommand::AssignVips => "addresses come".to_owned(),
             ServiceCommand::WithholdVips => "addresses go".to_owned(),
         };
-        orders.into_iter().map(label).collect()
+        commands.into_iter().map(label).collect()
     }
 
     /// Runs one line of a test scenario: a target state, elapsed milliseconds, an operator's command, or an
@@ -87,10 +87,10 @@ impl Node {
         let now = at(self.now);
         match line.rsplit_once(' ') {
             None => match line {
-                "serve" => self.aim = Goal::Run,
-                "move" => self.aim = Goal::Move,
-                "leave" => self.aim = Goal::Leave,
-                "rest" => self.aim = Goal::Stop,
+                "serve" => self.goal = Goal::Run,
+                "move" => self.goal = Goal::Move,
+                "leave" => self.goal = Goal::Leave,
+                "rest" => self.goal = Goal::Stop,
                 time => self.now += time.parse::<u64>().unwrap(),
             },
             Some(("cleanup", name)) => self.takeover.cleanup(now, name).unwrap(),
@@ -110,8 +110,8 @@ impl Node {
                 self.takeover.handle_exit(now, id, result);
             }
         }
-        let orders = self.orders();
-        self.trace += format!("{line}: {}", orders.join(", ")).trim_end();
+        let commands = self.commands();
+        self.trace += format!("{line}: {}", commands.join(", ")).trim_end();
         self.trace.push('\n');
         assert!(self.takeover.deadline().is_none_or(|deadline| deadline > at(self.now)), "{}", self.trace);
     }
@@ -510,9 +510,9 @@ proptest! {
         let mut node = Node::new(settings(&["a", "b"], &["c"]));
         for (what, which) in endings {
             match what {
-                0 => node.aim = Goal::Run,
-                1 => node.aim = Goal::Leave,
-                2 => node.aim = if which < 4 { Goal::Stop } else { Goal::Move },
+                0 => node.goal = Goal::Run,
+                1 => node.goal = Goal::Leave,
+                2 => node.goal = if which < 4 { Goal::Stop } else { Goal::Move },
                 3 => node.now += 1_000 * u64::from(which),
                 _ => {
                     let call = node.calls.keys().nth(usize::from(which)).cloned();
@@ -523,14 +523,14 @@ proptest! {
                     });
                 }
             }
-            node.orders();
+            node.commands();
             check(&node);
         }
         // From here on no agent exits, so every call times out.
-        node.aim = Goal::Leave;
+        node.goal = Goal::Leave;
         for _ in 0..60 {
             node.now += 1_000;
-            node.orders();
+            node.commands();
             check(&node);
         }
         prop_assert!(node.takeover.is_stopped(), "{:?}", node.takeover);
