@@ -167,7 +167,8 @@ impl Balancer {
 
     /// Returns one page of the load balancer's status, starting at `from`, with at most `limit` items.
     pub fn status_page(&self, from: StatusCursor, limit: usize) -> StatusPage {
-        StatusView::new(&self.pools, &self.table, &self.counters).page(from, limit, self.reloads)
+        let Self { pools, table, counters, .. } = self;
+        StatusView { pools, table, counters }.page(from, limit, self.reloads)
     }
 
     /// The state of all virtual servers, for dump files.

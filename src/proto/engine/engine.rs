@@ -1328,10 +1328,10 @@ impl Engine {
             TakeoverEffect::Query(query) => out.push(Action::QueryEtcd(query)),
             TakeoverEffect::Expire(id, at) => out.push(Action::Expire(id, at)),
             TakeoverEffect::AnnounceReady(vip) => out.push(Action::AnnounceReady(vip)),
-            TakeoverEffect::SetLease { slot, is_valid, is_alone } => {
+            TakeoverEffect::SetLease { slot, is_valid, is_without_etcd } => {
                 let instance = &mut self.instances[slot];
                 instance.set_lease_valid(is_valid);
-                instance.set_store_lost(is_alone);
+                instance.set_store_lost(is_without_etcd);
                 self.instances.reschedule(slot);
             }
             TakeoverEffect::ClearLease(slot) => {

@@ -111,6 +111,7 @@ mod tests {
     const MAC: MacAddr = MacAddr([2, 0, 0, 0, 0, 7]);
 
     #[test]
+    //=> our_own_announcements_are_parsed
     fn what_is_announced_is_understood() {
         let address = Ipv4Addr::new(10, 0, 0, 100);
         let claim = Claim { address: address.into(), mac: MAC };
@@ -146,7 +147,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_make_it_panic_or_go_on_for_ever(bytes in prop::collection::vec(any::<u8>(), 0..80)) {
+        fn arbitrary_bytes_cause_no_panic_or_endless_loop(bytes in prop::collection::vec(any::<u8>(), 0..80)) {
             let _ = (ReceivedClaim::from_arp(&bytes), ReceivedClaim::from_na(&bytes));
         }
     }

@@ -14,12 +14,10 @@ use super::Datagram;
 use super::authentication::{Authentication, Freshness, Proof};
 use super::authentication_header::{self, HeaderError};
 use super::checksum::Sum;
-use super::password::Password;
-
 pub use super::decode_error::DecodeError;
 use super::hmac_trailer::{self, TrailerError};
 use super::listing::Listing;
-use super::password::{AUTH_DATA_LEN, constant_time_eq};
+use super::password::{AUTH_DATA_LEN, Password, constant_time_eq};
 
 /// Length of the VRRP header before the address list, in both versions.
 pub const HEADER_LEN: usize = 8;

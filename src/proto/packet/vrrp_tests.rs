@@ -196,6 +196,7 @@ fn golden_demands(golden: &Golden) -> Demands<'static> {
 }
 
 #[test]
+//=> encoded_adverts_match_those_of_keepalived_and_frr
 fn we_send_what_keepalived_and_frr_send() {
     for golden in golden() {
         let mut sent = Vec::new();
@@ -206,6 +207,7 @@ fn we_send_what_keepalived_and_frr_send() {
 }
 
 #[test]
+//=> adverts_of_keepalived_and_frr_are_decoded
 fn we_understand_what_keepalived_and_frr_send() {
     for golden in golden() {
         let payload = bytes(golden.hex);
@@ -374,6 +376,7 @@ fn a_list_is_of_one_family_and_at_most_255() {
 }
 
 #[test]
+//=> a_captured_ipv4_packet_is_decoded
 fn a_captured_ipv4_packet_is_understood_whole() {
     let packet = bytes("45c0002000010000ff70a6aa0a0000010a0000023133c8010064e7830a000064");
     let unicast = Demands { multicast: false, ..demands(v3(100)) };

@@ -133,6 +133,7 @@ fn count_of_retries(count: u32) -> String {
 /// Logs why a health check failed, for the check types whose log lines in keepalived's format omit the
 /// reason.
 fn log_reason(names: Names<'_>, probe: &Probe, why: &str) {
+    // The other types include the reason in their message for a failed check.
     if has_attempt_message(probe) {
         info!("{} does not serve VS {} as it should: {why}", names.real, names.server);
     }

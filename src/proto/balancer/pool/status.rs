@@ -112,43 +112,12 @@ pub struct RealStatus {
 
 /// A read-only view of the balancer, from which status pages are built.
 pub(in crate::balancer) struct StatusView<'b> {
-    pools: &'b [Pool],
-    table: &'b Table,
-    counters: &'b TrafficCounters,
+    pub(in crate::balancer) pools: &'b [Pool],
+    pub(in crate::balancer) table: &'b Table,
+    pub(in crate::balancer) counters: &'b TrafficCounters,
 }
 
-/// Describes the state of real server `index` and of the quorum, in reply to an operator's drain or weight
-/// override.
-pub(in crate::balancer) fn describe_real(pool: &Pool, index: usize) -> String {
-    let (server, name, real) = (pool.plan.title(), pool.name_of(index), &pool.reals[index]);
-    let state = if real.plan.is_drained() {
-        format!("{name} gets no new connections of {server}; those that are there go on")
-    } else if real.is_alive {
-        format!("{name} is up with weight {} in {server}", real.weight)
-    } else {
-        format!("{name} is down, so it gets nothing of {server} ({})", real.reason())
-    };
-    if pool.has_quorum {
-        return state;
-    }
-    let (weight, quorum) = (pool.alive_weight(), pool.plan.quorum);
-    let consequence = match &pool.plan.sorry {
-        Some(sorry) => format!("its sorry server {} gets all new connections", pool.plan.title_of(sorry)),
-        None if weight == 0 => "no server gets new connections".to_owned(),
-        None => "those that are left get all new connections".to_owned(),
-    };
-    format!("{state}\n{server} HAS NO QUORUM (weight {weight} of {quorum}): {consequence}")
-}
-
-impl<'b> StatusView<'b> {
-    pub(in crate::balancer) fn new(
-        pools: &'b [Pool],
-        table: &'b Table,
-        counters: &'b TrafficCounters,
-    ) -> Self {
-        Self { pools, table, counters }
-    }
-
+impl StatusView<'_> {
     /// Returns a page of the load balancer's status with at most `limit` items. It starts at `from`, or at
     /// the beginning if there has been a reload since the previous page.
     pub(in crate::balancer) fn page(&self, from: StatusCursor, limit: usize, reloads: u32) -> StatusPage {
@@ -247,4 +216,27 @@ impl<'b> StatusView<'b> {
             checks: real.checks.iter().map(Check::status).collect(),
         }
     }
+}
+
+/// Describes the state of real server `index` and of the quorum, in reply to an operator's drain or weight
+/// override.
+pub(in crate::balancer) fn describe_real(pool: &Pool, index: usize) -> String {
+    let (server, name, real) = (pool.plan.title(), pool.name_of(index), &pool.reals[index]);
+    let state = if real.plan.is_drained() {
+        format!("{name} gets no new connections of {server}; those that are there go on")
+    } else if real.is_alive {
+        format!("{name} is up with weight {} in {server}", real.weight)
+    } else {
+        format!("{name} is down, so it gets nothing of {server} ({})", real.reason())
+    };
+    if pool.has_quorum {
+        return state;
+    }
+    let (weight, quorum) = (pool.alive_weight(), pool.plan.quorum);
+    let consequence = match &pool.plan.sorry {
+        Some(sorry) => format!("its sorry server {} gets all new connections", pool.plan.title_of(sorry)),
+        None if weight == 0 => "no server gets new connections".to_owned(),
+        None => "those that are left get all new connections".to_owned(),
+    };
+    format!("{state}\n{server} HAS NO QUORUM (weight {weight} of {quorum}): {consequence}")
 }

@@ -29,7 +29,7 @@ pub(crate) enum TakeoverEffect {
     AnnounceReady(Announcement),
     /// Record in the instance whether its etcd lease is valid, and whether it holds its VIPs without etcd
     /// (`on_store_loss`).
-    SetLease { slot: usize, is_valid: bool, is_alone: bool },
+    SetLease { slot: usize, is_valid: bool, is_without_etcd: bool },
     /// Record in the instance that it no longer needs a lease.
     ClearLease(usize),
     /// Clear the instance's record that it received an advert from another master while it held the etcd

@@ -406,8 +406,8 @@ impl TakeoverEntry {
 
     fn apply_lease(&self, slot: usize, cx: &mut Context<'_>) {
         let Some(session) = &self.session else { return };
-        let is_valid = self.applied.valid_until.is_some();
-        cx.effects.push(TakeoverEffect::SetLease { slot, is_valid, is_alone: self.applied.is_without_etcd });
+        let (is_valid, is_without_etcd) = (self.applied.valid_until.is_some(), self.applied.is_without_etcd);
+        cx.effects.push(TakeoverEffect::SetLease { slot, is_valid, is_without_etcd });
         if is_valid {
             cx.effects.push(TakeoverEffect::Expire(cx.view.id(slot), session.lease().expires()));
         }

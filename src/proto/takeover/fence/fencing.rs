@@ -319,8 +319,8 @@ impl Fencing {
             || self.self_check.postpone(now, id)
     }
 
-    /// Advances fencing and returns the etcd query to send, if any. The array holds the counters for query IDs
-    /// and call IDs.
+    /// Advances fencing and returns the etcd query to send, if any. `next_query` and `next_call` are the
+    /// counters for etcd query IDs and agent call IDs.
     pub fn poll(
         &mut self,
         now: Instant,

@@ -389,6 +389,7 @@ fn a_node_checks_its_own_fence_device_every_minute() {
 }
 
 #[test]
+//=> stopping_kills_all_fence_agents
 fn a_fence_that_goes_leaves_no_agent_behind() {
     let mut fixture = Fixture::new(NO_LEASE, &[]);
     fixture.wait(60_000);

@@ -225,6 +225,7 @@ fn a_service_found_running_out_of_order_is_restarted_in_order() {
 }
 
 #[test]
+//=> a_failed_stop_blocks_a_move_and_the_services_can_start_again
 fn a_failed_stop_blocks_a_move_and_the_node_can_serve_again() {
     let mut node = Node::serving(settings(&["fs", "db"], &["app"]));
     node.expect(
