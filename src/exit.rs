@@ -39,7 +39,7 @@ impl Exit {
     }
 }
 
-/// Converts an exit status that a library crate has computed as a number.
+/// Converts an exit status that a library crate has computed as a number. An unknown number becomes [`Exit::Failure`].
 impl From<u8> for Exit {
     fn from(code: u8) -> Self {
         Self::from_code(code.into()).unwrap_or(Self::Failure)

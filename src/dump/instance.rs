@@ -266,7 +266,7 @@ fn write_tracked(page: &mut Page, settings: &VrrpInstance, group: Option<&SyncGr
     page.list("Tracked BFDs :", sessions.map(tracked_session));
 }
 
-/// keepalived's names for the causes of the FAULT state, in the order in which keepalived prints them.  A
+/// keepalived's names for the causes of the FAULT state, in the order in which keepalived prints them. A
 /// dump does not name the affected interface; only the log does.
 const FLAGS: [&str; 5] = [TRACKER, DOWN, NO_SOURCE, NO_PEER, NO_SOCKET];
 const TRACKER: &str = "unspecified";

@@ -17,6 +17,7 @@ fn path(problem: &Problem) -> String {
 }
 
 /// Returns the message of a configuration problem, followed by its "did you mean" suggestion if it has one.
+/// The `-t` format, which tools parse, uses the same text.
 pub(super) fn text(problem: &Problem) -> String {
     match &problem.suggestion {
         Some(similar) => format!("{}; did you mean `{similar}`?", problem.text),

@@ -179,7 +179,7 @@ impl Objects {
         MIBS.iter().copied().filter(has).map(<[u32]>::to_vec).collect()
     }
 
-    /// Returns the value of the object with this OID.
+    /// Returns the value of the object with this OID. At most one table has a column for an OID.
     pub(super) fn get(&self, name: &[u32], resolve: Resolver<'_>) -> Result<Value, Exception> {
         let mut results = self.0.iter().map(|table| table.get(name, resolve));
         results.find(|result| *result != Err(Exception::NoSuchObject)).unwrap_or(Err(Exception::NoSuchObject))

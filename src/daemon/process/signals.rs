@@ -125,12 +125,14 @@ impl Signals {
     /// Waits for the next signal that the daemon acts on. SIGTERM precedes other pending signals. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Signalled {
         poll_fn(|context| {
-            for (signalled, stream) in &mut self.handled {
-                if stream.poll_recv(context).is_ready() {
-                    return Poll::Ready(*signalled);
-                }
+            let ready = self.handled.iter_mut().position(|(_, stream)| stream.poll_recv(context).is_ready());
+            let Some(index) = ready else { return Poll::Pending };
+            let signalled = self.handled[index].0;
+            if !matches!(signalled, Signalled::Terminate | Signalled::Interrupt) {
+                // Poll this signal last from now on, so that a flood of it cannot delay the others.
+                self.handled[index..].rotate_left(1);
             }
-            Poll::Pending
+            Poll::Ready(signalled)
         })
         .await
     }

@@ -419,16 +419,8 @@ mod tests {
         let mut process = started("exec sleep 600");
         let pid = process.pid().unwrap();
         assert_eq!(process.wait_for_exit(Duration::from_millis(10), drop).await, None);
-        let start = std::time::Instant::now();
         process.force_stop(drop).await;
         assert!(!process.is_running());
-        let entry = std::path::PathBuf::from(format!("/proc/{pid}"));
-        // On an overloaded host the exit can take longer than `force_stop` waits. The runtime then reaps the process later.
-        if start.elapsed() >= KILL_TIMEOUT {
-            while entry.exists() && start.elapsed() < Duration::from_secs(60) {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        }
-        assert!(!entry.exists());
+        assert!(!std::path::Path::new(&format!("/proc/{pid}")).exists());
     }
 }
