@@ -290,7 +290,7 @@ pub(super) fn without_interface(position: Position, what: &'static str) -> Rejec
     Rejected { position, problem: ProblemKind::Incomplete { keyword: "track_group".to_owned(), what } }
 }
 
-/// The address family of a route, set by the first word that implies one.
+/// The address family of a route or rule, set by the first argument that implies one.
 #[derive(Default)]
 pub(super) struct RouteFamily(Option<Family>);
 

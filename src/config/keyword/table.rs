@@ -19,9 +19,10 @@ pub enum Status {
     /// The keyword is implemented.
     #[serde(rename = "works")]
     Effective,
-    /// The keyword is parsed and validated but has no effect. Using it causes one warning.
+    /// The keyword is parsed and validated but has no effect. No keyword has this status at present.
     NoEffectYet,
     /// The keyword is recognized but not implemented, and the daemon refuses to start with it.
+    /// No keyword has this status at present.
     Refused,
 }
 

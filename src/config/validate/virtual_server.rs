@@ -367,7 +367,8 @@ fn range_port(entry: &GroupEntry) -> Option<u16> {
     }
 }
 
-/// Assigns one mark per group and protocol, in file order. Groups with `fwmark` entries get none.
+/// Implements `nftables_ipvs`: assigns one firewall mark per virtual server group and protocol, in file order.
+/// Groups with `fwmark` entries get none.
 pub(super) fn assign_marks(
     global: &mut GlobalDraft,
     servers: &[&VirtualServer],

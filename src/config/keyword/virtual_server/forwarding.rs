@@ -9,9 +9,10 @@ pub(super) const USAGE: &str = "NAT|DR|TUN [type ipip|gue|gre] [port <port>] [no
 
 /// Parses a forwarding method. The tunnel options are validated even if the method is not `TUN`.
 pub(super) fn forwarding(line: &Line<'_, '_>) -> Result<Forwarding, Rejected> {
+    // A missing method is reported first, then invalid tunnel options, then an unknown method.
     line.first()?;
-    let methods =
-        [("NAT", Forwarding::Nat), ("DR", Forwarding::Direct), ("TUN", Forwarding::Tunnel(tunnel(line)?))];
+    let tunnel = Forwarding::Tunnel(tunnel(line)?);
+    let methods = [("NAT", Forwarding::Nat), ("DR", Forwarding::Direct), ("TUN", tunnel)];
     line.choice(&methods, "NAT, DR or TUN")
 }
 

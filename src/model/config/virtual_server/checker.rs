@@ -269,7 +269,7 @@ pub struct BfdCheck {
     pub alpha: Option<bool>,
 }
 
-/// A copy-on-write list of health checks.
+/// A list of health checks. It is copy-on-write, because hundreds of real servers may have identical checks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checkers(Arc<Vec<Checker>>);
 
