@@ -14,40 +14,13 @@ fail() { printf 'tests/run.sh: %s\n' "$*" >&2; exit 1; }
 [ "$(id -u)" -eq 0 ] || fail "not root: the tests create network namespaces; run it as root (or with sudo)"
 command -v cargo >/dev/null || fail "cargo is missing: see https://rustup.rs"
 
-# Network tests that failed in parallel and passed alone. The cause may be a race, so they are listed at exit.
-passed_alone=()
-report_retries() {
-    [ ${#passed_alone[@]} -eq 0 ] || heading "failed at first, passed when run again alone; look for a race:"
-    [ ${#passed_alone[@]} -eq 0 ] || printf '     %s\n' "${passed_alone[@]}"
-}
-trap report_retries EXIT
-
 # Runs the network tests that match the filters. Most of them wait, so more of them run at a time than there are CPUs.
 # Those in a module named `exclusive` overload the machine or need an idle one, and run one at a time afterwards.
 network_tests() {
     local exclusive
-    run_or_retry --test-threads="${LAB_THREADS:-10}" --skip exclusive:: "$@"
+    cargo test --release --test netns -- --test-threads="${LAB_THREADS:-10}" --skip exclusive:: "$@"
     mapfile -t exclusive < <(list_tests "$@" | grep exclusive::)
-    [ ${#exclusive[@]} -eq 0 ] || run_or_retry --test-threads=1 --exact "${exclusive[@]}"
-}
-
-# Runs the network tests with these arguments. A test that fails must pass when it runs alone.
-run_or_retry() {
-    local log failed name
-    log=$(mktemp)
-    if cargo test --release --test netns -- "$@" 2>&1 | tee "$log"; then
-        rm "$log"
-        return
-    fi
-    mapfile -t failed < <(sed -n 's/^test \([^ ]*\) \.\.\. FAILED$/\1/p' "$log")
-    rm "$log"
-    [ ${#failed[@]} -gt 0 ] || fail "the network tests did not finish"
-    [ ${#failed[@]} -le 8 ] || fail "${#failed[@]} network tests failed"
-    for name in "${failed[@]}"; do
-        heading "retrying alone: $name"
-        cargo test --release --test netns -- --exact "$name" || fail "$name"
-        passed_alone+=("$name (subject: ${SUBJECT:-vrrpd}, peer: ${PEER:-keepalived})")
-    done
+    [ ${#exclusive[@]} -eq 0 ] || cargo test --release --test netns -- --test-threads=1 --exact "${exclusive[@]}"
 }
 
 # Prints the names of the network tests that match the filters.
@@ -118,6 +91,4 @@ tests/guest/run.sh --with "libpcre2-8.so.0=$pcre" "${CARGO_TARGET_DIR:-target}/r
     table.sh connections.sh server_status.sh steered_servers.sh upgraded.sh lacking.sh reconcile.sh unproven.sh
 tests/guest/run.sh --with snmpd=/usr/sbin/snmpd --with snmptrapd=/usr/sbin/snmptrapd \
     --with snmpbulkwalk=/usr/bin/snmpbulkwalk "${CARGO_TARGET_DIR:-target}/release/vrrpd" snmp.sh
-report_retries
-trap - EXIT
 heading "all tests passed$left_out"
