@@ -26,8 +26,8 @@ fn query_encodes_the_name_and_the_type() {
 
 #[test]
 fn only_a_response_to_our_query_is_evaluated() {
-    type Verdict = Option<Result<(), ProbeError>>;
-    let cases: [(&[u8], Verdict); 7] = [
+    type Evaluation = Option<Result<(), ProbeError>>;
+    let cases: [(&[u8], Evaluation); 7] = [
         (b"\x12\x34\x81\x80\0\x01\0\0\0\0\0\0", Some(Ok(()))),
         (b"\x12\x34\x81\x82\0\x01\0\0\0\0\0\0", Some(Err(ProbeError::server("answered with SERVFAIL")))),
         (b"\x12\x34\x81\x8b\0\x01\0\0\0\0\0\0", Some(Err(ProbeError::server("answered with error 11")))),
@@ -44,7 +44,7 @@ fn only_a_response_to_our_query_is_evaluated() {
 #[tokio::test]
 async fn servers_answer_late_wrongly_or_not_at_all() {
     let kind = || ProbeKind::Dns { kind: DnsType::Soa, name: None };
-    for (strange, error, want) in
+    for (sends_garbage, error, want) in
         [(false, 0, PASSED), (true, 0, PASSED), (false, 5, failed("answered with REFUSED"))]
     {
         let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
@@ -52,7 +52,7 @@ async fn servers_answer_late_wrongly_or_not_at_all() {
         let answer = async {
             let mut packet = [0; 512];
             let (length, from) = server.recv_from(&mut packet).await.unwrap();
-            if strange {
+            if sends_garbage {
                 server.send_to(b"garbage", from).await.unwrap();
                 server.send_to(&packet[..length], from).await.unwrap();
             }
@@ -62,11 +62,11 @@ async fn servers_answer_late_wrongly_or_not_at_all() {
         };
         assert_eq!(tokio::join!(run_probe_kind(&endpoint, kind()), answer).0, want);
     }
-    let (mut silent, socket) = unused_port(Type::DGRAM);
-    silent.timeout = SHORT;
-    assert_eq!(run_probe_kind(&silent, kind()).await, failed("no answer in 1 s"));
+    let (mut unresponsive, socket) = unused_port(Type::DGRAM);
+    unresponsive.timeout = SHORT;
+    assert_eq!(run_probe_kind(&unresponsive, kind()).await, failed("no answer in 1 s"));
     refuse(&socket);
-    assert_eq!(run_probe_kind(&silent, kind()).await, failed("connection refused"));
+    assert_eq!(run_probe_kind(&unresponsive, kind()).await, failed("connection refused"));
 }
 
 #[tokio::test]
@@ -75,8 +75,11 @@ async fn flood_of_unrelated_responses_still_times_out() {
     let mut endpoint = target(server.local_addr().unwrap());
     endpoint.timeout = SHORT;
     let flood = async {
-        let (_, from) = server.recv_from(&mut [0; 512]).await.unwrap();
-        while server.send_to(b"\0\0\x81\x80\0\0\0\0\0\0\0\0", from).await.is_ok() {}
+        let mut query = [0; 512];
+        let (_, from) = server.recv_from(&mut query).await.unwrap();
+        // The query ID is random, so a fixed ID would sometimes match it.
+        let unrelated = [!query[0], query[1], 0x81, 0x80, 0, 0, 0, 0, 0, 0, 0, 0];
+        while server.send_to(&unrelated, from).await.is_ok() {}
         // The client has closed its socket.
     };
     let kind = ProbeKind::Dns { kind: DnsType::Soa, name: None };

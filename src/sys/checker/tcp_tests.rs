@@ -3,6 +3,7 @@
 use std::net::{SocketAddr, TcpStream};
 
 use socket2::Type;
+use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 use vrrpd_model::units::IfName;
 use vrrpd_proto::balancer::{Outcome, ProbeKind};
@@ -39,7 +40,9 @@ async fn configured_source_is_used_repeatedly() {
     endpoint.source_port = reserved.port;
     for _ in 0..3 {
         assert_eq!(run_probe_kind(&endpoint, ProbeKind::Tcp).await, PASSED);
-        let (_, from) = listener.accept().await.unwrap();
+        let (mut stream, from) = listener.accept().await.unwrap();
+        // Wait for the reset: a child of another test may briefly hold a copy of the probe's socket.
+        let _reset = stream.read(&mut [0]).await;
         assert_eq!(from, SocketAddr::new(endpoint.source.unwrap(), endpoint.source_port));
     }
 }

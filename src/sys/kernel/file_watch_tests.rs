@@ -16,6 +16,12 @@ fn block(path: &Path, initial: Option<InitialContent>) -> TrackFile {
     TrackFile { name: "f".into(), weight, reverse, path: path.to_str().unwrap().into(), initial }
 }
 
+/// Starts watching. Tries again if a loaded machine has not read every file within [`RESPONSE_TIMEOUT`].
+fn start(files: &[TrackFile]) -> (FileWatch, Vec<FileUpdate>) {
+    let mut attempts = (0..10).map(|_| FileWatch::start(files));
+    attempts.find(|(_, values)| values.len() == files.len()).expect("an initial value for each file")
+}
+
 async fn value(watch: &mut FileWatch) -> i32 {
     tokio::time::timeout(LIMIT, watch.next()).await.expect("an update before the timeout").value
 }
@@ -24,7 +30,7 @@ async fn value(watch: &mut FileWatch) -> i32 {
 async fn creation_rename_removal_and_symlinks_are_reported() {
     let directory = TempDir::new().unwrap();
     let path = directory.path().join("number");
-    let (mut watch, initial_values) = FileWatch::start(&[block(&path, None)]);
+    let (mut watch, initial_values) = start(&[block(&path, None)]);
     assert_eq!(initial_values.iter().map(|update| update.value).collect::<Vec<_>>(), [0]);
     fs::write(&path, "5\n").unwrap();
     assert_eq!(value(&mut watch).await, 5);
@@ -51,7 +57,7 @@ async fn file_without_inotify_events_is_polled() {
     let thread = format!("/proc/self/task/{}/comm", nix::unistd::gettid());
     nix::sys::prctl::set_name(c"2").unwrap();
     let links = [directory.path().join("link"), thread.into()].map(|path| block(&path, None));
-    let (mut watch, initial_values) = FileWatch::start(&links);
+    let (mut watch, initial_values) = start(&links);
     assert_eq!(initial_values.iter().map(|update| update.value).collect::<Vec<_>>(), [1, 2]);
     // Replace the file atomically: a poll during a plain write could find it empty.
     fs::write(other.path().join("next"), "3").unwrap();
@@ -74,7 +80,7 @@ async fn recreated_directory_is_watched_again() {
     fs::create_dir(&directory).unwrap();
     let path = directory.join("number");
     fs::write(&path, "3").unwrap();
-    let (mut watch, initial_values) = FileWatch::start(&[block(&path, None)]);
+    let (mut watch, initial_values) = start(&[block(&path, None)]);
     assert_eq!(initial_values[0].value, 3);
     fs::rename(&directory, outer.path().join("away")).unwrap();
     assert_eq!(value(&mut watch).await, 0);
@@ -90,7 +96,7 @@ async fn fifo_does_not_block() {
     let directory = TempDir::new().unwrap();
     let path = directory.path().join("fifo");
     nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();
-    let (_, initial_values) = FileWatch::start(&[block(&path, None)]);
+    let (_, initial_values) = start(&[block(&path, None)]);
     assert_eq!(initial_values[0].value, 0);
 }
 
@@ -102,8 +108,14 @@ fn initial_contents_are_written_where_they_may_be() {
     fs::write(&replaced, "800").unwrap();
     let initial = |overwrite| Some(InitialContent { value: -3, overwrite });
     let blocks = [block(&new, initial(false)), block(&kept, initial(false)), block(&replaced, initial(true))];
+    let started = std::time::Instant::now();
     write_initial_contents(&blocks);
-    let content = |path| fs::read_to_string(path).unwrap();
-    assert_eq!([content(&new), content(&kept), content(&replaced)], ["-3\n", "8", "-3\n"]);
+    let contents = || [&new, &kept, &replaced].map(|path| fs::read_to_string(path).unwrap_or_default());
+    let expected = ["-3\n", "8", "-3\n"];
+    // Writes that took longer than the timeout continue in the background.
+    while started.elapsed() > RESPONSE_TIMEOUT && started.elapsed() < LIMIT && contents() != expected {
+        thread::sleep(Duration::from_millis(5));
+    }
+    assert_eq!(contents(), expected);
     assert_eq!(fs::metadata(&new).unwrap().permissions().mode() & 0o777, 0o600);
 }

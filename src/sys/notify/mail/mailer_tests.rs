@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use vrrpd_model::config as model;
 
 use super::*;
@@ -48,7 +48,8 @@ fn envelope(port: u16) -> Envelope {
         from: Some("V <v@example.org>".to_owned()),
         recipients: ["a@example.org", "B <b@example.org>"].map(str::to_owned).into(),
         helo_name: Some("here".to_owned()),
-        timeout: Duration::from_secs(5),
+        // Longer than `Mailer::STOP_TIMEOUT`, so that the two timeouts do not race.
+        timeout: Duration::from_secs(60),
         faults: true,
     };
     Envelope::new(&model::GlobalDefs { mail, ..model::GlobalDefs::default() })
@@ -173,8 +174,10 @@ async fn a_relay_that_stalls_holds_the_end_up_for_five_seconds_only() {
 
 #[tokio::test]
 async fn shutdown_is_immediate_if_the_server_is_down() {
-    let (listener, port) = relay().await;
-    drop(listener);
+    // The port stays bound without listening, so that another test's server cannot get it.
+    let reserved = TcpSocket::new_v4().unwrap();
+    reserved.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let port = reserved.local_addr().unwrap().port();
     let mut mailer = Mailer::start(envelope(port));
     mailer.alert(&alert("one"));
     mailer.alert(&alert("two"));
