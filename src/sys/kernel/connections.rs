@@ -24,15 +24,15 @@ const FIRST_POLL_DELAY: Duration = Duration::from_millis(10);
 /// TCP connections in progress, each with an ID and caller data of type `T`.
 pub struct Connections<T> {
     /// Connections that have not been polled yet; their first poll is at `poll_at`.
-    unpolled: Vec<(u32, Opening<T>)>,
+    unpolled: Vec<(u32, Connecting<T>)>,
     poll_at: Option<Instant>,
     epoll: Watched<Epoll>,
     /// Connections that were still in progress at the first poll, and are registered with epoll.
-    slow: FxHashMap<u32, Opening<T>>,
+    slow: FxHashMap<u32, Connecting<T>>,
     timeouts: BTreeSet<(Instant, u32)>,
 }
 
-struct Opening<T> {
+struct Connecting<T> {
     socket: OwnedFd,
     until: Instant,
     data: T,
@@ -42,7 +42,7 @@ struct Opening<T> {
 pub(super) type Connected = Result<(), Option<io::Error>>;
 
 impl<T> Connections<T> {
-    /// Creates an empty set. Must be called within a tokio runtime.
+    /// Creates an empty set of TCP connections. Must be called within a tokio runtime.
     pub fn new() -> io::Result<Self> {
         let epoll = Watched::new(Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?)?;
         let (slow, late) = (FxHashMap::default(), BTreeSet::new());
@@ -52,19 +52,18 @@ impl<T> Connections<T> {
     /// Adds a socket whose connect is in progress and times out at `until`. `number` must be unique. The
     /// socket is closed on completion.
     pub fn add(&mut self, now: Instant, number: u32, socket: OwnedFd, until: Instant, data: T) {
-        self.unpolled.push((number, Opening { socket, until, data }));
+        self.unpolled.push((number, Connecting { socket, until, data }));
         let soon = until.min(now + FIRST_POLL_DELAY);
         self.poll_at = Some(self.poll_at.map_or(soon, |at| at.min(soon)));
     }
 
-    /// Aborts a connection.
     pub fn remove(&mut self, number: u32) {
         if self.take(number).is_none() {
-            self.unpolled.retain(|(young, _)| *young != number);
+            self.unpolled.retain(|(unpolled, _)| *unpolled != number);
         }
     }
 
-    /// The time by which [`Self::take_completed`] must be called.
+    /// The next time at which TCP connections must be polled or timed out by [`Self::take_completed`].
     pub fn deadline(&self) -> Option<Instant> {
         let late = self.timeouts.first().map(|(until, _)| *until);
         self.poll_at.into_iter().chain(late).min()
@@ -80,44 +79,44 @@ impl<T> Connections<T> {
 
     /// Closes and returns the connections that have completed or timed out.
     pub fn take_completed(&mut self, now: Instant) -> Vec<(u32, T, Connected)> {
-        let mut ended = Vec::new();
+        let mut completed = Vec::new();
         if self.poll_at.is_some_and(|at| at <= now) {
-            self.poll_new(now, &mut ended);
+            self.poll_new(now, &mut completed);
         }
-        self.poll_slow(&mut ended);
+        self.poll_slow(&mut completed);
         while let Some((_, number)) = self.timeouts.first().copied().filter(|(until, _)| *until <= now) {
-            ended.extend(self.take(number).map(|opening| (number, opening.data, Err(None))));
+            completed.extend(self.take(number).map(|connecting| (number, connecting.data, Err(None))));
         }
-        ended
+        completed
     }
 
-    fn poll_new(&mut self, now: Instant, ended: &mut Vec<(u32, T, Connected)>) {
+    fn poll_new(&mut self, now: Instant, completed: &mut Vec<(u32, T, Connected)>) {
         self.poll_at = None;
-        let young = std::mem::take(&mut self.unpolled);
-        let sockets = young.iter().map(|(_, opening)| opening.socket.as_fd());
+        let unpolled = std::mem::take(&mut self.unpolled);
+        let sockets = unpolled.iter().map(|(_, connecting)| connecting.socket.as_fd());
         let mut fds: Vec<_> = sockets.map(|socket| PollFd::new(socket, PollFlags::POLLOUT)).collect();
         // If `poll` fails, every socket is registered with epoll below.
         let _ = poll(&mut fds, PollTimeout::ZERO);
         let seen: Vec<PollFlags> =
             fds.iter().map(|one| one.revents().unwrap_or(PollFlags::empty())).collect();
-        for ((number, opening), seen) in young.into_iter().zip(seen) {
+        for ((number, connecting), seen) in unpolled.into_iter().zip(seen) {
             if !seen.is_empty() {
                 let has_failed = seen.intersects(PollFlags::POLLERR | PollFlags::POLLHUP);
-                ended.push((number, opening.data, outcome(&opening.socket, has_failed)));
+                completed.push((number, connecting.data, outcome(&connecting.socket, has_failed)));
                 continue;
             }
             let event = EpollEvent::new(EpollFlags::EPOLLOUT, number.into());
-            if self.epoll.get().add(&opening.socket, event).is_err() && opening.until > now {
+            if self.epoll.get().add(&connecting.socket, event).is_err() && connecting.until > now {
                 // epoll cannot take more sockets, so poll this one again later.
-                self.add(now, number, opening.socket, opening.until, opening.data);
+                self.add(now, number, connecting.socket, connecting.until, connecting.data);
                 continue;
             }
-            self.timeouts.insert((opening.until, number));
-            self.slow.insert(number, opening);
+            self.timeouts.insert((connecting.until, number));
+            self.slow.insert(number, connecting);
         }
     }
 
-    fn poll_slow(&mut self, ended: &mut Vec<(u32, T, Connected)>) {
+    fn poll_slow(&mut self, completed: &mut Vec<(u32, T, Connected)>) {
         let mut ready = [EpollEvent::empty(); MAX_EVENTS];
         loop {
             let found = match self.epoll.get().wait(&mut ready, EpollTimeout::ZERO) {
@@ -129,21 +128,21 @@ impl<T> Connections<T> {
             }
             for event in &ready[..found] {
                 let Ok(number) = u32::try_from(event.data()) else { continue };
-                let Some(Opening { socket, data, .. }) = self.take(number) else { continue };
+                let Some(Connecting { socket, data, .. }) = self.take(number) else { continue };
                 let has_failed = event.events().intersects(EpollFlags::EPOLLERR | EpollFlags::EPOLLHUP);
-                ended.push((number, data, outcome(&socket, has_failed)));
+                completed.push((number, data, outcome(&socket, has_failed)));
             }
         }
     }
 
     /// Removes a connection that is registered with epoll.
-    fn take(&mut self, number: u32) -> Option<Opening<T>> {
-        let opening = self.slow.remove(&number)?;
-        self.timeouts.remove(&(opening.until, number));
+    fn take(&mut self, number: u32) -> Option<Connecting<T>> {
+        let connecting = self.slow.remove(&number)?;
+        self.timeouts.remove(&(connecting.until, number));
         // Closing the socket is not enough. A child process holds a copy until it calls `exec`, which a dead
         // file server can delay, and epoll would keep reporting the socket.
-        let _ = self.epoll.get().delete(&opening.socket);
-        Some(opening)
+        let _ = self.epoll.get().delete(&connecting.socket);
+        Some(connecting)
     }
 }
 
@@ -174,12 +173,27 @@ mod tests {
         socket.into()
     }
 
+    /// Waits for a socket event. Under load the kernel may defer even the packets of a loopback connection.
+    fn wait_for(socket: &impl AsFd, events: PollFlags) {
+        let mut fds = [PollFd::new(socket.as_fd(), events)];
+        let result =
+            std::iter::repeat_with(|| poll(&mut fds, 20_000_u16)).find(|result| *result != Err(Errno::EINTR));
+        assert_eq!(result, Some(Ok(1)));
+    }
+
+    /// A socket whose connect has succeeded or failed.
+    fn completed(to: SocketAddr) -> OwnedFd {
+        let socket = connect(to);
+        wait_for(&socket, PollFlags::POLLOUT);
+        socket
+    }
+
     #[tokio::test]
     async fn duplicated_socket_completes_once() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let here = listener.local_addr().unwrap();
         let mut connections = Connections::new().unwrap();
-        let socket = connect(here);
+        let socket = completed(here);
         let _held = socket.try_clone().unwrap();
         connections.add(now(), 1, socket, now() + Duration::from_secs(60), ());
         let soon = connections.deadline().unwrap();
@@ -197,12 +211,12 @@ mod tests {
         let (mut connections, later) = (Connections::new().unwrap(), now() + Duration::from_secs(60));
         for number in 0..100 {
             let to = if number % 2 == 0 { here } else { closed };
-            connections.add(now(), number, connect(to), later, to);
+            connections.add(now(), number, completed(to), later, to);
         }
         connections.remove(98);
-        let ended = connections.take_completed(connections.deadline().unwrap());
-        assert_eq!(ended.len(), 99);
-        for (number, to, connected) in ended {
+        let completed = connections.take_completed(connections.deadline().unwrap());
+        assert_eq!(completed.len(), 99);
+        for (number, to, connected) in completed {
             assert_eq!(to == here, number % 2 == 0);
             let error = connected.err().flatten().map(|error| error.kind());
             assert_eq!(error, (number % 2 == 1).then_some(io::ErrorKind::ConnectionRefused), "{number}");
@@ -230,13 +244,14 @@ mod tests {
         full.listen(0).unwrap();
         let to = full.local_addr().unwrap().as_socket().unwrap();
         let _first = connect(to);
+        wait_for(&full, PollFlags::POLLIN);
         let mut connections = Connections::new().unwrap();
-        let (begun, later) = (now(), now() + Duration::from_secs(60));
-        connections.add(begun, 7, connect(to), begun, "late");
-        connections.add(begun, 8, connect(to), later, "cancelled");
-        connections.add(begun, 9, connect(to), later, "open in the end");
-        assert_eq!(connections.deadline(), Some(begun));
-        assert!(matches!(connections.take_completed(begun)[..], [(7, "late", Err(None))]));
+        let (started, later) = (now(), now() + Duration::from_secs(60));
+        connections.add(started, 7, connect(to), started, "late");
+        connections.add(started, 8, connect(to), later, "cancelled");
+        connections.add(started, 9, connect(to), later, "open in the end");
+        assert_eq!(connections.deadline(), Some(started));
+        assert!(matches!(connections.take_completed(started)[..], [(7, "late", Err(None))]));
         connections.remove(8);
         assert_eq!(connections.deadline(), Some(later));
         full.accept().unwrap();

@@ -6,7 +6,7 @@
 //! accessed from a helper thread.
 
 use std::collections::VecDeque;
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -16,7 +16,7 @@ use std::thread;
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify, WatchDescriptor};
+use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify, InotifyEvent, WatchDescriptor};
 use nix::sys::statfs::{
     AFS_SUPER_MAGIC, CGROUP2_SUPER_MAGIC, CODA_SUPER_MAGIC, DEBUGFS_MAGIC, FUSE_SUPER_MAGIC, FsType,
     NFS_SUPER_MAGIC, OCFS2_SUPER_MAGIC, PROC_SUPER_MAGIC, SMB_SUPER_MAGIC, SYSFS_MAGIC, statfs,
@@ -30,7 +30,7 @@ use vrrpd_model::units::any_bytes::path_of;
 use vrrpd_proto::track::number_in_file;
 
 use super::sys::Watched;
-use super::{now, sleep_until};
+use super::{now, or_pending, sleep_until};
 
 /// Maximum number of bytes read from a tracked file, as in keepalived.
 const MAX_BYTES: u64 = 127;
@@ -43,7 +43,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// A new value of a tracked file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileUpdate {
-    /// The path as configured.
+    /// The path of the tracked file, as configured.
     pub path: String,
     /// The number in the file; 0 if the file does not exist.
     pub value: i32,
@@ -66,7 +66,7 @@ pub struct FileWatch {
 #[derive(Debug)]
 struct Reading {
     needs_polling: bool,
-    /// `None` if the file could not be opened for lack of resources.
+    /// The contents of a tracked file; `None` if it could not be opened for lack of resources.
     text: Option<Vec<u8>>,
 }
 
@@ -77,25 +77,24 @@ struct Directory {
 }
 
 /// A tracked file and its last reported value.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct WatchedFile {
     path: String,
     /// Index of the parent directory in `FileWatch::directories`.
     directory: usize,
     name: OsString,
-    /// `None` until the file has been read once.
+    /// The number in the tracked file; `None` until the file has been read once.
     value: Option<i32>,
-    /// The file may change without an inotify event.
+    /// The tracked file may change without an inotify event.
     needs_polling: bool,
-    /// A helper thread is reading the file.
     is_being_polled: bool,
-    /// The last invalid contents that were logged.
+    /// The invalid contents of the tracked file that were logged last, to avoid repeating the warning.
     invalid: Option<Vec<u8>>,
 }
 
 impl FileWatch {
-    /// Starts watching, then reads all files. Returns the values of those that can be read now. Must be
-    /// called within a tokio runtime.
+    /// Starts watching the tracked files, then reads them. Returns the values of those that can be read now.
+    /// Must be called within a tokio runtime.
     pub fn start(files: &[TrackFile]) -> (Self, Vec<FileUpdate>) {
         let mut watch = Self {
             inotify: if files.is_empty() { None } else { open() },
@@ -105,82 +104,84 @@ impl FileWatch {
             next_try: now() + POLL_INTERVAL,
             polls: JoinSet::new(),
         };
-        files.iter().for_each(|file| watch.add(&file.path));
+        for file in files {
+            watch.add(&file.path);
+        }
         let responsive = watch.responsive_directories();
-        responsive.iter().for_each(|directory| watch.watch_directory(*directory));
+        for directory in &responsive {
+            watch.watch_directory(*directory);
+        }
         for file in 0..watch.files.len() {
             if responsive.contains(&watch.files[file].directory) {
                 watch.read(file);
             }
         }
         // A value of 0 is reported too, since a previous watcher may have reported another.
-        let update = |known: &WatchedFile| Some(FileUpdate { path: known.path.clone(), value: known.value? });
+        let update =
+            |tracked: &WatchedFile| Some(FileUpdate { path: tracked.path.clone(), value: tracked.value? });
         let all = watch.files.iter().filter_map(update).collect();
         watch.updates.clear();
         (watch, all)
     }
 
-    /// Waits for the next change of a value. Cancel-safe.
+    /// Waits until the value of a tracked file changes. Cancel-safe.
     pub async fn next(&mut self) -> FileUpdate {
         loop {
             if let Some(update) = self.updates.pop_front() {
                 return update;
             }
-            let is_due = self.files.iter().any(|known| self.should_poll(known));
+            let is_due = self.files.iter().any(|tracked| self.should_poll(tracked));
             tokio::select! {
                 Some(Ok((file, reading))) = self.polls.join_next() => self.finish_poll(file, reading),
                 () = sleep_until(self.next_try), if is_due => self.start_polls(),
-                () = readable(self.inotify.as_ref()) => self.read_events(),
+                // The read reports any error again.
+                _ = or_pending(self.inotify.as_ref().map(Watched::readable)) => self.read_events(),
             }
         }
     }
 
     /// Whether this file is being watched.
+    //=> is_watching
     pub fn follows(&self, path: &str) -> bool {
-        self.files.iter().any(|known| known.path == path)
+        self.files.iter().any(|tracked| tracked.path == path)
     }
 
     fn add(&mut self, path: &str) {
         let whole = path_of(path);
-        let parent = whole.parent().filter(|parent| !parent.as_os_str().is_empty());
-        let parent = parent.unwrap_or(Path::new("."));
+        let parent = directory_of(&whole);
         let Some(name) = whole.file_name() else { return };
         let directory =
             self.directories.iter().position(|directory| directory.path == parent).unwrap_or_else(|| {
                 self.directories.push(Directory { path: parent.to_owned(), watch: None });
                 self.directories.len() - 1
             });
-        self.files.push(WatchedFile {
-            path: path.to_owned(),
-            directory,
-            name: name.to_owned(),
-            value: None,
-            needs_polling: false,
-            is_being_polled: false,
-            invalid: None,
-        });
+        let (path, name) = (path.to_owned(), name.to_owned());
+        self.files.push(WatchedFile { path, directory, name, ..WatchedFile::default() });
     }
 
-    /// The directories whose files, including symlink targets, can be read within the timeout.
+    /// The indices of the directories whose tracked files, including symlink targets, can be read within the
+    /// timeout.
     fn responsive_directories(&self) -> Vec<usize> {
-        let (sender, answers) = mpsc::channel();
+        let (sender, receiver) = mpsc::channel();
         for directory in 0..self.directories.len() {
-            let files = self.files.iter().filter(|known| known.directory == directory);
-            let (paths, sender) = (files.map(|known| known.path.clone()).collect::<Vec<_>>(), sender.clone());
+            let files = self.files.iter().filter(|tracked| tracked.directory == directory);
+            let (paths, sender) =
+                (files.map(|tracked| tracked.path.clone()).collect::<Vec<_>>(), sender.clone());
             blocking::spawn_or_run(move || {
-                paths.iter().for_each(|path| drop(read_file(path)));
+                for path in &paths {
+                    drop(read_file(path));
+                }
                 // The receiver is gone if the timeout has passed.
                 let _ = sender.send(directory);
             });
         }
         drop(sender);
         let until = std::time::Instant::now() + RESPONSE_TIMEOUT;
-        let next = || answers.recv_timeout(until.saturating_duration_since(std::time::Instant::now())).ok();
+        let next = || receiver.recv_timeout(until.saturating_duration_since(std::time::Instant::now())).ok();
         let responsive: Vec<usize> = std::iter::from_fn(next).collect();
-        for (_, silent) in
-            self.directories.iter().enumerate().filter(|(directory, _)| !responsive.contains(directory))
-        {
-            warn!("{} gives no answer; its files count as soon as they can be read", silent.path.display());
+        for directory in (0..self.directories.len()).filter(|directory| !responsive.contains(directory)) {
+            let path = self.directories[directory].path.display();
+            warn!("{path} gives no answer; its files count as soon as they can be read");
         }
         responsive
     }
@@ -203,8 +204,9 @@ impl FileWatch {
     }
 
     /// Whether a file must be polled, because inotify does not cover it or its directory is not watched.
-    fn should_poll(&self, known: &WatchedFile) -> bool {
-        !known.is_being_polled && (known.needs_polling || self.directories[known.directory].watch.is_none())
+    fn should_poll(&self, tracked: &WatchedFile) -> bool {
+        !tracked.is_being_polled
+            && (tracked.needs_polling || self.directories[tracked.directory].watch.is_none())
     }
 
     fn start_polls(&mut self) {
@@ -233,22 +235,22 @@ impl FileWatch {
         loop {
             let Some(inotify) = &self.inotify else { return };
             match inotify.get().read_events() {
-                Ok(events) => events
-                    .iter()
-                    .for_each(|event| self.handle_event(event.wd, event.mask, event.name.as_deref())),
+                Ok(events) => events.into_iter().for_each(|event| self.handle_event(event)),
                 Err(Errno::EINTR) => {}
                 Err(Errno::EAGAIN) => return inotify.drained(),
                 Err(error) => {
                     warn!("tracked files are read each second from now on: {error}");
                     self.inotify = None;
-                    self.directories.iter_mut().for_each(|directory| directory.watch = None);
+                    for directory in &mut self.directories {
+                        directory.watch = None;
+                    }
                     return;
                 }
             }
         }
     }
 
-    fn handle_event(&mut self, watch: WatchDescriptor, mask: AddWatchFlags, name: Option<&OsStr>) {
+    fn handle_event(&mut self, InotifyEvent { wd: watch, mask, name, .. }: InotifyEvent) {
         if mask.contains(AddWatchFlags::IN_Q_OVERFLOW) {
             return self.read_where(|_| true);
         }
@@ -264,19 +266,22 @@ impl FileWatch {
                 // A directory that was only renamed would keep producing events.
                 let _gone_already = inotify.get().rm_watch(watch);
             }
-            return self.read_where(|known| known.directory == directory);
+            return self.read_where(|tracked| tracked.directory == directory);
         }
         // A symlink may point into the same directory, as with a configuration volume in a container.
-        let concerned = |known: &WatchedFile| Some(&*known.name) == name || path_of(&known.path).is_symlink();
-        self.read_where(|known| known.directory == directory && concerned(known));
+        let is_affected = |tracked: &WatchedFile| {
+            Some(&tracked.name) == name.as_ref() || path_of(&tracked.path).is_symlink()
+        };
+        self.read_where(|tracked| tracked.directory == directory && is_affected(tracked));
     }
 
-    /// Reads the matching files. Those that need polling are scheduled for a helper thread instead.
-    fn read_where(&mut self, concerned: impl Fn(&WatchedFile) -> bool) {
+    /// Reads the tracked files that satisfy `is_affected`. Files that need polling are scheduled for a helper
+    /// thread instead.
+    fn read_where(&mut self, is_affected: impl Fn(&WatchedFile) -> bool) {
         for file in 0..self.files.len() {
             match &self.files[file] {
-                known if !concerned(known) => {}
-                known if known.needs_polling => self.next_try = now(),
+                tracked if !is_affected(tracked) => {}
+                tracked if tracked.needs_polling => self.next_try = now(),
                 _ => self.read(file),
             }
         }
@@ -289,23 +294,23 @@ impl FileWatch {
 
     /// Records the result of reading a tracked file. A missing or unreadable file counts as 0. A number
     /// beyond 32 bits or a resource shortage leaves the value unchanged.
-    fn apply_reading(&mut self, file: usize, Reading { needs_polling: is_untold, text }: Reading) {
-        let known = &mut self.files[file];
-        known.needs_polling = is_untold;
+    fn apply_reading(&mut self, file: usize, Reading { needs_polling, text }: Reading) {
+        let tracked = &mut self.files[file];
+        tracked.needs_polling = needs_polling;
         let Some(text) = text else { return };
         let number = number_in_file(&text);
-        let logged = std::mem::replace(&mut known.invalid, number.is_none().then(|| text.clone()));
+        let logged = std::mem::replace(&mut tracked.invalid, number.is_none().then(|| text.clone()));
         match number {
-            Some(value) if known.value != Some(value) => {
-                known.value = Some(value);
-                self.updates.push_back(FileUpdate { path: known.path.clone(), value });
+            Some(value) if tracked.value != Some(value) => {
+                tracked.value = Some(value);
+                self.updates.push_back(FileUpdate { path: tracked.path.clone(), value });
             }
             Some(_) => {}
             None if logged.as_ref() == Some(&text) => {}
             None => warn!(
                 "Invalid number {} read from {} - ignoring",
                 String::from_utf8_lossy(&text).trim(),
-                known.path
+                tracked.path
             ),
         }
     }
@@ -314,7 +319,7 @@ impl FileWatch {
 /// Writes the `init_file` contents to missing files, and to existing ones with `overwrite`. A write that
 /// takes too long continues in the background.
 pub fn write_initial_contents(files: &[TrackFile]) {
-    let (sender, ends) = mpsc::channel::<()>();
+    let (sender, finished) = mpsc::channel::<()>();
     for file in files.iter().filter(|file| file.initial.is_some()) {
         let write = |(file, _done): (TrackFile, mpsc::Sender<()>)| write_initial_content(&file);
         let job = (file.clone(), sender.clone());
@@ -323,7 +328,7 @@ pub fn write_initial_contents(files: &[TrackFile]) {
         }
     }
     drop(sender);
-    if ends.recv_timeout(RESPONSE_TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout) {
+    if finished.recv_timeout(RESPONSE_TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout) {
         warn!("a tracked file cannot be initialised now; continuing without waiting");
     }
 }
@@ -363,7 +368,7 @@ fn read_file(path: &str) -> Reading {
 fn needs_polling(path: &Path) -> bool {
     /// `statfs(2)` magic numbers that nix does not define: CIFS, SMB2, Ceph, 9P, GFS2.
     const OTHERS: [u32; 5] = [0xff53_4d42, 0xfe53_4d42, 0x00c3_6400, 0x0102_1997, 0x0116_1970];
-    const SILENT: [FsType; 10] = [
+    const WITHOUT_EVENTS: [FsType; 10] = [
         NFS_SUPER_MAGIC,
         SMB_SUPER_MAGIC,
         FUSE_SUPER_MAGIC,
@@ -375,39 +380,29 @@ fn needs_polling(path: &Path) -> bool {
         DEBUGFS_MAGIC,
         CGROUP2_SUPER_MAGIC,
     ];
-    let is_silent = |path: &Path| {
+    let lacks_events = |path: &Path| {
         let kind = statfs(path).map(|found| found.filesystem_type());
         // A file system on which `statfs` fails is not trusted to send events.
-        kind.map_or(true, |kind| SILENT.contains(&kind) || OTHERS.contains(&(kind.0 as u32)))
+        kind.map_or(true, |kind| WITHOUT_EVENTS.contains(&kind) || OTHERS.contains(&(kind.0 as u32)))
     };
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let directory = match directory.canonicalize() {
+    let directory = match directory_of(path).canonicalize() {
         Ok(directory) => directory,
         Err(error) => return error.kind() != io::ErrorKind::NotFound,
     };
     match path.canonicalize() {
-        Ok(real) => is_silent(&real) || real.parent() != Some(&directory),
-        Err(_) => is_silent(&directory) || path.is_symlink(),
+        Ok(real) => lacks_events(&real) || real.parent() != Some(&directory),
+        Err(_) => lacks_events(&directory) || path.is_symlink(),
     }
 }
 
-async fn readable(inotify: Option<&Watched<Inotify>>) {
-    match inotify {
-        // The following read reports the same error.
-        Some(inotify) => drop(inotify.readable().await),
-        None => std::future::pending().await,
-    }
+fn directory_of(path: &Path) -> &Path {
+    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 fn open() -> Option<Watched<Inotify>> {
     let opened = Inotify::init(InitFlags::IN_CLOEXEC | InitFlags::IN_NONBLOCK).map_err(io::Error::from);
-    match opened.and_then(Watched::new) {
-        Ok(inotify) => Some(inotify),
-        Err(error) => {
-            warn!("tracked files are read each second, as they cannot be watched: {error}");
-            None
-        }
-    }
+    let warn = |error: &_| warn!("tracked files are read each second, as they cannot be watched: {error}");
+    opened.and_then(Watched::new).inspect_err(warn).ok()
 }
 
 /// Reads the start of a file that was opened with `O_NONBLOCK`, so that a FIFO cannot block.

@@ -4,15 +4,16 @@
 use std::collections::HashMap;
 use std::io;
 
+use nix::net::if_::InterfaceFlags;
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, socket};
 use vrrpd_model::config::Linkbeat;
 use vrrpd_model::units::IfName;
 use vrrpd_proto::track::Link;
 
 use super::LinkChange;
-use super::sys::{self, LinkStatus};
+use super::sys;
 
-/// The polled interfaces and their last polled state.
+/// The interfaces whose link state is polled (`linkbeat_interfaces`), and their last polled state.
 pub struct Linkbeats {
     methods: HashMap<IfName, Linkbeat>,
     /// All interfaces as netlink last reported them.
@@ -21,13 +22,11 @@ pub struct Linkbeats {
 }
 
 impl Linkbeats {
-    /// Creates a poller for these interfaces.
     pub fn new(polled: &[(IfName, Linkbeat)]) -> Self {
         let methods = polled.iter().cloned().collect();
         Self { methods, links: HashMap::new(), polled_states: HashMap::new() }
     }
 
-    /// Whether no interface is polled.
     pub fn is_empty(&self) -> bool {
         self.methods.is_empty()
     }
@@ -47,7 +46,10 @@ impl Linkbeats {
         match change {
             LinkChange::Link(link) => {
                 self.links.insert(link.name.clone(), link.clone());
-                let up = self.methods.get(&link.name).map(|method| is_link_up(&link.name, *method));
+                let up = self
+                    .methods
+                    .get(&link.name)
+                    .map(|method| is_link_up(&link.name, *method).unwrap_or(false));
                 self.polled_states.extend(up.map(|up| (link.name.clone(), up)));
                 LinkChange::Link(Link { up: up.unwrap_or(link.up), ..link })
             }
@@ -64,7 +66,7 @@ impl Linkbeats {
         let mut changed = Vec::new();
         for (name, method) in &self.methods {
             let Some(link) = self.links.get(name) else { continue };
-            let up = is_link_up(name, *method);
+            let up = is_link_up(name, *method).unwrap_or(false);
             if self.polled_states.insert(name.clone(), up) != Some(up) {
                 changed.push(LinkChange::Link(Link { up, ..link.clone() }));
             }
@@ -73,14 +75,11 @@ impl Linkbeats {
     }
 }
 
-/// Whether the interface is up and has a carrier. A failed query counts as down.
-fn is_link_up(name: &IfName, method: Linkbeat) -> bool {
-    query(name, method).unwrap_or(false)
-}
-
-fn query(name: &IfName, method: Linkbeat) -> io::Result<bool> {
+/// Whether the interface is up and has a carrier. Callers treat a failed query as down.
+fn is_link_up(name: &IfName, method: Linkbeat) -> io::Result<bool> {
     let socket = socket(AddressFamily::Inet, SockType::Datagram, SockFlag::SOCK_CLOEXEC, None)?;
-    let LinkStatus { up, running } = sys::link_flags(&socket, name)?;
+    let flags = sys::link_flags(&socket, name)?;
+    let running = flags.contains(InterfaceFlags::IFF_RUNNING);
     let ethtool = || sys::ethtool_link(&socket, name);
     // If the driver does not support the configured method, fall back to the next one, as keepalived does.
     let beats = match method {
@@ -88,7 +87,7 @@ fn query(name: &IfName, method: Linkbeat) -> io::Result<bool> {
         Linkbeat::Ethtool => ethtool(),
         Linkbeat::Ioctl => Ok(running),
     };
-    Ok(up && beats.unwrap_or(running))
+    Ok(flags.contains(InterfaceFlags::IFF_UP) && beats.unwrap_or(running))
 }
 
 #[cfg(test)]

@@ -17,12 +17,11 @@ pub struct LocalIgmp {
 impl LocalIgmp {
     /// Disables link-local IGMP reports. If they are already disabled, [`Self::restore`] leaves them so.
     pub fn disable(&mut self) {
-        match fs::read_to_string(SETTING) {
-            Ok(value) if value.trim() == "0" => {}
-            Ok(_) => match fs::write(SETTING, "0") {
-                Ok(()) => self.changed = true,
-                Err(error) => warn!("disable_local_igmp: {error}"),
-            },
+        let disable = |value: String| {
+            if value.trim() == "0" { Ok(false) } else { fs::write(SETTING, "0").map(|()| true) }
+        };
+        match fs::read_to_string(SETTING).and_then(disable) {
+            Ok(changed) => self.changed |= changed,
             Err(error) => warn!("disable_local_igmp: {error}"),
         }
     }

@@ -15,8 +15,6 @@ use super::nftables::{
 };
 
 /// Key and value types of the maps, with the type IDs that `nft` uses to print them.
-const IPV4_ADDRESS: DataType = DataType { bytes: 4, type_id: 7, native: false };
-const IPV6_ADDRESS: DataType = DataType { bytes: 16, type_id: 8, native: false };
 const PORT: DataType = DataType { bytes: 2, type_id: 13, native: false };
 const MARK: DataType = DataType { bytes: 4, type_id: 19, native: true };
 
@@ -30,7 +28,7 @@ struct Area {
     mark: u32,
 }
 
-/// The messages that fill the IPv4 and the IPv6 table.
+/// The nftables messages that fill the IPv4 and the IPv6 firewall mark table.
 type Contents = [Vec<Message>; 2];
 
 /// Maintains the firewall mark table in the network namespace in which it was opened.
@@ -54,7 +52,7 @@ impl Marks {
         })
     }
 
-    /// Computes the desired table from `model`; [`Self::apply`] installs it.
+    /// Computes the desired firewall mark table from the configuration; [`Self::apply`] installs it.
     pub fn configure(&mut self, model: &Model) {
         let marks = &model.global.balancing.marks;
         let name = marks.table.as_ref().filter(|_| !marks.given.is_empty());
@@ -72,20 +70,12 @@ impl Marks {
         if self.wanted == self.installed {
             return Ok(());
         }
-        let before = self.installed.take();
-        let Some((name, wanted)) = self.wanted.clone() else {
-            if let Some((name, _)) = before {
-                self.remove_table(&name);
-            }
-            return Ok(());
-        };
-        let before = before.and_then(|(old, contents)| {
-            let is_same = old == name;
-            if !is_same {
-                self.remove_table(&old);
-            }
-            is_same.then_some(contents)
-        });
+        let wanted_name = self.wanted.as_ref().map(|(name, _)| name);
+        if self.installed.as_ref().is_some_and(|(name, _)| Some(name) != wanted_name) {
+            self.remove();
+        }
+        let before = self.installed.take().map(|(_, contents)| contents);
+        let Some((name, wanted)) = self.wanted.clone() else { return Ok(()) };
         for (nth, family) in FAMILIES.into_iter().enumerate() {
             let table = Table { family, name: &name };
             if before.as_ref().is_some_and(|before| before[nth] == wanted[nth]) {
@@ -113,7 +103,6 @@ impl Marks {
         Ok(())
     }
 
-    /// Deletes the firewall mark table.
     pub fn remove(&mut self) {
         if let Some((name, _)) = self.installed.take() {
             self.remove_table(&name);
@@ -136,8 +125,8 @@ impl Marks {
 fn messages(model: &Model, table: Table<'_>, priority: i32) -> Vec<Message> {
     const CHAIN: &str = "in";
     let (address, offset) = match table.family {
-        Family::V4 => (IPV4_ADDRESS, 16),
-        Family::V6 => (IPV6_ADDRESS, 24),
+        Family::V4 => (DataType::IPV4_ADDRESS, 16),
+        Family::V6 => (DataType::IPV6_ADDRESS, 24),
     };
     let (mut maps, mut rules) = (Vec::new(), Vec::new());
     for (id, protocol, number, map) in [
@@ -166,8 +155,8 @@ fn messages(model: &Model, table: Table<'_>, priority: i32) -> Vec<Message> {
     maps
 }
 
-/// The disjoint ranges and their marks. As in IPVS, a service with a port takes precedence over one for all
-/// ports.
+/// The disjoint address and port ranges of the virtual server groups, with their firewall marks. As in IPVS,
+/// a service with a port takes precedence over one for all ports.
 fn areas(model: &Model, family: Family, protocol: Protocol) -> Vec<Area> {
     let given = &model.global.balancing.marks.given;
     let of_group = |group: &VirtualServerGroup| {
@@ -186,13 +175,12 @@ fn areas(model: &Model, family: Family, protocol: Protocol) -> Vec<Area> {
     let mut areas: Vec<Area> = Vec::with_capacity(wanted.len());
     for area in wanted {
         // nftables rejects overlapping intervals.
-        let parts = areas.iter().fold(vec![area], |parts, taken| {
+        let mut parts = vec![area];
+        for taken in &areas {
             if parts.iter().any(|part| part.overlaps(taken)) {
-                parts.iter().flat_map(|part| part.without(taken)).collect()
-            } else {
-                parts
+                parts = parts.iter().flat_map(|part| part.without(taken)).collect();
             }
-        });
+        }
         areas.extend(parts);
     }
     areas

@@ -64,14 +64,14 @@ impl Remover {
     /// Identifies the process that removed an address from `interface`: by the netlink port of its request if
     /// known, or else from the state files of network managers in `/run`. Reads a few small files.
     pub(super) fn find(interface: IfIndex, port: Option<u32>) -> Self {
-        let who = match port.and_then(|port| of_port(port, Path::new("/proc"))) {
+        let culprit = match port.and_then(|port| of_port(port, Path::new("/proc"))) {
             Some((process, _)) if process.starts_with("systemd-network") => Culprit::Networkd,
             Some((process, _)) if process == "NetworkManager" => Culprit::NetworkManager,
             Some((process, _)) if process == "dhcpcd" => Culprit::Dhcpcd,
             Some((process, pid)) => Culprit::Process(process, pid),
             None => manager_of(interface, Path::new("/run")).unwrap_or(Culprit::Unknown),
         };
-        Self { interface: device::name(interface).unwrap_or_default(), culprit: who }
+        Self { interface: device::name(interface).unwrap_or_default(), culprit }
     }
 }
 
@@ -134,8 +134,8 @@ mod tests {
         fs::write(networkd.join("3"), "ADMIN_STATE=unmanaged\n").unwrap();
         fs::write(nm.join("3"), "[device]\nmanaged=true\n").unwrap();
         fs::write(nm.join("4"), "[device]\nmanaged=false\n").unwrap();
-        let known = |index| manager_of(IfIndex::new(index).unwrap(), run.path());
+        let found = |index| manager_of(IfIndex::new(index).unwrap(), run.path());
         let expected = [Some(Culprit::Networkd), Some(Culprit::NetworkManager), None, None];
-        assert_eq!([known(2), known(3), known(4), known(5)], expected);
+        assert_eq!([found(2), found(3), found(4), found(5)], expected);
     }
 }

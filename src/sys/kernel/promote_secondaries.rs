@@ -20,9 +20,7 @@ pub(super) fn promote(of: &IfName, settings: &mut Settings) {
 
 /// Restores the previous value of `promote_secondaries`.
 pub(super) fn demote(of: &IfName, settings: &mut Settings) {
-    for error in settings.release(&user(of)) {
-        warn!("a setting stays changed: {error}");
-    }
+    settings.release(&user(of));
 }
 
 /// A guard that enables `promote_secondaries` on some interfaces while addresses are being removed.
@@ -67,8 +65,8 @@ fn path(interface: &str) -> String {
     format!("net/ipv4/conf/{interface}/promote_secondaries")
 }
 
-/// The owner name under which the change of `promote_secondaries` is recorded. It cannot collide with an
-/// interface name.
+/// The owner name under which a change of the `promote_secondaries` sysctl is recorded. It contains spaces,
+/// so it cannot collide with owners that are interface names.
 fn user(interface: &IfName) -> String {
     format!("promote_secondaries of {interface}")
 }

@@ -38,14 +38,14 @@ impl Retry {
         self.at
     }
 
-    /// Records that a repair starts at `now`.
+    /// Records that an attempt to restore kernel state starts at `now`, which lengthens the backoff.
     pub(super) fn begin(&mut self, now: Instant) {
         self.at = None;
         self.last = Some(now);
         self.backoff.next_pause();
     }
 
-    /// Cancels the scheduled repair, because nothing was wrong.
+    /// Cancels the scheduled attempt to restore kernel state, because the state turned out to be correct.
     pub(super) fn cancel(&mut self) {
         self.at = None;
     }

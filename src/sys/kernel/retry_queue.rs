@@ -5,11 +5,12 @@ use vrrpd_model::units::{Backoff, Instant};
 /// Number of items retried in one step, at about 0.2 ms each, so that adverts can be sent between steps.
 const SLICE: usize = 16;
 
-/// Items that the kernel rejected and that are retried with exponential backoff.
+/// Addresses, routes or rules that the kernel rejected and that are retried with exponential backoff.
 #[derive(Debug)]
 pub(super) struct RetryQueue<T> {
     waiting: Vec<T>,
-    /// Number of items at the front that the current round has yet to retry. The others have failed again.
+    /// Number of items at the front of the retry queue that have not been tried in the current round. The
+    /// items behind them have failed again.
     untried: usize,
     backoff: Backoff,
     at: Option<Instant>,
@@ -31,7 +32,6 @@ impl<T: PartialEq> RetryQueue<T> {
         self.at = Some(now + self.backoff.next_pause());
     }
 
-    /// Removes an item that is no longer wanted.
     pub(super) fn forget(&mut self, unwanted: &T) {
         self.waiting.retain(|waiting| waiting != unwanted);
         self.untried = self.untried.min(self.waiting.len());
@@ -81,7 +81,9 @@ mod tests {
             now = queue.deadline().unwrap();
             let waiting = queue.take(now, |_| true);
             assert_eq!(waiting, [1]);
-            waiting.into_iter().for_each(|wanted| queue.requeue(wanted));
+            for wanted in waiting {
+                queue.requeue(wanted);
+            }
         }
         queue.push(now, 2);
         assert_eq!(queue.deadline(), Some(now + FIRST));
@@ -93,13 +95,17 @@ mod tests {
     #[test]
     fn adverts_may_come_between_the_attempts_of_one_round() {
         let mut queue = RetryQueue::default();
-        (0..40).for_each(|one| queue.push(Instant::ZERO, one));
+        for one in 0..40 {
+            queue.push(Instant::ZERO, one);
+        }
         let first = queue.deadline().unwrap();
         for round in [0..16, 16..32, 32..40] {
             assert_eq!(queue.deadline(), Some(first));
             let batch = queue.take(first, |_| true);
             assert!(batch.iter().copied().eq(round), "{batch:?}");
-            batch.into_iter().for_each(|one| queue.requeue(one));
+            for one in batch {
+                queue.requeue(one);
+            }
         }
         assert_eq!(queue.deadline(), Some(first + 2 * FIRST));
         assert_eq!(queue.take(first, |_| true).first(), Some(&0));

@@ -1,7 +1,6 @@
 //! Builds netlink messages for policy routing rules, with the attributes that keepalived sends.
 
 use netlink_packet_core::{NLM_F_CREATE, NLM_F_EXCL};
-use netlink_packet_route::AddressFamily;
 use netlink_packet_route::rule::{
     RuleAction as NetlinkAction, RuleAttribute, RuleFlags, RuleHeader, RuleMessage, RulePortRange,
     RuleUidRange,
@@ -9,7 +8,7 @@ use netlink_packet_route::rule::{
 use vrrpd_model::config::{Prefix, Rule, RuleAction};
 use vrrpd_model::units::{Family, IfName};
 
-use super::route::{netlink_family, realm};
+use super::route::{family_of, netlink_family, realm};
 
 /// The address family and priority of a rule. Several rules may share a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -43,17 +42,17 @@ pub(super) fn message(rule: &Rule) -> RuleMessage {
 /// The netlink flags for adding a rule. They make the request fail if the rule exists.
 pub(super) const ADD_FLAGS: u16 = NLM_F_CREATE | NLM_F_EXCL;
 
-/// Whether a request to remove `asked` would also match `rule` in the kernel.
-pub(super) fn has_all_of(rule: &Rule, asked: &Rule) -> bool {
-    let (rule, asked) = (message(rule), message(asked));
-    let (has, wants) = (&rule.header, &asked.header);
+/// Whether a netlink request to remove the policy rule `removal` would also match `rule` in the kernel.
+pub(super) fn has_all_of(rule: &Rule, removal: &Rule) -> bool {
+    let (rule, removal) = (message(rule), message(removal));
+    let (has, wants) = (&rule.header, &removal.header);
     let same = (has.family, has.action, has.table) == (wants.family, wants.action, wants.table);
     let is_or_any = |wanted: u8, has: u8| wanted == 0 || wanted == has;
-    same && rule.header.flags.contains(asked.header.flags)
+    same && rule.header.flags.contains(removal.header.flags)
         && is_or_any(wants.src_len, has.src_len)
         && is_or_any(wants.dst_len, has.dst_len)
         && is_or_any(wants.tos, has.tos)
-        && asked.attributes.iter().all(|wanted| rule.attributes.contains(wanted))
+        && removal.attributes.iter().all(|wanted| rule.attributes.contains(wanted))
 }
 
 /// The dump request for the rules of one address family.
@@ -70,11 +69,7 @@ pub(super) fn key(rule: &Rule) -> RuleKey {
 
 /// The address family and priority of a rule in a message from the kernel.
 pub(super) fn key_of(message: &RuleMessage) -> Option<RuleKey> {
-    let family = match message.header.family {
-        AddressFamily::Inet => Family::V4,
-        AddressFamily::Inet6 => Family::V6,
-        _ => return None,
-    };
+    let family = family_of(message.header.family)?;
     let priority = message.attributes.iter().find_map(|attribute| match attribute {
         RuleAttribute::Priority(priority) => Some(*priority),
         _ => None,
@@ -82,7 +77,8 @@ pub(super) fn key_of(message: &RuleMessage) -> Option<RuleKey> {
     Some(RuleKey { family, priority: priority.unwrap_or(0) })
 }
 
-/// Whether a kernel message with the same key describes this rule, that is, has all its attributes.
+/// Whether a policy rule that the kernel reports has all attributes of this configured rule. The caller has
+/// already compared family and priority.
 pub(super) fn describes(reported: &RuleMessage, rule: &Rule) -> bool {
     let same_action = reported.header.action == action(rule.action);
     let same_table = match rule.action {

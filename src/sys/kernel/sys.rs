@@ -9,6 +9,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use nix::errno::Errno;
+use nix::net::if_::InterfaceFlags;
 use nix::sys::epoll::Epoll;
 use nix::sys::inotify::Inotify;
 use nix::sys::timerfd::TimerFd;
@@ -17,7 +18,7 @@ use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use vrrpd_model::units::{IfIndex, IfName, MacAddr};
 
-/// An owner of one open descriptor which stays the same until the owner is dropped.
+/// A type that owns one file descriptor, which stays open and unchanged until the value is dropped.
 ///
 /// # Safety
 /// `descriptor` returns an open descriptor, the same at every call, which nothing closes while `self` exists.
@@ -79,7 +80,6 @@ impl<T: Owner> Watched<T> {
         Ok(Self(registered?))
     }
 
-    /// The owner of the descriptor.
     pub(super) fn get(&self) -> &T {
         &self.0.get_ref().0
     }
@@ -140,7 +140,6 @@ pub(super) fn set_multicast_interface(socket: &Socket, interface: Option<IfIndex
 /// The metadata of a received packet. A field is set only if the corresponding socket option is enabled.
 #[derive(Debug, Default)]
 pub(super) struct Message {
-    /// The length of the packet in the buffer.
     pub(super) length: usize,
     pub(super) source: Option<IpAddr>,
     pub(super) destination: Option<IpAddr>,
@@ -149,12 +148,12 @@ pub(super) struct Message {
     /// TTL or hop limit.
     pub(super) hop_limit: Option<u8>,
     /// The kernel's receive timestamp, in wall-clock time.
-    pub(super) came_at: Option<Duration>,
+    pub(super) timestamp: Option<Duration>,
 }
 
 /// Receives a packet without blocking. This runs for every advert, and the generic `recvmsg` wrappers of
 /// crates take three times as long.
-pub(super) fn receive(socket: &Socket, buffer: &mut [u8]) -> nix::Result<Message> {
+pub(super) fn receive(socket: &impl AsRawFd, buffer: &mut [u8]) -> nix::Result<Message> {
     // Large enough for all control messages below, and aligned for `cmsghdr`.
     let mut control = [0_u64; 32];
     // SAFETY: both structs consist of integers, integer arrays and pointers, for which all zeros are valid.
@@ -183,7 +182,7 @@ pub(super) fn receive(socket: &Socket, buffer: &mut [u8]) -> nix::Result<Message
             match ((*next).cmsg_level, (*next).cmsg_type) {
                 (libc::SOL_SOCKET, libc::SCM_TIMESTAMPNS) => {
                     let at: Option<libc::timespec> = contents(next);
-                    message.came_at =
+                    message.timestamp =
                         at.map(|at| Duration::new(at.tv_sec.cast_unsigned() as _, at.tv_nsec as _));
                 }
                 (libc::IPPROTO_IP, libc::IP_PKTINFO) => {
@@ -227,20 +226,13 @@ unsafe fn contents<T: Copy>(message: *const libc::cmsghdr) -> Option<T> {
     }
 }
 
-/// The `IFF_UP` and `IFF_RUNNING` flags of an interface.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct LinkStatus {
-    pub(super) up: bool,
-    pub(super) running: bool,
-}
-
 /// Reads the flags of an interface with `SIOCGIFFLAGS`.
-pub(super) fn link_flags(socket: &OwnedFd, name: &IfName) -> io::Result<LinkStatus> {
+pub(super) fn link_flags(socket: &OwnedFd, name: &IfName) -> io::Result<InterfaceFlags> {
     let mut request = interface_request(name);
     interface_ioctl(socket, libc::SIOCGIFFLAGS, &mut request)?;
     // SAFETY: the kernel has just filled in the flags, and any bit pattern is a valid integer.
     let flags = i32::from(unsafe { request.ifr_ifru.ifru_flags });
-    Ok(LinkStatus { up: flags & libc::IFF_UP != 0, running: flags & libc::IFF_RUNNING != 0 })
+    Ok(InterfaceFlags::from_bits_truncate(flags as _))
 }
 
 /// Whether the driver reports a carrier (`ETHTOOL_GLINK`).

@@ -50,10 +50,11 @@ impl DeadlineTimer {
         Ok(())
     }
 
-    /// Like [`Self::set`], but keeps an earlier deadline until less than a third of the time to `deadline` is left.
+    /// Sets the timer like [`Self::set`], but may leave it at an earlier deadline. It is rearmed only once
+    /// its remaining time falls below a third of the time to `deadline`.
     ///
-    /// This saves most system calls for a deadline that each advert postpones. A BACKUP waits for three intervals, so the
-    /// timer still never expires early while adverts arrive on time.
+    /// This saves most system calls for a deadline that each advert postpones. A BACKUP waits for three
+    /// advert intervals, so the timer still never expires early while adverts arrive on time.
     ///
     /// # Errors
     /// `timerfd_settime` failed.
@@ -100,6 +101,14 @@ pub async fn sleep_until(at: Instant) {
     }
 }
 
+/// Awaits `future`, or waits forever if there is none. For optional branches of `select!`.
+pub(crate) async fn or_pending<F: Future>(future: Option<F>) -> F::Output {
+    match future {
+        Some(future) => future.await,
+        None => std::future::pending().await,
+    }
+}
+
 /// Exposes the timerfd, so that another process can postpone it through [`HangTimer`].
 impl AsFd for DeadlineTimer {
     fn as_fd(&self) -> BorrowedFd<'_> {
@@ -116,8 +125,8 @@ pub struct HangTimer {
 }
 
 impl HangTimer {
-    /// Minimum postponement. Smaller ones are skipped to save system calls, so the timer may fire this much
-    /// early.
+    /// The hang detection timer is postponed only by at least this much, to save system calls. It may
+    /// therefore fire this much early.
     const STEP: Duration = Duration::from_secs(2);
 
     /// Wraps the descriptor of another process's [`DeadlineTimer`].
@@ -125,7 +134,6 @@ impl HangTimer {
         Self { timer: timer_of(timer), at: Cell::new(Instant::ZERO) }
     }
 
-    /// Postpones the timer to `until`.
     #[inline]
     pub fn postpone(&self, until: Instant) {
         if until.since(self.at.get()) >= Self::STEP {

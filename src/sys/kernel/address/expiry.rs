@@ -10,8 +10,8 @@ use vrrpd_model::units::Instant;
 use vrrpd_proto::vrrp::InterfaceAddress;
 
 use super::message;
-use crate::kernel::holders::Holder;
 use crate::kernel::netlink::{NetlinkError, Requests};
+use crate::kernel::owners::Holder;
 
 /// Safety margin for address lifetimes: the kernel has been measured to remove expired addresses up to 1.07 s
 /// late.
@@ -22,7 +22,7 @@ const SLICE: usize = 16;
 /// The virtual IPs of one instance, and the time at which they expire.
 #[derive(Debug, Default)]
 struct Limit {
-    /// `None` means that the addresses never expire.
+    /// When the virtual IPs of an instance expire; `None` means never.
     ends: Option<Instant>,
     addresses: VecDeque<Placed>,
     /// Number of addresses at the front of `addresses` whose lifetime has yet to be updated.
@@ -32,7 +32,7 @@ struct Limit {
 #[derive(Debug)]
 struct Placed {
     address: InterfaceAddress,
-    /// The kernel rejected the last lifetime update, and that has been reported.
+    /// The kernel rejected the last lifetime update of this address, and the error has been reported.
     is_refused: bool,
 }
 
@@ -50,22 +50,22 @@ impl Limit {
 pub(super) struct Expiries(HashMap<Holder, Limit>);
 
 impl Expiries {
-    /// The lifetime in whole seconds for an address of `holder`; `None` means forever.
-    pub(super) fn lifetime(&self, now: Instant, holder: Holder) -> Option<u32> {
-        self.0.get(&holder)?.lifetime(now)
+    /// The lifetime in whole seconds for an address of `owner`; `None` means forever.
+    pub(super) fn lifetime(&self, now: Instant, owner: Holder) -> Option<u32> {
+        self.0.get(&owner)?.lifetime(now)
     }
 
-    pub(super) fn added(&mut self, holder: Holder, placed: &[InterfaceAddress]) {
-        let Some(limit) = self.0.get_mut(&holder) else { return };
+    pub(super) fn added(&mut self, owner: Holder, placed: &[InterfaceAddress]) {
+        let Some(limit) = self.0.get_mut(&owner) else { return };
         for new in placed {
-            if limit.addresses.iter().all(|known| known.address != *new) {
+            if limit.addresses.iter().all(|found| found.address != *new) {
                 limit.addresses.push_back(Placed { address: new.clone(), is_refused: false });
             }
         }
     }
 
-    pub(super) fn removed(&mut self, holder: Holder, gone: &[InterfaceAddress]) {
-        let Some(limit) = self.0.get_mut(&holder) else { return };
+    pub(super) fn removed(&mut self, owner: Holder, gone: &[InterfaceAddress]) {
+        let Some(limit) = self.0.get_mut(&owner) else { return };
         limit.addresses.retain(|placed| !gone.contains(&placed.address));
         if limit.pending > 0 {
             // It is unknown which of the remaining addresses were pending.
@@ -73,18 +73,21 @@ impl Expiries {
         }
     }
 
-    /// Marks all addresses for renewal, because a retry may have added some without a lifetime.
+    /// Marks the lifetimes of all virtual IPs for renewal, because a retry may have added some without a
+    /// lifetime.
     pub(super) fn mark_all_pending(&mut self) {
-        self.0.values_mut().for_each(|limit| limit.pending = limit.addresses.len());
+        for limit in self.0.values_mut() {
+            limit.pending = limit.addresses.len();
+        }
     }
 
-    /// Sets when the addresses of `holder` expire, and marks them for renewal.
-    pub(super) fn set(&mut self, holder: Holder, ends: Option<Instant>) {
-        let limit = self.0.entry(holder).or_default();
+    /// Sets when the addresses of `owner` expire, and marks them for renewal.
+    pub(super) fn set(&mut self, owner: Holder, ends: Option<Instant>) {
+        let limit = self.0.entry(owner).or_default();
         limit.ends = ends;
         limit.pending = limit.addresses.len();
         if ends.is_none() && limit.addresses.is_empty() {
-            self.0.remove(&holder);
+            self.0.remove(&owner);
         }
     }
 
@@ -96,8 +99,8 @@ impl Expiries {
     /// whose previous update did not fail.
     pub(super) fn renew(&mut self, now: Instant, requests: &mut Requests) -> Vec<NetlinkError> {
         let next = self.0.iter_mut().find(|(_, limit)| limit.pending > 0);
-        let Some((holder, limit)) = next else { return Vec::new() };
-        let (holder, left, count) = (*holder, limit.lifetime(now), limit.pending.min(SLICE));
+        let Some((owner, limit)) = next else { return Vec::new() };
+        let (owner, left, count) = (*owner, limit.lifetime(now), limit.pending.min(SLICE));
         limit.pending -= count;
         let mut batch: Vec<Placed> = limit.addresses.drain(..count).collect();
         let messages = batch.iter().map(|placed| message::to_add_with_lifetime(&placed.address, left));
@@ -110,7 +113,7 @@ impl Expiries {
         }
         limit.addresses.extend(batch);
         if limit.ends.is_none() && limit.pending == 0 {
-            self.0.remove(&holder);
+            self.0.remove(&owner);
         }
         errors
     }
@@ -125,12 +128,12 @@ mod tests {
     #[test]
     fn address_expires_before_its_etcd_lease() {
         let at = |ms| Instant::ZERO + Duration::from_millis(ms);
-        let holder = Some(InstanceId(1));
+        let owner = Some(InstanceId(1));
         let mut expiries = Expiries::default();
-        assert_eq!(expiries.lifetime(at(0), holder), None);
-        expiries.0.insert(holder, Limit { ends: Some(at(6_000)), ..Limit::default() });
+        assert_eq!(expiries.lifetime(at(0), owner), None);
+        expiries.0.insert(owner, Limit { ends: Some(at(6_000)), ..Limit::default() });
         for (now, left) in [(0, 4), (800, 4), (801, 3), (3_800, 1), (4_000, 1)] {
-            assert_eq!(expiries.lifetime(at(now), holder), Some(left), "{now}");
+            assert_eq!(expiries.lifetime(at(now), owner), Some(left), "{now}");
             // The kernel removes addresses up to 1.07 s late.
             assert!(now + u64::from(left) * 1_000 + 1_070 < 6_000 + 100, "{now}");
         }

@@ -8,7 +8,7 @@ use vrrpd_model::config::Prefix;
 use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::vrrp::InterfaceAddress;
 
-use crate::kernel::holders::{Holder, Holders};
+use crate::kernel::owners::{Holder, Owners};
 
 /// The addresses that vrrpd has added, each with the instances or `static_ipaddress` block that use it.
 #[derive(Debug, Default)]
@@ -21,25 +21,25 @@ type Key = (IfIndex, IpAddr, Option<u8>);
 struct HeldAddress {
     /// The prefix length with which the address was first added; later owners adopt the existing address.
     length: u8,
-    holders: Holders,
+    owners: Owners,
 }
 
 impl HeldAddresses {
-    /// Records that `holder` has added or adopted the address.
-    pub(super) fn insert(&mut self, holder: Holder, placed: &InterfaceAddress) {
+    /// Records that `owner` has added or adopted the address.
+    pub(super) fn insert(&mut self, owner: Holder, placed: &InterfaceAddress) {
         let length = placed.address.prefix.length();
-        let new = || HeldAddress { length, holders: Holders::default() };
-        self.0.entry(key(placed)).or_insert_with(new).holders.insert(holder);
+        let new = || HeldAddress { length, owners: Owners::default() };
+        self.0.entry(key(placed)).or_insert_with(new).owners.insert(owner);
     }
 
-    /// Drops the reference of `holder` to an address. Returns the address to remove from the kernel if that
+    /// Drops the reference of `owner` to an address. Returns the address to remove from the kernel if that
     /// was the last reference.
-    pub(super) fn release(&mut self, holder: Holder, placed: &InterfaceAddress) -> Option<InterfaceAddress> {
+    pub(super) fn release(&mut self, owner: Holder, placed: &InterfaceAddress) -> Option<InterfaceAddress> {
         let key = key(placed);
         let mut gone = placed.clone();
         if let Some(held) = self.0.get_mut(&key) {
-            held.holders.remove(holder);
-            if !held.holders.is_empty() {
+            held.owners.remove(owner);
+            if !held.owners.is_empty() {
                 return None;
             }
             let prefix = Prefix::new(placed.address.prefix.address(), held.length);
@@ -49,12 +49,11 @@ impl HeldAddresses {
         Some(gone)
     }
 
-    /// Whether the address is also used by an owner other than `holder`.
-    pub(super) fn is_shared(&self, holder: Holder, placed: &InterfaceAddress) -> bool {
-        self.0.get(&key(placed)).is_some_and(|held| held.holders.iter().any(|other| other != holder))
+    /// Whether the address is also used by an owner other than `owner`.
+    pub(super) fn is_shared(&self, owner: Holder, placed: &InterfaceAddress) -> bool {
+        self.0.get(&key(placed)).is_some_and(|held| held.owners.iter().any(|other| other != owner))
     }
 
-    /// Forgets the addresses of a deleted interface.
     pub(super) fn forget_interface(&mut self, gone: IfIndex) {
         self.0.retain(|(interface, ..), _| *interface != gone);
     }

@@ -1,12 +1,13 @@
 //! Builds netlink address messages with exactly the attributes that keepalived sends.
 
-use netlink_packet_route::AddressFamily;
 use netlink_packet_route::address::{
     AddressAttribute, AddressFlags, AddressHeader, AddressMessage, AddressProtocol, AddressScope, CacheInfo,
 };
 use vrrpd_model::config::VirtualAddress;
 use vrrpd_model::units::Family;
 use vrrpd_proto::vrrp::InterfaceAddress;
+
+use crate::kernel::route::netlink_family;
 
 /// keepalived's `IFA_PROTO` value, by which `ip addr` and other daemons recognize its addresses.
 const KEEPALIVED: AddressProtocol = AddressProtocol::Other(18);
@@ -24,7 +25,10 @@ pub(super) fn to_add(placed: &InterfaceAddress) -> AddressMessage {
     if !flags.is_empty() {
         attributes.push(AddressAttribute::Flags(flags));
     }
-    attributes.extend(lifetime(address).map(AddressAttribute::CacheInfo));
+    // keepalived accepts `preferred_lft` for IPv4 too, but applies it only to IPv6.
+    if address.preferred_lifetime != VirtualAddress::FOREVER && address.prefix.family() == Family::V6 {
+        attributes.push(lifetimes(address.preferred_lifetime, VirtualAddress::FOREVER));
+    }
     attributes.push(AddressAttribute::Protocol(KEEPALIVED));
     message
 }
@@ -38,10 +42,7 @@ pub(super) fn to_add_with_lifetime(placed: &InterfaceAddress, seconds: Option<u3
         Family::V4 => valid,
         Family::V6 => valid.min(placed.address.preferred_lifetime),
     };
-    let mut lifetime = CacheInfo::default();
-    lifetime.ifa_preferred = preferred;
-    lifetime.ifa_valid = valid;
-    message.attributes.push(AddressAttribute::CacheInfo(lifetime));
+    message.attributes.push(lifetimes(preferred, valid));
     message
 }
 
@@ -57,13 +58,9 @@ pub(super) fn to_remove(placed: &InterfaceAddress) -> AddressMessage {
 
 fn message(placed: &InterfaceAddress) -> AddressMessage {
     let prefix = placed.address.prefix;
-    let family = match prefix.family() {
-        Family::V4 => AddressFamily::Inet,
-        Family::V6 => AddressFamily::Inet6,
-    };
     let mut message = AddressMessage::default();
     message.header = AddressHeader {
-        family,
+        family: netlink_family(prefix.family()),
         prefix_len: prefix.length(),
         scope: AddressScope::from(placed.address.scope),
         index: placed.interface.get(),
@@ -85,21 +82,18 @@ fn flags(address: &VirtualAddress) -> AddressFlags {
     chosen.into_iter().filter(|(on, _)| *on).fold(AddressFlags::empty(), |all, (_, flag)| all | flag)
 }
 
-/// The `preferred_lft` attribute. keepalived accepts the option for IPv4 too, but applies it only to IPv6.
-fn lifetime(address: &VirtualAddress) -> Option<CacheInfo> {
-    let limited = address.preferred_lifetime != VirtualAddress::FOREVER;
-    (limited && address.prefix.family() == Family::V6).then(|| {
-        let mut lifetime = CacheInfo::default();
-        lifetime.ifa_preferred = address.preferred_lifetime;
-        lifetime.ifa_valid = VirtualAddress::FOREVER;
-        lifetime
-    })
+/// The netlink attribute with the `preferred_lft` and `valid_lft` of an address, in seconds.
+fn lifetimes(preferred: u32, valid: u32) -> AddressAttribute {
+    let mut info = CacheInfo::default();
+    info.ifa_preferred = preferred;
+    info.ifa_valid = valid;
+    AddressAttribute::CacheInfo(info)
 }
 
 #[cfg(test)]
 mod tests {
     use AddressAttribute::{Address, Broadcast, Flags, Label, Local, Protocol};
-    use vrrpd_model::config::{AddressFlags as Words, Prefix};
+    use vrrpd_model::config::{AddressFlags as Options, Prefix};
     use vrrpd_model::units::IfIndex;
 
     use super::*;
@@ -144,7 +138,7 @@ mod tests {
             ),
             (
                 placed("2001:db8::3", 64, |address| {
-                    address.flags = Words { detect_duplicates: true, ..Words::default() };
+                    address.flags = Options { detect_duplicates: true, ..Options::default() };
                 }),
                 vec![Local(ip("2001:db8::3")), ours.clone()],
             ),

@@ -17,8 +17,10 @@ use held::HeldAddresses;
 use netlink_packet_core::{NLM_F_CREATE, NLM_F_REPLACE};
 use nix::errno::Errno;
 pub use own_removals::OwnRemovals;
+use own_removals::configured_key;
 pub(super) use own_removals::{AddressKey, key_of};
 use pending_removals::PendingRemovals;
+use secondaries::remove_preserving_secondaries;
 use tracing::{debug, error, warn};
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::{Prefix, ReceiveBuffer, VirtualAddress};
@@ -26,22 +28,23 @@ use vrrpd_model::units::{Family, IfIndex, Instant};
 use vrrpd_proto::track::LinkAddress;
 use vrrpd_proto::vrrp::InterfaceAddress;
 
-use super::holders::Holder;
-use super::netlink::{NetlinkError, Requests, address_of, request_addresses};
+use super::netlink::{NetlinkError, Requests};
 use super::network_manager::Remover;
+use super::owners::Holder;
 use super::promote_secondaries::Promotion;
 use super::retry_queue::RetryQueue;
 
 /// Why an address could not be added or removed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
-    /// The kernel rejected adding the address.
     #[error("adding: {0}")]
     Add(#[source] NetlinkError),
-    /// The kernel rejected removing the address.
     #[error("removing: {0}")]
     Remove(#[source] NetlinkError),
 }
+
+/// The IP addresses that the kernel rejected, each as its index in the request and the error.
+type Failures = Vec<(usize, AddressError)>;
 
 /// Adds and removes IP addresses, retries rejected ones, and verifies removals.
 pub struct Addresses {
@@ -70,7 +73,6 @@ impl Addresses {
         })
     }
 
-    /// Sets the receive buffer size of the netlink socket.
     pub fn set_receive_buffer(&self, wanted: ReceiveBuffer) {
         self.requests.set_receive_buffer(wanted);
     }
@@ -84,27 +86,23 @@ impl Addresses {
         let address = VirtualAddress::plain(Prefix::host(Ipv4Addr::LOCALHOST.into()));
         // The kernel checks the permission before it looks up the interface, which does not exist.
         let failed = self.add(&[InterfaceAddress { interface, address }]);
-        let denied = failed.iter().any(|(_, error)| match error {
-            AddressError::Add(refusal) | AddressError::Remove(refusal) => refusal.is(Errno::EPERM),
-        });
+        let denied = matches!(&failed[..], [(_, AddressError::Add(error))] if error.is(Errno::EPERM));
         if denied { Err(io::ErrorKind::PermissionDenied.into()) } else { Ok(()) }
     }
 
     /// Adds addresses in order. An address that already exists is adopted unchanged.
     ///
     /// Returns the index and error of each address that the kernel rejected.
-    pub fn add(&mut self, addresses: &[InterfaceAddress]) -> Vec<(usize, AddressError)> {
+    pub fn add(&mut self, addresses: &[InterfaceAddress]) -> Failures {
         self.add_with_lifetime(addresses, None)
     }
 
     /// Like [`Self::add`], but sets a lifetime in seconds if one is given, also on addresses that already
     /// exist.
-    fn add_with_lifetime(
-        &mut self,
-        addresses: &[InterfaceAddress],
-        left: Option<u32>,
-    ) -> Vec<(usize, AddressError)> {
-        addresses.iter().for_each(|placed| self.pending_removals.forget(placed));
+    fn add_with_lifetime(&mut self, addresses: &[InterfaceAddress], left: Option<u32>) -> Failures {
+        for placed in addresses {
+            self.pending_removals.forget(placed);
+        }
         let message = |placed| match left {
             None => message::to_add(placed),
             Some(_) => message::to_add_with_lifetime(placed, left),
@@ -116,9 +114,9 @@ impl Addresses {
         for (index, (result, placed)) in results.into_iter().zip(addresses).enumerate() {
             match result {
                 Ok(()) => self.own.record_addition(placed.interface, placed.address.prefix),
-                Err(refusal) if refusal.is(Errno::EEXIST) => {}
-                Err(refusal) => {
-                    failed.push((index, AddressError::Add(refusal)));
+                Err(error) if error.is(Errno::EEXIST) => {}
+                Err(error) => {
+                    failed.push((index, AddressError::Add(error)));
                     continue;
                 }
             }
@@ -127,17 +125,14 @@ impl Addresses {
         failed
     }
 
-    /// Adds addresses on behalf of `holder`, until [`Self::release`]. Rejected addresses are retried at
-    /// [`Self::retry_at`].
-    pub fn acquire(
-        &mut self,
-        now: Instant,
-        holder: Holder,
-        addresses: &[InterfaceAddress],
-    ) -> Vec<(usize, AddressError)> {
-        addresses.iter().for_each(|placed| self.held.insert(holder, placed));
-        self.expiries.added(holder, addresses);
-        let failed = self.add_with_lifetime(addresses, self.expiries.lifetime(now, holder));
+    /// Adds IP addresses for an instance or `static_ipaddress` block, which owns them until
+    /// [`Self::release`]. Addresses that the kernel rejects are retried at [`Self::retry_at`].
+    pub fn acquire(&mut self, now: Instant, owner: Holder, addresses: &[InterfaceAddress]) -> Failures {
+        for placed in addresses {
+            self.held.insert(owner, placed);
+        }
+        self.expiries.added(owner, addresses);
+        let failed = self.add_with_lifetime(addresses, self.expiries.lifetime(now, owner));
         for (index, _) in &failed {
             let placed = &addresses[*index];
             self.mark_missing(placed.interface, placed.address.prefix.address());
@@ -157,12 +152,12 @@ impl Addresses {
         self.missing.insert((interface, address));
     }
 
-    /// Reverts [`Self::mark_missing`].
+    /// Records that an address is no longer missing from its interface.
     pub fn clear_missing(&mut self, interface: IfIndex, address: IpAddr) {
         self.missing.remove(&(interface, address));
     }
 
-    /// When to call [`Self::retry`].
+    /// When addresses that the kernel rejected are next due for [`Self::retry`].
     pub fn retry_at(&self) -> Option<Instant> {
         self.retries.deadline()
     }
@@ -183,16 +178,16 @@ impl Addresses {
         waiting
     }
 
-    /// Makes the kernel remove the addresses of `holder` shortly before `ends`, unless a later call extends
-    /// the time. `None` cancels the expiry.
+    /// Makes the kernel remove the virtual IPs of an instance shortly before `ends`, unless a later call
+    /// extends the time. `None` cancels the expiry.
     ///
-    /// The expiry applies to addresses added since the first call for `holder`. [`Self::renew_lifetimes`]
-    /// updates those that already exist.
-    pub fn expire(&mut self, holder: Holder, ends: Option<Instant>) {
-        self.expiries.set(holder, ends);
+    /// The expiry applies to addresses added since the first call for this instance.
+    /// [`Self::renew_lifetimes`] updates those that already exist.
+    pub fn expire(&mut self, owner: Holder, ends: Option<Instant>) {
+        self.expiries.set(owner, ends);
     }
 
-    /// Whether [`Self::renew_lifetimes`] has work to do.
+    /// Whether any address lifetime has yet to be sent to the kernel by [`Self::renew_lifetimes`].
     pub fn has_pending_lifetimes(&self) -> bool {
         self.expiries.has_pending()
     }
@@ -203,25 +198,20 @@ impl Addresses {
         self.expiries.renew(now, &mut self.requests).into_iter().map(AddressError::Add).collect()
     }
 
-    /// Drops the references of `holder` to `addresses[part]`, and removes the addresses that have no other
+    /// Drops the references of `owner` to `addresses[part]`, and removes the addresses that have no other
     /// owner.
-    pub fn release(
-        &mut self,
-        holder: Holder,
-        addresses: &[InterfaceAddress],
-        part: Range<usize>,
-    ) -> Vec<(usize, AddressError)> {
-        self.expiries.removed(holder, &addresses[part.clone()]);
+    pub fn release(&mut self, owner: Holder, addresses: &[InterfaceAddress], part: Range<usize>) -> Failures {
+        self.expiries.removed(owner, &addresses[part.clone()]);
         let promotion = promotion(&addresses[part.clone()]);
         // Handle each interface once, with the first slice that contains one of its addresses.
         let is_new = |of: &IfIndex| addresses[..part.start].iter().all(|placed| placed.interface != *of);
         let refused: Vec<IfIndex> = promotion.refused().iter().copied().filter(is_new).collect();
         if !refused.is_empty() {
-            let own = addresses.iter().filter(|placed| !self.held.is_shared(holder, placed));
+            let own = addresses.iter().filter(|placed| !self.held.is_shared(owner, placed));
             let own: Vec<InterfaceAddress> = own.cloned().collect();
-            secondaries::remove_preserving_secondaries(&mut self.requests, &self.own, &own, &refused);
+            remove_preserving_secondaries(&mut self.requests, &self.own, &own, &refused);
         }
-        let release = |index| Some((index, self.held.release(holder, &addresses[index])?));
+        let release = |index| Some((index, self.held.release(owner, &addresses[index])?));
         let (indices, gone): (Vec<usize>, Vec<InterfaceAddress>) = part.filter_map(release).unzip();
         let failed = self.delete(&gone);
         failed.into_iter().map(|(index, error)| (indices[index], error)).collect()
@@ -238,20 +228,13 @@ impl Addresses {
     ///
     /// Returns the index and error of each removal that the kernel rejected. [`Self::verify`] later confirms
     /// the removals.
-    pub fn remove(&mut self, addresses: &[InterfaceAddress]) -> Vec<(usize, AddressError)> {
+    pub fn remove(&mut self, addresses: &[InterfaceAddress]) -> Failures {
         let promotion = promotion(addresses);
-        if !promotion.refused().is_empty() {
-            secondaries::remove_preserving_secondaries(
-                &mut self.requests,
-                &self.own,
-                addresses,
-                promotion.refused(),
-            );
-        }
+        remove_preserving_secondaries(&mut self.requests, &self.own, addresses, promotion.refused());
         self.delete(addresses)
     }
 
-    fn delete(&mut self, addresses: &[InterfaceAddress]) -> Vec<(usize, AddressError)> {
+    fn delete(&mut self, addresses: &[InterfaceAddress]) -> Failures {
         for placed in addresses {
             self.retries.forget(placed);
             self.clear_missing(placed.interface, placed.address.prefix.address());
@@ -264,14 +247,14 @@ impl Addresses {
         for (index, (result, placed)) in results.into_iter().zip(addresses).enumerate() {
             match result {
                 Ok(()) => self.own.record_removal(placed.interface, placed.address.prefix),
-                Err(refusal) if refusal.is(Errno::EADDRNOTAVAIL) || refusal.is(Errno::ENODEV) => {}
-                Err(refusal) => failed.push((index, AddressError::Remove(refusal))),
+                Err(error) if error.is(Errno::EADDRNOTAVAIL) || error.is(Errno::ENODEV) => {}
+                Err(error) => failed.push((index, AddressError::Remove(error))),
             }
         }
         failed
     }
 
-    /// When to call [`Self::verify`].
+    /// When [`Self::verify`] should next confirm that removed addresses are gone.
     pub fn deadline(&self) -> Option<Instant> {
         self.pending_removals.deadline()
     }
@@ -279,10 +262,10 @@ impl Addresses {
     /// Checks that no removed address is among those `present` on the host, and removes any such address
     /// again.
     pub fn verify<'a>(&mut self, now: Instant, present: impl Iterator<Item = &'a LinkAddress>) {
-        let departed = self.pending_removals.take();
+        let removed = self.pending_removals.take();
         let mut left = Vec::new();
         for found in present {
-            let Some(placed) = departed.get(&(found.interface, found.address)) else { continue };
+            let Some(placed) = removed.get(&(found.interface, found.address)) else { continue };
             if placed.address.prefix.length() == found.prefix_len {
                 left.push(placed.clone());
             } else {
@@ -315,12 +298,7 @@ impl Addresses {
 
     /// Reads all addresses of this host, in the kernel's order.
     pub fn dump(&mut self) -> io::Result<Vec<LinkAddress>> {
-        let entries = self.requests.dump(&request_addresses())?;
-        let addresses = entries.iter().filter_map(|entry| match entry {
-            RouteNetlinkMessage::NewAddress(message) => address_of(message),
-            _ => None,
-        });
-        Ok(addresses.collect())
+        self.requests.addresses()
     }
 
     /// Removes those addresses in `configured` that exist, left behind by a process that crashed.
@@ -329,19 +307,9 @@ impl Addresses {
     ///
     /// # Errors
     /// The host's addresses cannot be read; nothing has been removed.
-    pub fn remove_leftovers(
-        &mut self,
-        configured: &[InterfaceAddress],
-    ) -> io::Result<Vec<(usize, AddressError)>> {
-        let present: HashSet<_> = self
-            .dump()?
-            .into_iter()
-            .map(|found| (found.interface, found.address, found.prefix_len))
-            .collect();
-        let is_present = |placed: &InterfaceAddress| {
-            let prefix = placed.address.prefix;
-            present.contains(&(placed.interface, prefix.address(), prefix.length()))
-        };
+    pub fn remove_leftovers(&mut self, configured: &[InterfaceAddress]) -> io::Result<Failures> {
+        let present: HashSet<AddressKey> = self.dump()?.iter().map(key_of).collect();
+        let is_present = |placed: &InterfaceAddress| present.contains(&configured_key(placed));
         let (indices, found): (Vec<usize>, Vec<InterfaceAddress>) =
             configured.iter().cloned().enumerate().filter(|(_, placed)| is_present(placed)).unzip();
         debug!(found = found.len(), configured = configured.len(), "addresses of a predecessor");

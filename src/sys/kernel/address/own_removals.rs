@@ -8,12 +8,17 @@ use std::rc::Rc;
 use vrrpd_model::config::Prefix;
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::track::LinkAddress;
+use vrrpd_proto::vrrp::InterfaceAddress;
 
 /// Identifies an address by interface, IP address and prefix length.
 pub(crate) type AddressKey = (IfIndex, IpAddr, u8);
 
 pub(crate) fn key_of(address: &LinkAddress) -> AddressKey {
     (address.interface, address.address, address.prefix_len)
+}
+
+pub(super) fn configured_key(placed: &InterfaceAddress) -> AddressKey {
+    (placed.interface, placed.address.prefix.address(), placed.address.prefix.length())
 }
 
 /// The address changes of this process whose netlink notification has not arrived yet. Clones share the
@@ -48,7 +53,7 @@ impl OwnRemovals {
         self.0.borrow_mut().added.remove(&key_of(address))
     }
 
-    /// Takes the added addresses whose notification has not arrived.
+    /// Takes the addresses that this process has added and whose netlink notification has not arrived.
     pub(crate) fn take_unconfirmed(&self) -> HashSet<AddressKey> {
         std::mem::take(&mut self.0.borrow_mut().added)
     }
@@ -76,7 +81,8 @@ impl OwnRemovals {
         self.0.borrow().foreign_port
     }
 
-    /// Forgets the pending removals, after their notifications were lost or discarded.
+    /// Forgets this process's recorded address removals, after their netlink notifications were lost or
+    /// discarded.
     pub(crate) fn forget(&self) {
         self.0.borrow_mut().removed.clear();
     }

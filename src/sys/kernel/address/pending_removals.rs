@@ -13,7 +13,7 @@ use vrrpd_proto::vrrp::InterfaceAddress;
 pub(super) struct PendingRemovals {
     waiting: HashMap<(IfIndex, IpAddr), InterfaceAddress>,
     backoff: Backoff,
-    /// Time of the next verification; `None` means immediately.
+    /// When to next verify that removed addresses are gone; `None` means immediately.
     at: Option<Instant>,
 }
 
@@ -26,9 +26,7 @@ impl PendingRemovals {
 
     /// Stops tracking an address because it is being added again.
     pub(super) fn forget(&mut self, placed: &InterfaceAddress) {
-        if !self.waiting.is_empty() {
-            self.waiting.remove(&key(placed));
-        }
+        self.waiting.remove(&key(placed));
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
@@ -44,8 +42,8 @@ impl PendingRemovals {
         self.backoff.reset();
     }
 
-    /// Schedules another verification because some addresses remain. Returns whether this is the first such
-    /// failure.
+    /// Schedules another verification because some removed addresses are still present. Returns whether this
+    /// is the first failed verification in a row.
     pub(super) fn postpone(&mut self, now: Instant) -> bool {
         let is_first = self.backoff.is_fresh();
         self.at = Some(now + self.backoff.next_pause());

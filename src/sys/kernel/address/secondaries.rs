@@ -12,7 +12,7 @@ use vrrpd_model::units::IfIndex;
 use vrrpd_proto::track::LinkAddress;
 use vrrpd_proto::vrrp::InterfaceAddress;
 
-use super::own_removals::{AddressKey, OwnRemovals, key_of};
+use super::own_removals::{AddressKey, OwnRemovals, configured_key, key_of};
 use crate::kernel::netlink::{Requests, address_of, request_addresses};
 
 /// The prefix length of an IPv4 host address.
@@ -29,22 +29,21 @@ pub(super) fn remove_preserving_secondaries(
     gone: &[InterfaceAddress],
     interfaces: &[IfIndex],
 ) {
+    if interfaces.is_empty() {
+        return;
+    }
     let entries = match requests.dump(&request_addresses()) {
         Ok(entries) => entries,
         Err(error) => return warn!("other addresses of the same subnets may go as well: {error}"),
     };
-    let is_affected = |one: &Dumped| interfaces.contains(&one.0.interface);
+    let is_affected = |entry: &Dumped| interfaces.contains(&entry.0.interface);
     let dumped: Vec<Dumped> = entries.into_iter().filter_map(dumped).filter(is_affected).collect();
     let present: HashSet<AddressKey> = dumped.iter().map(key).collect();
-    let of = |placed: &InterfaceAddress| {
-        let prefix = placed.address.prefix;
-        (placed.interface, prefix.address(), prefix.length())
-    };
-    let gone: HashSet<AddressKey> = gone.iter().map(of).collect();
-    for first in dumped.iter().filter(|one| !one.0.secondary && gone.contains(&key(one))) {
-        let secondaries = dumped.iter().filter(|one| one.0.secondary && subnet(one) == subnet(first));
+    let gone: HashSet<AddressKey> = gone.iter().map(configured_key).collect();
+    for first in dumped.iter().filter(|entry| !entry.0.secondary && gone.contains(&key(entry))) {
+        let secondaries = dumped.iter().filter(|entry| entry.0.secondary && subnet(entry) == subnet(first));
         let (going, staying): (Vec<&Dumped>, Vec<&Dumped>) =
-            secondaries.partition(|one| gone.contains(&key(one)));
+            secondaries.partition(|entry| gone.contains(&key(entry)));
         if !staying.is_empty() {
             debug!(first = %first.0.address, others = staying.len(), "others of its subnet are added again");
             replace_primary(requests, own, first, &going, &staying, &present);
@@ -62,51 +61,51 @@ fn replace_primary(
     staying: &[&Dumped],
     present: &HashSet<AddressKey>,
 ) {
-    let is_missing = |one: &&Dumped| !present.contains(&(one.0.interface, one.0.address, HOST));
+    let is_missing = |entry: &&Dumped| !present.contains(&(entry.0.interface, entry.0.address, HOST));
     let placeholders: Vec<&Dumped> = staying.iter().copied().filter(is_missing).collect();
     let add = |message: AddressMessage| (RouteNetlinkMessage::NewAddress(message), NLM_F_CREATE);
     let remove = |message: AddressMessage| (RouteNetlinkMessage::DelAddress(message), 0);
     let batch = placeholders
         .iter()
-        .map(|one| add(as_host(one)))
+        .map(|entry| add(as_host(entry)))
         .chain([remove(first.1.clone())])
-        .chain(staying.iter().map(|one| add(one.1.clone())))
-        .chain(placeholders.iter().map(|one| remove(as_host(one))));
+        .chain(staying.iter().map(|entry| add(entry.1.clone())))
+        .chain(placeholders.iter().map(|entry| remove(as_host(entry))));
     let results = requests.perform_each(batch);
     // The kernel notifies every removal, including those of the addresses that were re-added.
-    for one in [first].iter().chain(going).chain(staying) {
-        own.record_removal(one.0.interface, prefix(one));
+    for entry in [first].iter().chain(going).chain(staying) {
+        own.record_removal(entry.0.interface, prefix(entry));
     }
-    for one in &placeholders {
-        own.record_removal(one.0.interface, Prefix::host(one.0.address));
+    for entry in &placeholders {
+        own.record_removal(entry.0.interface, Prefix::host(entry.0.address));
     }
-    for refusal in results.into_iter().filter_map(Result::err) {
-        warn!("an address may have gone with {}: {refusal}", first.0.address);
+    for error in results.into_iter().filter_map(Result::err) {
+        warn!("an address may have gone with {}: {error}", first.0.address);
     }
 }
 
 fn dumped(entry: RouteNetlinkMessage) -> Option<Dumped> {
     let RouteNetlinkMessage::NewAddress(message) = entry else { return None };
-    let one = address_of(&message).filter(|one| one.address.is_ipv4())?;
-    Some((one, message))
+    let entry = address_of(&message).filter(|entry| entry.address.is_ipv4())?;
+    Some((entry, message))
 }
 
 /// A copy of the address as a /32.
-fn as_host((one, message): &Dumped) -> AddressMessage {
+fn as_host((entry, message): &Dumped) -> AddressMessage {
     let mut host = message.clone();
     host.header.prefix_len = HOST;
-    host.attributes = vec![AddressAttribute::Local(one.address), AddressAttribute::Address(one.address)];
+    host.attributes = vec![AddressAttribute::Local(entry.address), AddressAttribute::Address(entry.address)];
     host
 }
 
-fn key((one, _): &Dumped) -> AddressKey {
-    key_of(one)
+fn key((entry, _): &Dumped) -> AddressKey {
+    key_of(entry)
 }
 
-fn prefix((one, _): &Dumped) -> Prefix {
-    Prefix::new(one.address, one.prefix_len).unwrap_or(Prefix::host(one.address))
+fn prefix((entry, _): &Dumped) -> Prefix {
+    Prefix::new(entry.address, entry.prefix_len).unwrap_or(Prefix::host(entry.address))
 }
 
-fn subnet(one: &Dumped) -> (IfIndex, Prefix) {
-    (one.0.interface, prefix(one).subnet())
+fn subnet(entry: &Dumped) -> (IfIndex, Prefix) {
+    (entry.0.interface, prefix(entry).subnet())
 }

@@ -1,7 +1,6 @@
 //! BFD sockets: a receiver for each port, address family and VRF that a session needs, and a sender for each
 //! session.
 
-mod device;
 mod receive;
 mod scope;
 mod send;

@@ -1,7 +1,7 @@
 //! The socket that receives the control packets of one port, address family and VRF.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use nix::errno::Errno;
@@ -10,7 +10,7 @@ use socket2::{Domain, Protocol, Socket, Type};
 use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::bfd::{Arrival, MULTIHOP_PORT, SINGLE_HOP_PORT, Scope};
 
-use super::device;
+use crate::kernel::device;
 use crate::kernel::sys::{Message, receive};
 
 /// Receive buffer size: several seconds of packets from a hundred fast sessions, in case this process is not
@@ -43,12 +43,9 @@ impl BfdReceiver {
     /// The kernel rejects the socket, for example because another program uses the port.
     pub fn open(endpoint: BfdEndpoint, others: &[Self]) -> io::Result<Self> {
         let BfdEndpoint { port, family, vrf } = endpoint;
-        let (domain, any): (_, IpAddr) = match family {
-            Family::V4 => (Domain::IPV4, Ipv4Addr::UNSPECIFIED.into()),
-            Family::V6 => (Domain::IPV6, Ipv6Addr::UNSPECIFIED.into()),
-        };
-        let socket = Socket::new(domain, Type::DGRAM, Some(Protocol::UDP))?;
-        socket.set_nonblocking(true)?;
+        let address = SocketAddr::new(family.unspecified(), port);
+        let socket =
+            Socket::new(Domain::for_address(address), Type::DGRAM.nonblocking(), Some(Protocol::UDP))?;
         match family {
             Family::V4 => {
                 setsockopt(&socket, sockopt::Ipv4RecvTtl, &true)?;
@@ -75,7 +72,7 @@ impl BfdReceiver {
         let set_reuse =
             |reuse| shared.iter().chain([&&socket]).try_for_each(|one| one.set_reuse_address(reuse));
         set_reuse(!shared.is_empty())?;
-        let bound = socket.bind(&SocketAddr::new(any, port).into());
+        let bound = socket.bind(&address.into());
         set_reuse(false)?;
         bound?;
         Ok(Self { socket, endpoint, buffer: [0; MAX_PACKET] })
@@ -96,7 +93,6 @@ impl BfdReceiver {
         Ok(Self { socket, endpoint, buffer: [0; MAX_PACKET] })
     }
 
-    /// The port, address family and VRF that this receiver listens on.
     pub fn endpoint(&self) -> BfdEndpoint {
         self.endpoint
     }
@@ -111,15 +107,8 @@ impl BfdReceiver {
                 Err(_) => return None,
             };
             // The socket options make the kernel supply these fields for every packet.
-            let Message {
-                length,
-                source: Some(source),
-                destination: Some(destination),
-                hop_limit: Some(ttl),
-                interface,
-                ..
-            } = message
-            else {
+            let Message { length, source, destination, hop_limit, interface, .. } = message;
+            let (Some(source), Some(destination), Some(ttl)) = (source, destination, hop_limit) else {
                 continue;
             };
             let BfdEndpoint { port, vrf, .. } = self.endpoint;

@@ -8,17 +8,17 @@ use std::io;
 use std::net::IpAddr;
 use std::path::Path;
 
-use netlink_packet_route::AddressFamily;
 use netlink_packet_route::route::{RouteAttribute, RouteMessage};
 use nix::net::if_::if_nametoindex;
 use vrrpd_host::netlink::{Kind, RouteNetlinkMessage};
 use vrrpd_model::config::{BfdInstance, Prefix};
-use vrrpd_model::units::{IfIndex, IfName};
+use vrrpd_model::units::{Family, IfIndex, IfName};
 use vrrpd_proto::bfd::{Scope, is_link_local, needs_interface};
 use vrrpd_proto::track::{Link, LinkAddress};
 
-use super::device;
-use crate::kernel::netlink::{Requests, address_of, link_of, request_addresses, request_link};
+use crate::kernel::device;
+use crate::kernel::netlink::{Requests, link_of, request_link};
+use crate::kernel::route::netlink_family;
 
 /// Maximum number of candidate interfaces to query for a link-local BFD session. With more, the session
 /// counts as ambiguous.
@@ -27,7 +27,6 @@ const MAX_CANDIDATES: usize = 16;
 /// Why the interface or VRF of a BFD session is unknown.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ScopeError {
-    /// The configured interface is missing.
     #[error("interface {0} does not exist; the session stays down until it is created")]
     NoInterface(IfName),
     /// Several interfaces could reach the link-local neighbor of a BFD session.
@@ -39,7 +38,6 @@ pub enum ScopeError {
     /// The addresses of a BFD session match several VRFs.
     #[error("the session with {0} is ambiguous, because it fits several VRFs; write `neighbor_ip {0}%VRF`")]
     AmbiguousVrf(IpAddr),
-    /// A netlink query failed.
     #[error("cannot determine the interface or VRF of the session: {0}")]
     Query(io::ErrorKind),
 }
@@ -58,7 +56,7 @@ impl ScopeError {
 pub struct ScopeResolver {
     requests: Requests,
     addresses: Vec<LinkAddress>,
-    /// The links queried so far. A VRF device is listed as a member of itself.
+    /// A cache of the interfaces queried through netlink. A VRF device is listed as a member of itself.
     links: HashMap<IfIndex, Option<Link>>,
     process_vrf: Option<IfIndex>,
 }
@@ -79,11 +77,7 @@ impl ScopeResolver {
 
     fn read() -> io::Result<Self> {
         let mut requests = Requests::new()?;
-        let address = |message: &RouteNetlinkMessage| match message {
-            RouteNetlinkMessage::NewAddress(address) => address_of(address),
-            _ => None,
-        };
-        let addresses = requests.dump(&request_addresses())?.iter().filter_map(address).collect();
+        let addresses = requests.addresses()?;
         Ok(Self { requests, addresses, links: HashMap::new(), process_vrf: device::process_vrf()? })
     }
 
@@ -115,7 +109,8 @@ impl ScopeResolver {
         }
     }
 
-    /// Finds the interface that has the source address, or else the only one with a link-local address.
+    /// Finds the interface of a BFD session: the one with the session's source address, or else the only one
+    /// with a link-local address.
     fn infer_interface(&mut self, session: &BfdInstance) -> Result<Scope, ScopeError> {
         let ambiguous = ScopeError::AmbiguousInterface(session.neighbor);
         let mut indexes = self.interfaces_with(|own| Some(own.address) == session.source);
@@ -143,8 +138,9 @@ impl ScopeResolver {
         }
     }
 
-    /// Finds the VRF that has the source address, or else the subnet of a directly connected neighbor. The
-    /// default VRF is preferred whenever it matches, because keepalived uses no other.
+    /// Finds the VRF of a BFD session: the one with the session's source address, or else with the subnet of
+    /// a directly connected neighbor. The default VRF is preferred whenever it matches, because keepalived
+    /// uses no other.
     fn infer_vrf(&mut self, session: &BfdInstance) -> Result<Option<IfIndex>, ScopeError> {
         let mut indexes = self.interfaces_with(|own| Some(own.address) == session.source);
         let uses_subnet = indexes.is_empty() && !session.multihop && session.max_hops == 0;
@@ -185,14 +181,13 @@ impl ScopeResolver {
     /// Whether the default VRF reaches `neighbor` without a gateway, as with a host route or a point-to-point address.
     fn has_direct_route(&mut self, neighbor: IpAddr) -> bool {
         let mut request = RouteMessage::default();
-        request.header.address_family =
-            if neighbor.is_ipv4() { AddressFamily::Inet } else { AddressFamily::Inet6 };
+        request.header.address_family = netlink_family(Family::of(neighbor));
         request.header.destination_prefix_length = Prefix::host(neighbor).length();
         request.attributes.push(RouteAttribute::Destination(neighbor.into()));
         let is_gateway =
             |attribute: &_| matches!(attribute, RouteAttribute::Gateway(_) | RouteAttribute::Via(_));
-        let answer = self.requests.get(RouteNetlinkMessage::GetRoute(request));
-        matches!(answer, Ok(RouteNetlinkMessage::NewRoute(route)) if !route.attributes.iter().any(is_gateway))
+        let reply = self.requests.get(RouteNetlinkMessage::GetRoute(request));
+        matches!(reply, Ok(RouteNetlinkMessage::NewRoute(route)) if !route.attributes.iter().any(is_gateway))
     }
 }
 

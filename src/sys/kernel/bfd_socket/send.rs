@@ -1,14 +1,14 @@
 //! The socket that sends the packets of one BFD session, from a fixed source port as RFC 5881 §4 requires.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 use vrrpd_model::config::BfdInstance;
-use vrrpd_model::units::IfIndex;
+use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::bfd::{MULTIHOP_PORT, SINGLE_HOP_PORT};
 
-use super::device;
+use crate::kernel::device;
 
 /// The range of allowed source ports (RFC 5881 §4).
 const FIRST_PORT: u16 = 49_152;
@@ -26,12 +26,10 @@ pub struct BfdSender {
 impl BfdSender {
     /// Opens the socket on `port`, or on the next free port, and binds it to the interface or VRF `device`.
     pub fn open(session: &BfdInstance, device: Option<IfIndex>, port: u16) -> io::Result<Self> {
-        let (domain, any): (_, IpAddr) = match session.neighbor {
-            IpAddr::V4(_) => (Domain::IPV4, Ipv4Addr::UNSPECIFIED.into()),
-            IpAddr::V6(_) => (Domain::IPV6, Ipv6Addr::UNSPECIFIED.into()),
-        };
-        let socket = Socket::new(domain, Type::DGRAM, Some(Protocol::UDP))?;
-        socket.set_nonblocking(true)?;
+        let neighbor =
+            SocketAddr::new(session.neighbor, if session.multihop { MULTIHOP_PORT } else { SINGLE_HOP_PORT });
+        let socket =
+            Socket::new(Domain::for_address(neighbor), Type::DGRAM.nonblocking(), Some(Protocol::UDP))?;
         device::bind(&socket, device)?;
         let ttl = session.ttl.get().into();
         // The source address may not be configured yet.
@@ -43,12 +41,10 @@ impl BfdSender {
             socket.set_unicast_hops_v6(ttl)?;
             socket.set_only_v6(true)?;
         }
-        let port = bind(&socket, session.source.unwrap_or(any), port)?;
-        let to = if session.multihop { MULTIHOP_PORT } else { SINGLE_HOP_PORT };
-        Ok(Self { socket, neighbor: SocketAddr::new(session.neighbor, to).into(), port })
+        let port = bind(&socket, session.source.unwrap_or(Family::of(session.neighbor).unspecified()), port)?;
+        Ok(Self { socket, neighbor: neighbor.into(), port })
     }
 
-    /// The source port.
     pub fn port(&self) -> u16 {
         self.port
     }

@@ -5,7 +5,6 @@
 //! one transaction, and a flushed one is restored. Rejected changes are logged and retried.
 
 mod entry;
-mod error;
 mod matchers;
 mod ruleset;
 mod tables;
@@ -29,7 +28,7 @@ use self::entry::Entry;
 use self::tables::{FAMILIES, Tables};
 use self::thread::{Change, FirewallThread};
 use super::nftables::may_have_tables;
-use super::{now, sleep_until};
+use super::{now, or_pending, sleep_until};
 
 /// Identifies a submitted firewall change, for waiting until it has been applied. Changes are applied in
 /// order, in batches.
@@ -38,42 +37,33 @@ pub struct FirewallTicket(u64);
 
 /// The VRRP process's handle to the firewall. Only the `async` methods and [`Self::sweep_now`] wait for the
 /// kernel.
+#[derive(Default)]
 pub struct Firewall {
     settings: FirewallTable,
-    /// Firewall changes for the next batch. An instance waits for its change to be applied, so there are at
-    /// most two or three per instance.
+    /// Firewall changes that are queued for the next batch. There are at most two or three per instance,
+    /// because an instance waits for its change to be applied.
     waiting: Vec<Change>,
     thread: Option<FirewallThread>,
-    /// Changes that are postponed because the firewall thread could not be started, and when to retry. No
-    /// instance waits for them.
+    /// Firewall changes that are postponed because the firewall thread could not be started, and when to
+    /// retry. Instances do not wait for postponed changes.
     postponed: Option<(Instant, Vec<Change>)>,
-    /// The socket that was used to look for leftover tables. It stays open because closing it would block on
-    /// nftables.
+    /// The netlink socket that was used to look for leftover nftables tables. It stays open because closing
+    /// it would block.
     sweep_socket: Option<Tables>,
     /// The nftables set elements requested for each VMAC.
     guarded: HashMap<IfName, Vec<Entry>>,
     /// The number of batches of firewall changes submitted, and the number completed.
-    begun: u64,
+    submitted: u64,
     done: u64,
-    /// A batch of firewall changes was postponed and counts as completed, and [`Self::progress`] has not
-    /// reported that yet.
+    /// A batch of firewall changes has been postponed, which counts as completed, and [`Self::progress`] has
+    /// yet to wake its caller for that.
     has_unreported_progress: bool,
 }
 
 impl Firewall {
     /// Creates the firewall handle without accessing the kernel.
     pub fn new(settings: FirewallTable) -> Self {
-        Self {
-            settings,
-            waiting: Vec::new(),
-            thread: None,
-            postponed: None,
-            sweep_socket: None,
-            guarded: HashMap::new(),
-            begun: 0,
-            done: 0,
-            has_unreported_progress: false,
-        }
+        Self { settings, ..Self::default() }
     }
 
     /// Drops all packets to and from these addresses, on behalf of instance `id`.
@@ -81,7 +71,7 @@ impl Firewall {
         self.enqueue(Change::Block(id, addresses))
     }
 
-    /// Reverts [`Self::block`] for this instance.
+    /// Stops dropping packets to and from these addresses, unless another instance also blocks them.
     pub fn unblock(&mut self, id: InstanceId, addresses: Arc<[InterfaceAddress]>) -> FirewallTicket {
         self.enqueue(Change::Unblock(id, addresses))
     }
@@ -103,8 +93,9 @@ impl Firewall {
     pub fn guard_all(&mut self, own: &[OwnInterface]) -> FirewallTicket {
         let is_new = |own: &&OwnInterface| !self.guarded.contains_key(&own.name);
         let new: Vec<&OwnInterface> = own.iter().filter(is_new).collect();
-        let known = if new.iter().any(|own| own.copies_link_local) { link_locals() } else { HashMap::new() };
-        let ticket = new.into_iter().map(|own| self.guard(own, known.get(own.parent.as_str()).copied()));
+        let addresses =
+            if new.iter().any(|own| own.copies_link_local) { link_locals() } else { HashMap::new() };
+        let ticket = new.into_iter().map(|own| self.guard(own, addresses.get(own.parent.as_str()).copied()));
         ticket.max().unwrap_or_default()
     }
 
@@ -148,25 +139,26 @@ impl Firewall {
 
     /// Whether any firewall changes have been submitted. The first batch replaces any leftover table, so it
     /// should contain every address that must stay blocked.
+    //=> has_submitted
     pub fn has_begun(&self) -> bool {
-        self.begun > 0
+        self.submitted > 0
     }
 
     /// Submits the queued changes to the firewall thread, unless a batch is in progress.
     pub fn begin(&mut self) {
         let is_retry_due = self.postponed.as_ref().is_some_and(|(at, _)| *at <= now());
-        if (self.waiting.is_empty() && !is_retry_due) || self.begun > self.done {
+        if (self.waiting.is_empty() && !is_retry_due) || self.submitted > self.done {
             return;
         }
         let mut batch = self.postponed.take().map(|(_, changes)| changes).unwrap_or_default();
         batch.append(&mut self.waiting);
-        self.begun += 1;
+        self.submitted += 1;
         match self.thread() {
-            Ok(keeper) => keeper.submit(batch),
+            Ok(thread) => thread.submit(batch),
             Err(error) => {
                 shortage::report("Cannot install the firewall rules, retrying", &error);
                 self.postponed = Some((now() + shortage::RETRY_INTERVAL, batch));
-                self.done = self.begun;
+                self.done = self.submitted;
                 self.has_unreported_progress = true;
             }
         }
@@ -183,12 +175,9 @@ impl Firewall {
     /// The firewall thread has ended.
     pub async fn progress(&mut self) -> io::Result<()> {
         match &mut self.thread {
-            Some(keeper) => self.done = keeper.progress().await?,
+            Some(thread) => self.done = thread.progress().await?,
             None if mem::take(&mut self.has_unreported_progress) => {}
-            None => match self.postponed {
-                Some((retry_at, _)) => sleep_until(retry_at).await,
-                None => std::future::pending().await,
-            },
+            None => or_pending(self.postponed.as_ref().map(|(retry_at, _)| sleep_until(*retry_at))).await,
         }
         self.begin();
         Ok(())
@@ -220,12 +209,12 @@ impl Firewall {
 
     fn enqueue(&mut self, change: Change) -> FirewallTicket {
         self.waiting.push(change);
-        FirewallTicket(self.begun + 1)
+        FirewallTicket(self.submitted + 1)
     }
 
     fn thread(&mut self) -> io::Result<&mut FirewallThread> {
         Ok(match &mut self.thread {
-            Some(keeper) => keeper,
+            Some(thread) => thread,
             none => none.insert(FirewallThread::start(self.settings.clone())?),
         })
     }

@@ -4,6 +4,7 @@
 //! not pass through these tables.
 
 use std::collections::{BTreeMap, HashSet};
+use std::net::Ipv6Addr;
 
 use vrrpd_model::config::FirewallTable;
 use vrrpd_model::units::Family;
@@ -26,9 +27,9 @@ const OUT_LINK_LOCAL: &str = "out_link_local";
 /// The ICMPv6 type of a neighbour solicitation (RFC 4861 §4.3).
 const SOLICITATION: u8 = 135;
 
-/// Key types of the sets, with the type IDs that `nft` uses to print them.
-const IPV4_ADDRESS: DataType = DataType { bytes: 4, type_id: 7, native: false };
-const IPV6_ADDRESS: DataType = DataType { bytes: 16, type_id: 8, native: false };
+/// The IPv6 link-local range, fe80::/10.
+const LINK_LOCAL_PREFIX: Ipv6Addr = Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0);
+const LINK_LOCAL_MASK: Ipv6Addr = Ipv6Addr::new(0xffc0, 0, 0, 0, 0, 0, 0, 0);
 /// The concatenated key type `ipv6_addr . iface_index`.
 const IPV6_ADDRESS_AND_INTERFACE: DataType = DataType { bytes: 20, type_id: 8 << 6 | 20, native: false };
 
@@ -47,46 +48,19 @@ pub(super) fn replace<'a>(
         messages.extend(vmac::rules(table, settings));
     }
     if parts.contains(&Part::Addresses) {
-        match family {
-            Family::V4 => ipv4(table, settings, &mut messages),
-            Family::V6 => ipv6(table, settings, &mut messages),
-        }
+        messages.extend(if family == Family::V4 { ipv4(table, settings) } else { ipv6(table, settings) });
     }
-    messages.extend(add(settings, family, entries.filter(|entry| parts.contains(&entry.part()))));
+    messages.extend(add(table, entries.filter(|entry| parts.contains(&entry.part()))));
     messages
 }
 
-/// The message that queries the nftables table of one address family.
-pub(super) fn get(settings: &FirewallTable, family: Family) -> Message {
-    Table { family, name: &settings.name }.get()
-}
-
-/// The message that deletes the nftables table of one address family.
-pub(super) fn delete(settings: &FirewallTable, family: Family) -> Message {
-    Table { family, name: &settings.name }.delete()
-}
-
 /// The messages that add set elements to the nftables table of one address family.
-pub(super) fn add<'a>(
-    settings: &FirewallTable,
-    family: Family,
-    entries: impl Iterator<Item = &'a Entry>,
-) -> Vec<Message> {
-    let table = Table { family, name: &settings.name };
+pub(super) fn add<'a>(table: Table<'_>, entries: impl Iterator<Item = &'a Entry>) -> Vec<Message> {
     by_set(entries).iter().flat_map(|(set, members)| table.add(set, members)).collect()
 }
 
-/// The messages that remove set elements from the nftables table of one address family.
-pub(super) fn remove<'a>(
-    settings: &FirewallTable,
-    family: Family,
-    entries: impl Iterator<Item = &'a Entry>,
-) -> Vec<Message> {
-    let table = Table { family, name: &settings.name };
-    by_set(entries).iter().flat_map(|(set, members)| table.remove(set, members)).collect()
-}
-
-fn by_set<'a>(entries: impl Iterator<Item = &'a Entry>) -> BTreeMap<&'static str, Vec<Member>> {
+/// Encodes firewall entries as set elements, grouped by the name of their nftables set.
+pub(super) fn by_set<'a>(entries: impl Iterator<Item = &'a Entry>) -> BTreeMap<&'static str, Vec<Member>> {
     let mut sets = BTreeMap::<_, Vec<Member>>::new();
     for entry in entries {
         let (set, member) = member(entry);
@@ -114,25 +88,25 @@ fn member(entry: &Entry) -> (&'static str, Member) {
     }
 }
 
-fn ipv4(table: Table<'_>, settings: &FirewallTable, messages: &mut Vec<Message>) {
+fn ipv4(table: Table<'_>, settings: &FirewallTable) -> Vec<Message> {
     let end = |rule: Expressions| ending(settings, rule, Verdict::Drop);
     let [source, destination] = [12, 16];
     let address = |offset| Expressions::default().load(Header::Network, offset, 4).looked_up_in(ADDRESSES);
-    messages.extend([
-        table.set(1, ADDRESSES, IPV4_ADDRESS),
+    vec![
+        table.set(1, ADDRESSES, DataType::IPV4_ADDRESS),
         table.base_chain(IN, Hook::Input, settings.priority),
         table.base_chain(OUT, Hook::Output, settings.priority),
         table.rule(IN, &end(address(destination))),
         table.rule(OUT, &end(address(source))),
-    ]);
+    ]
 }
 
-fn ipv6(table: Table<'_>, settings: &FirewallTable, messages: &mut Vec<Message>) {
-    messages.extend([
-        table.set(1, ADDRESSES, IPV6_ADDRESS),
+fn ipv6(table: Table<'_>, settings: &FirewallTable) -> Vec<Message> {
+    let mut messages = vec![
+        table.set(1, ADDRESSES, DataType::IPV6_ADDRESS),
         table.set(2, LINK_LOCAL, IPV6_ADDRESS_AND_INTERFACE),
         table.constant_set(3, DISCOVERY, ICMPV6_TYPE),
-    ]);
+    ];
     messages.extend(table.add(DISCOVERY, &[vec![SOLICITATION].into(), vec![ADVERTISEMENT].into()]));
     let [source, destination] = [8, 24];
     let sides = [
@@ -142,26 +116,16 @@ fn ipv6(table: Table<'_>, settings: &FirewallTable, messages: &mut Vec<Message>)
     for (chain, hook, link_local, offset, interface) in sides {
         let address = || Expressions::default().load(Header::Network, offset, 16);
         let here = address().append_meta(interface).looked_up_in(LINK_LOCAL);
-        let is_link_local = address().mask(&prefix(&[0xff, 0xc0])).is(&prefix(&[0xfe, 0x80]));
+        let is_link_local = address().mask(&LINK_LOCAL_MASK.octets()).is(&LINK_LOCAL_PREFIX.octets());
         let everywhere = address().looked_up_in(ADDRESSES);
         messages.extend([
             table.base_chain(chain, hook, settings.priority),
             table.chain(link_local),
-            table.rule(chain, &ending(settings, discovery(), Verdict::Accept)),
+            table.rule(chain, &ending(settings, icmpv6_type().looked_up_in(DISCOVERY), Verdict::Accept)),
             table.rule(chain, &ending(settings, is_link_local, Verdict::Goto(link_local))),
             table.rule(chain, &ending(settings, everywhere, Verdict::Drop)),
             table.rule(link_local, &ending(settings, here, Verdict::Drop)),
         ]);
     }
-}
-
-fn discovery() -> Expressions {
-    icmpv6_type().looked_up_in(DISCOVERY)
-}
-
-/// An IPv6 address with these two leading bytes, followed by zeros.
-fn prefix(begin: &[u8; 2]) -> [u8; 16] {
-    let mut address = [0; 16];
-    address[..2].copy_from_slice(begin);
-    address
+    messages
 }

@@ -1,27 +1,29 @@
 //! Brings the kernel's firewall tables to the desired state, with one transaction per address family.
 
 use std::collections::{HashMap, HashSet};
-use std::mem;
+use std::{io, mem};
 
+use nix::errno::Errno;
 use tracing::{debug, info, warn};
 use vrrpd_model::config::FirewallTable;
 use vrrpd_model::units::Family;
 
 use super::entry::{Entry, Part};
-use super::error::FirewallError;
 use super::ruleset;
 use super::wanted::{Changes, Wanted};
-use crate::kernel::nftables::{Message, Transactions};
+use crate::kernel::netlink::NetlinkError;
+use crate::kernel::nftables::{Message, Table, Transactions};
 
 pub(super) const FAMILIES: [Family; 2] = [Family::V4, Family::V6];
 
 /// The firewall table of each address family, and its desired contents.
+#[derive(Default)]
 pub(super) struct Tables {
     settings: FirewallTable,
     kernel: Option<Transactions>,
     pub(super) wanted: Wanted,
-    /// The address families whose table exists, each with the groups of rules that are known to be up to
-    /// date.
+    /// The address families whose nftables table exists, each with the groups of rules (for VIPs, for VMACs)
+    /// that are up to date.
     installed: HashMap<Family, HashSet<Part>>,
     /// The kernel lacks the nftables `dup` expression, so the VMAC rules cannot be installed.
     cannot_duplicate: bool,
@@ -30,13 +32,7 @@ pub(super) struct Tables {
 impl Tables {
     /// Creates an empty firewall state without accessing the kernel.
     pub(super) fn new(settings: FirewallTable) -> Self {
-        Self {
-            settings,
-            kernel: None,
-            wanted: Wanted::default(),
-            installed: HashMap::new(),
-            cannot_duplicate: false,
-        }
+        Self { settings, ..Self::default() }
     }
 
     pub(super) fn name(&self) -> &str {
@@ -48,10 +44,10 @@ impl Tables {
         self.kernel.as_ref().map(Transactions::port)
     }
 
-    /// Applies the changes since the last call, or replaces a table that is out of date.
+    /// Sends the pending set element changes to nftables, or replaces a firewall table that is out of date.
     ///
     /// # Errors
-    /// The first rejection by the kernel. The next call replaces that family's table.
+    /// The first rejection by the kernel. The next call replaces the table of that address family.
     pub(super) fn apply(&mut self) -> Result<(), FirewallError> {
         let changes = self.wanted.take_changes();
         let outcomes = FAMILIES.map(|family| self.apply_family(family, &changes));
@@ -70,8 +66,11 @@ impl Tables {
             entry.family() == family && (entry.part() == Part::Addresses || !self.cannot_duplicate)
         };
         // Removals come first, because a VMAC's entry may be re-added with another parent.
-        let mut messages = ruleset::remove(&self.settings, family, changes.gone.iter().filter(is_here));
-        messages.extend(ruleset::add(&self.settings, family, changes.new.iter().filter(is_here)));
+        let (table, mut messages) = (self.table(family), Vec::new());
+        for (set, members) in ruleset::by_set(changes.gone.iter().filter(is_here)) {
+            messages.extend(table.remove(set, &members));
+        }
+        messages.extend(ruleset::add(table, changes.new.iter().filter(is_here)));
         if messages.is_empty() {
             return Ok(());
         }
@@ -98,7 +97,7 @@ impl Tables {
         let mut outcome = Ok(());
         for family in FAMILIES {
             let Some(parts) = self.installed.remove(&family) else { continue };
-            let mut messages = vec![ruleset::delete(&before, family)];
+            let mut messages = vec![Table { family, name: &before.name }.delete()];
             messages.extend(self.all(family, &parts));
             // The transaction also fails if another process has deleted the old table.
             match self.commit(&messages) {
@@ -115,7 +114,7 @@ impl Tables {
             if self.installed.contains_key(&family) || !self.exists(family) {
                 continue;
             }
-            match self.commit(&[ruleset::delete(&self.settings, family)]) {
+            match self.commit(&[self.table(family).delete()]) {
                 Ok(()) => {
                     info!(table = %self.settings.name, "removed the {family} firewall of a predecessor")
                 }
@@ -124,12 +123,12 @@ impl Tables {
         }
     }
 
-    /// Whether the table exists. Usually it does not, and this query takes microseconds where a transaction
-    /// takes milliseconds.
+    /// Whether the nftables table of this address family exists. The query takes microseconds, whereas a
+    /// transaction takes milliseconds.
     pub(super) fn exists(&mut self, family: Family) -> bool {
-        let query = ruleset::get(&self.settings, family);
+        let query = self.table(family).get();
         let found = self.kernel().map(|kernel| kernel.query(&query));
-        found.is_ok_and(|answer| answer.is_ok())
+        found.is_ok_and(|reply| reply.is_ok())
     }
 
     /// Deletes vrrpd's firewall tables from the kernel.
@@ -137,7 +136,7 @@ impl Tables {
         self.wanted.clear();
         let mut outcome = Ok(());
         for (family, _) in mem::take(&mut self.installed) {
-            match self.commit(&[ruleset::delete(&self.settings, family)]) {
+            match self.commit(&[self.table(family).delete()]) {
                 Err(error) if error.is_unsupported() => {}
                 other => outcome = outcome.and(other),
             }
@@ -164,13 +163,17 @@ impl Tables {
         Ok(())
     }
 
+    fn table(&self, family: Family) -> Table<'_> {
+        Table { family, name: &self.settings.name }
+    }
+
     fn all(&self, family: Family, parts: &HashSet<Part>) -> Vec<Message> {
         ruleset::replace(&self.settings, family, parts, self.wanted.of(family))
     }
 
     fn commit(&mut self, messages: &[Message]) -> Result<(), FirewallError> {
         let table = self.settings.name.clone();
-        self.kernel()?.commit(messages).map_err(|why| FirewallError::Refused { table, why })
+        self.kernel()?.commit(messages).map_err(|source| FirewallError::Refused { table, source })
     }
 
     fn kernel(&mut self) -> Result<&mut Transactions, FirewallError> {
@@ -178,5 +181,24 @@ impl Tables {
             Some(kernel) => kernel,
             none => none.insert(Transactions::new().map_err(FirewallError::Socket)?),
         })
+    }
+}
+
+/// Why a firewall table could not be changed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum FirewallError {
+    #[error("no netlink socket for nftables: {0}")]
+    Socket(#[source] io::Error),
+    #[error("nftables table `{table}`: {source}")]
+    Refused { table: String, source: NetlinkError },
+}
+
+impl FirewallError {
+    /// Whether the kernel lacks nftables, or a feature that the rules need.
+    pub(super) fn is_unsupported(&self) -> bool {
+        match self {
+            Self::Socket(_) => true,
+            Self::Refused { source, .. } => source.is(Errno::ENOENT) || source.is(Errno::EOPNOTSUPP),
+        }
     }
 }

@@ -9,22 +9,20 @@ use tokio::sync::{mpsc, watch};
 use tracing::{error, info, trace, warn};
 use vrrpd_host::resources::blocking;
 use vrrpd_model::config::FirewallTable;
-use vrrpd_model::units::{IfName, Instant};
+use vrrpd_model::units::IfName;
 use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::InterfaceAddress;
 
 use super::entry::Entry;
-use super::error::FirewallError;
-use super::tables::Tables;
+use super::tables::{FirewallError, Tables};
 use super::wanted::Owner;
 use crate::kernel::nftables::{Removal, RemovalWatch};
-use crate::kernel::now;
 use crate::kernel::retry::Retry;
+use crate::kernel::{now, or_pending};
 
 /// Stack size of the firewall thread. Transactions are built on the heap.
 const STACK: usize = 256 * 1024;
 
-/// A requested change to the firewall.
 #[derive(Debug)]
 pub(super) enum Change {
     Block(InstanceId, Arc<[InterfaceAddress]>),
@@ -44,7 +42,7 @@ pub(super) struct FirewallThread {
 }
 
 impl FirewallThread {
-    /// Starts the thread.
+    /// Starts the firewall thread.
     ///
     /// # Errors
     /// The thread or the descriptors of its runtime cannot be created.
@@ -64,7 +62,7 @@ impl FirewallThread {
         Ok(Self { batches: sender, done })
     }
 
-    /// Sends a batch to the thread. The previous batch must have completed.
+    /// Sends a batch of changes to the firewall thread. The previous batch must have completed.
     pub(super) fn submit(&self, batch: Vec<Change>) {
         if self.batches.try_send(batch).is_err() {
             error!("the firewall is not kept any more");
@@ -86,25 +84,27 @@ struct Thread {
     tables: Tables,
     removals: Option<RemovalWatch>,
     retry: Retry,
-    /// A failure has been logged, and no transaction has succeeded since.
+    /// The last nftables transaction failed, and the failure has been logged.
     failed: bool,
     progress: watch::Sender<u64>,
 }
 
 impl Thread {
     fn new(settings: FirewallTable, progress: watch::Sender<u64>) -> Self {
-        let notices = RemovalWatch::new().inspect_err(|error| {
+        let watch = RemovalWatch::new().inspect_err(|error| {
             // A kernel without this subscription has no nftables either, which is logged when a table is
             // needed.
             trace!(%error, "what others remove from nftables will not be noticed");
         });
         let tables = Tables::new(settings);
-        Self { tables, removals: notices.ok(), retry: Retry::default(), failed: false, progress }
+        Self { tables, removals: watch.ok(), retry: Retry::default(), failed: false, progress }
     }
 
     async fn run(mut self, mut batches: mpsc::Receiver<Vec<Change>>) {
         loop {
-            let deadline = self.retry.deadline();
+            let retry = self.retry.deadline().map(|at| tokio::time::sleep(at.since(now())));
+            let (table, port) = (self.tables.name(), self.tables.port());
+            let removal = self.removals.as_mut().map(|watch| watch.removal(table, port));
             tokio::select! {
                 biased;
                 batch = batches.recv() => {
@@ -112,15 +112,15 @@ impl Thread {
                     // Delete leftover tables last: which are unused is known only after the needed ones have
                     // been replaced.
                     let sweeps = batch.iter().any(|change| matches!(change, Change::Sweep));
-                    batch.into_iter().for_each(|change| self.apply(change));
+                    for change in batch { self.apply(change); }
                     self.apply_tables();
                     if sweeps {
                         self.tables.sweep();
                     }
                     self.progress.send_modify(|done| *done += 1);
                 }
-                removal = removal(&mut self.removals, &self.tables) => self.handle_removal(removal),
-                () = at(deadline) => {
+                removal = or_pending(removal) => self.handle_removal(removal),
+                () = or_pending(retry) => {
                     self.retry.begin(now());
                     self.apply_tables();
                     // No batch has completed, but the worker may have log lines to flush.
@@ -134,16 +134,22 @@ impl Thread {
         match change {
             Change::Block(id, addresses) => {
                 let owner = Owner::Instance(id);
-                addresses.iter().for_each(|placed| self.tables.wanted.want(placed.into(), &owner));
+                for placed in addresses.iter() {
+                    self.tables.wanted.want(placed.into(), &owner);
+                }
             }
             Change::Unblock(id, addresses) => {
                 let owner = Owner::Instance(id);
-                addresses.iter().for_each(|placed| self.tables.wanted.unwant(&placed.into(), &owner));
+                for placed in addresses.iter() {
+                    self.tables.wanted.unwant(&placed.into(), &owner);
+                }
             }
             Change::Vmac(name, entries) => {
                 let owner = Owner::Vmac(name);
                 self.tables.wanted.unwant_all(&owner);
-                entries.into_iter().for_each(|entry| self.tables.wanted.want(entry, &owner));
+                for entry in entries {
+                    self.tables.wanted.want(entry, &owner);
+                }
             }
             Change::Reconfigure(settings) => {
                 let done = self.tables.reconfigure(settings);
@@ -164,21 +170,20 @@ impl Thread {
         self.record_result(done);
     }
 
-    /// Logs the first failure of a series and the recovery, and schedules a retry after a failure.
+    /// Records the result of an nftables transaction. Logs the first failure of a series and the recovery,
+    /// and schedules a retry after a failure.
     fn record_result(&mut self, done: Result<(), FirewallError>) {
-        match done {
-            Ok(()) if self.failed => info!("the firewall stands now"),
-            Ok(()) => {}
-            Err(error) => {
-                if !self.failed {
-                    error!("packets to addresses that are not accepted are not dropped: {error}");
-                }
-                self.retry.refused(now());
-                self.failed = true;
-                return;
+        let had_failed = std::mem::replace(&mut self.failed, done.is_err());
+        match &done {
+            Ok(()) if had_failed => info!("the firewall stands now"),
+            Err(error) if !had_failed => {
+                error!("packets to addresses that are not accepted are not dropped: {error}")
             }
+            Ok(()) | Err(_) => {}
         }
-        self.failed = false;
+        if self.failed {
+            self.retry.refused(now());
+        }
     }
 
     fn handle_removal(&mut self, removal: io::Result<Removal>) {
@@ -200,19 +205,5 @@ impl Thread {
                 self.removals = None;
             }
         }
-    }
-}
-
-async fn removal(notices: &mut Option<RemovalWatch>, tables: &Tables) -> io::Result<Removal> {
-    match notices {
-        Some(notices) => notices.removal(tables.name(), tables.port()).await,
-        None => std::future::pending().await,
-    }
-}
-
-async fn at(deadline: Option<Instant>) {
-    match deadline {
-        Some(deadline) => tokio::time::sleep(deadline.since(now())).await,
-        None => std::future::pending().await,
     }
 }

@@ -15,11 +15,13 @@ pub(super) enum Owner {
     Vmac(IfName),
 }
 
-/// The desired set elements with their owners, and the changes not yet applied.
+/// The desired elements of the nftables sets, each with the instances or VMAC that need it, and the changes
+/// not yet applied.
 #[derive(Debug, Default)]
 pub(super) struct Wanted {
     owners: HashMap<Entry, Vec<Owner>>,
-    /// For each modified set element, whether it was desired at the last [`Self::take_changes`].
+    /// For each nftables set element modified since the last [`Self::take_changes`], whether it was in the
+    /// set before.
     touched: HashMap<Entry, bool>,
 }
 
@@ -52,7 +54,9 @@ impl Wanted {
     pub(super) fn unwant_all(&mut self, owner: &Owner) {
         let of_owner = self.owners.iter().filter(|(_, owners)| owners.contains(owner));
         let entries: Vec<Entry> = of_owner.map(|(entry, _)| entry.clone()).collect();
-        entries.iter().for_each(|entry| self.unwant(entry, owner));
+        for entry in &entries {
+            self.unwant(entry, owner);
+        }
     }
 
     pub(super) fn clear(&mut self) {

@@ -10,7 +10,7 @@ use vrrpd_proto::balancer::{
 };
 
 use super::constants;
-use super::generic::attribute;
+use crate::kernel::netlink::attribute;
 
 /// Decodes an IPVS service from the attributes of a netlink reply.
 pub(super) fn service(reply: &[u8]) -> Option<(ServiceId, ServiceSettings)> {
@@ -157,6 +157,6 @@ pub(super) fn text(attributes: &[u8], kind: u16) -> Option<String> {
 }
 
 /// The first `LENGTH` bytes of an attribute.
-fn value<const LENGTH: usize>(attributes: &[u8], kind: u16) -> Option<[u8; LENGTH]> {
+pub(super) fn value<const LENGTH: usize>(attributes: &[u8], kind: u16) -> Option<[u8; LENGTH]> {
     attribute(attributes, kind)?.first_chunk().copied()
 }

@@ -3,15 +3,16 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use vrrpd_model::config::virtual_server::{Checksum, Forwarding, Protocol, Tunnel};
 use vrrpd_model::units::Family;
 use vrrpd_proto::balancer::{DestinationId, DestinationSettings, Selector, ServiceId, ServiceSettings};
 
-use super::{Timeouts, constants};
+use super::constants;
 use crate::kernel::netlink::Attributes;
 
 /// Appends the attributes that identify an IPVS service.
-pub(super) fn service_id(list: Attributes, id: &ServiceId) -> Attributes {
+fn service_id(list: Attributes, id: &ServiceId) -> Attributes {
     let family = list.value(constants::SVC_AF, address_family(id.family));
     match id.selector {
         Selector::Fwmark(mark) => family.value(constants::SVC_FWMARK, mark.to_ne_bytes()),
@@ -22,21 +23,20 @@ pub(super) fn service_id(list: Attributes, id: &ServiceId) -> Attributes {
     }
 }
 
-/// Appends the attributes that identify and configure an IPVS service.
-pub(super) fn whole_service(list: Attributes, id: &ServiceId, settings: &ServiceSettings) -> Attributes {
-    let scheduled = service_id(list, id).text(constants::SVC_SCHED_NAME, &settings.scheduler);
-    let with_engine = settings
-        .engine
-        .iter()
-        .fold(scheduled, |attributes, name| attributes.text(constants::SVC_PE_NAME, name));
-    let every_flag_counts = u32::MAX;
-    with_engine
-        .bytes(
-            constants::SVC_FLAGS,
-            &[flags(settings).to_ne_bytes(), every_flag_counts.to_ne_bytes()].concat(),
-        )
-        .value(constants::SVC_TIMEOUT, seconds(settings.persistence.unwrap_or_default()))
-        .value(constants::SVC_NETMASK, granularity(id.family, settings.granularity))
+/// The payload of an IPVS command about a service. A command that adds or changes the service needs `settings`.
+pub(super) fn service(id: &ServiceId, settings: Option<&ServiceSettings>) -> Attributes {
+    Attributes::default().within(constants::ABOUT_SERVICE, |list| {
+        let mut list = service_id(list, id);
+        let Some(settings) = settings else { return list };
+        list = list.text(constants::SVC_SCHED_NAME, &settings.scheduler);
+        if let Some(engine) = &settings.engine {
+            list = list.text(constants::SVC_PE_NAME, engine);
+        }
+        // The flags are followed by the mask of the flags to change.
+        list.bytes(constants::SVC_FLAGS, [flags(settings), u32::MAX].map(u32::to_ne_bytes).as_flattened())
+            .value(constants::SVC_TIMEOUT, seconds(settings.persistence.unwrap_or_default()))
+            .value(constants::SVC_NETMASK, granularity(id.family, settings.granularity))
+    })
 }
 
 fn flags(settings: &ServiceSettings) -> u32 {
@@ -56,25 +56,30 @@ fn granularity(family: Family, granularity: Option<u32>) -> [u8; 4] {
     }
 }
 
-/// Appends the attributes that identify an IPVS destination.
-pub(super) fn destination_id(list: Attributes, id: &DestinationId) -> Attributes {
-    list.value(constants::DEST_ADDR_FAMILY, address_family(Family::of(id.address)))
-        .value(constants::DEST_ADDR, address_bytes(id.address))
-        .value(constants::DEST_PORT, id.port.to_be_bytes())
+/// The payload of an IPVS command about a destination of the service `of`. A command that adds or changes the
+/// destination needs `settings`.
+pub(super) fn destination(
+    of: &ServiceId,
+    id: &DestinationId,
+    settings: Option<&DestinationSettings>,
+) -> Attributes {
+    service(of, None).within(constants::ABOUT_DEST, |list| {
+        let list = list
+            .value(constants::DEST_ADDR_FAMILY, address_family(Family::of(id.address)))
+            .value(constants::DEST_ADDR, address_bytes(id.address))
+            .value(constants::DEST_PORT, id.port.to_be_bytes());
+        let Some(settings) = settings else { return list };
+        destination_settings(list, settings)
+    })
 }
 
-/// Appends the attributes that identify and configure an IPVS destination.
-pub(super) fn whole_destination(
-    list: Attributes,
-    id: &DestinationId,
-    settings: &DestinationSettings,
-) -> Attributes {
+fn destination_settings(list: Attributes, settings: &DestinationSettings) -> Attributes {
     let (method, tunnel) = match settings.forwarding {
         Forwarding::Nat => (constants::METHOD_NAT, None),
         Forwarding::Direct => (constants::METHOD_DIRECT, None),
         Forwarding::Tunnel(tunnel) => (constants::METHOD_TUNNEL, Some(tunnel)),
     };
-    let shared = destination_id(list, id)
+    let shared = list
         .value(constants::DEST_FWD_METHOD, method.to_ne_bytes())
         .value(constants::DEST_WEIGHT, settings.weight.to_ne_bytes());
     let with_tunnel = match tunnel {
@@ -131,16 +136,6 @@ fn address_bytes(address: IpAddr) -> [u8; 16] {
     }
 }
 
-/// The attributes of an IPVS service command; `fill` appends those of the service.
-pub(super) fn of_service(fill: impl FnOnce(Attributes) -> Attributes) -> Attributes {
-    Attributes::default().within(constants::ABOUT_SERVICE, fill)
-}
-
-/// The attributes of an IPVS destination command; `fill` appends those of the destination.
-pub(super) fn of_destination(service: &ServiceId, fill: impl FnOnce(Attributes) -> Attributes) -> Attributes {
-    of_service(|list| service_id(list, service)).within(constants::ABOUT_DEST, fill)
-}
-
 /// Encodes the connection timeouts. Zero leaves a timeout unchanged.
 pub(super) fn timeouts(timeouts: &Timeouts) -> Attributes {
     Attributes::default()
@@ -151,4 +146,14 @@ pub(super) fn timeouts(timeouts: &Timeouts) -> Attributes {
 
 fn seconds(time: Duration) -> [u8; 4] {
     u32::try_from(time.as_secs()).unwrap_or(u32::MAX).to_ne_bytes()
+}
+
+/// The idle timeouts of IPVS connections (`lvs_timeouts`). When setting them, zero leaves a timeout
+/// unchanged.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Timeouts {
+    pub tcp: Duration,
+    /// The timeout for TCP connections after a FIN.
+    pub tcp_fin: Duration,
+    pub udp: Duration,
 }

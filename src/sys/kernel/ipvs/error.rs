@@ -12,18 +12,13 @@ pub enum IpvsError {
     /// The kernel has no IPVS, or this process may not use it.
     #[error("IPVS: Can't initialize ipvs: {0}")]
     Unavailable(String),
-    /// The kernel rejected a command.
+    /// The kernel rejected an IPVS command. `line` is the log line in keepalived's wording.
     #[error("{line}")]
-    Refused {
-        /// The kernel's error, for callers that depend on the errno.
-        refusal: NetlinkError,
-        /// The log line in keepalived's wording.
-        line: String,
-    },
+    Refused { refusal: NetlinkError, line: String },
 }
 
 /// An IPVS command. keepalived logs commands by the names and numbers of the old socket options
-/// (`IP_VS_SO_SET_*`).
+/// (`IP_VS_SO_SET_*`); each variant's name in upper case completes that name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Operation {
     Add = 1154,
@@ -39,21 +34,6 @@ pub(super) enum Operation {
 }
 
 impl Operation {
-    fn name(self) -> &'static str {
-        match self {
-            Self::Add => "ADD",
-            Self::Edit => "EDIT",
-            Self::Del => "DEL",
-            Self::Flush => "FLUSH",
-            Self::AddDest => "ADDDEST",
-            Self::DelDest => "DELDEST",
-            Self::EditDest => "EDITDEST",
-            Self::Timeout => "TIMEOUT",
-            Self::StartDaemon => "STARTDAEMON",
-            Self::StopDaemon => "STOPDAEMON",
-        }
-    }
-
     /// keepalived's description of `errno` for this command.
     fn reason(self, errno: Errno) -> &'static str {
         match (self, errno) {
@@ -79,8 +59,8 @@ pub(super) fn refused(operation: Operation, about: &str, refusal: NetlinkError) 
         }
     };
     let about = if about.is_empty() { String::new() } else { format!(" ({about})") };
-    let line =
-        format!("IPVS cmd IP_VS_SO_SET_{}({}) error: {why}{about}", operation.name(), operation as u16);
+    let name = format!("{operation:?}").to_uppercase();
+    let line = format!("IPVS cmd IP_VS_SO_SET_{name}({}) error: {why}{about}", operation as u16);
     IpvsError::Refused { refusal, line }
 }
 

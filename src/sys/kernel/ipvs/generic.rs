@@ -3,11 +3,11 @@
 use std::convert::Infallible;
 use std::io;
 
-use netlink_packet_core::{NetlinkDeserializable, NetlinkHeader, NetlinkSerializable, NlasIterator};
+use netlink_packet_core::{NetlinkDeserializable, NetlinkHeader, NetlinkSerializable};
 use netlink_sys::protocols::NETLINK_GENERIC;
 use vrrpd_host::netlink::Message;
 
-use crate::kernel::netlink::{Attributes, Requests};
+use crate::kernel::netlink::{Attributes, Requests, attribute};
 
 /// The controller that resolves family names: `GENL_ID_CTRL`, `CTRL_CMD_GETFAMILY`, `CTRL_ATTR_FAMILY_ID` and
 /// `CTRL_ATTR_FAMILY_NAME`.
@@ -24,10 +24,9 @@ const VERSION: u8 = 1;
 /// A generic netlink request or reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct GenericMessage {
-    /// The numeric ID of the family.
+    /// The numeric ID of the generic netlink family.
     pub(super) family: u16,
     pub(super) command: u8,
-    /// The encoded attributes.
     pub(super) attributes: Vec<u8>,
 }
 
@@ -76,11 +75,4 @@ pub(super) fn family_number(requests: &mut Requests<GenericMessage>, name: &str)
     let reply = requests.get(GenericMessage::new(CONTROLLER, GET_FAMILY, query))?;
     let number = attribute(&reply.attributes, FAMILY_NUMBER).and_then(|value| value.try_into().ok());
     number.map(u16::from_ne_bytes).ok_or_else(|| io::ErrorKind::InvalidData.into())
-}
-
-/// The value of the first attribute of this kind.
-pub(super) fn attribute(list: &[u8], kind: u16) -> Option<&[u8]> {
-    let found = NlasIterator::new(list).map_while(Result::ok).find(|attribute| attribute.kind() == kind)?;
-    let end = usize::from(found.length());
-    found.into_inner().get(HEAD..end)
 }

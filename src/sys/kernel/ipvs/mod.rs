@@ -5,14 +5,13 @@ mod decode;
 mod encode;
 mod error;
 mod generic;
-mod module;
 mod sync_daemon;
-mod timeouts;
 mod tunnel_support;
 #[cfg(test)]
 mod wire_tests;
 
 use std::io;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::errno::Errno;
@@ -22,11 +21,11 @@ use vrrpd_proto::balancer::{
     Change, DestinationId, DestinationSettings, ServiceId, TableEntry, TrafficCounters,
 };
 
+pub use self::encode::Timeouts;
 pub use self::error::IpvsError;
 use self::error::{Operation, refused, refused_change};
 use self::generic::{GenericMessage, family_number};
 pub use self::sync_daemon::{SyncDaemon, SyncRole};
-pub use self::timeouts::Timeouts;
 use self::tunnel_support::TunnelSupport;
 use super::netlink::{Attributes, NetlinkError, Requests};
 
@@ -51,7 +50,7 @@ impl Ipvs {
         let mut requests = Requests::new().map_err(unavailable)?;
         let mut family = family_number(&mut requests, FAMILY);
         if family.as_ref().is_err_and(|error| error.raw_os_error() == Some(libc::ENOENT)) {
-            module::load()?;
+            load_module()?;
             family = family_number(&mut requests, FAMILY);
         }
         let mut ipvs =
@@ -61,7 +60,7 @@ impl Ipvs {
         Ok(ipvs)
     }
 
-    /// Applies the changes in order, and returns one result for each.
+    /// Applies changes to the IPVS table in order, and returns one result for each.
     ///
     /// Adding an existing entry or removing a missing one is logged but succeeds. Changing a missing
     /// destination adds it.
@@ -91,8 +90,7 @@ impl Ipvs {
 
     /// Reads the whole IPVS table, including the entries of other programs.
     pub fn table(&mut self) -> io::Result<Vec<TableEntry>> {
-        let everything = self.message(constants::CMD_GET_SERVICE, Attributes::default());
-        let services = self.requests.dump(&everything)?;
+        let services = self.dump(constants::CMD_GET_SERVICE, Attributes::default())?;
         let services = services.iter().filter_map(|reply| decode::service(&reply.attributes));
         services
             .map(|(id, settings)| Ok(TableEntry { id, settings, destinations: self.destinations(&id)? }))
@@ -104,9 +102,7 @@ impl Ipvs {
     /// # Errors
     /// The query failed, for example because the module was unloaded.
     pub fn has(&mut self, service: &ServiceId) -> io::Result<bool> {
-        let payload = encode::of_service(|list| encode::service_id(list, service));
-        let query = self.message(constants::CMD_GET_SERVICE, payload);
-        match self.requests.get(query) {
+        match self.requests.get(self.message(constants::CMD_GET_SERVICE, encode::service(service, None))) {
             Ok(_) => Ok(true),
             Err(error) if error.raw_os_error() == Some(libc::ESRCH) => Ok(false),
             Err(error) => Err(error),
@@ -115,16 +111,11 @@ impl Ipvs {
 
     /// Reads the counters of all services and destinations, including those of other programs.
     pub fn traffic(&mut self) -> io::Result<TrafficCounters> {
-        let everything = self.message(constants::CMD_GET_SERVICE, Attributes::default());
         let mut counted = TrafficCounters::default();
-        for reply in self.requests.dump(&everything)? {
+        for reply in self.dump(constants::CMD_GET_SERVICE, Attributes::default())? {
             let Some((service, _)) = decode::service(&reply.attributes) else { continue };
             counted.insert((service, None), decode::service_traffic(&reply.attributes));
-            let all = self.message(
-                constants::CMD_GET_DEST,
-                encode::of_service(|list| encode::service_id(list, &service)),
-            );
-            for reply in self.requests.dump(&all)? {
+            for reply in self.dump(constants::CMD_GET_DEST, encode::service(&service, None))? {
                 if let Some((id, _)) = decode::destination(&reply.attributes, service.family) {
                     let traffic = decode::destination_traffic(&reply.attributes);
                     counted.insert((service, Some(id)), traffic);
@@ -136,16 +127,12 @@ impl Ipvs {
 
     /// Reads the destinations of a service; empty if the service does not exist.
     pub fn destinations(&mut self, of: &ServiceId) -> io::Result<Vec<(DestinationId, DestinationSettings)>> {
-        let all =
-            self.message(constants::CMD_GET_DEST, encode::of_service(|list| encode::service_id(list, of)));
-        let replies = self.requests.dump(&all)?;
+        let replies = self.dump(constants::CMD_GET_DEST, encode::service(of, None))?;
         Ok(replies.iter().filter_map(|reply| decode::destination(&reply.attributes, of.family)).collect())
     }
 
-    /// Reads the connection timeouts.
     pub fn timeouts(&mut self) -> io::Result<Timeouts> {
-        let query = self.message(constants::CMD_GET_CONFIG, Attributes::default());
-        let reply = self.requests.get(query)?;
+        let reply = self.requests.get(self.message(constants::CMD_GET_CONFIG, Attributes::default()))?;
         let seconds =
             |kind| Duration::from_secs(decode::number(&reply.attributes, kind).unwrap_or_default().into());
         Ok(Timeouts {
@@ -155,7 +142,6 @@ impl Ipvs {
         })
     }
 
-    /// Sets the connection timeouts.
     pub fn set_timeouts(&mut self, timeouts: &Timeouts) -> Result<(), IpvsError> {
         let reply = self.execute(constants::CMD_SET_CONFIG, encode::timeouts(timeouts));
         reply.map_err(|refusal| refused(Operation::Timeout, "", refusal))
@@ -183,19 +169,20 @@ impl Ipvs {
 
     /// The running sync daemons, including those started by other programs.
     pub fn sync_daemons(&mut self) -> io::Result<Vec<(SyncRole, SyncDaemon)>> {
-        let all = self.message(constants::CMD_GET_DAEMON, Attributes::default());
-        let replies = self.requests.dump(&all)?;
+        let replies = self.dump(constants::CMD_GET_DAEMON, Attributes::default())?;
         Ok(replies.iter().filter_map(|reply| sync_daemon::read(&reply.attributes)).collect())
     }
 
-    /// Sets the receive buffer size of the netlink socket.
     pub fn set_receive_buffer(&self, wanted: ReceiveBuffer) {
         self.requests.set_receive_buffer(wanted);
     }
 
     fn execute(&mut self, command: u8, payload: Attributes) -> Result<(), NetlinkError> {
-        let message = self.message(command, payload);
-        self.requests.perform(std::iter::once(message), 0).pop().unwrap_or(Err(NetlinkError::NoAnswer))
+        self.requests.perform_one(self.message(command, payload), 0)
+    }
+
+    fn dump(&mut self, command: u8, payload: Attributes) -> io::Result<Vec<GenericMessage>> {
+        self.requests.dump(&self.message(command, payload))
     }
 
     fn message(&self, command: u8, payload: Attributes) -> GenericMessage {
@@ -205,24 +192,14 @@ impl Ipvs {
 
 /// The netlink commands that implement a change to the IPVS table.
 fn messages(change: &Change) -> impl Iterator<Item = (u8, Attributes)> {
-    use encode::{destination_id, of_destination, of_service, service_id, whole_destination, whole_service};
+    use encode::{destination, service};
     let (command, payload) = match change {
-        Change::AddService(id, settings) => {
-            (constants::CMD_NEW_SERVICE, of_service(|list| whole_service(list, id, settings)))
-        }
-        Change::SetService(id, settings) => {
-            (constants::CMD_SET_SERVICE, of_service(|list| whole_service(list, id, settings)))
-        }
-        Change::RemoveService(id) => (constants::CMD_DEL_SERVICE, of_service(|list| service_id(list, id))),
-        Change::AddDestination(service, id, settings) => {
-            (constants::CMD_NEW_DEST, of_destination(service, |list| whole_destination(list, id, settings)))
-        }
-        Change::SetDestination(service, id, settings) => {
-            (constants::CMD_SET_DEST, of_destination(service, |list| whole_destination(list, id, settings)))
-        }
-        Change::RemoveDestination(service, id) => {
-            (constants::CMD_DEL_DEST, of_destination(service, |list| destination_id(list, id)))
-        }
+        Change::AddService(id, new) => (constants::CMD_NEW_SERVICE, service(id, Some(new))),
+        Change::SetService(id, new) => (constants::CMD_SET_SERVICE, service(id, Some(new))),
+        Change::RemoveService(id) => (constants::CMD_DEL_SERVICE, service(id, None)),
+        Change::AddDestination(of, id, new) => (constants::CMD_NEW_DEST, destination(of, id, Some(new))),
+        Change::SetDestination(of, id, new) => (constants::CMD_SET_DEST, destination(of, id, Some(new))),
+        Change::RemoveDestination(of, id) => (constants::CMD_DEL_DEST, destination(of, id, None)),
         Change::Flush => (constants::CMD_FLUSH, Attributes::default()),
     };
     // A set command is followed by an add command, which creates a missing destination and does nothing to an
@@ -257,4 +234,20 @@ fn outcome(
         return Ok(());
     }
     Err(error)
+}
+
+/// The path of `modprobe` on all distributions, and the kernel's own default.
+const MODPROBE: &str = "/sbin/modprobe";
+const MODULE: &str = "ip_vs";
+
+/// Runs `modprobe ip_vs` and waits for it.
+fn load_module() -> Result<(), IpvsError> {
+    let run = Command::new(MODPROBE).arg(MODULE).stdin(Stdio::null()).output();
+    let output = run.map_err(|error| IpvsError::Unavailable(format!("{MODPROBE} cannot be run: {error}")))?;
+    if output.status.success() {
+        return Ok(());
+    }
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let why = stderr.lines().next().map_or_else(|| output.status.to_string(), |line| line.trim().to_owned());
+    Err(IpvsError::Unavailable(format!("{MODPROBE} {MODULE}: {why}")))
 }

@@ -4,17 +4,16 @@ use std::net::IpAddr;
 
 use vrrpd_model::units::{Family, IfName};
 
-use super::generic::attribute;
 use super::{constants, decode};
-use crate::kernel::netlink::Attributes;
+use crate::kernel::netlink::{Attributes, attribute};
 
 /// Whether an IPVS sync daemon is the master or the backup. A host may run both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SyncRole {
-    /// Sends connection updates.
-    Master,
-    /// Receives connection updates.
-    Backup,
+    /// The IPVS sync daemon sends connection updates.
+    Master = 1,
+    /// The IPVS sync daemon receives connection updates.
+    Backup = 2,
 }
 
 /// The settings of an IPVS sync daemon. A length, port or TTL of 0 selects the kernel's default.
@@ -26,9 +25,7 @@ pub struct SyncDaemon {
     pub id: u8,
     /// Maximum size of a sync datagram in bytes.
     pub max_length: u16,
-    /// The UDP port.
     pub port: u16,
-    /// The multicast TTL.
     pub ttl: u8,
     /// The multicast group; `None` selects the kernel's default.
     pub group: Option<IpAddr>,
@@ -58,20 +55,15 @@ impl SyncDaemon {
 /// Decodes a running sync daemon from the attributes of a reply.
 pub(super) fn read(reply: &[u8]) -> Option<(SyncRole, SyncDaemon)> {
     let about = attribute(reply, constants::ABOUT_DAEMON)?;
-    let role = match decode::number(about, constants::DAEMON_STATE)? {
-        1 => SyncRole::Master,
-        2 => SyncRole::Backup,
-        _ => return None,
-    };
+    let state = decode::number(about, constants::DAEMON_STATE)?;
+    let role = [SyncRole::Master, SyncRole::Backup].into_iter().find(|role| *role as u32 == state)?;
     let group = decode::address(about, constants::DAEMON_MCAST_GROUP, Family::V4);
     let daemon = SyncDaemon {
         interface: IfName::new(&decode::text(about, constants::DAEMON_MCAST_IFN)?)?,
         id: u8::try_from(decode::number(about, constants::DAEMON_SYNC_ID)?).ok()?,
         max_length: decode::short(about, constants::DAEMON_SYNC_MAXLEN).unwrap_or_default(),
         port: decode::short(about, constants::DAEMON_MCAST_PORT).unwrap_or_default(),
-        ttl: attribute(about, constants::DAEMON_MCAST_TTL)
-            .and_then(|ttl| ttl.first().copied())
-            .unwrap_or_default(),
+        ttl: decode::value(about, constants::DAEMON_MCAST_TTL).map_or(0, u8::from_ne_bytes),
         group: group.or_else(|| decode::address(about, constants::DAEMON_MCAST_GROUP6, Family::V6)),
     };
     Some((role, daemon))
@@ -79,11 +71,7 @@ pub(super) fn read(reply: &[u8]) -> Option<(SyncRole, SyncDaemon)> {
 
 /// The attributes that identify a sync daemon.
 pub(super) fn role(role: SyncRole) -> Attributes {
-    let state: u32 = match role {
-        SyncRole::Master => 1,
-        SyncRole::Backup => 2,
-    };
-    Attributes::default().value(constants::DAEMON_STATE, state.to_ne_bytes())
+    Attributes::default().value(constants::DAEMON_STATE, (role as u32).to_ne_bytes())
 }
 
 /// The attributes with the identity and the settings of a sync daemon.

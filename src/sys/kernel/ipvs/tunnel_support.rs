@@ -4,7 +4,8 @@
 use vrrpd_model::config::virtual_server::{Checksum, Forwarding, Tunnel};
 use vrrpd_proto::balancer::{Change, DestinationId, DestinationSettings, ServiceId};
 
-/// The kinds of tunnel that have been read back from the kernel. Each is verified, and therefore logged, once.
+/// The IPVS tunnel types whose support has been verified by reading a destination back from the kernel. Each
+/// type is verified, and logged if unsupported, only once.
 #[derive(Debug, Default)]
 pub(super) struct TunnelSupport {
     verified: Vec<String>,

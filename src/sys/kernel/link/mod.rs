@@ -1,26 +1,21 @@
 //! Monitors interfaces and their addresses through netlink notifications. It reports only real changes, and
 //! never vrrpd's own address removals.
 
-mod change;
 mod sweep;
 mod table;
 
 use std::collections::VecDeque;
 use std::io;
 
-pub use change::LinkChange;
 use sweep::RecentRemovals;
+pub use table::LinkChange;
 use table::Table;
-use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::NetlinkBuffers;
 use vrrpd_model::units::IfIndex;
-use vrrpd_proto::track::{Link, LinkAddress};
+use vrrpd_proto::track::LinkAddress;
 
 use super::address::OwnRemovals;
-use super::netlink::{
-    Notification, Requests, Resync, Subscription, address_of, link_of, messages, request_addresses,
-    request_link, request_links,
-};
+use super::netlink::{Notification, Requests, Resync, Subscription, messages, request_link};
 
 /// The netlink multicast groups for links, IPv4 addresses and IPv6 addresses.
 const GROUPS: i32 = libc::RTMGRP_LINK | libc::RTMGRP_IPV4_IFADDR | libc::RTMGRP_IPV6_IFADDR;
@@ -59,13 +54,12 @@ impl LinkMonitor {
         Ok((monitor, initial))
     }
 
-    /// Sets the receive buffer sizes of the netlink sockets.
     pub fn set_receive_buffer(&self, buffers: &NetlinkBuffers) {
         self.subscription.set_receive_buffer(buffers.notices);
         self.requests.set_receive_buffer(buffers.requests);
     }
 
-    /// Waits for the next change. Cancel-safe.
+    /// Waits for the next change of an interface or address. Cancel-safe.
     ///
     /// # Errors
     /// The runtime is shutting down.
@@ -85,7 +79,7 @@ impl LinkMonitor {
         }
     }
 
-    /// The next change that is available without waiting.
+    /// The next change of an interface or address that is available without waiting.
     pub fn try_next(&mut self) -> Option<LinkChange> {
         while self.changes.is_empty() {
             self.removed.forget();
@@ -97,8 +91,8 @@ impl LinkMonitor {
         self.changes.pop_front()
     }
 
-    /// Classifies removed secondary addresses. The notification for their primary address may still be on its
-    /// way.
+    /// Determines which removed secondary addresses the kernel deleted together with their primary address.
+    /// Reads ahead, because the notification for the primary address comes last.
     fn classify_removals(&mut self) {
         let (mut settled, mut count) = (0, 0);
         while let Some(interface) = self.changes.range(settled..).find_map(secondary_gone)
@@ -124,7 +118,8 @@ impl LinkMonitor {
         self.table.addresses()
     }
 
-    /// Reads one datagram, or resynchronizes if that is due. Returns whether there may be more to read.
+    /// Reads one datagram of netlink notifications, or dumps all interfaces and addresses again if
+    /// notifications were lost. Returns whether there may be more to read.
     fn read(&mut self) -> bool {
         match self.subscription.receive() {
             Ok(Notification::Datagram(datagram)) => {
@@ -165,18 +160,8 @@ impl LinkMonitor {
     fn resynchronise(&mut self) -> io::Result<()> {
         // Queued notifications are older than the dump, but would be applied after it.
         self.subscription.discard()?;
-        let links = self.requests.dump(&request_links())?;
-        let links = links.iter().filter_map(|entry| match entry {
-            RouteNetlinkMessage::NewLink(message) => link_of(message),
-            _ => None,
-        });
-        let links: Vec<Link> = links.collect();
-        let addresses = self.requests.dump(&request_addresses())?;
-        let addresses = addresses.iter().filter_map(|entry| match entry {
-            RouteNetlinkMessage::NewAddress(message) => address_of(message),
-            _ => None,
-        });
-        self.table.replace(links, addresses.collect(), &self.own, &mut self.changes);
+        let (links, addresses) = (self.requests.links()?, self.requests.addresses()?);
+        self.table.replace(links, addresses, &self.own, &mut self.changes);
         self.own.forget();
         Ok(())
     }

@@ -9,7 +9,7 @@ use vrrpd_model::config::Prefix;
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::track::LinkAddress;
 
-use super::LinkChange;
+use super::table::LinkChange;
 use crate::kernel::address::{AddressKey, key_of};
 use crate::kernel::netlink::address_of;
 
@@ -23,7 +23,8 @@ type Subnet = (IfIndex, Option<Prefix>);
 #[derive(Debug, Default)]
 pub(super) struct RecentRemovals {
     by: HashMap<LinkAddress, Request>,
-    /// The requests that removed a primary address, by subnet; `None` if the notification was lost.
+    /// For each subnet, the netlink requests that removed its primary address; `None` for a removal whose
+    /// notification was lost.
     primaries: HashMap<Subnet, Vec<Option<Request>>>,
 }
 
@@ -49,9 +50,9 @@ impl RecentRemovals {
         self.primaries.clear();
     }
 
-    /// Turns the removals of secondary addresses that went with their primary address into `AddressSwept`
-    /// events, and moves them behind all other changes. The event is dropped for an address that has been
-    /// re-added since, which would otherwise be considered missing from then on.
+    /// Reports as `AddressSwept` each secondary address that the kernel removed together with its primary
+    /// address, after all other changes. An address that has been added again since is not reported, because
+    /// it would be considered missing from then on.
     pub(super) fn classify(&mut self, changes: &mut VecDeque<LinkChange>) {
         for change in &*changes {
             if let LinkChange::AddressGone(gone) = change

@@ -7,7 +7,6 @@ use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::track::{Link, LinkAddress};
 
-use super::LinkChange;
 use crate::kernel::address::{AddressKey, OwnRemovals, key_of};
 use crate::kernel::netlink::{address_of, link_of};
 
@@ -108,11 +107,25 @@ impl Table {
 
     fn drop_address(&mut self, gone: &LinkAddress, own: &OwnRemovals) -> Option<LinkChange> {
         let ours = own.take(gone);
-        let known = self.addresses.remove(&key_of(gone)).is_some();
+        let found = self.addresses.remove(&key_of(gone)).is_some();
         // The kernel sends the notification for a new IPv6 address from its DAD work queue. If another
         // process removes one of our addresses before that runs, only the removal is reported.
-        (!ours && (known || own.confirm_addition(gone))).then_some(LinkChange::AddressGone(*gone))
+        (!ours && (found || own.confirm_addition(gone))).then_some(LinkChange::AddressGone(*gone))
     }
+}
+
+/// A change of an interface or an address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LinkChange {
+    /// An interface was discovered or has changed.
+    Link(Link),
+    LinkGone(IfIndex),
+    /// An address was discovered or has changed.
+    Address(LinkAddress),
+    /// An address was removed, and not by [`crate::kernel::Addresses`].
+    AddressGone(LinkAddress),
+    /// The kernel removed a secondary address together with the primary address of its subnet.
+    AddressSwept(LinkAddress),
 }
 
 #[cfg(test)]

@@ -6,22 +6,20 @@
 //! which could delay adverts.
 
 use std::collections::{HashSet, VecDeque};
-use std::io::{self, IoSliceMut};
+use std::io;
 use std::net::IpAddr;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::sys::socket::{
-    ControlMessageOwned, LinkAddr, MsgFlags, SockaddrIn6, recvfrom, recvmsg, setsockopt, sockopt,
-};
+use nix::sys::socket::{LinkAddr, recvfrom, setsockopt, sockopt};
 use socket2::{Domain, Protocol, SockFilter, SockRef, Socket, Type};
 use tracing::debug;
 use vrrpd_model::units::{IfIndex, Instant};
 use vrrpd_proto::packet::ReceivedClaim;
 
 use super::filter::{arp_filter, na_filter};
-use crate::kernel::sys::Watched;
+use crate::kernel::sys::{self, Watched};
 use crate::kernel::{now, sleep_until};
 
 /// Pause between two reads of the sockets. During a flood the kernel drops the excess.
@@ -38,7 +36,7 @@ pub struct Claims {
     arp: Option<Watched<OwnedFd>>,
     na: Option<Watched<OwnedFd>>,
     received: VecDeque<(IfIndex, ReceivedClaim)>,
-    /// The end of the pause after the last read.
+    /// The time before which the ARP and ICMPv6 sockets are not read again, which limits the cost of a flood.
     paused_until: Option<Instant>,
 }
 
@@ -78,19 +76,19 @@ impl Claims {
     }
 
     fn read_sockets(&mut self) {
-        let Self { held, arp, na, received: heard, paused_until: rests_until } = self;
+        let Self { held, arp, na, received, paused_until } = self;
         let mut on_claim = |interface, claim: Option<ReceivedClaim>| {
-            let ours = |received: &ReceivedClaim| held.contains(&(interface, received.claim.address));
+            let ours = |new: &ReceivedClaim| held.contains(&(interface, new.claim.address));
             let new = claim.filter(ours).map(|claim| (interface, claim));
-            heard.extend(new.filter(|claim| !heard.contains(claim)));
+            received.extend(new.filter(|claim| !received.contains(claim)));
         };
         read(arp, (receive_arp, ReceivedClaim::from_arp), &mut on_claim);
         read(na, (receive_na, ReceivedClaim::from_na), &mut on_claim);
-        *rests_until = Some(now() + READ_PAUSE);
+        *paused_until = Some(now() + READ_PAUSE);
     }
 }
 
-/// Attaches `filter` to a socket, which is opened when it is first `needed`.
+/// Attaches a BPF filter to a socket. If the socket is not open yet, it is opened only if `needed`.
 fn filter(
     socket: &mut Option<Watched<OwnedFd>>,
     needed: bool,
@@ -133,12 +131,12 @@ async fn readable(socket: &Option<Watched<OwnedFd>>) {
 }
 
 /// Receives one message, and returns its interface and length.
-type Receive = fn(i32, &mut [u8]) -> nix::Result<(Option<IfIndex>, usize)>;
+type Receive = fn(&OwnedFd, &mut [u8]) -> nix::Result<(Option<IfIndex>, usize)>;
 
 /// A function that extracts the claimed address from an ARP message or a neighbour advertisement.
 type ClaimOf = fn(&[u8]) -> Option<ReceivedClaim>;
 
-/// Reads up to [`MAX_MESSAGES`] queued messages.
+/// Reads up to [`MAX_MESSAGES`] queued ARP messages or neighbour advertisements.
 fn read(
     socket: &Option<Watched<OwnedFd>>,
     (receive, claim_of): (Receive, ClaimOf),
@@ -147,7 +145,7 @@ fn read(
     let Some(socket) = socket else { return };
     let mut message = [0; MESSAGE];
     for _ in 0..MAX_MESSAGES {
-        match receive(socket.get().as_raw_fd(), &mut message) {
+        match receive(socket.get(), &mut message) {
             Ok((Some(interface), length)) => {
                 on_claim(interface, message.get(..length).and_then(claim_of));
             }
@@ -159,19 +157,12 @@ fn read(
     }
 }
 
-fn receive_arp(socket: i32, message: &mut [u8]) -> nix::Result<(Option<IfIndex>, usize)> {
-    let (length, from) = recvfrom::<LinkAddr>(socket, message)?;
+fn receive_arp(socket: &OwnedFd, message: &mut [u8]) -> nix::Result<(Option<IfIndex>, usize)> {
+    let (length, from) = recvfrom::<LinkAddr>(socket.as_raw_fd(), message)?;
     let interface = from.and_then(|from| IfIndex::new(u32::try_from(from.ifindex()).ok()?));
     Ok((interface, length))
 }
 
-fn receive_na(socket: i32, message: &mut [u8]) -> nix::Result<(Option<IfIndex>, usize)> {
-    let mut control = nix::cmsg_space!(libc::in6_pktinfo);
-    let mut parts = [IoSliceMut::new(message)];
-    let message = recvmsg::<SockaddrIn6>(socket, &mut parts, Some(&mut control), MsgFlags::MSG_DONTWAIT)?;
-    let interface = message.cmsgs()?.find_map(|control| match control {
-        ControlMessageOwned::Ipv6PacketInfo(info) => IfIndex::new(info.ipi6_ifindex),
-        _ => None,
-    });
-    Ok((interface, message.bytes))
+fn receive_na(socket: &OwnedFd, message: &mut [u8]) -> nix::Result<(Option<IfIndex>, usize)> {
+    sys::receive(socket, message).map(|received| (IfIndex::new(received.interface), received.length))
 }

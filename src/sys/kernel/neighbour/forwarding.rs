@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use vrrpd_model::units::{IfIndex, Instant};
 
-use crate::kernel::device;
+use crate::kernel::{device, sysctl};
 
 /// How long a `forwarding` sysctl value is cached, as in keepalived.
 const CACHE_TTL: Duration = Duration::from_secs(5);
@@ -22,21 +22,15 @@ impl Forwarding {
     pub(super) fn is_on(&mut self, interface: IfIndex, now: Instant) -> bool {
         match self.read.get(&interface) {
             Some((when, on)) if now.since(*when) < CACHE_TTL => *on,
-            _ => self.read_again(interface, now),
+            _ => {
+                // Evict expired entries, so that deleted interfaces do not accumulate.
+                self.read.retain(|_, (when, _)| now.since(*when) < CACHE_TTL);
+                let on = device::name(interface).is_ok_and(|name| {
+                    sysctl::read(&format!("net/ipv6/conf/{name}/forwarding")).is_ok_and(|value| value != "0")
+                });
+                self.read.insert(interface, (now, on));
+                on
+            }
         }
     }
-
-    fn read_again(&mut self, interface: IfIndex, now: Instant) -> bool {
-        // Evict expired entries, so that deleted interfaces do not accumulate.
-        self.read.retain(|_, (when, _)| now.since(*when) < CACHE_TTL);
-        let on = setting(interface);
-        self.read.insert(interface, (now, on));
-        on
-    }
-}
-
-fn setting(interface: IfIndex) -> bool {
-    let Ok(name) = device::name(interface) else { return false };
-    let path = format!("/proc/sys/net/ipv6/conf/{}/forwarding", name);
-    std::fs::read_to_string(path).is_ok_and(|text| text.trim() != "0")
 }

@@ -10,7 +10,7 @@ use std::net::IpAddr;
 
 pub use claims::Claims;
 use forwarding::Forwarding;
-use socket2::{Domain, SockAddr, Socket, Type};
+use socket2::{Domain, Socket, Type};
 use tracing::debug;
 use vrrpd_model::units::{IfIndex, Instant, MacAddr};
 use vrrpd_proto::packet::neighbour::{gratuitous_arp, readiness_arp, readiness_na, unsolicited_na};
@@ -28,8 +28,7 @@ impl Announcer {
     /// Opens the packet socket, which requires CAP_NET_RAW.
     pub fn new() -> io::Result<Self> {
         // With protocol 0 the socket receives no frames.
-        let socket = Socket::new(Domain::PACKET, Type::RAW, None)?;
-        socket.set_nonblocking(true)?;
+        let socket = Socket::new(Domain::PACKET, Type::RAW.nonblocking(), None)?;
         Ok(Self { socket, forwarding: Forwarding::default() })
     }
 
@@ -77,13 +76,8 @@ impl Announcer {
     }
 
     fn send(&self, frame: &[u8], interface: IfIndex, ether_type: i32) -> io::Result<()> {
-        let to = destination(frame, interface, ether_type);
+        let destination = frame.first_chunk().map_or(MacAddr::BROADCAST, |bytes| MacAddr(*bytes));
+        let to = packet_address(interface, u16::try_from(ether_type).unwrap_or(0), destination);
         self.socket.send_to(frame, &to).map(|_| ())
     }
-}
-
-/// The link-layer destination of a frame, taken from its Ethernet header.
-fn destination(frame: &[u8], interface: IfIndex, ether_type: i32) -> SockAddr {
-    let mac = frame.first_chunk().map_or(MacAddr::BROADCAST, |bytes| MacAddr(*bytes));
-    packet_address(interface, u16::try_from(ether_type).unwrap_or(0), mac)
 }

@@ -1,6 +1,8 @@
 //! Encodes netlink attributes. The crate for nftables messages is not used, because it adds six dependencies
 //! and leaves counters and user data untyped.
 
+use netlink_packet_core::NlasIterator;
+
 /// `NLA_F_NESTED`: the attribute contains other attributes.
 const NESTED: u16 = 1 << 15;
 /// Length of an attribute header: length and type.
@@ -51,6 +53,11 @@ impl Attributes {
         self.value(kind, value.to_be_bytes())
     }
 
+    /// Appends an attribute for each pair of a type and a 32-bit number, in network byte order.
+    pub(crate) fn numbers(self, numbers: &[(u16, u32)]) -> Self {
+        numbers.iter().fold(self, |list, (kind, value)| list.number(*kind, *value))
+    }
+
     /// Appends a nested attribute.
     pub(crate) fn nested(self, kind: u16, inner: &Self) -> Self {
         self.bytes(kind | NESTED, &inner.0)
@@ -77,6 +84,23 @@ impl Attributes {
 fn head(length: u16, kind: u16) -> [u8; HEAD] {
     let ([l0, l1], [k0, k1]) = (length.to_ne_bytes(), kind.to_ne_bytes());
     [l0, l1, k0, k1]
+}
+
+/// The value of the first netlink attribute of type `kind` in `list`.
+pub(crate) fn attribute(list: &[u8], kind: u16) -> Option<&[u8]> {
+    let found = NlasIterator::new(list).map_while(Result::ok).find(|attribute| attribute.kind() == kind)?;
+    let end = usize::from(found.length());
+    found.into_inner().get(HEAD..end)
+}
+
+/// Reads the type from the header of an unparsed netlink message.
+pub(crate) fn message_type(message: &[u8]) -> Option<u16> {
+    Some(u16::from_ne_bytes(*message.get(4..)?.first_chunk()?))
+}
+
+/// Reads the port ID of the requesting socket from the header of an unparsed netlink message.
+pub(crate) fn sender_port(message: &[u8]) -> Option<u32> {
+    Some(u32::from_ne_bytes(*message.get(12..)?.first_chunk()?))
 }
 
 #[cfg(test)]

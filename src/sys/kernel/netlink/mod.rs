@@ -8,7 +8,7 @@ mod requests;
 mod resync;
 mod subscription;
 
-pub(super) use attributes::Attributes;
+pub(super) use attributes::{Attributes, attribute, message_type, sender_port};
 pub(super) use buffer::set_receive_buffer;
 pub(super) use convert::{address_of, link_of, request_link};
 pub use requests::NetlinkError;

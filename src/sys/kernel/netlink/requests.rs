@@ -2,12 +2,17 @@
 
 use std::io;
 
-use netlink_packet_core::{ErrorMessage, NLM_F_ACK, NetlinkPayload, NlasIterator};
+use netlink_packet_core::{ErrorMessage, NLM_F_ACK, NetlinkPayload};
 use nix::errno::Errno;
-use vrrpd_host::netlink::{Message, RequestSocket, RouteNetlinkMessage};
+use vrrpd_host::netlink::{
+    HEADER, Message, RequestSocket, RouteNetlinkMessage, request_addresses, request_links,
+};
 use vrrpd_model::config::ReceiveBuffer;
+use vrrpd_proto::track::{Link, LinkAddress};
 
-use super::{HEADER, set_receive_buffer};
+use super::attributes::attribute;
+use super::buffer::set_receive_buffer;
+use super::convert::{address_of, link_of};
 
 /// Maximum number of messages per datagram. Larger batches are no faster, and the replies must fit the
 /// receive buffer.
@@ -19,15 +24,10 @@ const ERROR_TEXT: u16 = 1;
 /// Why a netlink request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NetlinkError {
-    /// The kernel rejected the request.
+    /// The kernel rejected the netlink request with this errno. `text` is its explanation (extended ACK), if any.
     #[error("{}{}", io::Error::from_raw_os_error(*errno), text.as_ref().map(|text| format!(": {text}")).unwrap_or_default())]
-    Errno {
-        /// The error number, as in errno(3).
-        errno: i32,
-        /// The kernel's explanation (extended ACK), if any.
-        text: Option<String>,
-    },
-    /// The reply was lost, so the outcome is unknown.
+    Errno { errno: i32, text: Option<String> },
+    /// The kernel's reply was lost, so the outcome of the netlink request is unknown.
     #[error("the kernel gave no answer")]
     NoAnswer,
 }
@@ -53,12 +53,10 @@ impl<M: Message> Requests<M> {
         RequestSocket::refused().map(Self)
     }
 
-    /// The netlink port ID of this socket.
     pub(crate) fn port(&self) -> u32 {
         self.0.port()
     }
 
-    /// Sets the receive buffer size of the socket.
     pub(crate) fn set_receive_buffer(&self, wanted: ReceiveBuffer) {
         set_receive_buffer(&self.0, wanted);
     }
@@ -80,6 +78,11 @@ impl<M: Message> Requests<M> {
         flags: u16,
     ) -> Vec<Result<(), NetlinkError>> {
         self.perform_each(requests.map(|request| (request, flags)))
+    }
+
+    /// Sends one netlink request and returns its result.
+    pub(crate) fn perform_one(&mut self, request: M, flags: u16) -> Result<(), NetlinkError> {
+        self.perform(std::iter::once(request), flags).pop().unwrap_or(Err(NetlinkError::NoAnswer))
     }
 
     /// Like [`Self::perform`], with separate flags for each request.
@@ -146,6 +149,26 @@ impl<M: Message> Requests<M> {
     }
 }
 
+impl Requests {
+    /// Dumps all interfaces of this network namespace.
+    pub(crate) fn links(&mut self) -> io::Result<Vec<Link>> {
+        let link = |entry: &_| match entry {
+            RouteNetlinkMessage::NewLink(message) => link_of(message),
+            _ => None,
+        };
+        Ok(self.dump(&request_links())?.iter().filter_map(link).collect())
+    }
+
+    /// Dumps all IP addresses of this network namespace, in the kernel's order.
+    pub(crate) fn addresses(&mut self) -> io::Result<Vec<LinkAddress>> {
+        let address = |entry: &_| match entry {
+            RouteNetlinkMessage::NewAddress(message) => address_of(message),
+            _ => None,
+        };
+        Ok(self.dump(&request_addresses())?.iter().filter_map(address).collect())
+    }
+}
+
 /// Converts the error of a failed send.
 pub(crate) fn send_error(error: &io::Error) -> NetlinkError {
     error.raw_os_error().map_or(NetlinkError::NoAnswer, |errno| NetlinkError::Errno { errno, text: None })
@@ -161,10 +184,8 @@ pub(crate) fn ack_result(message: &ErrorMessage) -> Result<(), NetlinkError> {
 
 /// Extracts the kernel's error text from the attributes that follow the header of the rejected request.
 fn error_text(request: &[u8]) -> Option<String> {
-    let text = NlasIterator::new(request.get(HEADER..)?)
-        .map_while(Result::ok)
-        .find(|attribute| attribute.kind() == ERROR_TEXT)?;
-    Some(String::from_utf8_lossy(text.value()).trim_end_matches('\0').to_owned())
+    let text = attribute(request.get(HEADER..)?, ERROR_TEXT)?;
+    Some(String::from_utf8_lossy(text).trim_end_matches('\0').to_owned())
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tracing::{info, warn};
 use vrrpd_model::units::{Backoff, Instant, LogLimit};
 
-use crate::kernel::{now, sleep_until};
+use crate::kernel::{now, or_pending, sleep_until};
 
 /// Minimum interval between log lines about lost notifications.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
@@ -26,7 +26,7 @@ impl Resync {
         Self { what, at: None, backoff: Backoff::RETRY, log_limit: LogLimit::new(LOG_INTERVAL) }
     }
 
-    /// Records that the socket buffer overflowed and notifications were lost.
+    /// Schedules a dump, because the netlink socket's buffer overflowed and notifications were lost.
     pub(crate) fn lost(&mut self) {
         let (now, what) = (now(), self.what);
         self.at = Some(self.at.unwrap_or(now));
@@ -57,9 +57,6 @@ impl Resync {
 
     /// Waits until a dump is due; forever if none is needed. Cancel-safe.
     pub(crate) async fn due(&self) {
-        match self.at {
-            Some(at) => sleep_until(at).await,
-            None => std::future::pending().await,
-        }
+        or_pending(self.at.map(sleep_until)).await;
     }
 }

@@ -19,13 +19,11 @@ const DATAGRAM: usize = 64 * 1024;
 /// Maximum number of datagrams to discard: enough to drain a full buffer, but finite during a flood.
 const MAX_DISCARD: usize = 100_000;
 
-/// The result of one read from a subscription.
+/// The result of one read from a socket for netlink notifications.
 pub(crate) enum Notification<'a> {
-    /// A datagram with messages from the kernel.
     Datagram(&'a [u8]),
     /// The socket buffer overflowed, and notifications were lost.
     Lost,
-    /// No datagram is queued.
     Nothing,
 }
 
@@ -41,12 +39,8 @@ impl Subscription {
         Self::of(SockProtocol::NetlinkRoute, groups)
     }
 
-    /// Subscribes to these netfilter multicast groups (`1 << (NFNLGRP_* - 1)`).
-    pub(crate) fn of_netfilter(groups: u32) -> io::Result<Self> {
-        Self::of(SockProtocol::NetlinkNetFilter, groups)
-    }
-
-    fn of(protocol: SockProtocol, groups: u32) -> io::Result<Self> {
+    /// Subscribes to these multicast groups of any netlink protocol.
+    pub(crate) fn of(protocol: SockProtocol, groups: u32) -> io::Result<Self> {
         let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
         let socket = socket(AddressFamily::Netlink, SockType::Raw, flags, protocol)?;
         // Without CAP_NET_ADMIN in the initial user namespace, `net.core.rmem_max` limits the size.
@@ -57,7 +51,6 @@ impl Subscription {
         Ok(Self { socket: Watched::new(socket)?, buffer: vec![0; DATAGRAM].into() })
     }
 
-    /// Sets the receive buffer size of the socket.
     pub(crate) fn set_receive_buffer(&self, wanted: ReceiveBuffer) {
         set_receive_buffer(self.socket.get(), wanted);
     }
@@ -89,7 +82,6 @@ impl Subscription {
         }
     }
 
-    /// Discards all queued notifications.
     pub(crate) fn discard(&mut self) -> io::Result<()> {
         for _ in 0..MAX_DISCARD {
             if let Notification::Nothing = self.receive()? {

@@ -3,7 +3,7 @@
 use netlink_packet_core::{NLM_F_APPEND, NLM_F_CREATE};
 use vrrpd_model::units::Family;
 
-use super::expression::{Expressions, MEMBER, VALUE};
+use super::expression::{Expressions, MEMBER, constant};
 use super::nfta;
 use crate::kernel::netlink::Attributes;
 
@@ -58,6 +58,11 @@ pub(crate) struct DataType {
     pub(crate) native: bool,
 }
 
+impl DataType {
+    pub(crate) const IPV4_ADDRESS: Self = Self { bytes: 4, type_id: 7, native: false };
+    pub(crate) const IPV6_ADDRESS: Self = Self { bytes: 16, type_id: 8, native: false };
+}
+
 /// An element of a set, or of a map with its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Member {
@@ -94,17 +99,17 @@ impl Table<'_> {
         Attributes::default().text(nfta::TABLE_NAME, self.name)
     }
 
-    /// Creates the table, unless it exists.
+    /// Creates the nftables table, unless it exists.
     pub(crate) fn create(self) -> Message {
         self.message(NEW_TABLE, NLM_F_CREATE, self.named())
     }
 
-    /// Queries whether the table exists.
+    /// Queries whether the nftables table exists.
     pub(crate) fn get(self) -> Message {
         self.message(GET_TABLE, 0, self.named())
     }
 
-    /// Deletes the table with all its contents.
+    /// Deletes the nftables table with all its contents.
     pub(crate) fn delete(self) -> Message {
         self.message(DELETE_TABLE, 0, self.named())
     }
@@ -116,15 +121,10 @@ impl Table<'_> {
 
     /// Creates a base chain, which is attached to a netfilter hook.
     pub(crate) fn base_chain(self, name: &str, hook: Hook, priority: i32) -> Message {
-        let hook = Attributes::default()
-            .number(nfta::HOOK_HOOKNUM, hook as u32)
-            .number(nfta::HOOK_PRIORITY, priority.cast_unsigned());
-        let attributes = self
-            .named()
-            .text(nfta::CHAIN_NAME, name)
-            .text(nfta::CHAIN_TYPE, "filter")
-            .number(nfta::CHAIN_POLICY, ACCEPT)
-            .nested(nfta::CHAIN_HOOK, &hook);
+        let hook = [(nfta::HOOK_HOOKNUM, hook as u32), (nfta::HOOK_PRIORITY, priority.cast_unsigned())];
+        let chain = self.named().text(nfta::CHAIN_NAME, name).text(nfta::CHAIN_TYPE, "filter");
+        let attributes =
+            chain.number(nfta::CHAIN_POLICY, ACCEPT).within(nfta::CHAIN_HOOK, |list| list.numbers(&hook));
         self.message(NEW_CHAIN, NLM_F_CREATE, attributes)
     }
 
@@ -134,17 +134,15 @@ impl Table<'_> {
         self.message(NEW_SET, NLM_F_CREATE, attributes)
     }
 
-    /// Creates an empty map with values of type `to`.
+    /// Creates an empty nftables map with keys of type `of` and values of type `to`.
     pub(crate) fn map(self, id: u32, name: &str, of: DataType, to: DataType) -> Message {
-        let attributes = self
-            .set_attributes(id, name, of, MAP)
-            .number(nfta::SET_DATA_TYPE, to.type_id)
-            .number(nfta::SET_DATA_LEN, to.bytes);
+        let attributes = value_type(self.set_attributes(id, name, of, MAP), to);
         let user_data = [byte_order(0, of), byte_order(1, to)].concat();
         self.message(NEW_SET, NLM_F_CREATE, attributes.bytes(nfta::SET_USERDATA, &user_data))
     }
 
-    /// Creates an empty map from ranges of the concatenated `parts` to values of type `to`.
+    /// Creates an empty nftables map. Its keys are ranges of two concatenated fields with the types `parts`,
+    /// and its values have the type `to`.
     pub(crate) fn interval_map(self, id: u32, name: &str, parts: [DataType; 2], to: DataType) -> Message {
         // Type IDs have six bits, and each field is padded to a 4-byte register.
         let of =
@@ -156,11 +154,8 @@ impl Table<'_> {
         let fields = parts.iter().fold(Attributes::default(), |fields, part| {
             fields.nested(MEMBER, &Attributes::default().number(nfta::SET_FIELD_LEN, part.bytes))
         });
-        let attributes = self
-            .set_attributes(id, name, of, INTERVAL | MAP | CONCATENATED)
-            .number(nfta::SET_DATA_TYPE, to.type_id)
-            .number(nfta::SET_DATA_LEN, to.bytes)
-            .nested(nfta::SET_DESC, &Attributes::default().nested(nfta::SET_DESC_CONCAT, &fields));
+        let attributes = value_type(self.set_attributes(id, name, of, INTERVAL | MAP | CONCATENATED), to)
+            .within(nfta::SET_DESC, |list| list.nested(nfta::SET_DESC_CONCAT, &fields));
         let user_data = [byte_order(0, of), byte_order(1, to)].concat();
         self.message(NEW_SET, NLM_F_CREATE, attributes.bytes(nfta::SET_USERDATA, &user_data))
     }
@@ -172,37 +167,30 @@ impl Table<'_> {
 
     fn set_attributes(self, id: u32, name: &str, of: DataType, flags: u32) -> Attributes {
         let named = self.named().text(nfta::SET_NAME, name).number(nfta::SET_FLAGS, flags);
-        named
-            .number(nfta::SET_KEY_TYPE, of.type_id)
-            .number(nfta::SET_KEY_LEN, of.bytes)
-            .number(nfta::SET_ID, id)
+        named.numbers(&[(nfta::SET_KEY_TYPE, of.type_id), (nfta::SET_KEY_LEN, of.bytes), (nfta::SET_ID, id)])
     }
 
     /// Adds elements to a set. An existing element is not an error.
     pub(crate) fn add(self, set: &str, members: &[Member]) -> impl Iterator<Item = Message> {
-        members
-            .chunks(ELEMENTS)
-            .map(move |members| self.message(NEW_ELEMENTS, NLM_F_CREATE, self.members(set, members)))
+        self.members(set, members).map(move |attributes| self.message(NEW_ELEMENTS, NLM_F_CREATE, attributes))
     }
 
-    fn members(self, set: &str, members: &[Member]) -> Attributes {
-        let of = self.named().text(nfta::SET_ELEM_LIST_SET, set);
-        of.nested(nfta::SET_ELEM_LIST_ELEMENTS, &list(members))
+    /// Encodes set elements as the attributes of as many nftables messages as they need.
+    fn members(self, set: &str, members: &[Member]) -> impl Iterator<Item = Attributes> {
+        let named = self.named().text(nfta::SET_ELEM_LIST_SET, set);
+        members
+            .chunks(ELEMENTS)
+            .map(move |chunk| named.clone().nested(nfta::SET_ELEM_LIST_ELEMENTS, &list(chunk)))
     }
 
     /// Removes elements from a set. A missing element is an error.
     pub(crate) fn remove(self, set: &str, members: &[Member]) -> impl Iterator<Item = Message> {
-        members
-            .chunks(ELEMENTS)
-            .map(move |members| self.message(DELETE_ELEMENTS, 0, self.members(set, members)))
+        self.members(set, members).map(move |attributes| self.message(DELETE_ELEMENTS, 0, attributes))
     }
 
-    /// Appends a rule to a chain.
     pub(crate) fn rule(self, chain: &str, expressions: &Expressions) -> Message {
-        let attributes = self
-            .named()
-            .text(nfta::RULE_CHAIN, chain)
-            .nested(nfta::RULE_EXPRESSIONS, expressions.attributes());
+        let attributes = self.named().text(nfta::RULE_CHAIN, chain);
+        let attributes = attributes.nested(nfta::RULE_EXPRESSIONS, expressions.attributes());
         self.message(NEW_RULE, NLM_F_CREATE | NLM_F_APPEND, attributes)
     }
 }
@@ -215,16 +203,19 @@ fn byte_order(tag: u8, of: DataType) -> Vec<u8> {
     [&[tag, 4][..], &order.to_ne_bytes()].concat()
 }
 
+fn value_type(map: Attributes, to: DataType) -> Attributes {
+    map.number(nfta::SET_DATA_TYPE, to.type_id).number(nfta::SET_DATA_LEN, to.bytes)
+}
+
 fn list(members: &[Member]) -> Attributes {
     members.iter().fold(Attributes::default(), |list, member| {
-        let bytes = |bytes: &[u8]| Attributes::default().bytes(VALUE, bytes);
-        let element = Attributes::default().nested(nfta::SET_ELEM_KEY, &bytes(&member.key));
-        let element = member
-            .last
-            .iter()
-            .fold(element, |element, of| element.nested(nfta::SET_ELEM_KEY_END, &bytes(of)));
-        let element =
-            member.value.iter().fold(element, |element, of| element.nested(nfta::SET_ELEM_DATA, &bytes(of)));
+        let mut element = Attributes::default().nested(nfta::SET_ELEM_KEY, &constant(&member.key));
+        if let Some(last) = &member.last {
+            element = element.nested(nfta::SET_ELEM_KEY_END, &constant(last));
+        }
+        if let Some(value) = &member.value {
+            element = element.nested(nfta::SET_ELEM_DATA, &constant(value));
+        }
         list.nested(MEMBER, &element)
     })
 }

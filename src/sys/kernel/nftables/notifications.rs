@@ -3,8 +3,12 @@
 
 use std::io;
 
+use nix::sys::socket::SockProtocol;
+
 use super::transaction::{FAMILY_HEADER, NFTABLES};
-use crate::kernel::netlink::{HEADER, Notification, Subscription, raw_messages};
+use crate::kernel::netlink::{
+    HEADER, Notification, Subscription, attribute, message_type, raw_messages, sender_port,
+};
 
 /// The bit of the multicast group `NFNLGRP_NFTABLES`.
 const GROUPS: u32 = 1 << (7 - 1);
@@ -36,7 +40,7 @@ pub(crate) struct RemovalWatch {
 impl RemovalWatch {
     /// Subscribes to nftables notifications. Must be called within a tokio runtime.
     pub(crate) fn new() -> io::Result<Self> {
-        Ok(Self { subscription: Subscription::of_netfilter(GROUPS)?, removed: false })
+        Ok(Self { subscription: Subscription::of(SockProtocol::NetlinkNetFilter, GROUPS)?, removed: false })
     }
 
     /// Waits until a socket other than `own_port` removes something from a table named `table`. Cancel-safe.
@@ -44,7 +48,7 @@ impl RemovalWatch {
         loop {
             match self.subscription.receive()? {
                 Notification::Datagram(datagram) => {
-                    for message in raw_messages(datagram).filter(|message| port(message) != own_port) {
+                    for message in raw_messages(datagram).filter(|message| sender_port(message) != own_port) {
                         let Some(kind) = kind(message) else { continue };
                         self.removed |= REMOVALS.contains(&kind) && text(message, TABLE) == Some(table);
                         if kind == END && std::mem::take(&mut self.removed) {
@@ -61,26 +65,14 @@ impl RemovalWatch {
 
 /// The `NFT_MSG_*` type of a message; `None` if it belongs to another netfilter subsystem.
 fn kind(message: &[u8]) -> Option<u16> {
-    let kind = u16::from_ne_bytes(message.get(4..6)?.try_into().ok()?);
+    let kind = message_type(message)?;
     (kind >> 8 == NFTABLES).then_some(kind & 0xff)
-}
-
-/// The netlink port of the socket that requested the change.
-fn port(message: &[u8]) -> Option<u32> {
-    Some(u32::from_ne_bytes(message.get(12..16)?.try_into().ok()?))
 }
 
 /// The string attribute of this type.
 fn text(message: &[u8], wanted: u16) -> Option<&str> {
-    let mut rest = message.get(HEADER + FAMILY_HEADER..)?;
-    loop {
-        let (length, after) = rest.split_first_chunk()?;
-        let length = usize::from(u16::from_ne_bytes(*length));
-        if u16::from_ne_bytes(*after.first_chunk()?) == wanted {
-            return std::str::from_utf8(rest.get(4..length)?).ok()?.split('\0').next();
-        }
-        rest = rest.get(length.max(4).next_multiple_of(4)..)?;
-    }
+    let value = attribute(message.get(HEADER + FAMILY_HEADER..)?, wanted)?;
+    str::from_utf8(value).ok()?.split('\0').next()
 }
 
 #[cfg(test)]

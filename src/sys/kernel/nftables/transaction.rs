@@ -26,7 +26,6 @@ const BUFFER: usize = 64 * 1024;
 /// A netlink socket for nftables transactions.
 pub(crate) struct Transactions {
     socket: Socket,
-    /// The netlink port ID of the socket.
     port: u32,
     sequence: u32,
     outgoing: Vec<u8>,
@@ -60,7 +59,9 @@ impl Transactions {
         let Some((last, others)) = changes.split_last() else { return Ok(()) };
         self.outgoing.clear();
         self.append(BEGIN, 0, 0, NFTABLES, &[]);
-        others.iter().for_each(|change| self.change(change, 0));
+        for change in others {
+            self.change(change, 0);
+        }
         // The kernel reports every failure, but success only on request.
         self.change(last, NLM_F_ACK);
         let acknowledged = self.sequence;
@@ -100,24 +101,18 @@ impl Transactions {
         self.outgoing.extend(attributes);
     }
 
-    /// Reads the replies that the kernel queued while it processed the request. The first error wins.
+    /// Reads the replies that the kernel queued while it processed an nftables request, and returns the first
+    /// error, if any.
     fn read_result(&mut self, acknowledged: u32) -> Result<(), NetlinkError> {
-        let mut answer = Err(NetlinkError::NoAnswer);
+        let (mut failure, mut is_acknowledged) = (None, false);
         while let Some(received) = self.receive() {
             for message in messages(&self.incoming[..received]) {
-                let NetlinkPayload::Error(error) = message.payload else { continue };
-                match ack_result(&error) {
-                    Err(why) if matches!(answer, Ok(()) | Err(NetlinkError::NoAnswer)) => answer = Err(why),
-                    Err(_) => {}
-                    Ok(()) if message.header.sequence_number == acknowledged => {
-                        answer = answer
-                            .or_else(|why| if why == NetlinkError::NoAnswer { Ok(()) } else { Err(why) });
-                    }
-                    Ok(()) => {}
-                }
+                let NetlinkPayload::Error(ack) = message.payload else { continue };
+                failure = failure.or(ack_result(&ack).err());
+                is_acknowledged |= message.header.sequence_number == acknowledged;
             }
         }
-        answer
+        failure.map_or(if is_acknowledged { Ok(()) } else { Err(NetlinkError::NoAnswer) }, Err)
     }
 
     /// Reads one datagram without blocking.

@@ -10,14 +10,8 @@ use vrrpd_model::config::{IpvlanMode, OwnInterface, OwnKind};
 use vrrpd_model::units::{IfIndex, IfName, MacAddr};
 use vrrpd_proto::engine::InterfaceRequest;
 
-/// Queries an interface by name.
 pub(super) fn get_by_name(name: &IfName) -> RouteNetlinkMessage {
     RouteNetlinkMessage::GetLink(LinkUnspec::new_with_name(name.as_str()).build())
-}
-
-/// Queries an interface by index.
-pub(super) fn get_by_index(index: IfIndex) -> RouteNetlinkMessage {
-    RouteNetlinkMessage::GetLink(LinkUnspec::new_with_index(index.get()).build())
 }
 
 /// Creates the interface in the down state.
@@ -42,23 +36,19 @@ pub(super) fn set_vrf(index: IfIndex, vrf: Option<IfIndex>) -> RouteNetlinkMessa
     RouteNetlinkMessage::SetLink(link.build())
 }
 
-/// Sets an interface up or down.
 pub(super) fn set_up(index: IfIndex, up: bool) -> RouteNetlinkMessage {
     let link = LinkUnspec::new_with_index(index.get());
     RouteNetlinkMessage::SetLink(if up { link.up() } else { link.down() }.build())
 }
 
-/// Changes the MAC address of an interface.
 pub(super) fn set_mac(index: IfIndex, mac: MacAddr) -> RouteNetlinkMessage {
     RouteNetlinkMessage::SetLink(LinkUnspec::new_with_index(index.get()).address(mac.0.to_vec()).build())
 }
 
-/// Renames an interface.
 pub(super) fn rename(index: IfIndex, name: &IfName) -> RouteNetlinkMessage {
     RouteNetlinkMessage::SetLink(LinkUnspec::new_with_index(index.get()).name(name.as_str()).build())
 }
 
-/// Deletes an interface.
 pub(super) fn remove(index: IfIndex) -> RouteNetlinkMessage {
     RouteNetlinkMessage::DelLink(LinkUnspec::new_with_index(index.get()).build())
 }

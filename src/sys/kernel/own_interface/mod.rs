@@ -23,23 +23,20 @@ use vrrpd_proto::track::{Link, Stacking, StackingKind};
 use vrrpd_proto::vrrp::InterfaceAddress;
 
 use super::address::{AddressError, Addresses};
-use super::netlink::{NetlinkError, Requests, link_of, request_links};
+use super::netlink::{NetlinkError, Requests, link_of, request_link};
 use super::promote_secondaries;
 use super::sysctl::{ChangedSetting, RpFilterWatch, Settings};
 
 /// Why a VMAC or ipvlan could not be set up or deleted.
 #[derive(Debug, thiserror::Error)]
 pub enum OwnInterfaceError {
-    /// The kernel rejected creating the interface.
     #[error("making it: {0}")]
     Make(#[source] NetlinkError),
-    /// The kernel rejected changing the interface.
     #[error("changing it: {0}")]
     Change(#[source] NetlinkError),
     /// An interface of another type has the same name.
     #[error("its name is that of another interface")]
     NameTaken,
-    /// A netlink query failed.
     #[error("asking the kernel: {0}")]
     Ask(#[from] io::Error),
     /// An address that the interface needs could not be added.
@@ -54,7 +51,7 @@ impl OwnInterfaceError {
     /// Whether the creation failed because the parent interface has just been deleted, which netlink has not
     /// reported yet.
     pub fn is_parent_missing(&self) -> bool {
-        matches!(self, Self::Make(refusal) if refusal.is(Errno::ENODEV))
+        matches!(self, Self::Make(error) if error.is(Errno::ENODEV))
     }
 }
 
@@ -68,9 +65,9 @@ pub struct OwnInterfaces {
 /// The result of deleting a VMAC or ipvlan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Removal {
-    /// The interface no longer exists.
+    /// The VMAC or ipvlan interface has been deleted, or was already gone.
     Done,
-    /// A different interface now has the name, and was left alone.
+    /// A different interface now has the name of the VMAC or ipvlan, and was not deleted.
     Replaced,
 }
 
@@ -78,11 +75,10 @@ impl OwnInterfaces {
     /// Opens the netlink socket. `changed` lists the sysctls that an earlier process changed and has not
     /// restored.
     pub fn new(changed: Vec<ChangedSetting>) -> io::Result<Self> {
-        let (settings, filter_notices) = (Settings::new(changed), RpFilterWatch::default());
-        Ok(Self { requests: Requests::new()?, settings, rp_filter_watch: filter_notices })
+        let (settings, rp_filter_watch) = (Settings::new(changed), RpFilterWatch::default());
+        Ok(Self { requests: Requests::new()?, settings, rp_filter_watch })
     }
 
-    /// Sets the receive buffer size of the netlink socket.
     pub fn set_receive_buffer(&self, wanted: ReceiveBuffer) {
         self.requests.set_receive_buffer(wanted);
     }
@@ -96,14 +92,14 @@ impl OwnInterfaces {
     /// Waits until the kernel reports that another process changed a required sysctl, and brings
     /// [`Self::deadline`] forward. Needs a tokio runtime. Cancel-safe.
     pub async fn settings_changed(&mut self) {
-        if !self.settings.needs_upkeep() || self.rp_filter_watch.next().await.is_err() {
+        if !self.settings.is_enforcing() || self.rp_filter_watch.next().await.is_err() {
             // The periodic check finds the change a little later.
             std::future::pending::<()>().await;
         }
         self.settings.schedule_check();
     }
 
-    /// When to call [`Self::enforce_settings`].
+    /// When the required sysctls are next due for a check by [`Self::enforce_settings`].
     pub fn deadline(&self) -> Option<Instant> {
         self.settings.deadline()
     }
@@ -134,13 +130,12 @@ impl OwnInterfaces {
         addresses: &mut Addresses,
     ) -> Result<(), OwnInterfaceError> {
         let own = &make.interface;
-        let found = match self.usable(make)? {
-            Some(link) => Some(link),
-            None => self.renamed(make)?,
-        };
-        let link = match found {
-            Some(link) => link,
-            None => self.create(make)?,
+        let link = if let Some(link) = self.usable(make)? {
+            link
+        } else if let Some(link) = self.renamed(make)? {
+            link
+        } else {
+            self.create(make)?
         };
         if link.vrf != make.vrf {
             self.change(message::set_vrf(link.index, make.vrf))?;
@@ -165,17 +160,16 @@ impl OwnInterfaces {
     /// The kernel rejected the deletion; the sysctls are restored anyway.
     pub fn remove(&mut self, own: &OwnInterface) -> Result<Removal, OwnInterfaceError> {
         let removed = self.remove_link(own);
-        if matches!(removed, Ok(Removal::Replaced)) {
-            return removed;
+        if !matches!(removed, Ok(Removal::Replaced)) {
+            self.settings.release(own.name.as_str());
         }
-        settings::release(own, &mut self.settings);
         removed
     }
 
     fn remove_link(&mut self, own: &OwnInterface) -> Result<Removal, OwnInterfaceError> {
         let Some(link) = self.named(own)? else { return Ok(Removal::Done) };
         let over = link.stacking.and_then(|over| over.parent);
-        let parent = self.get(over.map(message::get_by_index))?.and_then(|found| link_of(&found));
+        let parent = self.get(over.map(request_link))?.and_then(|found| link_of(&found));
         let of_parent = parent.is_none_or(|parent| parent.name == own.parent);
         if !(is_kind(own, &link) && of_parent) {
             return Ok(Removal::Replaced);
@@ -185,14 +179,12 @@ impl OwnInterfaces {
         Ok(Removal::Done)
     }
 
-    /// The existing interface with the configured name, if it can be used.
+    /// The existing interface with the configured VMAC or ipvlan name, if it can be used. A macvlan or ipvlan
+    /// that does not match the configuration is repaired or deleted.
     fn usable(&mut self, make: &InterfaceRequest) -> Result<Option<Link>, OwnInterfaceError> {
         let own = &make.interface;
-        let fits = |link: &Link| {
-            is_kind(own, link) && link.stacking.is_some_and(|over| over.parent == Some(make.parent))
-        };
         let Some(link) = self.named(own)? else { return Ok(None) };
-        if fits(&link) {
+        if is_kind(own, &link) && link.stacking.is_some_and(|over| over.parent == Some(make.parent)) {
             return Ok(Some(link));
         }
         let Some(over) = link.stacking else { return Err(OwnInterfaceError::NameTaken) };
@@ -212,8 +204,7 @@ impl OwnInterfaces {
     fn create(&mut self, make: &InterfaceRequest) -> Result<Link, OwnInterfaceError> {
         let group = self.group(make)?;
         let message = message::create(make, group);
-        let result = self.requests.perform(std::iter::once(message), NLM_F_CREATE | NLM_F_EXCL).pop();
-        result.unwrap_or(Err(NetlinkError::NoAnswer)).map_err(OwnInterfaceError::Make)?;
+        self.requests.perform_one(message, NLM_F_CREATE | NLM_F_EXCL).map_err(OwnInterfaceError::Make)?;
         info!("Created interface {} over {}", make.interface.name, make.interface.parent);
         self.named(&make.interface)?.ok_or(OwnInterfaceError::Gone)
     }
@@ -223,9 +214,10 @@ impl OwnInterfaces {
         if let Some(group) = make.interface.group {
             return Ok(group);
         }
-        let parent = self.get(message::get_by_index(make.parent))?;
+        let parent = self.get(request_link(make.parent))?;
         let attributes = parent.into_iter().flat_map(|message| message.attributes);
-        Ok(attributes.into_iter().find_map(group_of).unwrap_or(0))
+        let group = |attribute| if let LinkAttribute::Group(group) = attribute { Some(group) } else { None };
+        Ok(attributes.into_iter().find_map(group).unwrap_or(0))
     }
 
     /// Finds an interface that we created and that has been renamed since, and restores its name.
@@ -235,7 +227,7 @@ impl OwnInterfaces {
             return Ok(None);
         }
         let over = Stacking { parent: Some(make.parent), kind: StackingKind::PrivateMacvlan };
-        let mut links = all_links(&mut self.requests)?.into_iter();
+        let mut links = self.requests.links()?.into_iter();
         let Some(link) = links.find(|link| link.stacking == Some(over) && is_kind(own, link)) else {
             return Ok(None);
         };
@@ -247,8 +239,7 @@ impl OwnInterfaces {
     }
 
     fn change(&mut self, message: RouteNetlinkMessage) -> Result<(), OwnInterfaceError> {
-        let result = self.requests.perform(std::iter::once(message), 0).pop();
-        result.unwrap_or(Err(NetlinkError::NoAnswer)).map_err(OwnInterfaceError::Change)
+        self.requests.perform_one(message, 0).map_err(OwnInterfaceError::Change)
     }
 
     fn named(&mut self, own: &OwnInterface) -> io::Result<Option<Link>> {
@@ -266,29 +257,12 @@ impl OwnInterfaces {
     }
 }
 
-/// All interfaces in this network namespace.
-fn all_links(requests: &mut Requests) -> io::Result<Vec<Link>> {
-    let links = requests.dump(&request_links())?;
-    let links = links.iter().filter_map(|entry| match entry {
-        RouteNetlinkMessage::NewLink(message) => link_of(message),
-        _ => None,
-    });
-    Ok(links.collect())
-}
-
 /// Whether `link` has the configured type and MAC address, regardless of its parent.
 fn is_kind(own: &OwnInterface, link: &Link) -> bool {
     let kind = link.stacking.map(|over| over.kind);
     match own.kind {
         OwnKind::Vmac(mac) => kind == Some(StackingKind::PrivateMacvlan) && link.mac == Some(mac),
         OwnKind::Ipvlan { .. } => kind == Some(StackingKind::IpvlanL2),
-    }
-}
-
-fn group_of(attribute: LinkAttribute) -> Option<u32> {
-    match attribute {
-        LinkAttribute::Group(group) => Some(group),
-        _ => None,
     }
 }
 

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use tracing::{info, warn};
 use vrrpd_model::config::{Model, OwnInterface, OwnKind};
 use vrrpd_model::units::IfName;
-use vrrpd_proto::track::Link;
+use vrrpd_proto::track::{Link, StackingKind};
 
-use super::{all_links, is_kind};
+use super::is_kind;
 use crate::kernel::netlink::Requests;
 
 /// Assigns the final names to the VMAC and ipvlan interfaces in `model`.
@@ -24,7 +24,7 @@ pub fn choose_names(model: &mut Model) -> io::Result<()> {
     if model.own_interfaces().is_empty() {
         return Ok(());
     }
-    let links = all_links(&mut Requests::new()?)?;
+    let links = Requests::new()?.links()?;
     let mut chosen: Vec<OwnInterface> = Vec::new();
     for instance in &mut model.instances {
         let instance_name = instance.name.clone();
@@ -67,10 +67,9 @@ fn choose(own: &OwnInterface, links: &[Link], taken: &HashSet<&IfName>, instance
 
 /// Whether `link` has the configured type, regardless of its MAC address.
 fn same_kind(own: &OwnInterface, link: &Link) -> bool {
-    let mac_aside = link.mac.map(OwnKind::Vmac);
-    let as_if = OwnInterface { kind: mac_aside.unwrap_or_else(|| own.kind.clone()), ..own.clone() };
+    let is_private_macvlan = link.stacking.is_some_and(|over| over.kind == StackingKind::PrivateMacvlan);
     match own.kind {
-        OwnKind::Vmac(_) => is_kind(&as_if, link),
+        OwnKind::Vmac(_) => is_private_macvlan && link.mac.is_some(),
         OwnKind::Ipvlan { .. } => is_kind(own, link),
     }
 }

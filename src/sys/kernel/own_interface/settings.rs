@@ -23,13 +23,6 @@ pub(super) fn apply(own: &OwnInterface, settings: &mut Settings) {
     }
 }
 
-/// Restores the sysctls that only this interface needed.
-pub(super) fn release(own: &OwnInterface, settings: &mut Settings) {
-    for error in settings.release(own.name.as_str()) {
-        warn!("a setting stays changed: {error}");
-    }
-}
-
 fn of_interface(own: &OwnInterface) -> Vec<(String, &'static str)> {
     let v4 = |key| ipv4(&own.name, key);
     let v6 = |key| format!("net/ipv6/conf/{}/{key}", own.name);
@@ -52,8 +45,9 @@ fn of_interface(own: &OwnInterface) -> Vec<(String, &'static str)> {
     wanted
 }
 
-/// The sysctls of the parent interface. It must neither answer ARP for the VMAC's addresses with its own MAC,
-/// nor use them as the sender of requests, from which neighbours also learn (RFC 9568 §8.1.2).
+/// The sysctls for the parent interface of a VMAC. The parent must not answer ARP for the VMAC's addresses
+/// with its own MAC. Nor may it use them as the sender of ARP requests, since neighbours learn from requests
+/// too (RFC 9568 §8.1.2).
 fn of_parent(own: &OwnInterface) -> Vec<(String, &'static str)> {
     if !is_vmac(own, Family::V4) {
         return Vec::new();
@@ -101,7 +95,9 @@ pub(super) fn enforce(now: Instant, settings: &mut Settings) {
         if let Some(user) = users.first() {
             spread_reverse_path_filter(all, user, settings);
         }
-        users.iter().for_each(|user| settings.share(user, is_filter_of_others));
+        for user in &users {
+            settings.share(user, is_filter_of_others);
+        }
     }
 }
 

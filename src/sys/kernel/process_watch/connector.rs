@@ -36,7 +36,8 @@ pub(super) enum ProcessEvent {
     /// The process has called `exec` or changed its name.
     Changed(u32),
     Exited(u32),
-    /// The kernel's reply to the subscription with this number; `error` is 0 if it was accepted.
+    /// The kernel's reply to a process connector subscription, which `number` identifies; `error` is 0 if it
+    /// was accepted.
     Acknowledged {
         number: u32,
         error: i32,
@@ -167,9 +168,9 @@ mod tests {
     #[test]
     fn process_events_are_distinguished_from_thread_events() {
         let datagram = |words: [u32; 5]| {
-            let [what, data @ ..] = words;
+            let [kind, data @ ..] = words;
             let head = [0_u8; HEADERS].to_vec();
-            let event = [what, 0, 0, 0].into_iter().chain(data).flat_map(u32::to_ne_bytes);
+            let event = [kind, 0, 0, 0].into_iter().chain(data).flat_map(u32::to_ne_bytes);
             head.into_iter().chain(event).collect::<Vec<u8>>()
         };
         let cases = [

@@ -7,8 +7,6 @@ mod connector;
 mod table;
 
 use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -36,8 +34,7 @@ const STACK: usize = 256 * 1024;
 /// Tracks the process counts for one configuration. Dropping it ends the thread.
 pub struct ProcessWatch {
     counts: mpsc::Receiver<ProcessCount>,
-    ended: Arc<AtomicBool>,
-    /// The process tracking that waits for its thread to be created, and when to retry that.
+    /// The work of the process tracking thread while that thread cannot be created, and when to try again.
     postponed: Option<(Instant, Job)>,
 }
 
@@ -49,19 +46,17 @@ impl ProcessWatch {
     ///
     /// While the thread cannot be created, the counts stay as they are returned here.
     pub fn start(blocks: &[TrackProcess], buffer_size: ReceiveBuffer) -> (Self, Vec<ProcessCount>) {
-        let (sender, facts) = mpsc::channel(CHANNEL_CAPACITY);
-        let ended = Arc::new(AtomicBool::new(false));
+        let (sender, receiver) = mpsc::channel(CHANNEL_CAPACITY);
+        let mut watch = Self { counts: receiver, postponed: None };
         if blocks.is_empty() {
-            return (Self { counts: facts, ended, postponed: None }, Vec::new());
+            return (watch, Vec::new());
         }
         let connector = Connector::open(buffer_size).inspect_err(log_fallback);
         let mut table = Table::new(blocks);
         table.scan();
         let counts = if table.is_stale() { Vec::new() } else { table.counts().collect() };
         table.changed().clear();
-        let (over, connector) = (Arc::clone(&ended), connector.ok());
-        let mut watch = Self { counts: facts, ended, postponed: None };
-        watch.spawn(Box::new(move || follow(connector, table, &sender, &over)));
+        watch.spawn(Box::new(move || follow(connector.ok(), table, &sender)));
         (watch, counts)
     }
 
@@ -73,7 +68,8 @@ impl ProcessWatch {
         }
     }
 
-    /// Waits for the next change of a count; forever if nothing is tracked. Cancel-safe.
+    /// Waits until the number of processes for a `vrrp_track_process` block changes; forever if nothing is
+    /// tracked. Cancel-safe.
     pub async fn next(&mut self) -> ProcessCount {
         while let Some((retry_at, _)) = self.postponed {
             sleep_until(retry_at).await;
@@ -88,29 +84,18 @@ impl ProcessWatch {
     }
 }
 
-impl Drop for ProcessWatch {
-    fn drop(&mut self) {
-        self.ended.store(true, Ordering::Relaxed);
-    }
-}
-
 /// Logs the fallback to polling, which explains why an exit is detected up to a second late.
 fn log_fallback(error: &io::Error) {
     info!("track_process: the kernel does not tell of processes here ({error}); counting them each second");
 }
 
-fn follow(
-    connector: Option<Connector>,
-    mut table: Table,
-    sender: &mpsc::Sender<ProcessCount>,
-    ended: &AtomicBool,
-) {
+fn follow(connector: Option<Connector>, mut table: Table, sender: &mpsc::Sender<ProcessCount>) {
     let is_acknowledged =
         |connector: &Connector| connector.await_ack(ACK_TIMEOUT).inspect_err(log_fallback).is_ok();
     let mut connector = connector.filter(is_acknowledged);
     // Events since the first scan may have been discarded while waiting for the acknowledgement.
     table.scan();
-    while !ended.load(Ordering::Relaxed) {
+    while !sender.is_closed() {
         match connector.as_ref().map(|connector| connector.wait(SCAN_INTERVAL)) {
             None => {
                 thread::sleep(SCAN_INTERVAL);
@@ -193,7 +178,14 @@ mod tests {
         }
 
         fn spawn(&self) -> Child {
-            Command::new(self.directory.path().join(&self.name)).arg("100").spawn().unwrap()
+            let child = Command::new(self.directory.path().join(&self.name)).arg("100").spawn().unwrap();
+            // `spawn` returns during the child's `exec`, possibly before the kernel has set the new process name.
+            let (comm, until) = (format!("/proc/{}/comm", child.id()), now() + LIMIT);
+            while std::fs::read_to_string(&comm).unwrap().trim_end() != self.name {
+                assert!(now() < until, "the child keeps its old name");
+                thread::yield_now();
+            }
+            child
         }
     }
 
@@ -219,13 +211,12 @@ mod tests {
     #[tokio::test]
     async fn without_the_connector_processes_are_counted_each_second() {
         let sleeper = Sleeper::new("tkb");
-        let (sender, facts) = mpsc::channel(CHANNEL_CAPACITY);
-        let ended = Arc::new(AtomicBool::new(false));
-        let mut watch = ProcessWatch { counts: facts, ended: ended.clone(), postponed: None };
+        let (sender, receiver) = mpsc::channel(CHANNEL_CAPACITY);
+        let mut watch = ProcessWatch { counts: receiver, postponed: None };
         let mut table = Table::new(&[block(&sleeper.name)]);
         table.scan();
         table.changed().clear();
-        thread::spawn(move || follow(None, table, &sender, &ended));
+        thread::spawn(move || follow(None, table, &sender));
         let child = sleeper.spawn();
         assert_eq!(count(&mut watch).await, 1);
         end(child);

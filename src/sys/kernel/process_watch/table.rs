@@ -24,7 +24,7 @@ pub(super) struct Table {
     /// entry.
     matches: HashMap<u32, Vec<usize>>,
     changed: Vec<ProcessCount>,
-    /// A resource shortage has prevented an update, so the next scan must report every count.
+    /// A resource shortage has prevented reading `/proc`, so the next scan must report every process count.
     is_stale: bool,
 }
 
@@ -118,9 +118,9 @@ impl Table {
     }
 
     fn set(&mut self, block: usize, count: u32) {
-        let (of, known) = &mut self.blocks[block];
-        if *known != count {
-            *known = count;
+        let (of, current) = &mut self.blocks[block];
+        if *current != count {
+            *current = count;
             self.changed.push(ProcessCount { block: of.clone(), count });
         }
     }
@@ -129,15 +129,9 @@ impl Table {
         let stat = unless_gone(fs::read(format!("/proc/{pid}/stat")))?;
         let Some(name) = stat.as_deref().and_then(name_in) else { return Ok(Vec::new()) };
         let reads = self.blocks.iter().any(|(block, _)| needs_command_line(block));
-        let line = if reads {
-            unless_gone(fs::read(format!("/proc/{pid}/cmdline")))?.unwrap_or_default()
-        } else {
-            Vec::new()
-        };
-        let wants = |(at, (block, _)): (usize, &(Arc<TrackProcess>, u32))| {
-            matches_process(block, &name, &line).then_some(at)
-        };
-        Ok(self.blocks.iter().enumerate().filter_map(wants).collect())
+        let line = if reads { unless_gone(fs::read(format!("/proc/{pid}/cmdline")))? } else { None };
+        let line = line.unwrap_or_default();
+        Ok((0..self.blocks.len()).filter(|at| matches_process(&self.blocks[*at].0, &name, &line)).collect())
     }
 }
 

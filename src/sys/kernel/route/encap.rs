@@ -7,6 +7,8 @@ use netlink_packet_core::DefaultNla;
 use netlink_packet_route::route::RouteAttribute;
 use vrrpd_model::config::{Encap, Tunnel};
 
+use crate::kernel::netlink::Attributes;
+
 /// The route attribute types `RTA_ENCAP_TYPE` and `RTA_ENCAP`.
 const KIND: u16 = 21;
 const CONTENT: u16 = 22;
@@ -77,11 +79,7 @@ fn labels(stack: &[u32]) -> Vec<u8> {
 
 /// A netlink attribute with its padding.
 fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {
-    const HEADER: usize = 4;
-    let length = u16::try_from(HEADER + value.len()).unwrap_or(u16::MAX);
-    let mut bytes = [&length.to_ne_bytes()[..], &kind.to_ne_bytes(), value].concat();
-    bytes.resize(bytes.len().next_multiple_of(4), 0);
-    bytes
+    Attributes::default().bytes(kind, value).into_bytes()
 }
 
 #[cfg(test)]

@@ -7,11 +7,11 @@ use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, Ro
 use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::vrrp::InterfaceRoute;
 
-use super::{RouteKey, known_metric};
+use super::{RouteKey, effective_metric};
 
 /// The lookup key of a route in a message from the kernel.
 pub(crate) fn key_of(message: &RouteMessage) -> Option<RouteKey> {
-    let family = family(message)?;
+    let family = family_of(message.header.address_family)?;
     let mut key = RouteKey {
         destination: (family.unspecified(), message.header.destination_prefix_length),
         table: message.header.table.into(),
@@ -26,11 +26,12 @@ pub(crate) fn key_of(message: &RouteMessage) -> Option<RouteKey> {
             _ => {}
         }
     }
-    key.metric = known_metric(family, key.metric);
+    key.metric = effective_metric(family, key.metric);
     Some(key)
 }
 
-/// Whether a kernel message with the same key describes this configured route.
+/// Whether a route that the kernel reports is this configured route. The caller has already compared
+/// destination, table, TOS and metric.
 pub(crate) fn describes(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
     let route = &placed.route;
     let protocol = u8::from(message.header.protocol) == route.protocol;
@@ -41,17 +42,17 @@ pub(crate) fn describes(message: &RouteMessage, placed: &InterfaceRoute) -> bool
 /// Splits a message into single routes. The kernel merges IPv6 routes that differ only in their next hop.
 pub(crate) fn split_multipath(message: &RouteMessage) -> Vec<RouteMessage> {
     let hops = next_hops(message);
-    if hops.is_empty() || family(message) != Some(Family::V6) {
+    if hops.is_empty() || family_of(message.header.address_family) != Some(Family::V6) {
         return vec![message.clone()];
     }
-    let alone = |hop: &RouteNextHop| {
+    let single = |hop: &RouteNextHop| {
         let mut one = message.clone();
         one.attributes.retain(|attribute| !matches!(attribute, RouteAttribute::MultiPath(_)));
         one.attributes.extend(gateway(&hop.attributes).cloned().map(RouteAttribute::Gateway));
         one.attributes.push(RouteAttribute::Oif(hop.interface_index));
         one
     };
-    hops.iter().map(alone).collect()
+    hops.iter().map(single).collect()
 }
 
 /// The message that removes exactly the route that the kernel reported.
@@ -74,15 +75,14 @@ pub(crate) fn to_remove_exact(reported: &RouteMessage) -> RouteMessage {
     message
 }
 
-/// Whether a request to remove `asked` would also match `reported`. Attributes that the request omits, such
-/// as a gateway, match anything.
-pub(crate) fn has_all_of(reported: &RouteMessage, asked: &RouteMessage) -> bool {
-    let (reported, asked) = (to_remove_exact(reported), to_remove_exact(asked));
-    reported.header == asked.header
-        && asked.attributes.iter().all(|named| reported.attributes.contains(named))
+/// Whether the netlink message `request`, sent to remove a route, would also match the route `reported`. Attributes
+/// that the request omits, such as a gateway, match anything.
+pub(crate) fn has_all_of(reported: &RouteMessage, request: &RouteMessage) -> bool {
+    let (reported, request) = (to_remove_exact(reported), to_remove_exact(request));
+    reported.header == request.header
+        && request.attributes.iter().all(|named| reported.attributes.contains(named))
 }
 
-/// The preferred source address of a route.
 pub(crate) fn source(message: &RouteMessage) -> Option<IpAddr> {
     message.attributes.iter().find_map(|attribute| match attribute {
         RouteAttribute::PrefSource(source) => ip(source),
@@ -149,8 +149,8 @@ fn outgoing(attributes: &[RouteAttribute]) -> Option<u32> {
     })
 }
 
-fn family(message: &RouteMessage) -> Option<Family> {
-    match message.header.address_family {
+pub(crate) fn family_of(family: AddressFamily) -> Option<Family> {
+    match family {
         AddressFamily::Inet => Some(Family::V4),
         AddressFamily::Inet6 => Some(Family::V6),
         _ => None,

@@ -7,7 +7,9 @@ mod metrics;
 
 use std::net::IpAddr;
 
-pub(super) use matching::{describes, has_all_of, key_of, source, split_multipath, to_remove_exact};
+pub(super) use matching::{
+    describes, family_of, has_all_of, key_of, source, split_multipath, to_remove_exact,
+};
 use netlink_packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_EXCL};
 use netlink_packet_route::AddressFamily;
 use netlink_packet_route::route::{
@@ -86,7 +88,6 @@ pub(super) fn request(family: Family, protocol: u8) -> RouteMessage {
     message
 }
 
-/// Converts an address family to its netlink value.
 pub(super) fn netlink_family(family: Family) -> AddressFamily {
     match family {
         Family::V4 => AddressFamily::Inet,
@@ -110,7 +111,7 @@ pub(super) fn key(route: &Route, table: u32) -> RouteKey {
         destination: (route.destination.subnet().address(), route.destination.length()),
         table: real_table(table),
         tos: route.tos,
-        metric: known_metric(route.family(), route.metric.unwrap_or(0)),
+        metric: effective_metric(route.family(), route.metric.unwrap_or(0)),
     }
 }
 
@@ -162,7 +163,7 @@ fn next_hop(hop: &NextHop, interface: Option<IfIndex>) -> RouteNextHop {
     message
 }
 
-fn known_metric(family: Family, metric: u32) -> u32 {
+fn effective_metric(family: Family, metric: u32) -> u32 {
     match (family, metric) {
         (Family::V6, 0) => METRIC6,
         (Family::V4 | Family::V6, _) => metric,

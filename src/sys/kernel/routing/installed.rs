@@ -3,11 +3,11 @@
 
 use std::collections::HashMap;
 
-use vrrpd_host::netlink::RouteNetlinkMessage;
+use vrrpd_host::netlink::RouteNetlinkMessage::{self, DelRoute, DelRule, NewRoute, NewRule};
 use vrrpd_model::config::Route;
 use vrrpd_proto::vrrp::Routing;
 
-use crate::kernel::holders::{Holder, Holders};
+use crate::kernel::owners::{Holder, Owners};
 use crate::kernel::route::{self, RouteKey};
 use crate::kernel::rule::{self, RuleKey};
 
@@ -29,11 +29,11 @@ pub(super) struct Installed {
 /// One configured route or rule. Two entries that are written differently may be the same kernel object.
 #[derive(Debug)]
 struct Entry {
-    /// The position in the installation order, which matters because one route may lead to the gateway of the
-    /// next.
+    /// The position of a route or rule in the order of installation. The order matters because one route may
+    /// lead to the gateway of the next.
     number: u64,
     routing: Routing,
-    holders: Holders,
+    owners: Owners,
     /// The route or rule was found in the netlink dump that is being processed.
     seen: bool,
 }
@@ -50,26 +50,26 @@ pub(super) enum Released {
 }
 
 impl Installed {
-    /// Records that a route or rule is installed for `holder`.
-    pub(super) fn insert(&mut self, key: Key, routing: &Routing, holder: Holder) {
+    /// Records that a route or rule is installed for `owner`.
+    pub(super) fn insert(&mut self, key: Key, routing: &Routing, owner: Holder) {
         let entries = self.by_key.entry(key).or_default();
         let index = entries.iter().position(|entry| entry.routing == *routing).unwrap_or(entries.len());
         if index == entries.len() {
             self.numbered += 1;
-            let (number, routing, holders) = (self.numbered, routing.clone(), Holders::default());
-            entries.push(Entry { number, routing, holders, seen: false });
+            let (number, routing, owners) = (self.numbered, routing.clone(), Owners::default());
+            entries.push(Entry { number, routing, owners, seen: false });
         }
-        entries[index].holders.insert(holder);
+        entries[index].owners.insert(owner);
     }
 
-    /// Releases a route or rule for `holder`.
-    pub(super) fn release(&mut self, key: Key, routing: &Routing, holder: Holder) -> Released {
+    /// Releases a route or rule for `owner`.
+    pub(super) fn release(&mut self, key: Key, routing: &Routing, owner: Holder) -> Released {
         let Some(entries) = self.by_key.get_mut(&key) else { return Released::Unknown };
         let Some(index) = entries.iter().position(|entry| entry.routing == *routing) else {
             return Released::Unknown;
         };
-        entries[index].holders.remove(holder);
-        if !entries[index].holders.is_empty() {
+        entries[index].owners.remove(owner);
+        if !entries[index].owners.is_empty() {
             return Released::Stays;
         }
         entries.remove(index);
@@ -84,10 +84,10 @@ impl Installed {
         self.by_key.get(&key).into_iter().flatten().map(|entry| &entry.routing)
     }
 
-    /// Whether `routing` is the only route or rule with this lookup key, and `holder` its only owner.
-    pub(super) fn is_alone(&self, key: Key, routing: &Routing, holder: Holder) -> bool {
+    /// Whether `routing` is the only route or rule with this lookup key, and `owner` its only owner.
+    pub(super) fn is_sole_entry(&self, key: Key, routing: &Routing, owner: Holder) -> bool {
         self.by_key.get(&key).is_some_and(|entries| {
-            matches!(&entries[..], [entry] if entry.routing == *routing && entry.holders.is_only(holder))
+            matches!(&entries[..], [entry] if entry.routing == *routing && entry.owners.is_only(owner))
         })
     }
 
@@ -108,10 +108,11 @@ impl Installed {
         self.mark_seen_if(message, |_| true);
     }
 
-    /// Like [`Self::mark_seen`], but skips a route that has lost its preferred source address.
+    /// Marks the installed routes or rules that match a message of a netlink dump as seen, except a route
+    /// that has lost its preferred source address.
     pub(super) fn mark_seen_if_intact(&mut self, message: &RouteNetlinkMessage) {
         let source = match message {
-            RouteNetlinkMessage::NewRoute(message) => route::source(message),
+            NewRoute(message) => route::source(message),
             _ => None,
         };
         self.mark_seen_if(message, |routing| match routing {
@@ -142,17 +143,19 @@ impl Installed {
     pub(super) fn take_unseen_routes(&mut self) -> Vec<(Holder, Routing)> {
         let mut missing = self.take_unseen_of(|routing| matches!(routing, Routing::Route(_)));
         missing.sort_unstable_by_key(|entry| entry.number);
-        let for_each = |Entry { routing, holders, .. }: Entry| {
-            holders.iter().map(|holder| (holder, routing.clone())).collect::<Vec<_>>()
+        let per_owner = |Entry { routing, owners, .. }: Entry| {
+            owners.iter().map(|owner| (owner, routing.clone())).collect::<Vec<_>>()
         };
-        missing.into_iter().flat_map(for_each).collect()
+        missing.into_iter().flat_map(per_owner).collect()
     }
 
     fn take_unseen_of(&mut self, is_read: impl Fn(&Routing) -> bool) -> Vec<Entry> {
         let mut gone = Vec::new();
         self.by_key.retain(|_, entries| {
             gone.extend(entries.extract_if(.., |entry| !entry.seen && is_read(&entry.routing)));
-            entries.iter_mut().for_each(|entry| entry.seen = false);
+            for entry in entries.iter_mut() {
+                entry.seen = false;
+            }
             !entries.is_empty()
         });
         gone
@@ -165,26 +168,16 @@ impl Installed {
 
 fn key_of(message: &RouteNetlinkMessage) -> Option<Key> {
     match message {
-        RouteNetlinkMessage::NewRoute(message) | RouteNetlinkMessage::DelRoute(message) => {
-            route::key_of(message).map(Key::Route)
-        }
-        RouteNetlinkMessage::NewRule(message) | RouteNetlinkMessage::DelRule(message) => {
-            rule::key_of(message).map(Key::Rule)
-        }
+        NewRoute(message) | DelRoute(message) => route::key_of(message).map(Key::Route),
+        NewRule(message) | DelRule(message) => rule::key_of(message).map(Key::Rule),
         _ => None,
     }
 }
 
 fn describes(message: &RouteNetlinkMessage, routing: &Routing) -> bool {
     match (message, routing) {
-        (
-            RouteNetlinkMessage::NewRoute(message) | RouteNetlinkMessage::DelRoute(message),
-            Routing::Route(placed),
-        ) => route::describes(message, placed),
-        (
-            RouteNetlinkMessage::NewRule(message) | RouteNetlinkMessage::DelRule(message),
-            Routing::Rule(rule),
-        ) => rule::describes(message, rule),
+        (NewRoute(message) | DelRoute(message), Routing::Route(placed)) => route::describes(message, placed),
+        (NewRule(message) | DelRule(message), Routing::Rule(rule)) => rule::describes(message, rule),
         _ => false,
     }
 }

@@ -9,7 +9,7 @@ use tracing::{info, warn};
 use vrrpd_model::units::{Backoff, Instant, LogLimit};
 use vrrpd_proto::vrrp::Routing;
 
-use crate::kernel::holders::Holder;
+use crate::kernel::owners::Holder;
 
 /// Number of routes restored in one step, at about 0.2 ms each, so that adverts can be sent between steps.
 const SLICE: usize = 16;
@@ -28,7 +28,7 @@ pub enum AddressChange {
 /// A route or rule that should be installed but is not.
 #[derive(Debug)]
 pub(super) struct Missing {
-    pub(super) holder: Holder,
+    pub(super) owner: Holder,
     pub(super) routing: Routing,
     /// The route was installed until an address was removed.
     pub(super) was_installed: bool,
@@ -71,8 +71,8 @@ impl Restoration {
         if self.missing.is_empty() { self.at } else { Some(Instant::ZERO) }
     }
 
-    /// If a route check is due, unschedules it and returns its cause: `Removed` if any address was removed
-    /// since the last check.
+    /// If a check for missing routes is due, unschedules it and returns the address change that caused it. A
+    /// removal takes precedence over an addition.
     pub(super) fn take_due(&mut self, now: Instant) -> Option<AddressChange> {
         self.at.take_if(|at| *at <= now)?;
         let has_removal = std::mem::take(&mut self.may_have_lost_routes);
@@ -102,15 +102,12 @@ impl Restoration {
     }
 
     pub(super) fn enqueue(&mut self, routes: Vec<(Holder, Routing)>, was_installed: bool) {
-        self.missing.extend(routes.into_iter().map(|(holder, routing)| Missing {
-            holder,
-            routing,
-            was_installed,
-        }));
+        let missing = |(owner, routing)| Missing { owner, routing, was_installed };
+        self.missing.extend(routes.into_iter().map(missing));
     }
 
-    pub(super) fn forget(&mut self, holder: Holder, routing: &Routing) {
-        self.missing.retain(|missing| missing.holder != holder || missing.routing != *routing);
+    pub(super) fn forget(&mut self, owner: Holder, routing: &Routing) {
+        self.missing.retain(|missing| missing.owner != owner || missing.routing != *routing);
     }
 
     /// Takes the next few queued routes and rules, without those that are no longer wanted.

@@ -9,11 +9,11 @@ use std::io;
 use std::net::IpAddr;
 
 use netlink_packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_REPLACE};
-use netlink_packet_route::link::{InfoData, InfoVrf, LinkAttribute, LinkInfo, LinkMessage};
+use netlink_packet_route::link::{InfoData, InfoVrf, LinkInfo, LinkMessage};
 use netlink_packet_route::route::RouteMessage;
 use nix::errno::Errno;
 use tracing::{debug, info, trace, warn};
-use vrrpd_host::netlink::RouteNetlinkMessage;
+use vrrpd_host::netlink::{RouteNetlinkMessage, link_infos, name_of};
 use vrrpd_model::config::{NetlinkBuffers, Placing, RouteTable, Rule};
 use vrrpd_model::units::{Family, IfName, Instant};
 use vrrpd_proto::vrrp::{InterfaceRoute, Routing};
@@ -21,10 +21,13 @@ use vrrpd_proto::vrrp::{InterfaceRoute, Routing};
 use super::installed::{Installed, Key, Released};
 use super::restoration::{AddressChange, Missing, Restoration};
 use super::watch::Watch;
-use crate::kernel::holders::Holder;
 use crate::kernel::netlink::{NetlinkError, Requests, request_links};
+use crate::kernel::owners::Holder;
 use crate::kernel::retry_queue::RetryQueue;
 use crate::kernel::{route, rule};
+
+/// The routes and rules that the kernel rejected, each as its index in the request and the error.
+type Failures = Vec<(usize, RoutingError)>;
 
 /// A netlink request with its flags.
 type Request = (RouteNetlinkMessage, u16);
@@ -32,10 +35,8 @@ type Request = (RouteNetlinkMessage, u16);
 /// Why a route or rule could not be added or removed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RoutingError {
-    /// The kernel rejected adding the route or rule.
     #[error("adding: {0}")]
     Add(#[source] NetlinkError),
-    /// The kernel rejected removing the route or rule.
     #[error("removing: {0}")]
     Remove(#[source] NetlinkError),
     /// The interface named by `vrf` is not a VRF.
@@ -49,13 +50,12 @@ pub struct RoutingTables {
     watch: Watch,
     installed: Installed,
     retries: RetryQueue<(Holder, Routing)>,
-    upkeep: Restoration,
+    restoration: Restoration,
     /// Released routes that stay in the kernel until a new route to the same destination replaces them.
     to_replace: HashMap<Key, Routing>,
 }
 
 impl RoutingTables {
-    /// Opens the netlink socket.
     pub fn new() -> io::Result<Self> {
         let mut requests = Requests::new()?;
         requests.filter_dumps();
@@ -64,12 +64,11 @@ impl RoutingTables {
             requests,
             installed: Installed::default(),
             retries: RetryQueue::default(),
-            upkeep: Restoration::default(),
+            restoration: Restoration::default(),
             to_replace: HashMap::new(),
         })
     }
 
-    /// Sets the receive buffer sizes of the netlink sockets.
     pub fn set_receive_buffer(&mut self, buffers: &NetlinkBuffers) {
         self.requests.set_receive_buffer(buffers.requests);
         self.watch.set_receive_buffer(buffers.notices);
@@ -80,28 +79,28 @@ impl RoutingTables {
         self.watch.switch(on)
     }
 
-    /// Installs routes and rules for `holder`, in order. Existing ones are adopted.
+    /// Installs routes and rules for `owner`, in order. Existing ones are adopted.
     ///
     /// Returns the index and error of each that the kernel rejected. Those are retried at [`Self::deadline`]
     /// until they are removed.
-    pub fn add(&mut self, now: Instant, holder: Holder, wanted: &[Routing]) -> Vec<(usize, RoutingError)> {
-        let failed = self.try_add(wanted, |_| holder);
+    pub fn add(&mut self, now: Instant, owner: Holder, wanted: &[Routing]) -> Failures {
+        let failed = self.try_add(wanted, |_| owner);
         for (index, _) in &failed {
-            self.retries.push(now, (holder, wanted[*index].clone()));
+            self.retries.push(now, (owner, wanted[*index].clone()));
         }
         failed
     }
 
-    /// Releases routes and rules for `holder`, in reverse order, and removes those that have no other owner.
+    /// Releases routes and rules for `owner`, in reverse order, and removes those that have no other owner.
     /// A missing route or rule is not an error.
     ///
     /// Returns the index and error of each installed route or rule that the kernel refused to remove.
-    pub fn remove(&mut self, holder: Holder, unwanted: &[Routing]) -> Vec<(usize, RoutingError)> {
+    pub fn remove(&mut self, owner: Holder, unwanted: &[Routing]) -> Failures {
         let (mut sent, mut requests, mut stale) = (Vec::new(), Vec::new(), Vec::new());
         for (index, routing) in unwanted.iter().enumerate().rev() {
-            self.forget_missing(holder, routing);
+            self.forget_missing(owner, routing);
             let Some(key) = self.key(routing) else { continue };
-            let released = self.installed.release(key, routing, holder);
+            let released = self.installed.release(key, routing, owner);
             if released == Released::Unknown {
                 // The route was released before it could replace its predecessor.
                 stale.extend(self.to_replace.remove(&key));
@@ -117,24 +116,24 @@ impl RoutingTables {
         let mut failed = Vec::new();
         for ((index, was_there), result) in sent.into_iter().zip(results) {
             match result {
-                Err(refusal) if was_there && !is_absence(&refusal) => {
-                    failed.push((index, RoutingError::Remove(refusal)));
+                Err(error) if was_there && !is_absence(&error) => {
+                    failed.push((index, RoutingError::Remove(error)));
                 }
-                Err(refusal) => trace!(routing = %unwanted[index], %refusal, "nothing to remove"),
+                Err(error) => trace!(routing = %unwanted[index], refusal = %error, "nothing to remove"),
                 Ok(()) => {}
             }
         }
         failed
     }
 
-    /// Like [`Self::remove`], but a route with a successor in `to_come` stays until [`Self::add`] replaces it
-    /// atomically, so that no packet is lost.
+    /// Releases routes and rules like [`Self::remove`], during a reload. A route that a new route in
+    /// `to_come` will replace stays until [`Self::add`] replaces it atomically, so that no packet is lost.
     pub fn remove_or_replace<'a>(
         &mut self,
-        holder: Holder,
+        owner: Holder,
         unwanted: &[Routing],
         to_come: impl Iterator<Item = &'a Routing>,
-    ) -> Vec<(usize, RoutingError)> {
+    ) -> Failures {
         let mut successors: HashMap<Key, Vec<&Routing>> = HashMap::new();
         for routing in to_come {
             if let Some(key) = self.key(routing) {
@@ -147,9 +146,9 @@ impl RoutingTables {
                 // If several routes share a key, the kernel might replace the wrong one.
                 Some(key)
                     if matches!(successors.get(&key).map(Vec::as_slice), Some([new]) if may_replace(new, routing))
-                        && self.installed.is_alone(key, routing, holder) =>
+                        && self.installed.is_sole_entry(key, routing, owner) =>
                 {
-                    self.installed.release(key, routing, holder);
+                    self.installed.release(key, routing, owner);
                     self.to_replace.insert(key, routing.clone());
                 }
                 _ => {
@@ -158,23 +157,23 @@ impl RoutingTables {
                 }
             }
         }
-        let failed = self.remove(holder, &removed);
+        let failed = self.remove(owner, &removed);
         failed.into_iter().map(|(index, error)| (indices[index], error)).collect()
     }
 
     /// Records an address change by this process. Routes are checked at the next [`Self::retry`].
     pub fn record_own_address_change(&mut self, change: AddressChange) {
-        self.upkeep.schedule(Instant::ZERO, change);
+        self.restoration.schedule(Instant::ZERO, change);
     }
 
     /// Records an address or interface change by another process. Routes are checked after a short delay.
     pub fn record_foreign_address_change(&mut self, now: Instant, change: AddressChange) {
-        self.upkeep.schedule(now + Restoration::CHECK_DELAY, change);
+        self.restoration.schedule(now + Restoration::CHECK_DELAY, change);
     }
 
-    /// When to call [`Self::retry`].
+    /// When rejected or missing routes and rules are next due for [`Self::retry`].
     pub fn deadline(&self) -> Option<Instant> {
-        [self.retries.deadline(), self.upkeep.deadline()].into_iter().flatten().min()
+        [self.retries.deadline(), self.restoration.deadline()].into_iter().flatten().min()
     }
 
     /// Retries rejected routes and rules that are still wanted, since a gateway may have become reachable.
@@ -185,13 +184,13 @@ impl RoutingTables {
             return;
         }
         let waiting = self.retries.take(now, |(_, routing)| is_wanted(routing));
-        let (holders, waiting): (Vec<Holder>, Vec<Routing>) = waiting.into_iter().unzip();
-        let failed = self.try_add(&waiting, |index| holders[index]);
-        for (index, (holder, routing)) in holders.into_iter().zip(waiting).enumerate() {
+        let (owners, waiting): (Vec<Holder>, Vec<Routing>) = waiting.into_iter().unzip();
+        let failed = self.try_add(&waiting, |index| owners[index]);
+        for (index, (owner, routing)) in owners.into_iter().zip(waiting).enumerate() {
             match failed.iter().find(|(of, _)| *of == index) {
                 Some((_, error)) => {
                     debug!(%routing, %error, "still refused");
-                    self.retries.requeue((holder, routing));
+                    self.retries.requeue((owner, routing));
                 }
                 None => info!("{routing} is in place now"),
             }
@@ -215,21 +214,14 @@ impl RoutingTables {
         }
     }
 
-    fn try_add(
-        &mut self,
-        wanted: &[Routing],
-        holder: impl Fn(usize) -> Holder,
-    ) -> Vec<(usize, RoutingError)> {
+    fn try_add(&mut self, wanted: &[Routing], owner: impl Fn(usize) -> Holder) -> Failures {
         let replaced: Vec<_> = wanted.iter().map(|routing| self.take_replaced(routing)).collect();
-        let messages: Vec<_> = wanted.iter().map(|routing| self.addition(routing)).collect();
-        let messages: Vec<_> = messages
-            .into_iter()
-            .zip(&replaced)
-            .map(|(message, replaced)| match replaced {
-                Some(_) => message.map(|(message, _)| (message, NLM_F_CREATE | NLM_F_REPLACE)),
-                None => message,
-            })
-            .collect();
+        let mut messages: Vec<_> = wanted.iter().map(|routing| self.addition(routing)).collect();
+        for (message, replaced) in messages.iter_mut().zip(&replaced) {
+            if let (Ok((_, flags)), Some(_)) = (message, replaced) {
+                *flags = NLM_F_CREATE | NLM_F_REPLACE;
+            }
+        }
         let sent = messages.iter().flatten().cloned();
         let mut results = self.requests.perform_each(sent).into_iter();
         let mut failed = Vec::new();
@@ -239,10 +231,10 @@ impl RoutingTables {
                 continue;
             }
             match results.next() {
-                Some(Err(refusal)) if !self.is_adopted(routing, &refusal) => {
-                    failed.push((index, RoutingError::Add(refusal)));
+                Some(Err(error)) if !self.is_adopted(routing, &error) => {
+                    failed.push((index, RoutingError::Add(error)));
                 }
-                _ => self.record_installed(routing, holder(index)),
+                _ => self.record_installed(routing, owner(index)),
             }
         }
         // An old route must go even if its replacement was rejected.
@@ -259,16 +251,16 @@ impl RoutingTables {
         self.to_replace.remove(&key)
     }
 
-    fn record_installed(&mut self, routing: &Routing, holder: Holder) {
+    fn record_installed(&mut self, routing: &Routing, owner: Holder) {
         if let Some(key) = self.key(routing) {
-            self.installed.insert(key, routing, holder);
+            self.installed.insert(key, routing, owner);
         }
     }
 
     /// Whether a rejection means that the route or rule already exists. For a route configured with `add`,
     /// any other route to the same destination also causes EEXIST.
-    fn is_adopted(&mut self, routing: &Routing, refusal: &NetlinkError) -> bool {
-        if !refusal.is(Errno::EEXIST) {
+    fn is_adopted(&mut self, routing: &Routing, error: &NetlinkError) -> bool {
+        if !error.is(Errno::EEXIST) {
             return false;
         }
         match routing {
@@ -287,7 +279,7 @@ impl RoutingTables {
         found.unwrap_or_default().iter().any(|found| route::describes(found, placed))
     }
 
-    fn addition(&mut self, routing: &Routing) -> Result<(RouteNetlinkMessage, u16), RoutingError> {
+    fn addition(&mut self, routing: &Routing) -> Result<Request, RoutingError> {
         match routing {
             Routing::Route(placed) => {
                 let message = route::to_add(placed, self.table(placed)?);
@@ -324,8 +316,8 @@ impl RoutingTables {
         for routing in stale {
             requests.extend(self.key(routing).map(|key| self.removal(key, routing)).unwrap_or_default());
         }
-        for refusal in self.requests.perform_each(requests.into_iter()).into_iter().filter_map(Result::err) {
-            debug!(%refusal, "a route stays behind");
+        for error in self.requests.perform_each(requests.into_iter()).into_iter().filter_map(Result::err) {
+            debug!(refusal = %error, "a route stays behind");
         }
     }
 
@@ -345,7 +337,8 @@ impl RoutingTables {
         Some((RouteNetlinkMessage::DelRoute(route::to_remove(placed, self.table(placed).ok()?)), 0))
     }
 
-    /// The requests that remove the kernel routes matching `placed`, except those that `others` also need.
+    /// The netlink requests that remove the route `placed`, but keep the kernel routes that the configured
+    /// routes in `others` still need.
     fn removal_beside(&mut self, key: Key, placed: &InterfaceRoute, others: &[Routing]) -> Vec<Request> {
         let Ok(found) = self.dump_by_key(key, placed) else {
             return self.plain_removal(placed).into_iter().collect();
@@ -379,28 +372,28 @@ impl RoutingTables {
         requests
     }
 
-    /// Stops retrying a route or rule that `holder` has released.
-    fn forget_missing(&mut self, holder: Holder, routing: &Routing) {
-        self.upkeep.forget(holder, routing);
+    /// Stops retrying a route or rule that `owner` has released.
+    fn forget_missing(&mut self, owner: Holder, routing: &Routing) {
+        self.restoration.forget(owner, routing);
         if self.retries.deadline().is_some() {
-            self.retries.forget(&(holder, routing.clone()));
+            self.retries.forget(&(owner, routing.clone()));
         }
     }
 
     /// Checks for routes that were dropped with an address, if that is due, and restores a few of the missing
     /// ones.
     fn restore_missing(&mut self, now: Instant, is_wanted: impl Fn(&Routing) -> bool) {
-        if let Some(change) = self.upkeep.take_due(now) {
+        if let Some(change) = self.restoration.take_due(now) {
             self.find_missing(now, change, &is_wanted);
         }
-        let batch = self.upkeep.next_batch(is_wanted);
+        let batch = self.restoration.next_batch(is_wanted);
         let wanted: Vec<Routing> = batch.iter().map(|missing| missing.routing.clone()).collect();
-        let failed = self.try_add(&wanted, |index| batch[index].holder);
-        for (index, Missing { holder, routing, was_installed }) in batch.into_iter().enumerate() {
+        let failed = self.try_add(&wanted, |index| batch[index].owner);
+        for (index, Missing { owner, routing, was_installed }) in batch.into_iter().enumerate() {
             match failed.iter().find(|(of, _)| *of == index) {
                 Some((_, error)) => {
                     debug!(%routing, %error, "not yet");
-                    self.retries.push(now, (holder, routing));
+                    self.retries.push(now, (owner, routing));
                 }
                 None if was_installed => debug!(%routing, "put back"),
                 None => info!("{routing} is in place now"),
@@ -415,17 +408,17 @@ impl RoutingTables {
             if rejected.is_empty() {
                 break;
             }
-            self.upkeep.enqueue(rejected, false);
+            self.restoration.enqueue(rejected, false);
         }
         if change == AddressChange::Added {
             return;
         }
         if let Err(error) = self.read_routes() {
-            return self.upkeep.record_failed_check(now, &error);
+            return self.restoration.record_failed_check(now, &error);
         }
         let mut missing = self.installed.take_unseen_routes();
         missing.retain(|(_, routing)| is_wanted(routing));
-        self.upkeep.record_check(now, missing);
+        self.restoration.record_check(now, missing);
     }
 
     /// Dumps the kernel's routes and marks those that vrrpd installed as seen.
@@ -441,7 +434,9 @@ impl RoutingTables {
             let request = RouteNetlinkMessage::GetRoute(route::request(family, protocol));
             found.push(self.requests.dump(&request)?);
         }
-        found.iter().flatten().for_each(|entry| self.installed.mark_seen_if_intact(entry));
+        for entry in found.iter().flatten() {
+            self.installed.mark_seen_if_intact(entry);
+        }
         Ok(())
     }
 
@@ -457,9 +452,8 @@ impl RoutingTables {
             return;
         }
         let message = RouteNetlinkMessage::NewRoute(route::to_add(placed, table));
-        let results = self.requests.perform(std::iter::once(message), NLM_F_CREATE | NLM_F_REPLACE);
-        for refusal in results.into_iter().filter_map(Result::err) {
-            warn!("{}: without its source address: {refusal}", placed.route);
+        if let Err(error) = self.requests.perform_one(message, NLM_F_CREATE | NLM_F_REPLACE) {
+            warn!("{}: without its source address: {error}", placed.route);
         }
     }
 
@@ -485,28 +479,19 @@ fn may_replace(new: &Routing, old: &Routing) -> bool {
 
 /// The routing table of `link`, if it is the VRF called `name`.
 fn vrf_table(link: &LinkMessage, name: &IfName) -> Option<u32> {
-    let is_name = |attribute: &LinkAttribute| matches!(attribute, LinkAttribute::IfName(found) if found == name.as_str());
-    if !link.attributes.iter().any(is_name) {
+    if name_of(link) != Some(name.as_str()) {
         return None;
     }
-    let infos = link.attributes.iter().flat_map(|attribute| match attribute {
-        LinkAttribute::LinkInfo(infos) => infos.as_slice(),
+    let mut options = link_infos(link).iter().flat_map(|info| match info {
+        LinkInfo::Data(InfoData::Vrf(options)) => options.as_slice(),
         _ => &[],
     });
-    let vrf = infos.flat_map(|info| match info {
-        LinkInfo::Data(InfoData::Vrf(found)) => found.as_slice(),
-        _ => &[],
-    });
-    vrf.filter_map(|found| match found {
-        InfoVrf::TableId(table) => Some(*table),
-        _ => None,
-    })
-    .next()
+    options.find_map(|option| if let InfoVrf::TableId(table) = option { Some(*table) } else { None })
 }
 
 /// Whether the error means that the route, rule or interface does not exist.
-fn is_absence(refusal: &NetlinkError) -> bool {
-    [Errno::ESRCH, Errno::ENOENT, Errno::ENODEV].iter().any(|errno| refusal.is(*errno))
+fn is_absence(error: &NetlinkError) -> bool {
+    [Errno::ESRCH, Errno::ENOENT, Errno::ENODEV].iter().any(|errno| error.is(*errno))
 }
 
 /// The requests that remove a rule. The kernel removes the first rule that matches the request, which may be

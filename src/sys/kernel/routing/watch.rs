@@ -11,7 +11,9 @@ use vrrpd_model::units::Family;
 use vrrpd_proto::vrrp::Routing;
 
 use super::installed::Installed;
-use crate::kernel::netlink::{HEADER, Notification, Requests, Resync, Subscription, parse, raw_messages};
+use crate::kernel::netlink::{
+    HEADER, Notification, Requests, Resync, Subscription, message_type, parse, raw_messages, sender_port,
+};
 use crate::kernel::{route, rule};
 
 /// The netlink multicast groups for IPv4 and IPv6 routes and rules. libc has no `RTMGRP_*` constant for IPv6
@@ -21,9 +23,7 @@ const GROUPS: u32 = libc::RTMGRP_IPV4_ROUTE.cast_unsigned()
     | 1 << (libc::RTNLGRP_IPV4_RULE - 1)
     | 1 << (libc::RTNLGRP_IPV6_RULE - 1);
 
-/// Offsets of the message type, the sender's port and a route's protocol in a netlink message.
-const KIND: usize = 4;
-const PORT: usize = 12;
+/// Offset of the routing protocol in a netlink route message.
 const PROTOCOL: usize = HEADER + 5;
 
 /// A subscription to route and rule notifications, open only while something is tracked.
@@ -130,9 +130,9 @@ impl Watch {
     }
 }
 
-/// Whether the kernel may have dropped a route because of an address or interface change, which the
-/// `restoration` module handles. Netlink port 0 alone does not show that, since `route del` uses an ioctl and
-/// has no port either.
+/// Whether the kernel may have dropped a route because an address or interface changed. Such a route is
+/// restored instead of being reported as removed. Netlink port 0 alone does not prove that cause, since
+/// `route del` uses an ioctl and has no port either.
 fn is_side_effect(payload: &RouteNetlinkMessage) -> bool {
     let RouteNetlinkMessage::DelRoute(payload) = payload else { return false };
     payload.header.address_family == AddressFamily::Inet6 || route::source(payload).is_some()
@@ -153,19 +153,17 @@ fn read_again(requests: &mut Requests, installed: &mut Installed) -> io::Result<
             found.push(requests.dump(&request)?);
         }
     }
-    found.iter().flatten().for_each(|entry| installed.mark_seen(entry));
+    for entry in found.iter().flatten() {
+        installed.mark_seen(entry);
+    }
     Ok(installed.take_unseen())
 }
 
 /// Whether a message may concern one of our routes or rules, judged without parsing it. Routing daemons
 /// change thousands of routes with other protocols.
 fn may_concern(message: &[u8], own_port: u32) -> bool {
-    let kind = message.get(KIND..KIND + 2).and_then(|bytes| Some(u16::from_ne_bytes(bytes.try_into().ok()?)));
-    let port = message.get(PORT..PORT + 4).and_then(|bytes| Some(u32::from_ne_bytes(bytes.try_into().ok()?)));
-    if port == Some(own_port) {
-        return false;
-    }
-    match kind {
+    match message_type(message) {
+        _ if sender_port(message) == Some(own_port) => false,
         Some(libc::RTM_DELROUTE) => message.get(PROTOCOL) == Some(&Route::KEEPALIVED),
         Some(libc::RTM_DELRULE) => true,
         _ => false,

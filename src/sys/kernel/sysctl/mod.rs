@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 pub(super) use notifications::RpFilterWatch;
-use schedule::Upkeep;
+use schedule::Schedule;
 use serde::{Deserialize, Serialize};
 use tracing::{debug, warn};
 use vrrpd_model::units::{Instant, LogLimit};
@@ -30,8 +30,8 @@ pub struct ChangedSetting {
     /// The names of the owners, such as interfaces, that need the changed value. The sysctl is restored when
     /// the last owner releases it.
     users: BTreeSet<String>,
-    /// Whether the value is enforced against changes by other processes. vrrpd versions without this field
-    /// enforced nothing.
+    /// Whether the sysctl is reset when another process changes it. Defaults to false for data from vrrpd
+    /// versions that lacked this field.
     #[serde(default)]
     needed: bool,
 }
@@ -39,24 +39,12 @@ pub struct ChangedSetting {
 /// Why a sysctl could not be set.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SettingError {
-    /// The sysctl cannot be read or written, for example in a container.
+    /// The sysctl at `path`, relative to `/proc/sys`, cannot be read or written, for example in a container.
     #[error("{path}: {source}")]
-    Io {
-        /// The path relative to `/proc/sys`.
-        path: String,
-        #[source]
-        source: io::Error,
-    },
-    /// The kernel accepted the write but reports another value.
+    Io { path: String, source: io::Error },
+    /// The kernel accepted a write of `wanted` to the sysctl, but reports the value `is`.
     #[error("{path} is {is} after {wanted} was written")]
-    Unchanged {
-        /// The path relative to `/proc/sys`.
-        path: String,
-        /// The value written.
-        wanted: String,
-        /// The value read back.
-        is: String,
-    },
+    Unchanged { path: String, wanted: String, is: String },
 }
 
 /// All sysctls that vrrpd has changed or requires, in the order of their first use.
@@ -65,23 +53,18 @@ pub(super) struct Settings {
     changed: Vec<ChangedSetting>,
     /// The list of sysctls has changed since the last [`Self::take_update`].
     is_modified: bool,
-    upkeep: Upkeep,
+    schedule: Schedule,
     log_limit: LogLimit<()>,
 }
 
 impl Settings {
     /// Creates the list, starting with the sysctls that an earlier vrrpd process changed.
     pub(super) fn new(changed: Vec<ChangedSetting>) -> Self {
-        let mut settings = Self {
-            changed,
-            is_modified: false,
-            upkeep: Upkeep::default(),
-            log_limit: LogLimit::new(LOG_INTERVAL),
-        };
-        if settings.needs_upkeep() {
-            settings.upkeep.begin(now());
+        let mut schedule = Schedule::default();
+        if changed.iter().any(|setting| setting.needed) {
+            schedule.begin(now());
         }
-        settings
+        Self { changed, is_modified: false, schedule, log_limit: LogLimit::new(LOG_INTERVAL) }
     }
 
     /// The changed sysctls, if the list has been modified since the last call.
@@ -89,24 +72,21 @@ impl Settings {
         std::mem::take(&mut self.is_modified).then(|| self.changed.clone())
     }
 
-    /// Whether any sysctl is changed on behalf of `user`.
+    /// Whether any sysctl has been changed for the owner `user`, such as a VMAC interface.
     pub(super) fn has_user(&self, user: &str) -> bool {
         self.changed.iter().any(|setting| setting.users.contains(user))
     }
 
     /// Sets a sysctl to the value that `user` requires; [`Self::enforce`] keeps it there.
     pub(super) fn require(&mut self, path: &str, value: &str, user: &str) -> Result<(), SettingError> {
-        let before = change(path, value)?;
-        self.record(path, before, value, user, true);
-        self.upkeep.begin(now());
+        self.apply(path, value, user, true)?;
+        self.schedule.begin(now());
         Ok(())
     }
 
     /// Sets a sysctl on behalf of `user`, without enforcing the value.
     pub(super) fn set(&mut self, path: &str, value: &str, user: &str) -> Result<(), SettingError> {
-        let before = change(path, value)?;
-        self.record(path, before, value, user, false);
-        Ok(())
+        self.apply(path, value, user, false)
     }
 
     /// The names of the owners, such as interfaces, that require the current value of this sysctl.
@@ -116,24 +96,24 @@ impl Settings {
     }
 
     /// Whether any sysctl is being enforced.
-    pub(super) fn needs_upkeep(&self) -> bool {
+    pub(super) fn is_enforcing(&self) -> bool {
         self.changed.iter().any(|setting| setting.needed)
     }
 
     /// Schedules a check of the required sysctls, because the kernel reported a change.
     pub(super) fn schedule_check(&mut self) {
-        self.upkeep.hint(now());
+        self.schedule.hint(now());
     }
 
-    /// When to call [`Self::enforce`].
+    /// When the required sysctls are next due for a check by [`Self::enforce`].
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.upkeep.deadline().filter(|_| self.needs_upkeep())
+        self.schedule.deadline().filter(|_| self.is_enforcing())
     }
 
     /// Checks the next few required sysctls, and resets those that another process changed. Returns their
     /// paths and the values found.
     pub(super) fn enforce(&mut self, now: Instant) -> Vec<(String, String)> {
-        let slice = self.upkeep.slice(now, self.changed.len());
+        let slice = self.schedule.slice(now, self.changed.len());
         let mut found = Vec::new();
         for setting in self.changed.get_mut(slice).unwrap_or_default().iter_mut().filter(|found| found.needed)
         {
@@ -151,7 +131,7 @@ impl Settings {
                 Ok(_) | Err(_) => {}
             }
         }
-        self.upkeep.record_step(now, !found.is_empty());
+        self.schedule.record_step(now, !found.is_empty());
         if let Some((path, wanted)) = found.last()
             && let Some(left_out) = self.log_limit.admit(now, &())
         {
@@ -164,30 +144,31 @@ impl Settings {
         found
     }
 
-    /// Makes `user` a further owner of the changed but not enforced sysctls whose path satisfies `which`.
+    /// Adds `user` to the owners of each changed sysctl that is not enforced and whose path satisfies
+    /// `which`. Such a sysctl is then not restored before `user` releases it.
     pub(super) fn share(&mut self, user: &str, which: impl Fn(&str) -> bool) {
         for setting in self.changed.iter_mut().filter(|setting| !setting.needed && which(&setting.path)) {
             self.is_modified |= setting.users.insert(user.to_owned());
         }
     }
 
-    /// Restores, in reverse order, the sysctls that only `user` still needs. A sysctl that another process
-    /// has changed since, or whose interface is gone, is left alone.
-    pub(super) fn release(&mut self, user: &str) -> Vec<SettingError> {
-        let mut failed = Vec::new();
+    /// Restores, in reverse order, the sysctls that only the owner `user` still needs, and logs failures. A
+    /// sysctl that another process has changed since, or whose interface is gone, is left alone.
+    pub(super) fn release(&mut self, user: &str) {
         for index in (0..self.changed.len()).rev() {
             let setting = &mut self.changed[index];
             self.is_modified |= setting.users.remove(user);
-            if setting.users.is_empty() {
-                failed.extend(restore(&self.changed.remove(index)).err());
+            if setting.users.is_empty()
+                && let Err(error) = restore(&self.changed.remove(index))
+            {
+                warn!("a setting stays changed: {error}");
             }
         }
-        failed
     }
 
-    fn record(&mut self, path: &str, before: String, ours: &str, user: &str, needed: bool) {
-        let known = self.changed.iter_mut().find(|setting| setting.path == path);
-        match known {
+    fn apply(&mut self, path: &str, ours: &str, user: &str, needed: bool) -> Result<(), SettingError> {
+        let before = change(path, ours)?;
+        match self.changed.iter_mut().find(|setting| setting.path == path) {
             Some(setting) => {
                 // Another process changed the value in between, or the interface was recreated.
                 if before != setting.ours {
@@ -205,6 +186,7 @@ impl Settings {
             }
             None => {}
         }
+        Ok(())
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::io;
 
-use crate::kernel::netlink::{HEADER, Notification, Subscription, raw_messages};
+use crate::kernel::netlink::{HEADER, Notification, Subscription, attribute, message_type, raw_messages};
 
 /// The bit of the multicast group `RTNLGRP_IPV4_NETCONF`.
 const GROUP: u32 = 1 << (24 - 1);
@@ -39,18 +39,8 @@ impl RpFilterWatch {
 }
 
 fn turns_filter_on(message: &[u8]) -> bool {
-    let half = |bytes: &[u8]| bytes.first_chunk().map(|bytes| u16::from_ne_bytes(*bytes));
-    let Some(mut rest) = message.get(HEADER + FAMILY_HEADER..) else { return false };
-    if message.get(4..).and_then(half) != Some(RTM_NEWNETCONF) {
-        return false;
-    }
-    while let (Some(length), Some(kind)) = (half(rest), rest.get(2..).and_then(half)) {
-        if kind == RP_FILTER {
-            return rest.get(4..8).is_some_and(|value| value != [0; 4]);
-        }
-        rest = rest.get(usize::from(length).max(4).next_multiple_of(4)..).unwrap_or_default();
-    }
-    false
+    let value = message.get(HEADER + FAMILY_HEADER..).and_then(|list| attribute(list, RP_FILTER));
+    message_type(message) == Some(RTM_NEWNETCONF) && value.is_some_and(|value| value != [0; 4])
 }
 
 #[cfg(test)]
@@ -68,7 +58,9 @@ mod tests {
         {
             let message = message(kind, attribute, value);
             assert_eq!(turns_filter_on(&message), wanted, "{kind} {attribute} {value}");
-            (0..message.len()).for_each(|end| assert!(!turns_filter_on(&message[..end])));
+            for end in 0..message.len() {
+                assert!(!turns_filter_on(&message[..end]));
+            }
         }
         assert!(!turns_filter_on(&[0; 64]));
     }

@@ -12,7 +12,7 @@ const CHECK_INTERVALS: Backoff = Backoff::new(Duration::from_millis(250), Durati
 
 /// The time of the next sysctl check, and the progress of the current one.
 #[derive(Debug)]
-pub(super) struct Upkeep {
+pub(super) struct Schedule {
     intervals: Backoff,
     at: Option<Instant>,
     /// Schedules checks after kernel notifications, with backoff if another process keeps changing the value.
@@ -23,13 +23,13 @@ pub(super) struct Upkeep {
     changed: bool,
 }
 
-impl Default for Upkeep {
+impl Default for Schedule {
     fn default() -> Self {
         Self { intervals: CHECK_INTERVALS, at: None, retry: Retry::default(), seen: 0, changed: false }
     }
 }
 
-impl Upkeep {
+impl Schedule {
     /// Restarts the check schedule after vrrpd has changed a sysctl, which other processes such as udev may
     /// react to.
     pub(super) fn begin(&mut self, now: Instant) {
@@ -78,48 +78,48 @@ impl Upkeep {
 mod tests {
     use super::*;
 
-    fn check(upkeep: &mut Upkeep, now: Instant, changed: bool) {
-        assert!(upkeep.deadline().is_some_and(|at| at <= now));
-        assert_eq!(upkeep.slice(now, 3), 0..3);
-        upkeep.record_step(now, changed);
+    fn check(schedule: &mut Schedule, now: Instant, changed: bool) {
+        assert!(schedule.deadline().is_some_and(|at| at <= now));
+        assert_eq!(schedule.slice(now, 3), 0..3);
+        schedule.record_step(now, changed);
     }
 
     #[test]
     fn check_interval_grows_to_one_minute() {
-        let mut upkeep = Upkeep::default();
-        assert_eq!(upkeep.deadline(), None);
-        upkeep.begin(Instant::ZERO);
-        let looks = (0..12).map(|_| {
-            let at = upkeep.deadline().unwrap();
-            check(&mut upkeep, at, false);
+        let mut schedule = Schedule::default();
+        assert_eq!(schedule.deadline(), None);
+        schedule.begin(Instant::ZERO);
+        let checks = (0..12).map(|_| {
+            let at = schedule.deadline().unwrap();
+            check(&mut schedule, at, false);
             at.as_nanos() / 1_000_000
         });
-        let looks: Vec<u64> = looks.collect();
-        assert_eq!(looks[..4], [250, 750, 1_750, 3_750]);
-        assert_eq!(looks[11] - looks[10], 60_000);
+        let checks: Vec<u64> = checks.collect();
+        assert_eq!(checks[..4], [250, 750, 1_750, 3_750]);
+        assert_eq!(checks[11] - checks[10], 60_000);
     }
 
     #[test]
     fn repeated_changes_are_corrected_with_backoff() {
-        let (mut upkeep, mut now) = (Upkeep::default(), Instant::ZERO);
+        let (mut schedule, mut now) = (Schedule::default(), Instant::ZERO);
         for pause in [0, 1, 2, 4, 8, 16, 32] {
-            upkeep.hint(now);
+            schedule.hint(now);
             now = now + Duration::from_secs(pause);
-            assert_eq!(upkeep.retry.deadline(), Some(now));
-            check(&mut upkeep, now, true);
+            assert_eq!(schedule.retry.deadline(), Some(now));
+            check(&mut schedule, now, true);
         }
     }
 
     #[test]
     fn many_sysctls_are_checked_in_slices() {
-        let mut upkeep = Upkeep::default();
-        upkeep.begin(Instant::ZERO);
-        let at = upkeep.deadline().unwrap();
+        let mut schedule = Schedule::default();
+        schedule.begin(Instant::ZERO);
+        let at = schedule.deadline().unwrap();
         for slice in [0..64, 64..128, 128..150] {
-            assert_eq!(upkeep.deadline(), Some(at));
-            assert_eq!(upkeep.slice(at, 150), slice);
-            upkeep.record_step(at, false);
+            assert_eq!(schedule.deadline(), Some(at));
+            assert_eq!(schedule.slice(at, 150), slice);
+            schedule.record_step(at, false);
         }
-        assert!(upkeep.deadline() > Some(at));
+        assert!(schedule.deadline() > Some(at));
     }
 }

@@ -90,16 +90,16 @@ fn drop_wrong_checksum() -> Vec<SockFilter> {
         step(ADD_X, 0),
     ]);
     with_pseudo_header.extend(is_right(1).into_iter().chain([DROP]));
-    let alone = [step(COPY_FROM_X, 0)].into_iter().chain(is_right(over(&with_pseudo_header)));
-    let verdict: Vec<_> = alone.chain(with_pseudo_header).collect();
+    let without_pseudo_header = [step(COPY_FROM_X, 0)].into_iter().chain(is_right(over(&with_pseudo_header)));
+    let check: Vec<_> = without_pseudo_header.chain(with_pseudo_header).collect();
 
-    let mut program = vec![step(JUMP, over(&verdict).into())];
+    let mut program = vec![step(JUMP, over(&check).into())];
     for at in (HEADER..HEADER + LONGEST).step_by(4).rev() {
         let ends_here = [step(LOAD_LENGTH, 0), SockFilter::new(JUMP_EQ, over(&program), 0, at + 4)];
         program.splice(..0, add_word(at).chain(ends_here));
     }
     program.insert(0, step(LOAD_X, 0));
-    program.extend(verdict);
+    program.extend(check);
 
     let length_matches = [
         step(LOAD_X, HEADER + 8),

@@ -4,7 +4,6 @@
 mod control;
 mod filter;
 mod options;
-mod receive_set;
 mod receive_socket;
 mod received;
 mod send_ipv4;

@@ -1,7 +1,7 @@
 //! One raw socket that receives VRRP packets, with its options, group membership and flood filter.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr, SocketAddrV6};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::time::Duration;
 
@@ -38,7 +38,6 @@ pub(super) struct ReceiveSocket {
 /// The metadata of a received packet.
 #[derive(Clone, Copy)]
 pub(super) struct Arrival {
-    /// Length of the packet in bytes.
     pub(super) length: usize,
     /// Time between the kernel's receive timestamp and the read.
     pub(super) waited: Duration,
@@ -55,7 +54,6 @@ pub(super) enum Header {
 }
 
 impl Arrival {
-    /// Combines the metadata with the packet's bytes.
     #[inline]
     pub(super) fn with_bytes(self, listen: Listen, bytes: &[u8]) -> Received<'_> {
         let contents = match self.header {
@@ -71,17 +69,13 @@ impl Arrival {
 
 impl ReceiveSocket {
     pub(super) fn open(listen: Listen) -> io::Result<Self> {
-        let address = match (listen.to, listen.family) {
-            (ListenTo::Group(group), _) => group,
-            (ListenTo::Unicast, Family::V4) => Ipv4Addr::UNSPECIFIED.into(),
-            (ListenTo::Unicast, Family::V6) => Ipv6Addr::UNSPECIFIED.into(),
+        let address = match listen.to {
+            ListenTo::Group(group) => group,
+            ListenTo::Unicast => listen.family.unspecified(),
         };
         let protocol = Protocol::from(if listen.sealed { AUTHENTICATION_HEADER } else { VRRP });
-        let socket = match address {
-            IpAddr::V4(_) => Socket::new(Domain::IPV4, Type::RAW, Some(protocol))?,
-            IpAddr::V6(_) => Socket::new(Domain::IPV6, Type::RAW, Some(protocol))?,
-        };
-        socket.set_nonblocking(true)?;
+        let domain = if address.is_ipv4() { Domain::IPV4 } else { Domain::IPV6 };
+        let socket = Socket::new(domain, Type::RAW.nonblocking(), Some(protocol))?;
         match address {
             IpAddr::V4(_) => prepare_v4(&socket)?,
             IpAddr::V6(_) => prepare_v6(&socket)?,
@@ -102,8 +96,10 @@ impl ReceiveSocket {
     /// Reads one packet into `buffer` without blocking.
     #[inline]
     pub(super) fn receive(&self, buffer: &mut [u8]) -> nix::Result<Arrival> {
-        let Message { length, source, destination, hop_limit, came_at, .. } = receive(&self.socket, buffer)?;
-        let waited = came_at.map_or(Duration::ZERO, |came| clock::unix_time().saturating_sub(came));
+        let Message { length, source, destination, hop_limit, timestamp, .. } =
+            receive(&self.socket, buffer)?;
+        let waited =
+            timestamp.map_or(Duration::ZERO, |timestamp| clock::unix_time().saturating_sub(timestamp));
         let ipv6 = |address| match address {
             Some(IpAddr::V6(address)) => address,
             Some(IpAddr::V4(_)) | None => Ipv6Addr::UNSPECIFIED,
@@ -115,8 +111,8 @@ impl ReceiveSocket {
         Ok(Arrival { length, waited, header })
     }
 
-    /// Counts a received packet if it is unwanted, and attaches the flood filter if there are too many.
-    /// Returns whether it has just been attached.
+    /// Counts a received packet that has an unknown VRID or a wrong checksum, and attaches a BPF filter to
+    /// the socket if there are too many. Returns whether this call attached the filter.
     #[inline]
     pub(super) fn detect_flood(&mut self, packet: &[u8], arrival: &Arrival, wanted: &Wanted) -> bool {
         let Some(vrid) = unwanted::vrid(self.listen, packet).filter(|_| !self.is_filtered) else {
@@ -131,7 +127,6 @@ impl ReceiveSocket {
         self.is_filtered
     }
 
-    /// Removes the flood filter.
     pub(super) fn remove_flood_filter(&mut self) {
         if self.is_filtered {
             self.is_filtered = !self.set_filter(None);

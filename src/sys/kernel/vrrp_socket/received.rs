@@ -5,7 +5,6 @@ use std::time::Duration;
 use vrrpd_proto::engine::Listen;
 use vrrpd_proto::packet::{Datagram, DecodeError, ipv4_datagram};
 
-/// A received packet.
 #[derive(Debug)]
 pub struct Received<'a> {
     /// The socket that received the packet.

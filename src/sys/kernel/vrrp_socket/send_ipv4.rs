@@ -1,7 +1,7 @@
 //! Sends IPv4 adverts. The IP header is built here, so that the source need not be a local address.
 
 use std::io::{self, IoSlice};
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddrV4};
 
 use socket2::{Domain, MsgHdr, Protocol, SockAddr, Socket, Type};
 use vrrpd_model::units::IfIndex;
@@ -29,8 +29,8 @@ pub(super) struct SendIpv4 {
 
 impl SendIpv4 {
     pub(super) fn new() -> io::Result<Self> {
-        let socket = Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::from(libc::IPPROTO_RAW)))?;
-        socket.set_nonblocking(true)?;
+        let socket =
+            Socket::new(Domain::IPV4, Type::RAW.nonblocking(), Some(Protocol::from(libc::IPPROTO_RAW)))?;
         socket.set_header_included_v4(true)?;
         socket.set_multicast_loop_v4(false)?;
         receive_nothing(&socket)?;
@@ -70,12 +70,7 @@ impl SendIpv4 {
     }
 
     /// Builds the IP header and the VRRP message in `self.packet`.
-    fn build(
-        &mut self,
-        transmission: &Transmission,
-        source: Ipv4Addr,
-        destination: Ipv4Addr,
-    ) -> io::Result<()> {
+    fn build(&mut self, transmission: &Transmission, from: Ipv4Addr, to: Ipv4Addr) -> io::Result<()> {
         let seal = match &transmission.authentication {
             Authentication::Header(seal) => Some(*seal),
             Authentication::None | Authentication::Pass(_) | Authentication::Trailer(..) => None,
@@ -87,16 +82,11 @@ impl SendIpv4 {
         // The IP header need not be cleared, because it is overwritten completely.
         self.packet.truncate(HEADER);
         self.packet.resize(headers, 0);
-        transmission.advert.encode(
-            &transmission.authentication,
-            transmission.checksum,
-            IpAddr::V4(source),
-            IpAddr::V4(destination),
-            &mut self.packet,
-        );
+        let Transmission { advert, authentication, checksum, .. } = transmission;
+        advert.encode(authentication, *checksum, from.into(), to.into(), &mut self.packet);
         let total = u16::try_from(self.packet.len()).map_err(|_| io::ErrorKind::InvalidInput)?;
         let ttl = transmission.hop_limit.unwrap_or(TTL);
-        let header = header(total, transmission.id, ttl, protocol, source, destination);
+        let header = header(total, transmission.id, ttl, protocol, from, to);
         *self.packet.first_chunk_mut().ok_or(io::ErrorKind::InvalidInput)? = header;
         if let Some(seal) = seal {
             seal.fill(&mut self.packet);

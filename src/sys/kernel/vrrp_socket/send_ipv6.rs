@@ -1,7 +1,7 @@
 //! Sends IPv6 adverts. The kernel builds the IP header from control messages.
 
 use std::io::{self, IoSlice};
-use std::net::{IpAddr, Ipv6Addr, SocketAddrV6};
+use std::net::{Ipv6Addr, SocketAddrV6};
 
 use socket2::{Domain, MsgHdr, Protocol, SockAddr, Socket, Type};
 use vrrpd_model::units::IfIndex;
@@ -21,8 +21,7 @@ pub(super) struct SendIpv6 {
 
 impl SendIpv6 {
     pub(super) fn new() -> io::Result<Self> {
-        let socket = Socket::new(Domain::IPV6, Type::RAW, Some(Protocol::from(VRRP)))?;
-        socket.set_nonblocking(true)?;
+        let socket = Socket::new(Domain::IPV6, Type::RAW.nonblocking(), Some(Protocol::from(VRRP)))?;
         receive_nothing(&socket)?;
         ignore_unsupported("IPV6_TCLASS", socket.set_tclass_v6(INTERNETWORK_CONTROL.into()))?;
         socket.set_multicast_hops_v6(MULTICAST_HOPS)?;
@@ -40,13 +39,8 @@ impl SendIpv6 {
     ) -> io::Result<()> {
         self.message.clear();
         // The encoder computes the checksum, so `IPV6_CHECKSUM` stays unset.
-        transmission.advert.encode(
-            &transmission.authentication,
-            transmission.checksum,
-            IpAddr::V6(source),
-            IpAddr::V6(destination),
-            &mut self.message,
-        );
+        let Transmission { advert, authentication, checksum, .. } = transmission;
+        advert.encode(authentication, *checksum, source.into(), destination.into(), &mut self.message);
         let mut control = Control::new();
         control.push(libc::IPPROTO_IPV6, libc::IPV6_PKTINFO, &packet_info(source, transmission.interface));
         if let Some(hop_limit) = transmission.hop_limit {

@@ -26,7 +26,9 @@ pub(super) struct Wanted([bool; 256]);
 impl Wanted {
     pub(super) fn of(vrids: impl IntoIterator<Item = Vrid>) -> Self {
         let mut wanted = [false; 256];
-        vrids.into_iter().for_each(|vrid| wanted[usize::from(vrid.get())] = true);
+        for vrid in vrids {
+            wanted[usize::from(vrid.get())] = true;
+        }
         Self(wanted)
     }
 
@@ -47,8 +49,8 @@ pub(super) struct FloodDetector {
 impl FloodDetector {
     pub(super) const NONE: Self = Self { since: Instant::ZERO, count: 0, unsampled: 0 };
 
-    /// Samples the checksum. Returns the estimated number of packets with a wrong checksum that this packet
-    /// represents.
+    /// Verifies the checksum of one VRRP packet in [`SAMPLE`]. Returns the estimated number of bad packets:
+    /// `SAMPLE` if the sampled checksum is wrong, otherwise 0.
     #[inline]
     pub(super) fn sample_checksum<'a>(&mut self, packet: impl FnOnce() -> Received<'a>) -> u32 {
         self.unsampled = (self.unsampled + 1) % SAMPLE;
@@ -72,8 +74,9 @@ impl FloodDetector {
     }
 }
 
-/// Whether the flood filter of this socket can verify checksums. A unicast advert may have a checksum over a
-/// multicast group that only its instance knows, and IPv6 addresses are too long to sum without a loop.
+/// Whether the BPF flood filter of a receive socket can verify VRRP checksums. That works only for IPv4
+/// multicast. The checksum of a unicast advert may cover a multicast group that only its instance knows, and
+/// IPv6 addresses are too long to sum without a loop.
 pub(super) fn verifies_checksums(listen: Listen) -> bool {
     listen.family == Family::V4 && listen.to != ListenTo::Unicast
 }
