@@ -5,7 +5,7 @@ use std::fmt::{Debug, Write};
 use tracing::field::{Field, Visit};
 use vrrpd_model::units::any_bytes::readable;
 
-/// Collects the instance name, message and fields of a tracing event.
+/// Collects the instance name, message and fields of a tracing event or span.
 #[derive(Default)]
 pub(super) struct Line {
     instance: Option<String>,
@@ -14,27 +14,18 @@ pub(super) struct Line {
 }
 
 impl Line {
-    /// Clears the buffers for the next event, keeping their allocations.
-    pub(super) fn clear(&mut self) {
-        self.instance = None;
-        self.message.clear();
-        self.fields.clear();
+    /// The value of the `instance` field, if the tracing event or span has one.
+    pub(super) fn into_instance(self) -> Option<String> {
+        self.instance
     }
 
-    /// Appends the text to `out`; `span` names the instance when the event itself does not.
-    pub(super) fn write(&self, span: Option<&str>, out: &mut String) {
-        if let Some(name) = self.instance.as_deref().or(span) {
-            push_clean(out, &["(", name, ") "]);
-        }
-        push_clean(out, &[&self.message, &self.fields]);
-    }
-}
-
-/// Appends text with control characters replaced, so that a configuration or a peer cannot forge log lines or
-/// send terminal escapes.
-fn push_clean(out: &mut String, parts: &[&str]) {
-    for part in parts {
-        out.extend(readable(part).chars().map(|c| if c.is_control() { ' ' } else { c }));
+    /// The text of the log line. `span` is the instance name to use if the tracing event has none.
+    pub(super) fn text(&self, span: Option<&str>) -> String {
+        let prefix = self.instance.as_deref().or(span).map(|name| format!("({name}) ")).unwrap_or_default();
+        // Control characters are replaced, so that a configuration or a peer cannot forge log lines or send
+        // terminal escapes.
+        let clean = |part: &String| readable(part).replace(char::is_control, " ");
+        [&prefix, &self.message, &self.fields].map(clean).concat()
     }
 }
 
@@ -50,21 +41,5 @@ impl Visit for Line {
             "instance" => write!(self.instance.get_or_insert_default(), "{value:?}"),
             name => write!(self.fields, " {name}={value:?}"),
         };
-    }
-}
-
-/// Extracts the `instance` field of a span.
-#[derive(Default)]
-pub(super) struct InstanceField(pub(super) Option<String>);
-
-impl Visit for InstanceField {
-    fn record_str(&mut self, field: &Field, value: &str) {
-        self.record_debug(field, &format_args!("{value}"));
-    }
-
-    fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
-        if field.name() == "instance" {
-            self.0 = Some(format!("{value:?}"));
-        }
     }
 }

@@ -5,8 +5,6 @@ use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use nix::poll::PollTimeout;
-
 use super::sink::Sink;
 
 /// A log file that is reopened when another file takes its place, as after log rotation.
@@ -32,9 +30,6 @@ impl Sink for LogFile {
         }
         self.open.as_mut().is_some_and(|(file, _)| file.write_all(line).is_ok())
     }
-
-    /// Returns at once: if the log file cannot be written, waiting would not help.
-    fn wait(&self, _: PollTimeout) {}
 }
 
 /// Opens the file without following a symlink, and without blocking if it is a FIFO.

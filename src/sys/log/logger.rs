@@ -1,7 +1,6 @@
 //! The daemon's log: writes tracing events as lines to syslog, stderr and a file.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
-use std::fmt::Write;
 use std::fs::File;
 use std::io::{self, stderr};
 use std::os::fd::OwnedFd;
@@ -25,7 +24,7 @@ use vrrpd_host::resources::shortage;
 
 use super::Facility;
 use super::console::Console;
-use super::line::{InstanceField, Line};
+use super::line::Line;
 use super::log_file::LogFile;
 use super::sink::{Lossy, Sink};
 use super::stamp::Stamp;
@@ -40,9 +39,7 @@ pub struct LogSettings {
     pub facility: Facility,
     /// Log to `/dev/log`.
     pub syslog: bool,
-    /// Log to stderr.
     pub stderr: bool,
-    /// Log to this file.
     pub file: Option<PathBuf>,
     /// The verbosity: 0 for INFO and above, 1 for DEBUG (`-D`), more for TRACE.
     pub detail: u8,
@@ -56,7 +53,7 @@ pub struct LogSettings {
 /// # Errors
 /// The process already has a subscriber.
 pub fn start_log(settings: &LogSettings) -> Result<LogHandle, SetGlobalDefaultError> {
-    let log = Log::new(settings, Path::new(Syslog::PATH), Box::new(Console::new(stderr())));
+    let log = Log::new(settings, Path::new(Syslog::PATH), Console::new(stderr()));
     let handle = log.handle.clone();
     set_global_default(Registry::default().with(log))?;
     let hook_handle = handle.clone();
@@ -71,27 +68,21 @@ struct Log {
 }
 
 impl Log {
-    fn new(settings: &LogSettings, syslog: &Path, console: Box<dyn Sink + Send>) -> Self {
+    fn new(settings: &LogSettings, syslog: &Path, console: impl Sink + Send + 'static) -> Self {
         let level = match settings.detail {
             0 => LevelFilter::INFO,
             1 => LevelFilter::DEBUG,
             _ => LevelFilter::TRACE,
         };
-        let outlets = Sinks {
+        let sinks = Sinks {
             ident: settings.ident.clone(),
             facility: settings.facility,
             syslog: settings.syslog.then(|| Lossy::new(Syslog::new(syslog))),
-            console: settings.stderr.then(|| Lossy::new(console)),
-            caller: None,
+            console: if settings.stderr { Some(Box::new(Lossy::new(console))) } else { None },
             file: settings.file.as_deref().map(|path| Lossy::new(LogFile::new(path))),
-            threaded_file: None,
-            stamp: Stamp::default(),
-            line: Line::default(),
-            deferred: None,
-            overflow: 0,
-            has_deferred: Arc::default(),
+            ..Sinks::default()
         };
-        Self { level, handle: LogHandle(Arc::new(Mutex::new(outlets))) }
+        Self { level, handle: LogHandle(Arc::new(Mutex::new(sinks))) }
     }
 }
 
@@ -108,9 +99,9 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {
     }
 
     fn on_new_span(&self, attributes: &Attributes<'_>, id: &Id, context: Context<'_, S>) {
-        let mut found = InstanceField::default();
-        attributes.record(&mut found);
-        if let (Some(name), Some(span)) = (found.0, context.span(id)) {
+        let mut fields = Line::default();
+        attributes.record(&mut fields);
+        if let (Some(name), Some(span)) = (fields.into_instance(), context.span(id)) {
             span.extensions_mut().insert(SpanInstance(name));
         }
     }
@@ -124,21 +115,24 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {
     }
 }
 
-/// The log's destinations and formatting buffers.
+type AnySink = Lossy<dyn Sink + Send>;
+
+/// The log's destinations and buffered records.
+#[derive(Default)]
 struct Sinks {
     ident: String,
     facility: Facility,
     syslog: Option<Lossy<Syslog>>,
-    console: Option<Lossy<Box<dyn Sink + Send>>>,
-    /// The console of the command that started the daemon and waits for the result, with the prefix for its
-    /// lines.
-    caller: Option<(String, Lossy<Box<dyn Sink + Send>>)>,
+    console: Option<Box<AnySink>>,
+    /// While the daemon starts in the background: the standard error of the command that started it, and the
+    /// prefix for lines written there.
+    caller: Option<(String, Lossy<Console<File>>)>,
     file: Option<Lossy<LogFile>>,
     /// The sink that replaces `file` while a dedicated thread writes the log file.
     threaded_file: Option<Lossy<ThreadedSink<LogFile>>>,
     stamp: Stamp,
-    line: Line,
-    /// The buffered log records, while output is deferred.
+    /// The log records that wait to be written; `None` unless output is deferred until adverts have been
+    /// sent.
     deferred: Option<Vec<Record>>,
     overflow: u64,
     /// Whether log records are buffered; readable without the lock.
@@ -146,17 +140,16 @@ struct Sinks {
 }
 
 impl Sinks {
-    /// Maximum line length in bytes: longer than any of our messages, and below the limit of syslog daemons.
+    /// Maximum length of a log line in bytes: longer than any of vrrpd's messages, and below the limit of
+    /// syslog daemons.
     const MAX: usize = 4000;
     /// Maximum number of buffered log records.
     const MAX_DEFERRED: usize = 1000;
 
     fn log(&mut self, event: &Event<'_>, instance: Option<&str>) {
-        self.line.clear();
-        event.record(&mut self.line);
-        let mut text = String::new();
-        self.line.write(instance, &mut text);
-        let record = Record { at: Utc::now(), level: *event.metadata().level(), text };
+        let mut line = Line::default();
+        event.record(&mut line);
+        let record = Record { at: Utc::now(), level: *event.metadata().level(), text: line.text(instance) };
         let Some(held) = &mut self.deferred else { return self.write(&record) };
         if held.len() < Self::MAX_DEFERRED {
             held.push(record);
@@ -173,48 +166,47 @@ impl Sinks {
             self.write_to_caller(&record.text);
         }
         self.stamp.set(record.at);
-        let tag = Tag { facility: self.facility, ident: &self.ident, stamp: &self.stamp };
         if let Some(syslog) = &mut self.syslog {
-            let mut line = String::new();
-            tag.write(record.level, &mut line);
-            line.push_str(&record.text);
-            truncate(&mut line);
-            syslog.write(line.as_bytes(), |lost| tag.notice(lost));
+            // The header follows RFC 3164 §4.1. The PID is read each time, since the process may have forked.
+            let message = |level, text: &str| {
+                let priority = self.facility.number() * 8 + severity(level);
+                format!("<{priority}>{} {}[{}]: {text}", self.stamp.syslog(), self.ident, process::id())
+            };
+            let notice = |lost| message(Level::WARN, &format!("{lost} log lines lost"));
+            syslog.write(truncated(message(record.level, &record.text)).as_bytes(), notice);
         }
-        if self.console.is_none() && self.file.is_none() && self.threaded_file.is_none() {
+        if self.text_sinks().next().is_none() {
             return;
         }
-        let time = self.stamp.console();
-        let notice = |lost| format!("{time}: {lost} log lines lost\n");
-        let mut line = format!("{time}: {}", record.text);
-        truncate(&mut line);
-        line.push('\n');
-        if let Some(console) = &mut self.console {
-            console.write(line.as_bytes(), notice);
+        let time = self.stamp.console().to_owned();
+        let line = truncated(format!("{time}: {}", record.text)) + "\n";
+        for sink in self.text_sinks() {
+            sink.write(line.as_bytes(), |lost| format!("{time}: {lost} log lines lost\n"));
         }
-        if let Some(file) = &mut self.file {
-            file.write(line.as_bytes(), notice);
-        }
-        if let Some(file) = &mut self.threaded_file {
-            file.write(line.as_bytes(), notice);
-        }
+    }
+
+    /// The log sinks that take lines in console format: standard error and the log file.
+    fn text_sinks(&mut self) -> impl Iterator<Item = &mut AnySink> {
+        let file = self.file.as_mut().map(|sink| sink as &mut AnySink);
+        let threaded_file = self.threaded_file.as_mut().map(|sink| sink as &mut AnySink);
+        [self.console.as_deref_mut(), file, threaded_file].into_iter().flatten()
     }
 
     fn write_to_caller(&mut self, text: &str) {
         if let Some((name, caller)) = &mut self.caller {
-            let mut line = format!("{name}: {text}");
-            truncate(&mut line);
-            line.push('\n');
+            let line = truncated(format!("{name}: {text}")) + "\n";
             caller.write(line.as_bytes(), |lost| format!("{name}: {lost} lines lost\n"));
         }
     }
 
-    /// Writes up to `limit` buffered records. Returns whether the buffer is now empty.
+    /// Writes up to `limit` buffered log records. Returns whether the buffer is now empty.
     fn flush(&mut self, limit: usize) -> bool {
         let Some(held) = &mut self.deferred else { return true };
         let mut lines = std::mem::take(held);
         let some = limit.min(lines.len());
-        lines.drain(..some).for_each(|record| self.write(&record));
+        for record in lines.drain(..some) {
+            self.write(&record);
+        }
         let rest = lines.len();
         self.deferred = Some(lines);
         if rest > 0 {
@@ -225,13 +217,7 @@ impl Sinks {
         if let Some(sink) = &mut self.syslog {
             sink.lose(lost);
         }
-        if let Some(sink) = &mut self.console {
-            sink.lose(lost);
-        }
-        if let Some(sink) = &mut self.file {
-            sink.lose(lost);
-        }
-        if let Some(sink) = &mut self.threaded_file {
+        for sink in self.text_sinks() {
             sink.lose(lost);
         }
         true
@@ -245,7 +231,6 @@ struct Record {
     text: String,
 }
 
-/// A handle to the log of this process.
 #[derive(Clone)]
 pub struct LogHandle(Arc<Mutex<Sinks>>);
 
@@ -253,10 +238,10 @@ impl LogHandle {
     /// Defers output until [`DeferredLog::write_some`], for as long as the guard lives, so that writing a
     /// line cannot delay urgent work.
     pub fn defer(self) -> DeferredLog {
-        let mut outlets = self.sinks();
-        outlets.deferred.get_or_insert_default();
-        let has_lines = Arc::clone(&outlets.has_deferred);
-        drop(outlets);
+        let mut sinks = self.sinks();
+        sinks.deferred.get_or_insert_default();
+        let has_lines = Arc::clone(&sinks.has_deferred);
+        drop(sinks);
         DeferredLog { log: self, has_lines }
     }
 
@@ -264,11 +249,11 @@ impl LogHandle {
     /// and are not time-critical.
     pub fn wait_for_room(&self, timeout: Duration) {
         let timeout = PollTimeout::try_from(timeout).unwrap_or(PollTimeout::MAX);
-        let outlets = self.sinks();
-        if let Some(sink) = &outlets.syslog {
+        let sinks = self.sinks();
+        if let Some(sink) = &sinks.syslog {
             sink.wait(timeout);
         }
-        if let Some(sink) = &outlets.console {
+        if let Some(sink) = &sinks.console {
             sink.wait(timeout);
         }
     }
@@ -278,7 +263,7 @@ impl LogHandle {
     pub fn spawn_file_thread(&self) -> LogThread {
         let file = self.sinks().file.take();
         match file.map(|file| ThreadedSink::new(file.into_inner())).transpose() {
-            Ok(aside) => self.sinks().threaded_file = aside.map(Lossy::new),
+            Ok(threaded) => self.sinks().threaded_file = threaded.map(Lossy::new),
             Err((file, error)) => {
                 self.sinks().file = Some(Lossy::new(file));
                 shortage::report("Cannot create a thread, writing the log file directly", &error);
@@ -290,8 +275,7 @@ impl LogHandle {
     /// Copies errors to `console`, prefixed by `name`, until [`Self::detach_caller`]. `console` belongs to
     /// the command that started the daemon.
     pub fn attach_caller(&self, name: &str, console: OwnedFd) {
-        let console: Box<dyn Sink + Send> = Box::new(Console::new(File::from(console)));
-        self.sinks().caller = Some((name.to_owned(), Lossy::new(console)));
+        self.sinks().caller = Some((name.to_owned(), Lossy::new(Console::new(File::from(console)))));
     }
 
     /// Writes a line only to the console of the command that started the daemon.
@@ -312,7 +296,9 @@ impl LogHandle {
         // A panic that occurred while logging would deadlock on the lock.
         if !matches!(self.0.try_lock(), Err(TryLockError::WouldBlock)) {
             error!("this is a fault of vrrpd, please report it: {panic}");
-            frames.lines().for_each(|line| error!("{line}"));
+            for line in frames.lines() {
+                error!("{line}");
+            }
             self.sinks().flush(usize::MAX);
             // Wait for the log thread, which would die with the process.
             drop(LogThread(self.clone()));
@@ -329,7 +315,7 @@ impl LogHandle {
     }
 
     fn sinks(&self) -> MutexGuard<'_, Sinks> {
-        // Poisoning is harmless: the next line clears any half-formatted state.
+        // Poisoning is harmless: no half-formatted line is kept.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -341,7 +327,7 @@ pub struct DeferredLog {
 }
 
 impl DeferredLog {
-    /// Writes a few buffered records, at about 15 µs each. Returns whether more remain.
+    /// Writes a few buffered log records, at about 15 µs each. Returns whether more remain.
     pub fn write_some(&self) -> bool {
         const SOME: usize = 64;
         self.has_lines.load(Ordering::Acquire) && !self.log.sinks().flush(SOME)
@@ -356,57 +342,33 @@ impl DeferredLog {
 /// Writes the buffered log records and stops deferring output.
 impl Drop for DeferredLog {
     fn drop(&mut self) {
-        let mut outlets = self.log.sinks();
-        outlets.flush(usize::MAX);
-        outlets.deferred = None;
+        let mut sinks = self.log.sinks();
+        sinks.flush(usize::MAX);
+        sinks.deferred = None;
     }
 }
 
 /// A guard that keeps the log file on a dedicated thread while it lives.
 pub struct LogThread(LogHandle);
 
-impl LogThread {
-    /// How long to wait for the thread to write the remaining lines.
-    const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
-}
+/// How long to wait for the log file thread to write the remaining lines.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Waits until the log thread has written the remaining lines. Later lines are written directly.
 impl Drop for LogThread {
     fn drop(&mut self) {
-        let aside = self.0.sinks().threaded_file.take();
-        let file = aside.and_then(|aside| aside.into_inner().end(Self::FLUSH_TIMEOUT));
+        let threaded = self.0.sinks().threaded_file.take();
+        let file = threaded.and_then(|threaded| threaded.into_inner().end(FLUSH_TIMEOUT));
         if let Some(file) = file {
             self.0.sinks().file = Some(Lossy::new(file));
         }
     }
 }
 
-fn truncate(text: &mut String) {
-    let boundary = |at: &usize| text.is_char_boundary(*at);
-    let end = (0..=Sinks::MAX.min(text.len())).rev().find(boundary);
+fn truncated(mut text: String) -> String {
+    let end = (0..=Sinks::MAX.min(text.len())).rfind(|at| text.is_char_boundary(*at));
     text.truncate(end.unwrap_or(0));
-}
-
-/// The header of a syslog message (RFC 3164 §4.1).
-struct Tag<'a> {
-    facility: Facility,
-    ident: &'a str,
-    stamp: &'a Stamp,
-}
-
-impl Tag<'_> {
-    fn write(&self, level: Level, out: &mut String) {
-        let priority = self.facility.number() * 8 + severity(level);
-        // The PID is read each time, since the process may have forked after the log was started.
-        let _ = write!(out, "<{priority}>{} {}[{}]: ", self.stamp.syslog(), self.ident, process::id());
-    }
-
-    fn notice(&self, lost: u64) -> String {
-        let mut text = String::new();
-        self.write(Level::WARN, &mut text);
-        let _ = write!(text, "{lost} log lines lost");
-        text
-    }
+    text
 }
 
 fn severity(level: Level) -> u8 {

@@ -15,7 +15,7 @@ fn logged(detail: u8, act: impl FnOnce()) -> Vec<String> {
     let ident = "vrrpd_vrrp".to_owned();
     let settings =
         LogSettings { ident, facility: Facility::Local(1), syslog: true, stderr: false, file: None, detail };
-    let log = Log::new(&settings, &path, Box::new(Console::new(stderr())));
+    let log = Log::new(&settings, &path, Console::new(stderr()));
     subscriber::with_default(Registry::default().with(log), act);
     let mut buffer = [0; 8192];
     std::iter::from_fn(|| system.recv(&mut buffer).ok().map(|length| untimed(&buffer[..length]))).collect()
@@ -49,7 +49,7 @@ fn a_console_line_looks_like_one_of_keepalived() {
     let (reader, writer) = io::pipe().unwrap();
     let (ident, facility) = ("vrrpd".to_owned(), Facility::Daemon);
     let settings = LogSettings { ident, facility, syslog: false, stderr: true, file: None, detail: 0 };
-    let log = Log::new(&settings, Path::new("/nonexistent"), Box::new(Console::new(writer)));
+    let log = Log::new(&settings, Path::new("/nonexistent"), Console::new(writer));
     subscriber::with_default(Registry::default().with(log), || {
         info!(instance = "VI_1", "Entering MASTER STATE")
     });
@@ -74,7 +74,7 @@ fn caller_gets_only_errors_until_it_is_detached() {
     let (reader, writer) = io::pipe().unwrap();
     let (ident, facility) = ("vrrpd".to_owned(), Facility::Daemon);
     let settings = LogSettings { ident, facility, syslog: false, stderr: false, file: None, detail: 0 };
-    let log = Log::new(&settings, Path::new("/nonexistent"), Box::new(Console::new(stderr())));
+    let log = Log::new(&settings, Path::new("/nonexistent"), Console::new(stderr()));
     let handle = log.handle.clone();
     subscriber::with_default(Registry::default().with(log), || {
         handle.attach_caller("vrrpd", writer.into());
@@ -124,7 +124,7 @@ fn held_lines_are_written_in_order_when_asked_or_at_a_panic_and_lost_ones_are_co
         file: None,
         detail: 0,
     };
-    let log = Log::new(&settings, &path, Box::new(Console::new(stderr())));
+    let log = Log::new(&settings, &path, Console::new(stderr()));
     let held = log.handle.clone().defer();
     let mut line = [0; 512];
     let mut next = || {
@@ -142,7 +142,9 @@ fn held_lines_are_written_in_order_when_asked_or_at_a_panic_and_lost_ones_are_co
         held.log.log_panic("panicked at this test:\nand why", &Backtrace::disabled());
         assert!(next().is_some_and(|line| line.ends_with("third")));
         assert!(next().is_some_and(|line| line.ends_with("panicked at this test: and why")));
-        (0..Sinks::MAX_DEFERRED + 3).for_each(|_| info!("many"));
+        for _ in 0..Sinks::MAX_DEFERRED + 3 {
+            info!("many");
+        }
         assert_eq!(held.log.sinks().overflow, 3);
         assert!(held.write_some(), "more than adverts may wait for");
         while held.write_some() {}
@@ -162,7 +164,7 @@ fn waiting_for_room_loses_no_line() {
     let system = UnixDatagram::bind(&path).unwrap();
     let (ident, facility) = ("vrrpd".to_owned(), Facility::Daemon);
     let settings = LogSettings { ident, facility, syslog: true, stderr: false, file: None, detail: 0 };
-    let log = Log::new(&settings, &path, Box::new(Console::new(stderr())));
+    let log = Log::new(&settings, &path, Console::new(stderr()));
     let handle = log.handle.clone();
     std::thread::scope(|scope| {
         scope.spawn(|| {
@@ -194,7 +196,7 @@ fn panic_is_logged_with_its_backtrace() {
     let path = directory.path().join("log");
     let (ident, facility, file) = ("vrrpd".to_owned(), Facility::Daemon, Some(path.clone()));
     let settings = LogSettings { ident, facility, syslog: false, stderr: false, file, detail: 0 };
-    let log = Log::new(&settings, Path::new("/nonexistent"), Box::new(Console::new(stderr())));
+    let log = Log::new(&settings, Path::new("/nonexistent"), Console::new(stderr()));
     let handle = log.handle.clone();
     subscriber::with_default(Registry::default().with(log), || {
         handle.log_panic("panicked", &Backtrace::force_capture());

@@ -6,10 +6,10 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
 /// A log destination that accepts or rejects a whole line without blocking.
 pub(super) trait Sink {
-    /// Writes a line. Returns whether it was accepted.
+    /// Writes a log line without blocking. Returns whether the destination accepted it.
     fn offer(&mut self, line: &[u8]) -> bool;
 
-    /// Blocks for at most `timeout` until a line would be accepted.
+    /// Blocks for at most `timeout` until the log destination would accept a line.
     fn wait(&self, _timeout: PollTimeout) {}
 
     /// The number of log lines that were accepted but then lost, since the last call.
@@ -18,38 +18,25 @@ pub(super) trait Sink {
     }
 }
 
-impl Sink for Box<dyn Sink + Send> {
-    fn offer(&mut self, line: &[u8]) -> bool {
-        (**self).offer(line)
-    }
-
-    fn wait(&self, timeout: PollTimeout) {
-        (**self).wait(timeout);
-    }
-
-    fn take_refused(&mut self) -> u64 {
-        (**self).take_refused()
-    }
-}
-
 /// A log sink with a count of the lines that it has lost.
-pub(super) struct Lossy<O> {
-    sink: O,
+pub(super) struct Lossy<O: ?Sized> {
     lost: u64,
+    sink: O,
 }
 
 impl<O: Sink> Lossy<O> {
-    pub(super) fn new(outlet: O) -> Self {
-        Self { sink: outlet, lost: 0 }
-    }
-
-    /// Blocks for at most `timeout` until the sink would accept a line.
-    pub(super) fn wait(&self, timeout: PollTimeout) {
-        self.sink.wait(timeout);
+    pub(super) fn new(sink: O) -> Self {
+        Self { sink, lost: 0 }
     }
 
     pub(super) fn into_inner(self) -> O {
         self.sink
+    }
+}
+
+impl<O: Sink + ?Sized> Lossy<O> {
+    pub(super) fn wait(&self, timeout: PollTimeout) {
+        self.sink.wait(timeout);
     }
 
     /// Adds lines that were dropped before they reached this sink to the count.
@@ -57,8 +44,8 @@ impl<O: Sink> Lossy<O> {
         self.lost += lines;
     }
 
-    /// Writes a line. If earlier lines were lost, first writes the message that `notice` formats from their
-    /// number.
+    /// Writes a log line, or counts it as lost. If earlier lines were lost, first writes a message with their
+    /// number, which `notice` formats.
     pub(super) fn write(&mut self, line: &[u8], notice: impl FnOnce(u64) -> String) {
         self.lost += self.sink.take_refused();
         if self.lost > 0 && self.sink.offer(notice(self.lost).as_bytes()) {
@@ -99,14 +86,14 @@ mod tests {
 
     #[test]
     fn lost_lines_are_counted_and_reported_before_the_next_line() {
-        let mut outlet = Lossy::new(LimitedSink { room: 1, lines: vec![] });
+        let mut lossy = Lossy::new(LimitedSink { room: 1, lines: vec![] });
         for line in ["a", "b", "c"] {
-            outlet.write(line.as_bytes(), |lost| format!("{lost} lost"));
+            lossy.write(line.as_bytes(), |lost| format!("{lost} lost"));
         }
-        outlet.sink.room = 4;
+        lossy.sink.room = 4;
         for line in ["d", "e"] {
-            outlet.write(line.as_bytes(), |lost| format!("{lost} lost"));
+            lossy.write(line.as_bytes(), |lost| format!("{lost} lost"));
         }
-        assert_eq!(outlet.sink.lines, ["a", "2 lost", "d", "e"]);
+        assert_eq!(lossy.sink.lines, ["a", "2 lost", "d", "e"]);
     }
 }

@@ -1,7 +1,5 @@
 //! Formats the local time for log lines.
 
-use std::fmt::Write;
-
 use chrono::{DateTime, Local, Utc};
 
 /// The current time in syslog and console format, cached for one second.
@@ -20,11 +18,8 @@ impl Stamp {
         }
         self.second = Some(now.timestamp());
         let now = now.with_timezone(&Local);
-        self.syslog.clear();
-        self.console.clear();
-        // Writing to a String cannot fail, and both formats are constant.
-        let _ = write!(self.syslog, "{}", now.format("%b %e %H:%M:%S"));
-        let _ = write!(self.console, "{}", now.format("%a %b %e %H:%M:%S %Y"));
+        self.syslog = now.format("%b %e %H:%M:%S").to_string();
+        self.console = now.format("%a %b %e %H:%M:%S %Y").to_string();
     }
 
     /// The time in syslog format, such as `Nov  1 09:05:00` (RFC 3164 §4.1.2).

@@ -1,12 +1,11 @@
 //! Sends messages to `/dev/log` (RFC 3164), which is a datagram socket or, with syslog-ng's `unix-stream`, a
 //! stream socket.
 
-use std::io::{self, ErrorKind, Write};
-use std::os::fd::{AsFd, BorrowedFd};
-use std::os::unix::net::{UnixDatagram, UnixStream};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use nix::poll::PollTimeout;
+use socket2::{Domain, SockAddr, Socket, Type};
 
 use super::sink::{Sink, has_room};
 
@@ -17,7 +16,6 @@ pub(super) struct Syslog {
 }
 
 impl Syslog {
-    /// The path of the syslog socket.
     pub(super) const PATH: &'static str = "/dev/log";
 
     pub(super) fn new(path: &Path) -> Self {
@@ -45,7 +43,7 @@ impl Sink for Syslog {
 
     fn wait(&self, timeout: PollTimeout) {
         if let Some(connection) = &self.connection {
-            has_room(connection, timeout);
+            has_room(&connection.socket, timeout);
         }
     }
 }
@@ -55,22 +53,10 @@ fn is_full(error: &io::Error) -> bool {
 }
 
 /// A connection to syslog, of the socket type that the daemon listens on.
-enum Connection {
-    Datagrams(UnixDatagram),
-    Stream {
-        socket: UnixStream,
-        /// The unsent end of a partly written message, which must precede any other.
-        rest: Vec<u8>,
-    },
-}
-
-impl AsFd for Connection {
-    fn as_fd(&self) -> BorrowedFd<'_> {
-        match self {
-            Self::Datagrams(socket) => socket.as_fd(),
-            Self::Stream { socket, .. } => socket.as_fd(),
-        }
-    }
+struct Connection {
+    socket: Socket,
+    /// The unsent end of a partly written syslog message, which must precede any other. `None` for a datagram socket.
+    rest: Option<Vec<u8>>,
 }
 
 impl Connection {
@@ -78,35 +64,28 @@ impl Connection {
     const END: u8 = 0;
 
     fn open(path: &Path) -> io::Result<Self> {
-        let datagrams = UnixDatagram::unbound()?;
-        datagrams.set_nonblocking(true)?;
-        match datagrams.connect(path) {
-            Ok(()) => Ok(Self::Datagrams(datagrams)),
-            Err(error) if error.raw_os_error() == Some(libc::EPROTOTYPE) => {
-                let socket = socket2::Socket::new(socket2::Domain::UNIX, socket2::Type::STREAM, None)?;
-                // `connect` must not block when the daemon's accept queue is full.
-                socket.set_nonblocking(true)?;
-                socket.connect(&socket2::SockAddr::unix(path)?)?;
-                Ok(Self::Stream { socket: socket.into(), rest: Vec::new() })
-            }
-            Err(error) => Err(error),
+        let connect = |kind: Type| {
+            // `connect` must not block when the daemon's accept queue is full.
+            let socket = Socket::new(Domain::UNIX, kind.nonblocking(), None)?;
+            socket.connect(&SockAddr::unix(path)?)?;
+            io::Result::Ok(Self { socket, rest: (kind == Type::STREAM).then(Vec::new) })
+        };
+        match connect(Type::DGRAM) {
+            Err(error) if error.raw_os_error() == Some(libc::EPROTOTYPE) => connect(Type::STREAM),
+            result => result,
         }
     }
 
     fn send(&mut self, line: &[u8]) -> io::Result<()> {
-        match self {
-            Self::Datagrams(socket) => socket.send(line).map(drop),
-            Self::Stream { socket, rest } => {
-                while !rest.is_empty() {
-                    let written = socket.write(rest)?;
-                    rest.drain(..written);
-                }
-                let message = [line, &[Self::END]].concat();
-                let written = socket.write(&message)?;
-                *rest = message[written..].to_vec();
-                Ok(())
-            }
+        let send = |bytes: &[u8]| self.socket.send_with_flags(bytes, libc::MSG_NOSIGNAL);
+        let Some(rest) = &mut self.rest else { return send(line).map(drop) };
+        while !rest.is_empty() {
+            let written = send(rest)?;
+            rest.drain(..written);
         }
+        let message = [line, &[Self::END]].concat();
+        *rest = message[send(&message)?..].to_vec();
+        Ok(())
     }
 }
 
@@ -114,7 +93,7 @@ impl Connection {
 mod tests {
     use std::io::{BufRead, BufReader};
     use std::net::Shutdown;
-    use std::os::unix::net::UnixListener;
+    use std::os::unix::net::{UnixDatagram, UnixListener};
 
     use super::*;
 

@@ -19,43 +19,40 @@ const STACK: usize = 128 * 1024;
 /// A log sink that forwards lines to another sink on a dedicated thread.
 pub(super) struct ThreadedSink<O> {
     lines: SyncSender<Vec<u8>>,
-    /// Number of queued lines that the inner sink rejected.
+    /// Number of queued log lines that the log thread could not write.
     refused: Arc<AtomicU64>,
-    /// The channel on which the thread returns the inner sink once all lines have been written.
-    over: Receiver<O>,
+    /// The channel on which the log thread returns its sink once all lines have been written.
+    finished: Receiver<O>,
 }
 
 impl<O: Sink + Send + 'static> ThreadedSink<O> {
-    /// Starts the thread.
+    /// Starts the log thread.
     ///
     /// # Errors
-    /// The thread cannot be created. `outlet` is returned with the error.
-    pub(super) fn new(outlet: O) -> Result<Self, (O, io::Error)> {
+    /// The thread cannot be created. `sink` is returned with the error.
+    pub(super) fn new(sink: O) -> Result<Self, (O, io::Error)> {
         let (lines, waiting) = sync_channel::<Vec<u8>>(QUEUE_CAPACITY);
-        let (end, over) = sync_channel(1);
+        let (end, finished) = sync_channel(1);
         let refused = Arc::<AtomicU64>::default();
         let count = refused.clone();
-        let work = move |mut outlet: O| {
+        let work = move |mut sink: O| {
             for line in waiting {
-                if !outlet.offer(&line) {
+                if !sink.offer(&line) {
                     count.fetch_add(1, Ordering::Relaxed);
                 }
             }
             // The receiver is gone if the wait has timed out.
-            drop(end.send(outlet));
+            drop(end.send(sink));
         };
-        blocking::spawn_dedicated(
-            thread::Builder::new().name("log".to_owned()).stack_size(STACK),
-            outlet,
-            work,
-        )?;
-        Ok(Self { lines, refused, over })
+        let builder = thread::Builder::new().name("log".to_owned()).stack_size(STACK);
+        blocking::spawn_dedicated(builder, sink, work)?;
+        Ok(Self { lines, refused, finished })
     }
 
-    /// Ends the thread and returns the inner sink, if all lines are written within `timeout`.
+    /// Ends the log thread and returns its sink, if all queued lines are written within `timeout`.
     pub(super) fn end(self, timeout: Duration) -> Option<O> {
         drop(self.lines);
-        self.over.recv_timeout(timeout).ok()
+        self.finished.recv_timeout(timeout).ok()
     }
 }
 
@@ -97,7 +94,9 @@ mod tests {
         let notice = |lost| format!("{lost} lost");
         let hangs = written.lock().unwrap();
         // The thread may already hold one more line.
-        (0..QUEUE_CAPACITY + 10).for_each(|number| log.write(number.to_string().as_bytes(), notice));
+        for number in 0..QUEUE_CAPACITY + 10 {
+            log.write(number.to_string().as_bytes(), notice);
+        }
         drop(hangs);
         let until = std::time::Instant::now() + Duration::from_secs(10);
         while written.lock().unwrap().len() < QUEUE_CAPACITY {
