@@ -90,7 +90,7 @@ pub fn adopt_descriptor(number: RawFd) -> io::Result<OwnedFd> {
 
 /// The result of a fork, in each of the two processes.
 pub enum Forked {
-    /// This is the parent, and the child has this PID.
+    /// In the parent process, with the PID of the child.
     Parent(Pid),
     Child,
 }

@@ -8,7 +8,7 @@ use vrrpd_model::config::TlsClient;
 use super::error::ProbeError;
 use super::libraries::TlsContext;
 
-/// A lazily loaded, shared TLS client context.
+/// The OpenSSL client context for `SSL_GET` checks. It is loaded on first use, and clones share it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Client(Arc<Shared>);
 
@@ -24,8 +24,8 @@ impl Client {
         Self(Arc::new(Shared { files, context: Mutex::default() }))
     }
 
-    /// Returns the context, and loads it on a helper thread if necessary, since the files may be on a slow
-    /// file server.
+    /// Returns the TLS context. The first call loads it on a helper thread, since the certificate files may
+    /// be on a slow file server.
     pub(super) async fn context(&self) -> Result<Arc<TlsContext>, ProbeError> {
         let shared = self.0.clone();
         if let Some(context) = &*shared.context.lock().unwrap_or_else(PoisonError::into_inner) {

@@ -43,8 +43,8 @@ pub(super) async fn exchange(
         loop {
             // Any error here comes from an ICMP message, and so from the network.
             let reply = receive(socket).await.map_err(|error| ProbeError::Server(describe(&error)))?;
-            if let Some(verdict) = evaluate(&reply) {
-                return verdict;
+            if let Some(result) = evaluate(&reply) {
+                return result;
             }
         }
     };

@@ -15,7 +15,6 @@ pub(super) struct Deadline {
 }
 
 impl Deadline {
-    /// A deadline at this duration from now.
     pub(super) fn after(after: Duration) -> Self {
         Self { at: Instant::now() + after, after }
     }

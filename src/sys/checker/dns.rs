@@ -13,13 +13,15 @@ use super::error::ProbeError;
 
 /// Length of a DNS header in bytes.
 const HEADER: usize = 12;
-/// Maximum length in bytes of a label, and of an encoded name.
-const MAX_LENGTHS: (usize, usize) = (63, 255);
+/// Maximum length of one label of a DNS name, in bytes.
+const MAX_LABEL: u8 = 63;
+/// Maximum length of an encoded DNS name, in bytes.
+const MAX_NAME: usize = 255;
 /// The RD (recursion desired) bit in the first flags byte.
 const RECURSE: u8 = 0x01;
 /// The QR bit in the first flags byte, which marks a response.
 const RESPONSE: u8 = 0x80;
-/// The class `IN`.
+/// The DNS class `IN`.
 const INTERNET: u16 = 1;
 
 pub(super) async fn check(target: &Target, kind: DnsType, name: Option<&str>) -> Result<(), ProbeError> {
@@ -39,15 +41,13 @@ fn query(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, ProbeError> {
     let labels = bytes.strip_suffix(b".").unwrap_or(&bytes);
     if !labels.is_empty() {
         for label in labels.split(|byte| *byte == b'.') {
-            let length = u8::try_from(label.len())
-                .ok()
-                .filter(|length| (1..=MAX_LENGTHS.0).contains(&usize::from(*length)));
+            let length = u8::try_from(label.len()).ok().filter(|length| (1..=MAX_LABEL).contains(length));
             query.push(length.ok_or_else(|| ProbeError::Host(format!("`{name}` is no name")))?);
             query.extend(label);
         }
     }
     query.push(0);
-    if query.len() - HEADER > MAX_LENGTHS.1 {
+    if query.len() - HEADER > MAX_NAME {
         return Err(ProbeError::Host(format!("`{name}` is too long")));
     }
     query.extend(number_of(kind).to_be_bytes());
@@ -55,7 +55,8 @@ fn query(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, ProbeError> {
     Ok(query)
 }
 
-/// The result for a received datagram; `None` if it is not the response to query `id`.
+/// The result of a DNS check for a received datagram; `None` if the datagram is not the response to query
+/// `id`.
 fn evaluate(id: u16, response: &[u8]) -> Option<Result<(), ProbeError>> {
     let (header, _) = response.split_first_chunk::<HEADER>()?;
     let [high, low, flags, code, ..] = *header;

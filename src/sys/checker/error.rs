@@ -9,7 +9,8 @@ use vrrpd_proto::balancer::Outcome;
 use super::libraries::TlsError;
 
 /// Why a health check probe did not pass, with a message for the log.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub(super) enum ProbeError {
     /// The real server, or the path to it, has failed.
     Server(String),

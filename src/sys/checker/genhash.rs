@@ -7,7 +7,6 @@ use std::time::Instant;
 
 use vrrpd_proto::balancer::{HttpProbe, Target};
 
-use super::error::ProbeError;
 use super::http;
 use super::socket::connect;
 
@@ -18,10 +17,10 @@ pub fn genhash(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, St
         Ok(runtime) => runtime,
         Err(error) => return (String::new(), format!("{error}\n")),
     };
-    let began = Instant::now();
+    let started = Instant::now();
     let (mut out, err) = runtime.block_on(fetch(target, probe, verbose));
     if verbose {
-        let time = began.elapsed().as_micros();
+        let time = started.elapsed().as_micros();
         let _ = writeln!(out, "\nGlobal response time for [{}] = {time} usecs", probe.url.path);
     }
     (out, err)
@@ -30,11 +29,11 @@ pub fn genhash(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, St
 async fn fetch(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, String) {
     let stream = match connect(target).await {
         Ok(stream) => stream,
-        Err(failure) => return ("Connection failed\n".to_owned(), message(failure)),
+        Err(error) => return ("Connection failed\n".to_owned(), format!("{error}\n")),
     };
-    let (found, received) = http::digest(stream, target, probe).await;
+    let (result, received) = http::digest(stream, target, probe).await;
     let mut out = if verbose { verbose_dump(&received) } else { String::new() };
-    match found {
+    match result {
         Ok(digest) => {
             if verbose {
                 let pairs = (0..digest.len()).step_by(2).filter_map(|at| digest.get(at..at + 2));
@@ -45,13 +44,8 @@ async fn fetch(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, St
             }
             (out + &digest + "\n", String::new())
         }
-        Err(failure) => (out, message(failure)),
+        Err(error) => (out, format!("{error}\n")),
     }
-}
-
-fn message(failure: ProbeError) -> String {
-    let (ProbeError::Server(message) | ProbeError::Host(message) | ProbeError::NoSource(message)) = failure;
-    format!("{message}\n")
 }
 
 /// The verbose output: the header as a hex dump and as text, then the body as a hex dump.

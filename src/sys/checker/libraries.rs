@@ -171,8 +171,8 @@ pub(super) struct TlsContext {
     context: Pointer,
 }
 
-// SAFETY: OpenSSL reference-counts a context and lets several threads create sessions from it. It is not
-// modified after construction.
+// SAFETY: OpenSSL reference-counts a context and lets several threads create sessions from it. The context is
+// not modified after construction.
 unsafe impl Send for TlsContext {}
 // SAFETY: as for `Send`.
 unsafe impl Sync for TlsContext {}
@@ -187,24 +187,24 @@ impl TlsContext {
     /// A context that accepts any server certificate, as keepalived does. Reads the configured files, which
     /// may block.
     pub(super) fn new(client: &TlsClient) -> Result<Self, TlsError> {
-        let made = Self::begin()?;
-        let Self { library, context } = made;
+        let this = Self::begin()?;
+        let Self { library, context } = this;
         // SAFETY: the context is valid.
         unsafe {
             (library.SSL_CTX_ctrl)(context, Self::SET_MIN_PROTO_VERSION, 0, null_mut());
             (library.SSL_CTX_set_options)(context, Self::LEGACY_SERVER_CONNECT);
             (library.SSL_CTX_set_cipher_list)(context, Self::CIPHERS.as_ptr());
         }
-        made.load(client)?;
-        Ok(made)
+        this.load(client)?;
+        Ok(this)
     }
 
     /// A context that verifies the server against `ca`, or else against the host's trust store.
     pub(super) fn verifying(client: &TlsClient) -> Result<Self, TlsError> {
         const TLS_1_2: c_long = 0x303;
         const VERIFY_PEER: c_int = 1;
-        let made = Self::begin()?;
-        let Self { library, context } = made;
+        let this = Self::begin()?;
+        let Self { library, context } = this;
         // SAFETY: the context is valid, and a null callback selects OpenSSL's own verification.
         unsafe {
             (library.SSL_CTX_ctrl)(context, Self::SET_MIN_PROTO_VERSION, TLS_1_2, null_mut());
@@ -213,10 +213,11 @@ impl TlsContext {
                 (library.SSL_CTX_set_default_verify_paths)(context);
             }
         }
-        made.load(client)?;
-        Ok(made)
+        this.load(client)?;
+        Ok(this)
     }
 
+    //=> allocate
     fn begin() -> Result<Self, TlsError> {
         let library = OpenSsl::loaded()?;
         // SAFETY: the calls take no pointers of ours, and the result is checked for null before use.
@@ -233,30 +234,24 @@ impl TlsContext {
         // SAFETY: every string is NUL-terminated and outlives its use by the library. Without a password,
         // OpenSSL would prompt on the terminal.
         unsafe { (library.SSL_CTX_set_default_passwd_cb_userdata)(context, password.as_ptr()) };
-        let step = |kind: &'static str, path: &Option<String>, load: &dyn Fn(*const c_char) -> c_int| {
+        let load = |kind, path: &Option<String>, call: &dyn Fn(*const c_char) -> c_int| {
             let Some(path) = path else { return Ok(()) };
             let name = CString::new(&*bytes_of(path))?;
             // SAFETY: the error queue is thread-local, and this thread does nothing else in between.
             unsafe { (library.ERR_clear_error)() };
-            if load(name.as_ptr()) == 1 {
-                Ok(())
-            } else {
-                Err(TlsError::File { kind, path: path.clone(), reason: last_error(library) })
+            match call(name.as_ptr()) {
+                1 => Ok(()),
+                _ => Err(TlsError::File { kind, path: path.clone(), reason: last_error(library) }),
             }
         };
-        // SAFETY: as above.
+        // SAFETY: the context is valid, and `load` passes a NUL-terminated string that outlives the call.
         let loaded = unsafe {
-            step("ca", &client.ca, &|name| (library.SSL_CTX_load_verify_locations)(context, name, null_mut()))
-                .and_then(|()| {
-                    step("certificate", &client.certificate, &|name| {
-                        (library.SSL_CTX_use_certificate_chain_file)(context, name)
-                    })
-                })
-                .and_then(|()| {
-                    step("key", &client.key, &|name| {
-                        (library.SSL_CTX_use_PrivateKey_file)(context, name, Self::PEM)
-                    })
-                })
+            let ca = |name| (library.SSL_CTX_load_verify_locations)(context, name, null_mut());
+            let certificate = |name| (library.SSL_CTX_use_certificate_chain_file)(context, name);
+            let key = |name| (library.SSL_CTX_use_PrivateKey_file)(context, name, Self::PEM);
+            load("ca", &client.ca, &ca)
+                .and_then(|()| load("certificate", &client.certificate, &certificate))
+                .and_then(|()| load("key", &client.key, &key))
         };
         // SAFETY: this clears the pointer to the password before the string is dropped.
         unsafe { (library.SSL_CTX_set_default_passwd_cb_userdata)(context, null_mut()) };
@@ -276,8 +271,11 @@ fn last_error(library: &OpenSsl) -> String {
     // SAFETY: the reason string is static.
     unsafe {
         let reason = (library.ERR_reason_error_string)((library.ERR_get_error)());
-        let known = !reason.is_null();
-        if known { CStr::from_ptr(reason).to_string_lossy().into_owned() } else { "error".to_owned() }
+        if reason.is_null() {
+            "error".to_owned()
+        } else {
+            CStr::from_ptr(reason).to_string_lossy().into_owned()
+        }
     }
 }
 
@@ -299,7 +297,7 @@ unsafe impl Send for TlsSession {}
 pub(super) enum Progress {
     /// The operation has completed; for a read or write, with this many bytes.
     Done(usize),
-    /// More data from the server is needed.
+    /// The TLS operation needs more data from the server.
     Wait,
     /// The server has sent `close_notify`.
     End,
@@ -383,7 +381,6 @@ impl TlsSession {
         self.step(|library, ssl| unsafe { (library.SSL_do_handshake)(ssl) })
     }
 
-    /// Reads decrypted application data.
     pub(super) fn read(&mut self, into: &mut [u8]) -> Result<Progress, TlsError> {
         // SAFETY: the session is valid, and writes at most the length of the slice.
         self.step(|library, ssl| unsafe { (library.SSL_read)(ssl, into.as_mut_ptr(), length(into)) })
@@ -437,7 +434,7 @@ pub(super) enum SearchError {
     Text(String),
 }
 
-/// The state of the PCRE2 callout that aborts a search at `until`.
+/// The state of the PCRE2 callout that aborts a regex search at its deadline.
 struct SearchTimer {
     until: Instant,
     steps: u32,
@@ -449,15 +446,14 @@ impl SearchTimer {
     /// `PCRE2_ERROR_CALLOUT`: the result of an aborted search.
     const ABORTED: c_int = -37;
 
-    unsafe extern "C" fn step(_: Pointer, watch: Pointer) -> c_int {
-        // SAFETY: `search` passes a pointer to its own value and does not access it during the match.
-        let watch = unsafe { &mut *watch.cast::<Self>() };
-        watch.steps = watch.steps.wrapping_add(1);
-        if watch.steps % Self::PACE == 0 && Instant::now() >= watch.until { Self::ABORTED } else { 0 }
+    unsafe extern "C" fn step(_: Pointer, timer: Pointer) -> c_int {
+        // SAFETY: `Search::run` passes a pointer to its own value and does not access it during the match.
+        let timer = unsafe { &mut *timer.cast::<Self>() };
+        timer.steps = timer.steps.wrapping_add(1);
+        if timer.steps % Self::PACE == 0 && Instant::now() >= timer.until { Self::ABORTED } else { 0 }
     }
 }
 
-/// Whether PCRE2 can be loaded on this host.
 pub(super) fn is_pcre2_available() -> bool {
     Pcre2::loaded().is_ok()
 }
@@ -469,68 +465,67 @@ pub(super) struct Search {
     /// PCRE2 compile option bits.
     pub(super) options: u32,
     pub(super) text: Vec<u8>,
-    /// The smallest offset at which a match may start.
+    /// The smallest offset in the text at which a regex match may start.
     pub(super) first: usize,
-    /// The largest offset at which a match may start.
+    /// The largest offset in the text at which a regex match may start.
     pub(super) last: Option<usize>,
-    /// The heap limit of the search in KiB.
+    /// The heap limit of a PCRE2 search in KiB.
     pub(super) kibibytes: u32,
-    /// The time at which the search is aborted.
+    /// The time at which a regex search is aborted.
     pub(super) until: Instant,
 }
 
 impl Search {
-    /// Whether the pattern matches.
+    /// Runs the regex search, and returns whether the pattern matches the text.
     pub(super) fn run(&self) -> Result<bool, SearchError> {
         if self.first > self.text.len() || self.last.is_some_and(|last| last < self.first) {
             return Ok(false);
         }
-        search(self)
-    }
-}
-
-fn search(request: &Search) -> Result<bool, SearchError> {
-    const AUTO_CALLOUT: u32 = 0x4;
-    const USE_OFFSET_LIMIT: u32 = 0x80_0000;
-    const NO_MATCH: c_int = -1;
-    let library = Pcre2::loaded().map_err(|error| SearchError::Pattern(error.to_string()))?;
-    let Search { pattern, text, until, .. } = request;
-    let limited = if request.last.is_some() { USE_OFFSET_LIMIT } else { 0 };
-    let options = request.options | limited;
-    let (mut error, mut place, mut watch) = (0, 0, SearchTimer { until: *until, steps: 0 });
-    // SAFETY: the pattern and the text have the stated lengths, and the library keeps no pointer to either.
-    // All calls except the match accept the null pointers of a failed allocation. Each allocation is freed
-    // once.
-    let found = unsafe {
-        let (bytes, options) = (pattern.as_ptr(), options | AUTO_CALLOUT);
-        let code =
-            (library.pcre2_compile_8)(bytes, pattern.len(), options, &mut error, &mut place, null_mut());
-        if code.is_null() {
-            return Err(SearchError::Pattern(format!("{} at {place} of the regex", message(library, error))));
-        }
-        let data = (library.pcre2_match_data_create_from_pattern_8)(code, null_mut());
-        let context = (library.pcre2_match_context_create_8)(null_mut());
-        let found = if data.is_null() || context.is_null() {
-            // PCRE2_ERROR_NOMEMORY.
-            -48
-        } else {
-            (library.pcre2_set_heap_limit_8)(context, request.kibibytes);
-            if let Some(last) = request.last {
-                (library.pcre2_set_offset_limit_8)(context, last);
+        const AUTO_CALLOUT: u32 = 0x4;
+        const USE_OFFSET_LIMIT: u32 = 0x80_0000;
+        const NO_MATCH: c_int = -1;
+        let library = Pcre2::loaded().map_err(|error| SearchError::Pattern(error.to_string()))?;
+        let Search { pattern, text, until, .. } = self;
+        let limited = if self.last.is_some() { USE_OFFSET_LIMIT } else { 0 };
+        let options = self.options | limited;
+        let (mut error, mut offset, mut timer) = (0, 0, SearchTimer { until: *until, steps: 0 });
+        // SAFETY: the pattern and the text have the stated lengths, and the library keeps no pointer to either.
+        // All calls except the match accept the null pointers of a failed allocation. Each allocation is freed
+        // once.
+        let found = unsafe {
+            let (bytes, options) = (pattern.as_ptr(), options | AUTO_CALLOUT);
+            let code =
+                (library.pcre2_compile_8)(bytes, pattern.len(), options, &mut error, &mut offset, null_mut());
+            if code.is_null() {
+                return Err(SearchError::Pattern(format!(
+                    "{} at {offset} of the regex",
+                    message(library, error)
+                )));
             }
-            (library.pcre2_set_callout_8)(context, SearchTimer::step, (&raw mut watch).cast());
-            (library.pcre2_match_8)(code, text.as_ptr(), text.len(), request.first, 0, data, context)
+            let data = (library.pcre2_match_data_create_from_pattern_8)(code, null_mut());
+            let context = (library.pcre2_match_context_create_8)(null_mut());
+            let found = if data.is_null() || context.is_null() {
+                // PCRE2_ERROR_NOMEMORY.
+                -48
+            } else {
+                (library.pcre2_set_heap_limit_8)(context, self.kibibytes);
+                if let Some(last) = self.last {
+                    (library.pcre2_set_offset_limit_8)(context, last);
+                }
+                (library.pcre2_set_callout_8)(context, SearchTimer::step, (&raw mut timer).cast());
+                (library.pcre2_match_8)(code, text.as_ptr(), text.len(), self.first, 0, data, context)
+            };
+            (library.pcre2_match_context_free_8)(context);
+            (library.pcre2_match_data_free_8)(data);
+            (library.pcre2_code_free_8)(code);
+            found
         };
-        (library.pcre2_match_context_free_8)(context);
-        (library.pcre2_match_data_free_8)(data);
-        (library.pcre2_code_free_8)(code);
-        found
-    };
-    match found {
-        0.. => Ok(true),
-        NO_MATCH => Ok(false),
-        SearchTimer::ABORTED => Err(SearchError::Text("it takes too long".to_owned())),
-        error => Err(SearchError::Text(message(library, error))),
+        match found {
+            0.. => Ok(true),
+            NO_MATCH => Ok(false),
+            SearchTimer::ABORTED => Err(SearchError::Text("it takes too long".to_owned())),
+            error => Err(SearchError::Text(message(library, error))),
+        }
     }
 }
 

@@ -7,13 +7,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use tokio::time::timeout as at_most;
 use vrrpd_host::resources::blocking;
 use vrrpd_model::config::Command;
 
 use super::deadline::Deadline;
 use super::error::ProbeError;
-use crate::script::{Group, ScriptPermission, ScriptPermissions, Starter};
+use crate::script::{Group, Launch, ScriptPermission, ScriptPermissions, Starter};
 
 /// How long a script may take to exit after SIGTERM.
 const GRACE: Duration = Duration::from_secs(2);
@@ -21,7 +20,7 @@ const GRACE: Duration = Duration::from_secs(2);
 /// this status as a weight.
 const TERMINATED: i32 = 128 + Signal::SIGTERM as i32;
 
-/// Starts `MISC_CHECK` scripts, each as its configured user and only if it may run.
+/// Starts `MISC_CHECK` scripts as their configured users, unless script validation has disabled them.
 #[derive(Clone, Debug)]
 pub(super) struct Programs {
     permissions: Arc<Mutex<ScriptPermissions>>,
@@ -42,13 +41,14 @@ impl Programs {
         let decide = move || {
             let mut permissions = permissions.lock().unwrap_or_else(PoisonError::into_inner);
             let allowed = permissions.get(&command).cloned();
-            allowed.map_err(|refusal| ProbeError::Host(format!("{} {refusal}", command.argv.join(" "))))
+            allowed.map_err(|error| ProbeError::Host(format!("{} {error}", command.argv.join(" "))))
         };
         blocking::try_spawn(decide).map_err(|error| ProbeError::not_started(&error))?.await
     }
 }
 
-/// Kills the script's process group when the probe is dropped. It has no effect once the script has exited.
+/// Kills the process group of a `MISC_CHECK` script when the probe is cancelled. Has no effect once the
+/// script has exited.
 struct KillOnDrop(Group);
 
 impl Drop for KillOnDrop {
@@ -57,7 +57,8 @@ impl Drop for KillOnDrop {
     }
 }
 
-/// Runs the script. Returns the weight that it sets with `misc_dynamic`, if any.
+/// Runs a `MISC_CHECK` script. Returns the real server weight that its exit status sets with `misc_dynamic`,
+/// if any.
 pub(super) async fn check(
     command: &Command,
     timeout: Duration,
@@ -70,7 +71,7 @@ pub(super) async fn check(
     let start = async {
         let permission = programs.permission(command).await?;
         let args = command.argv.iter().skip(1).cloned().collect();
-        let started = programs.starter.start(group.clone(), permission, args, None).await;
+        let started = programs.starter.start(group.clone(), Launch::new(permission, args)).await;
         started.map_err(|error| ProbeError::not_started(&error))
     };
     let late = || Err(ProbeError::Host(format!("not started in {} s", timeout.as_secs_f64())));
@@ -83,7 +84,7 @@ pub(super) async fn check(
     group.end(Signal::SIGTERM);
     // As in keepalived, a program that handles SIGTERM and exits with a passing status passes. One that is still running
     // after the grace period is killed.
-    let status = at_most(GRACE, leader.ended()).await.ok().and_then(Result::ok);
+    let status = tokio::time::timeout(GRACE, leader.ended()).await.ok().and_then(Result::ok);
     let status = status.filter(|status| status.code() != Some(TERMINATED));
     status.and_then(|status| evaluate(status, dynamic).ok()).ok_or_else(|| deadline.timeout_error("end"))
 }

@@ -9,7 +9,7 @@ use vrrpd_proto::balancer::{Outcome, Probe, ProbeKind};
 
 use super::*;
 use crate::checker::ProbeContext;
-use crate::checker::run_probe as look_at;
+use crate::checker::run_probe;
 use crate::checker::test_support::{LONG, PASSED, SHORT, failed, target};
 use crate::script::{own_account, write_executable};
 
@@ -17,14 +17,14 @@ use crate::script::{own_account, write_executable};
 fn program(directory: &Path, text: &str) -> Command {
     let path = directory.join("check.sh");
     write_executable(&path, text);
-    let argv = [&path, &directory.to_owned()].map(|word: &PathBuf| word.to_str().unwrap().to_owned());
+    let argv = [&path, &directory.to_owned()].map(|path: &PathBuf| path.to_str().unwrap().to_owned());
     Command { argv: argv.to_vec(), account: Some(own_account()) }
 }
 
 async fn run(command: Command, timeout: Duration, dynamic: bool) -> Outcome {
     let kind = ProbeKind::Misc { command: Box::new(command), timeout, dynamic };
     let probe = Probe { target: target("127.0.0.1:0".parse().unwrap()), kind };
-    look_at(&probe, &ProbeContext::new(ScriptPermissions::default(), TlsClient::default())).await
+    run_probe(&probe, &ProbeContext::new(ScriptPermissions::default(), TlsClient::default())).await
 }
 
 #[tokio::test]
@@ -81,5 +81,5 @@ async fn script_of_a_dropped_probe_is_killed() {
     task.abort();
     let rest =
         blocking::spawn_or_run(move || std::io::Read::read_to_end(&mut fifo, &mut Vec::new()).unwrap());
-    assert_eq!(at_most(LONG, rest).await.expect("it ends"), 0);
+    assert_eq!(tokio::time::timeout(LONG, rest).await.expect("it ends"), 0);
 }

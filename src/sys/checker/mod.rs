@@ -4,10 +4,9 @@
 //! Scheduling, retries and the consequences of a result belong to the balancer.
 
 mod client;
-mod context;
-mod conversation;
 mod datagram;
 mod deadline;
+mod dialogue;
 mod dns;
 mod error;
 mod genhash;
@@ -26,11 +25,10 @@ mod udp;
 mod verifying_client;
 mod vips;
 
-pub use context::ProbeContext;
 pub use genhash::genhash;
 pub use http::{parse_http_response, pattern_error};
 pub use libraries::TlsError;
-pub use probe::run_probe;
-pub use tcp::{begin_connection, connection_outcome};
+pub use probe::{ProbeContext, begin_connection, run_probe};
+pub use tcp::connection_outcome;
 pub use verifying_client::VerifyingClient;
 pub use vips::Vips;

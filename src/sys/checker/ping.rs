@@ -16,7 +16,7 @@ use super::error::ProbeError;
 const DATA: usize = 128;
 /// Length of the ICMP header: type, code, checksum, identifier and sequence number.
 const HEADER: usize = 8;
-/// The position of the sequence number in the header.
+/// The position of the sequence number in the ICMP header.
 const SEQUENCE: Range<usize> = 6..HEADER;
 
 pub(super) async fn check(target: &Target) -> Result<(), ProbeError> {
@@ -47,8 +47,8 @@ struct Types {
 }
 
 impl Types {
-    /// A request with a random identifier and sequence number. On a datagram socket the kernel replaces the identifier,
-    /// and it computes the checksum except for raw IPv4.
+    /// Builds an ICMP echo request with a random identifier and sequence number. On a datagram socket the
+    /// kernel replaces the identifier. The kernel also computes the checksum, except on a raw IPv4 socket.
     fn request(self) -> Vec<u8> {
         let mut message = vec![0; HEADER + DATA];
         message[0] = self.request;

@@ -3,7 +3,7 @@
 use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_proto::balancer::Target;
 
-use super::conversation::{Dialogue, Step, converse};
+use super::dialogue::{Dialogue, Step, run_dialogue};
 use super::error::{ProbeError, quoted};
 
 /// The `HELO` name used when `helo_name` is not configured.
@@ -12,10 +12,10 @@ const HELO_NAME: &str = "smtpchecker.keepalived.org";
 const MAX_LINE: usize = 4096;
 
 pub(super) async fn check(target: &Target, helo_name: Option<&str>) -> Result<(), ProbeError> {
-    converse(target, &mut Smtp::new(helo_name)).await
+    run_dialogue(target, &mut Smtp::new(helo_name)).await
 }
 
-/// The reply that the check is waiting for.
+/// The SMTP reply that the health check is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Greeting,
@@ -23,7 +23,6 @@ enum Stage {
     Quit,
 }
 
-/// The state of one SMTP check.
 #[derive(Debug)]
 struct Smtp<'p> {
     helo_name: &'p str,
@@ -37,9 +36,9 @@ impl<'p> Smtp<'p> {
         Self { helo_name: helo_name.unwrap_or(HELO_NAME), step: Stage::Greeting, line: Vec::new() }
     }
 
-    /// Handles the last line of a reply.
-    fn replied(&mut self, last: &[u8]) -> Result<Step, ProbeError> {
-        let (answered, expected, next, command) = match self.step {
+    /// Handles the last line of an SMTP reply.
+    fn handle_reply(&mut self, last: &[u8]) -> Result<Step, ProbeError> {
+        let (request, expected, next, command) = match self.step {
             Stage::Greeting => {
                 let helo = [b"HELO ", &*bytes_of(self.helo_name), b"\r\n"].concat();
                 ("the connection", "220", Stage::Helo, helo)
@@ -48,10 +47,8 @@ impl<'p> Smtp<'p> {
             Stage::Quit => return Ok(Step::Done(Vec::new())),
         };
         if code_of(last) != Some(expected.as_bytes()) {
-            return Err(ProbeError::Server(format!(
-                "{} after {answered}, expected {expected}",
-                quoted(last)
-            )));
+            let reply = quoted(last);
+            return Err(ProbeError::Server(format!("{reply} after {request}, expected {expected}")));
         }
         self.step = next;
         Ok(Step::Send(command))
@@ -65,7 +62,7 @@ fn code_of(line: &[u8]) -> Option<&[u8]> {
         .map(|(code, _)| code)
 }
 
-/// Whether more lines of the same reply follow.
+/// Whether more lines of the same SMTP reply follow.
 fn is_continued(line: &[u8]) -> bool {
     matches!(line, [a, b, c, b'-', ..] if [a, b, c].iter().all(|digit| digit.is_ascii_digit()))
 }
@@ -85,7 +82,7 @@ impl Dialogue for Smtp<'_> {
             if is_continued(line) && self.step != Stage::Quit {
                 continue;
             }
-            match self.replied(line) {
+            match self.handle_reply(line) {
                 Ok(Step::Send(command)) => output.extend(command),
                 // keepalived ignores whatever follows a reply in the same read.
                 Err(_) if !output.is_empty() => {}

@@ -7,7 +7,7 @@ use super::*;
 use crate::checker::test_support::{PASSED, SHORT, failed, run_probe_kind, server};
 
 /// Feeds these replies to the dialogue. Returns what it sent, and the result.
-async fn run_dialogue(replies: &[&str]) -> (String, Outcome) {
+async fn feed_replies(replies: &[&str]) -> (String, Outcome) {
     let mut smtp = Smtp::new(Some("probe.example"));
     let mut sent = smtp.begin().unwrap();
     for reply in replies {
@@ -44,7 +44,7 @@ async fn last_line_of_a_reply_decides() {
         (&[&long], "", failed(&format!("a line without end: `{}...`", &long[..60]))),
     ];
     for (replies, sent, want) in cases {
-        assert_eq!(run_dialogue(replies).await, ((*sent).to_owned(), want.clone()), "{replies:?}");
+        assert_eq!(feed_replies(replies).await, ((*sent).to_owned(), want.clone()), "{replies:?}");
     }
 }
 

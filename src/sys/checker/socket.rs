@@ -1,11 +1,12 @@
 //! Opens sockets with the source address, source port, interface and firewall mark of a [`Target`].
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpStream;
+use vrrpd_model::units::Family;
 use vrrpd_proto::balancer::Target;
 
 use super::deadline::Deadline;
@@ -81,10 +82,7 @@ pub(super) fn open(target: &Target, kind: Type, protocol: Option<Protocol>) -> R
         }
     }
     if target.source.is_some() || target.source_port != 0 {
-        let any = match target.address {
-            IpAddr::V4(_) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
-            IpAddr::V6(_) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
-        };
+        let any = Family::of(target.address).unspecified();
         let own = SocketAddr::new(target.source.unwrap_or(any), target.source_port);
         socket.bind(&own.into()).map_err(|error| {
             let message = format!("cannot bind to {own}: {}", describe(&error));

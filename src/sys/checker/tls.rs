@@ -4,35 +4,36 @@ use std::ffi::CString;
 
 use vrrpd_model::units::any_bytes::bytes_of;
 
-use super::conversation::{Dialogue, Step};
+use super::dialogue::{Dialogue, Step};
 use super::error::ProbeError;
 use super::libraries::{Progress, TlsContext, TlsError, TlsSession};
 
-/// Wraps another dialogue in TLS. The inner dialogue begins after the handshake.
+/// Wraps the protocol exchange of a health check, such as HTTP, in TLS. The inner exchange begins after the
+/// handshake.
 #[derive(Debug)]
 pub(super) struct Tls<'d, D> {
     session: TlsSession,
     inner: &'d mut D,
-    has_begun: bool,
+    is_established: bool,
     /// Whether to send `close_notify` before closing (`tls_compliant`).
     sends_close_notify: bool,
 }
 
 impl<'d, D: Dialogue> Tls<'d, D> {
-    /// Creates the wrapper. `name`, if given, is sent as SNI.
+    /// Creates a TLS session around the protocol exchange `inner`. `name`, if given, is sent as SNI.
     pub(super) fn new(
         context: &TlsContext,
         inner: &'d mut D,
         name: Option<&str>,
-        announces_end: bool,
+        sends_close_notify: bool,
     ) -> Result<Self, ProbeError> {
         let name = name.map(|name| CString::new(&*bytes_of(name))).transpose();
         let name = name.map_err(TlsError::from)?;
         let session = TlsSession::new(context, name.as_deref())?;
-        Ok(Self { session, inner, has_begun: false, sends_close_notify: announces_end })
+        Ok(Self { session, inner, is_established: false, sends_close_notify })
     }
 
-    /// Passes all decrypted data to the inner dialogue.
+    /// Passes all decrypted data to the protocol inside TLS.
     async fn read(&mut self) -> Result<Step, ProbeError> {
         let mut piece = vec![0; 16 * 1024];
         loop {
@@ -70,11 +71,11 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
 
     async fn receive(&mut self, bytes: &[u8]) -> Result<Step, ProbeError> {
         self.session.receive(bytes);
-        if !self.has_begun {
+        if !self.is_established {
             if self.session.handshake()? == Progress::Wait {
                 return Ok(Step::Send(self.session.outgoing()));
             }
-            self.has_begun = true;
+            self.is_established = true;
             let text = self.inner.begin()?;
             self.session.write(&text)?;
         }
@@ -83,7 +84,7 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
 
     /// Many servers close without `close_notify`, so that is not an error.
     async fn closed(&mut self) -> Result<(), ProbeError> {
-        if self.has_begun {
+        if self.is_established {
             return self.inner.closed().await;
         }
         Err(TlsError::ClosedInHandshake.into())
@@ -99,7 +100,7 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
     }
 
     fn missing(&self) -> &'static str {
-        if self.has_begun { self.inner.missing() } else { "TLS" }
+        if self.is_established { self.inner.missing() } else { "TLS" }
     }
 }
 

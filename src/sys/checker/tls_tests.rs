@@ -115,8 +115,8 @@ async fn server_name_is_sent_as_sni() {
     assert_eq!(check_url(&server.target, probe(Some("a.example"), "Cipher")).await, PASSED);
     let refused = check_url(&server.target, probe(Some("b.example"), "Cipher")).await;
     assert_eq!(refused, failed("TLS: tlsv1 unrecognized name"));
-    let silent = HttpProbe { sni: None, ..probe(Some("b.example"), "Cipher") };
-    assert_eq!(check_url(&server.target, silent).await, PASSED);
+    let without_sni = HttpProbe { sni: None, ..probe(Some("b.example"), "Cipher") };
+    assert_eq!(check_url(&server.target, without_sni).await, PASSED);
 }
 
 #[tokio::test]

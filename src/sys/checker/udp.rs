@@ -7,7 +7,7 @@ use super::datagram::{exchange, socket};
 use super::deadline::Deadline;
 use super::error::ProbeError;
 
-/// The default payload. It is keepalived's, because `require_reply` may expect its echo.
+/// The default `UDP_CHECK` payload. It equals keepalived's, because `require_reply` may expect its echo.
 const PAYLOAD: &[u8] = b"keepalived check - keepalived ch";
 
 /// The requirements for a `UDP_CHECK` reply.
@@ -19,7 +19,7 @@ pub(super) struct Expected<'p> {
     pub(super) max_len: u16,
 }
 
-/// Sends the payload. If no reply is `expected`, a timeout counts as a pass.
+/// Runs a `UDP_CHECK`. If no reply is `expected`, a timeout counts as a pass.
 pub(super) async fn check(
     target: &Target,
     payload: &[u8],
@@ -28,27 +28,27 @@ pub(super) async fn check(
     let deadline = Deadline::after(target.timeout);
     let socket = socket(target, Type::DGRAM, Protocol::UDP)?;
     let payload = if payload.is_empty() { PAYLOAD } else { payload };
-    let judge = |reply: &[u8]| Some(expected.map_or(Ok(()), |expected| expected.evaluate(reply)));
-    let silence = || if expected.is_some() { Err(deadline.timeout_error("reply")) } else { Ok(()) };
-    exchange(&socket, payload, deadline, judge).await.unwrap_or_else(silence)
+    let evaluate = |reply: &[u8]| Some(expected.map_or(Ok(()), |expected| expected.evaluate(reply)));
+    let on_timeout = || if expected.is_some() { Err(deadline.timeout_error("reply")) } else { Ok(()) };
+    exchange(&socket, payload, deadline, evaluate).await.unwrap_or_else(on_timeout)
 }
 
 impl Expected<'_> {
     /// Validates a UDP reply. As in keepalived, it may be shorter than the expected bytes, and the length
     /// limits apply only if bytes are expected.
     fn evaluate(self, reply: &[u8]) -> Result<(), ProbeError> {
-        let Self { prefix: begin, min_len: least, max_len: most } = self;
-        if begin.is_empty() {
+        let Self { prefix, min_len, max_len } = self;
+        if prefix.is_empty() {
             return Ok(());
         }
-        let wrong = reply.iter().zip(begin).position(|(byte, (wanted, mask))| (byte ^ wanted) & mask != 0);
+        let wrong = reply.iter().zip(prefix).position(|(byte, (wanted, mask))| (byte ^ wanted) & mask != 0);
         if let Some(at) = wrong {
             return Err(ProbeError::Server(format!("byte {} of the reply is not what it should be", at + 1)));
         }
-        if !(usize::from(least)..=usize::from(most)).contains(&reply.len()) {
+        let length = reply.len();
+        if !(usize::from(min_len)..=usize::from(max_len)).contains(&length) {
             return Err(ProbeError::Server(format!(
-                "a reply of {} bytes, expected {least} to {most}",
-                reply.len()
+                "a reply of {length} bytes, expected {min_len} to {max_len}"
             )));
         }
         Ok(())

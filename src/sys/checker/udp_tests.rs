@@ -45,12 +45,12 @@ async fn reply_is_compared_under_its_mask() {
 
 #[tokio::test]
 async fn timeout_passes_unless_a_reply_is_required_and_port_unreachable_fails() {
-    let (mut silent, socket) = unused_port(Type::DGRAM);
-    silent.timeout = SHORT;
-    assert_eq!(run_probe_kind(&silent, kind(None)).await, PASSED);
-    assert_eq!(run_probe_kind(&silent, kind(Some(&[]))).await, failed("no reply in 1 s"));
+    let (mut unresponsive, socket) = unused_port(Type::DGRAM);
+    unresponsive.timeout = SHORT;
+    assert_eq!(run_probe_kind(&unresponsive, kind(None)).await, PASSED);
+    assert_eq!(run_probe_kind(&unresponsive, kind(Some(&[]))).await, failed("no reply in 1 s"));
     refuse(&socket);
     for reply in [None, Some(&[][..])] {
-        assert_eq!(run_probe_kind(&silent, kind(reply)).await, failed("connection refused"));
+        assert_eq!(run_probe_kind(&unresponsive, kind(reply)).await, failed("connection refused"));
     }
 }

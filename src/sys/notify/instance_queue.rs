@@ -8,7 +8,7 @@ use vrrpd_model::units::Instant;
 /// The scripts for one state change, which start together.
 #[derive(Debug)]
 pub(super) struct Batch<H> {
-    pub(super) hooks: Vec<H>,
+    pub(super) scripts: Vec<H>,
     pub(super) queued_at: Instant,
 }
 
@@ -36,7 +36,8 @@ pub(super) struct InstanceQueue<H> {
     started: Instant,
     /// At shutdown: the time after which scripts no longer wait for each other.
     ends_waiting: Option<Instant>,
-    /// The deadline under which the parent queue has scheduled this instance.
+    /// The time under which this instance is listed in the schedule of all notify script queues, so that the
+    /// entry can be removed.
     pub(super) scheduled: Option<Instant>,
 }
 
@@ -74,7 +75,6 @@ impl<H> InstanceQueue<H> {
         excess
     }
 
-    /// Whether any notify scripts are queued.
     pub(super) fn has_waiting(&self) -> bool {
         !self.waiting.is_empty()
     }
@@ -84,23 +84,22 @@ impl<H> InstanceQueue<H> {
         self.ends_waiting.get_or_insert(now + Self::STOP_WAIT_TIMEOUT);
     }
 
-    /// Whether the shutdown has begun.
     pub(super) fn is_stopping(&self) -> bool {
         self.ends_waiting.is_some()
     }
 
     /// Takes the next batch of notify scripts, with its sequence number, if it may start at `now`.
     pub(super) fn next(&mut self, now: Instant) -> Option<(u64, StartReason, Vec<H>)> {
-        let turn = match self.due() {
+        let reason = match self.due() {
             Some(due) if due <= now => self.start_reason(),
             Some(_) | None => return None,
         };
         let batch = self.waiting.pop_front()?;
         self.state += 1;
         self.started = now;
-        self.of_state = batch.hooks.len();
-        self.alive += batch.hooks.len();
-        Some((self.state, turn, batch.hooks))
+        self.of_state = batch.scripts.len();
+        self.alive += batch.scripts.len();
+        Some((self.state, reason, batch.scripts))
     }
 
     fn start_reason(&self) -> StartReason {
@@ -113,7 +112,7 @@ impl<H> InstanceQueue<H> {
         if let Some(end) = self.ends_waiting {
             return Some(if self.of_state > 0 { end } else { Instant::ZERO });
         }
-        if self.alive + first.hooks.len() > Self::MAX_ALIVE {
+        if self.alive + first.scripts.len() > Self::MAX_ALIVE {
             return None;
         }
         let wait = if self.of_state > 0 { Self::WAIT_TIMEOUT } else { Duration::ZERO };

@@ -2,11 +2,11 @@
 //! in the order of the changes.
 
 mod fifo;
-mod hooks;
 mod instance_queue;
 mod mail;
 mod queue;
+mod runner;
 
 pub use fifo::{FifoFiles, FifoWriters};
-pub use hooks::{HookEvent, Hooks};
 pub use mail::{Alert, Alerts, Envelope, Mailer};
+pub use runner::{HookEvent, Hooks};

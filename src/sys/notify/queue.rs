@@ -13,13 +13,13 @@ use super::instance_queue::{Batch, InstanceQueue, StartReason};
 
 /// Identifies a started notify script; never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct HookId(pub(super) u64);
+pub(super) struct RunId(pub(super) u64);
 
-/// An action that the notify script queue returns for its caller to execute.
+/// An action that results from ordering notify scripts, and that the caller of the queue executes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step<H> {
     /// Start this script, and report its exit to [`Queue::ended`].
-    Start(HookId, StartReason, H),
+    Start(RunId, InstanceId, StartReason, H),
     /// Log that the queued notify scripts of this many state changes were dropped.
     Dropped(usize),
 }
@@ -36,12 +36,13 @@ struct Running {
 pub(super) struct Queue<H> {
     instances: HashMap<InstanceId, InstanceQueue<H>>,
     due: BTreeSet<(Instant, InstanceId)>,
-    running: HashMap<HookId, Running>,
+    running: HashMap<RunId, Running>,
     last: u64,
     /// The running `notify_master_rx_lower_pri` script of each instance.
-    lower_priority_scripts: HashMap<InstanceId, HookId>,
+    lower_priority_scripts: HashMap<InstanceId, RunId>,
     /// Running scripts that started after the shutdown began.
-    stops: HashSet<HookId>,
+    stops: HashSet<RunId>,
+    steps: Vec<Step<H>>,
 }
 
 impl<H> Default for Queue<H> {
@@ -53,41 +54,36 @@ impl<H> Default for Queue<H> {
             last: 0,
             lower_priority_scripts: HashMap::new(),
             stops: HashSet::new(),
+            steps: Vec::new(),
         }
     }
 }
 
 impl<H> Queue<H> {
     /// Queues the scripts for a new state of an instance.
-    pub(super) fn state(
-        &mut self,
-        now: Instant,
-        instance: InstanceId,
-        hooks: Vec<H>,
-        out: &mut Vec<Step<H>>,
-    ) {
-        if !hooks.is_empty() {
-            let dropped = self.instances.entry(instance).or_default().push(Batch { hooks, queued_at: now });
+    pub(super) fn state(&mut self, now: Instant, instance: InstanceId, scripts: Vec<H>) {
+        if !scripts.is_empty() {
+            let dropped = self.instances.entry(instance).or_default().push(Batch { scripts, queued_at: now });
             if dropped > 0 {
-                out.push(Step::Dropped(dropped));
+                self.steps.push(Step::Dropped(dropped));
             }
-            self.advance(now, instance, out);
+            self.advance(now, instance);
         }
     }
 
     /// Queues the stop scripts of an instance. They and all other queued scripts start soon, in order.
-    pub(super) fn stop(&mut self, now: Instant, instance: InstanceId, hooks: Vec<H>, out: &mut Vec<Step<H>>) {
+    pub(super) fn stop(&mut self, now: Instant, instance: InstanceId, scripts: Vec<H>) {
         self.instances.entry(instance).or_default().stop(now);
-        self.state(now, instance, hooks, out);
-        self.advance(now, instance, out);
+        self.state(now, instance, scripts);
+        self.advance(now, instance);
     }
 
-    /// At shutdown, shortens the wait for earlier scripts in every queue, including the queues of alert
-    /// scripts and of deleted instances, which get no stop event.
-    pub(super) fn stop_all(&mut self, now: Instant, out: &mut Vec<Step<H>>) {
+    /// At shutdown, shortens the time for which notify scripts wait for earlier ones. Covers every queue,
+    /// including those of alert scripts and of deleted instances, which get no stop event.
+    pub(super) fn stop_all(&mut self, now: Instant) {
         let instances: Vec<InstanceId> = self.instances.keys().copied().collect();
         for instance in instances {
-            self.stop(now, instance, Vec::new(), out);
+            self.stop(now, instance, Vec::new());
         }
     }
 
@@ -99,7 +95,7 @@ impl<H> Queue<H> {
     /// Starts `notify_master_rx_lower_pri` alongside the scripts of the current state. Since a peer can
     /// trigger this script at will, it is skipped while its previous run continues or other scripts are
     /// queued.
-    pub(super) fn lower_priority_advert(&mut self, instance: InstanceId, hook: H, out: &mut Vec<Step<H>>) {
+    pub(super) fn lower_priority_advert(&mut self, instance: InstanceId, script: H) {
         if self.lower_priority_scripts.contains_key(&instance) {
             return;
         }
@@ -108,12 +104,12 @@ impl<H> Queue<H> {
             let state = queue.state();
             let id = self.start(instance, state);
             self.lower_priority_scripts.insert(instance, id);
-            out.push(Step::Start(id, StartReason::Due, hook));
+            self.steps.push(Step::Start(id, instance, StartReason::Due, script));
         }
     }
 
     /// Records that a script has exited or could not be started.
-    pub(super) fn ended(&mut self, now: Instant, id: HookId, out: &mut Vec<Step<H>>) {
+    pub(super) fn ended(&mut self, now: Instant, id: RunId) {
         let Some(Running { instance, state }) = self.running.remove(&id) else { return };
         self.stops.remove(&id);
         if self.lower_priority_scripts.get(&instance) == Some(&id) {
@@ -122,21 +118,22 @@ impl<H> Queue<H> {
         if let Some(queue) = self.instances.get_mut(&instance) {
             queue.ended(state);
         }
-        self.advance(now, instance, out);
+        self.advance(now, instance);
     }
 
-    /// When to call [`Self::due`]; `None` if only the exit of a script can change anything.
+    /// When a queued notify script next stops waiting for earlier ones; `None` if only the exit of a script
+    /// can let another start.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.due.first().map(|(due, _)| *due)
     }
 
-    /// Starts the scripts whose wait has timed out.
-    pub(super) fn due(&mut self, now: Instant, out: &mut Vec<Step<H>>) {
+    /// Starts the queued notify scripts whose wait for earlier scripts has timed out.
+    pub(super) fn due(&mut self, now: Instant) {
         while let Some((due, instance)) = self.due.first().copied() {
             if due > now {
                 return;
             }
-            self.advance(now, instance, out);
+            self.advance(now, instance);
         }
     }
 
@@ -156,9 +153,9 @@ impl<H> Queue<H> {
         self.instances.contains_key(&instance)
     }
 
-    /// The instance that a running script belongs to.
-    pub(super) fn instance(&self, id: HookId) -> Option<InstanceId> {
-        self.running.get(&id).map(|running| running.instance)
+    /// Takes the actions that the notify script queue has produced since the last call.
+    pub(super) fn take_steps(&mut self) -> Vec<Step<H>> {
+        std::mem::take(&mut self.steps)
     }
 
     /// Whether no script is queued or running.
@@ -167,26 +164,26 @@ impl<H> Queue<H> {
         self.instances.is_empty()
     }
 
-    fn advance(&mut self, now: Instant, instance: InstanceId, out: &mut Vec<Step<H>>) {
+    fn advance(&mut self, now: Instant, instance: InstanceId) {
         self.unschedule(instance);
         let stopping = self.instances.get(&instance).is_some_and(InstanceQueue::is_stopping);
-        while let Some((state, turn, hooks)) =
+        while let Some((state, reason, scripts)) =
             self.instances.get_mut(&instance).and_then(|queue| queue.next(now))
         {
-            for hook in hooks {
+            for script in scripts {
                 let id = self.start(instance, state);
                 if stopping {
                     self.stops.insert(id);
                 }
-                out.push(Step::Start(id, turn, hook));
+                self.steps.push(Step::Start(id, instance, reason, script));
             }
         }
         self.schedule(instance);
     }
 
-    fn start(&mut self, instance: InstanceId, state: u64) -> HookId {
+    fn start(&mut self, instance: InstanceId, state: u64) -> RunId {
         self.last += 1;
-        let id = HookId(self.last);
+        let id = RunId(self.last);
         self.running.insert(id, Running { instance, state });
         id
     }

@@ -9,42 +9,41 @@ const B: InstanceId = InstanceId(2);
 #[derive(Default)]
 struct Fixture {
     queue: Queue<&'static str>,
-    ids: HashMap<&'static str, HookId>,
-    steps: Vec<Step<&'static str>>,
+    ids: HashMap<&'static str, RunId>,
 }
 
 impl Fixture {
-    fn state(&mut self, ms: u64, instance: InstanceId, hooks: &[&'static str]) -> String {
-        self.queue.state(at(ms), instance, hooks.to_vec(), &mut self.steps);
+    fn state(&mut self, ms: u64, instance: InstanceId, scripts: &[&'static str]) -> String {
+        self.queue.state(at(ms), instance, scripts.to_vec());
         self.take_steps()
     }
 
-    fn stop(&mut self, ms: u64, instance: InstanceId, hooks: &[&'static str]) -> String {
-        self.queue.stop(at(ms), instance, hooks.to_vec(), &mut self.steps);
+    fn stop(&mut self, ms: u64, instance: InstanceId, scripts: &[&'static str]) -> String {
+        self.queue.stop(at(ms), instance, scripts.to_vec());
         self.take_steps()
     }
 
-    fn lower_priority_advert(&mut self, instance: InstanceId, hook: &'static str) -> String {
-        self.queue.lower_priority_advert(instance, hook, &mut self.steps);
+    fn lower_priority_advert(&mut self, instance: InstanceId, script: &'static str) -> String {
+        self.queue.lower_priority_advert(instance, script);
         self.take_steps()
     }
 
-    fn ended(&mut self, ms: u64, hook: &str) -> String {
-        self.queue.ended(at(ms), self.ids[hook], &mut self.steps);
+    fn ended(&mut self, ms: u64, script: &str) -> String {
+        self.queue.ended(at(ms), self.ids[script]);
         self.take_steps()
     }
 
     fn due(&mut self, ms: u64) -> String {
-        self.queue.due(at(ms), &mut self.steps);
+        self.queue.due(at(ms));
         self.take_steps()
     }
 
     fn take_steps(&mut self) -> String {
         let ids = &mut self.ids;
-        let words = self.steps.drain(..).map(|step| match step {
-            Step::Start(id, turn, hook) => {
-                ids.insert(hook, id);
-                if turn == StartReason::Overlapping { format!("{hook}!") } else { hook.to_owned() }
+        let words = self.queue.take_steps().into_iter().map(|step| match step {
+            Step::Start(id, _, reason, script) => {
+                ids.insert(script, id);
+                if reason == StartReason::Overlapping { format!("{script}!") } else { script.to_owned() }
             }
             Step::Dropped(states) => format!("-{states}"),
         });
@@ -57,6 +56,7 @@ fn at(milliseconds: u64) -> Instant {
 }
 
 #[test]
+//=> scripts_of_one_state_start_together_and_those_of_the_next_after_all_of_them
 fn hooks_of_one_state_start_together_and_those_of_the_next_after_all_of_them() {
     let mut lab = Fixture::default();
     assert_eq!(lab.state(0, A, &["backup", "every1"]), "backup every1");
@@ -78,6 +78,7 @@ fn instances_do_not_wait_for_each_other() {
 }
 
 #[test]
+//=> a_script_that_never_ends_delays_the_next_state_by_ten_seconds_only
 fn a_hook_that_never_ends_delays_the_next_state_by_ten_seconds_only() {
     let mut lab = Fixture::default();
     lab.state(0, A, &["endless"]);
@@ -108,6 +109,7 @@ fn stop_scripts_run_after_those_already_queued() {
 }
 
 #[test]
+//=> a_stop_waits_one_second_for_a_script_that_does_not_end
 fn a_stop_waits_one_second_for_a_hook_that_does_not_end() {
     let mut lab = Fixture::default();
     lab.state(0, A, &["endless"]);
@@ -118,14 +120,15 @@ fn a_stop_waits_one_second_for_a_hook_that_does_not_end() {
     assert_eq!(lab.due(1_001), "");
     assert_eq!(lab.due(1_002), "waiting stop every");
     assert!(lab.queue.is_stopping());
-    for hook in ["waiting", "stop", "every"] {
-        lab.ended(1_003, hook);
+    for script in ["waiting", "stop", "every"] {
+        lab.ended(1_003, script);
     }
     assert!(!lab.queue.is_stopping() && !lab.queue.is_empty());
     assert_eq!(lab.queue.deadline(), None);
 }
 
 #[test]
+//=> a_stop_without_scripts_leaves_nothing_behind
 fn a_stop_without_hooks_leaves_nothing_behind() {
     let mut lab = Fixture::default();
     assert_eq!(lab.stop(0, A, &[]), "");
@@ -145,12 +148,13 @@ fn oldest_states_are_dropped_when_the_queue_is_full() {
 }
 
 #[test]
+//=> endless_scripts_are_bounded_except_by_a_stop
 fn endless_hooks_are_bounded_except_by_a_stop() {
     let mut lab = Fixture::default();
     let mut started = 0;
-    for turn in 0..100 {
-        let said = [lab.state(turn * 20_000, A, &["endless"]), lab.due(turn * 20_000 + 19_999)].join(" ");
-        started += said.matches("endless").count();
+    for round in 0..100 {
+        let steps = [lab.state(round * 20_000, A, &["endless"]), lab.due(round * 20_000 + 19_999)].join(" ");
+        started += steps.matches("endless").count();
     }
     assert_eq!(started, InstanceQueue::<&str>::MAX_ALIVE);
     assert_eq!(lab.queue.deadline(), None, "only the end of one can let another start");
@@ -160,6 +164,7 @@ fn endless_hooks_are_bounded_except_by_a_stop() {
 }
 
 #[test]
+//=> the_script_of_a_losing_advert_belongs_to_the_state_and_runs_once_at_a_time
 fn the_hook_of_a_losing_advert_belongs_to_the_state_and_runs_once_at_a_time() {
     let mut lab = Fixture::default();
     lab.state(0, A, &["master"]);
@@ -183,11 +188,12 @@ fn duplicate_exit_is_ignored() {
 }
 
 #[test]
+//=> a_shutdown_also_starts_scripts_of_queues_without_a_stop_notice
 fn a_shutdown_also_starts_scripts_of_lanes_without_a_stop_notice() {
     let mut lab = Fixture::default();
     lab.state(0, B, &["endless"]);
     lab.state(1, B, &["deleted"]);
-    lab.queue.stop_all(at(2), &mut lab.steps);
+    lab.queue.stop_all(at(2));
     assert!(lab.queue.is_stopping());
     assert_eq!(lab.due(1_002), "deleted");
     lab.ended(1_003, "deleted");

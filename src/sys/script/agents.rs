@@ -2,7 +2,6 @@
 //! units.
 
 use std::collections::HashMap;
-use std::fs::File;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -10,8 +9,6 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use tokio::sync::Mutex;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tokio::task::JoinSet;
 use tracing::{info, warn};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{Agent, VrrpService};
@@ -21,9 +18,10 @@ use vrrpd_proto::track::Outcome;
 use super::exit_reason::ExitReason;
 use super::orphan::Orphan;
 use super::runner::outcome;
-use super::spawn::Group;
+use super::spawn::{Group, Launch};
 use super::starter::Starter;
 use super::stderr::{StderrCapture, wait_capturing};
+use super::tasks::{TaskEvent, Tasks};
 use super::{ScriptPermission, systemd};
 
 /// `OCF_ROOT`, where agents find their shell library.
@@ -36,51 +34,25 @@ pub const SERVICE_VARIABLE: &str = "OCF_RESOURCE_INSTANCE";
 const NODE_IS_OFF: i32 = 2;
 
 /// Runs resource agents and fence agents as child processes, and reports their results.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Agents {
     calls: HashMap<CallId, Group>,
     starter: Starter,
-    started: (UnboundedSender<AgentEvent>, UnboundedReceiver<AgentEvent>),
-    ended: JoinSet<Finished>,
+    tasks: Tasks<AgentEvent, Finished>,
     /// The outcome of the fence agent's last `status` action for each node.
     last_status: HashMap<String, Outcome>,
-    /// A lock for each node, held while a fence agent that a previous worker process started is still
-    /// running.
+    /// A lock for each node to be fenced. It is held while a fence agent that a previous worker process
+    /// started for that node is still running.
     fence_orphans: HashMap<String, Arc<Mutex<()>>>,
-}
-
-impl Default for Agents {
-    fn default() -> Self {
-        Self {
-            calls: HashMap::new(),
-            starter: Starter::default(),
-            started: unbounded_channel(),
-            ended: JoinSet::new(),
-            last_status: HashMap::new(),
-            fence_orphans: HashMap::new(),
-        }
-    }
 }
 
 /// An event in one run of a resource agent or fence agent.
 #[derive(Debug, PartialEq, Eq)]
 pub enum AgentEvent {
-    /// The agent has started with this PID.
+    /// The resource agent or fence agent has started with this PID.
     Started(CallId, i32),
     /// The agent has exited or could not be started.
     Ended(CallId, CallResult),
-}
-
-/// The program, arguments and environment for one run of a resource agent or fence agent.
-pub(super) struct Invocation {
-    pub(super) label: Label,
-    pub(super) program: PathBuf,
-    pub(super) args: Vec<String>,
-    pub(super) variables: Vec<(String, String)>,
-    /// The agent's standard input.
-    pub(super) input: Option<File>,
-    /// The node that a fence agent acts on.
-    pub(super) node: Option<String>,
 }
 
 /// How one run of a resource agent or fence agent appears in the log.
@@ -102,8 +74,8 @@ impl Label {
 /// Which results of a resource agent or fence agent are logged.
 #[derive(Debug)]
 pub(super) enum Logs {
-    /// No result is logged: most nonzero statuses of an OCF probe are normal, and the service state machine
-    /// logs the others.
+    /// No result of the agent is logged here. Most nonzero statuses of an OCF probe are normal, and the
+    /// service state machine logs the others.
     Nothing,
     Failures,
     /// A failure is logged only if it differs from the outcome of the fence agent's last `status` action for
@@ -149,29 +121,28 @@ impl Agents {
             info!("{}: {task}", label.subject);
         }
         let (program, args) = agent_command(service, task);
-        let variables = variables(service, task).into_iter().chain(variable).collect();
-        self.start(id, Invocation { label, program, args, variables, input: None, node: None });
+        let mut launch = Launch::new(ScriptPermission::for_agent(program), args);
+        launch.variables = variables(service, task).into_iter().chain(variable).collect();
+        self.start(id, label, launch, None);
     }
 
-    /// Starts a resource agent or fence agent in the background. Must be called within a runtime.
-    pub(super) fn start(&mut self, id: CallId, called: Invocation) {
-        let Invocation { label, program, args, mut variables, input, node } = called;
+    /// Starts a resource agent, or a fence agent that acts on `node`, in the background. Must be called within a
+    /// runtime.
+    pub(super) fn start(&mut self, id: CallId, label: Label, mut launch: Launch, node: Option<&str>) {
         let group = Group::default();
         self.calls.insert(id, group.clone());
-        let permission = ScriptPermission::for_agent(program);
-        variables.push((WORKER_VARIABLE.to_owned(), std::process::id().to_string()));
-        let (starter, started) = (self.starter.clone(), self.started.0.clone());
-        let fence_orphan = node.and_then(|node| self.fence_orphans.get(&node).cloned());
-        self.ended.spawn(async move {
+        launch.variables.push((WORKER_VARIABLE.to_owned(), std::process::id().to_string()));
+        let (starter, report) = (self.starter.clone(), self.tasks.reporter());
+        let fence_orphan = node.and_then(|node| self.fence_orphans.get(node).cloned());
+        self.tasks.spawn(async move {
             if let Some(running) = fence_orphan {
                 drop(running.lock().await);
             }
             let stderr = StderrCapture::<ExitReason>::open().ok();
-            let errors = stderr.as_ref().and_then(StderrCapture::writer);
-            let result = match starter.start_with(group, permission, args, variables, [input, errors]).await {
+            launch.stderr = stderr.as_ref().and_then(StderrCapture::writer);
+            let result = match starter.start(group, launch).await {
                 Ok(mut leader) => {
-                    // The receiver lives as long as this task.
-                    let _ = started.send(AgentEvent::Started(id, leader.pid()));
+                    report(AgentEvent::Started(id, leader.pid()));
                     let (status, reason) = wait_capturing(leader.ended(), stderr).await;
                     CallResult::Ended(status.map_or(Outcome::NotStarted, outcome), reason)
                 }
@@ -181,10 +152,11 @@ impl Agents {
         });
     }
 
-    /// Reports, as the result of run `id`, that the agent cannot be started. Must be called within a runtime.
+    /// Makes the agent call `id` fail with `error` without starting a process. Must be called within a
+    /// runtime.
     pub(super) fn fail(&mut self, id: CallId, label: Label, error: &io::Error) {
         let result = not_started(&label, error);
-        self.ended.spawn(async move { Finished { id, label, result } });
+        self.tasks.spawn(async move { Finished { id, label, result } });
     }
 
     /// Adopts a resource agent whose start or stop action a previous worker process began, and reports its
@@ -193,7 +165,7 @@ impl Agents {
         let (id, label) = (call.id, Label::of_service(&call.service, call.task));
         info!("{}: waiting for the {} that the previous worker began", label.subject, label.action);
         self.calls.insert(id, orphan.group());
-        self.ended.spawn(async move { Finished { id, label, result: orphan.result().await } });
+        self.tasks.spawn(async move { Finished { id, label, result: orphan.result().await } });
     }
 
     /// Lets a fence agent that a previous worker process started finish within `timeout`; further fence
@@ -215,17 +187,12 @@ impl Agents {
     /// Waits until a resource agent or fence agent starts or exits; forever while none is running.
     /// Cancel-safe.
     pub async fn next(&mut self) -> AgentEvent {
-        loop {
-            tokio::select! {
-                biased;
-                Some(started) = self.started.1.recv() => return started,
-                Some(ended) = self.ended.join_next() => {
-                    // These tasks neither panic nor get cancelled.
-                    let Ok(Finished { id, label, result }) = ended else { continue };
-                    self.calls.remove(&id);
-                    self.log(label, &result);
-                    return AgentEvent::Ended(id, result);
-                }
+        match self.tasks.next().await {
+            TaskEvent::Progress(started) => started,
+            TaskEvent::Finished(Finished { id, label, result }) => {
+                self.calls.remove(&id);
+                self.log(label, &result);
+                AgentEvent::Ended(id, result)
             }
         }
     }

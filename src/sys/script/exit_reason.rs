@@ -4,7 +4,7 @@ use super::stderr::{Excerpt, printable};
 
 /// The prefix with which OCF agents mark the reason of a failure.
 const PREFIX: &[u8] = b"ocf-exit-reason:";
-/// Bytes that are kept from each end of a long line.
+/// Number of bytes that are kept from each end of a long line of an agent's standard error.
 const KEPT: usize = 1024;
 
 /// How well a line of an agent's standard error explains a failure. The last line of the highest rank is

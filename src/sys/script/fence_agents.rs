@@ -10,7 +10,9 @@ use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_proto::takeover::fence::{AgentAction, FenceCommand};
 use vrrpd_proto::takeover::services::{AgentSignal, CallId};
 
-use super::agents::{Agents, Invocation, Label, Logs};
+use super::agents::{Agents, Label, Logs};
+use super::permission::ScriptPermission;
+use super::spawn::Launch;
 
 /// Environment variable with the name of the node that a fence agent acts on.
 pub const NODE_VARIABLE: &str = "VRRPD_FENCE";
@@ -34,15 +36,10 @@ impl Agents {
             // Without its options the agent might act on the wrong node.
             Err(error) => return self.fail(id, label, &error),
         };
-        let called = Invocation {
-            label,
-            program: node.program(),
-            args: Vec::new(),
-            variables: vec![(NODE_VARIABLE.to_owned(), node.name.clone())],
-            input: Some(input),
-            node: Some(node.name.clone()),
-        };
-        self.start(id, called);
+        let mut launch = Launch::new(ScriptPermission::for_agent(node.program()), Vec::new());
+        launch.variables.push((NODE_VARIABLE.to_owned(), node.name.clone()));
+        launch.stdin = Some(input);
+        self.start(id, label, launch, Some(&node.name));
     }
 }
 

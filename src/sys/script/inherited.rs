@@ -51,7 +51,7 @@ pub(super) struct Inherited {
 }
 
 impl Inherited {
-    /// The original settings that differ from this process's current ones.
+    /// The original open file limit and huge page setting, as far as vrrpd has changed them for itself.
     pub(super) fn of_children() -> Self {
         Self { files: FILES.get().copied(), huge_pages: HUGE_PAGES.get().is_some() }
     }

@@ -17,6 +17,7 @@ mod spawn;
 mod starter;
 mod stderr;
 mod systemd;
+mod tasks;
 #[cfg(test)]
 mod test_support;
 
@@ -27,10 +28,12 @@ pub use orphan::Orphan;
 pub use permission::{ScriptPermission, ScriptPermissions};
 pub use role::{SCRIPT_ROLE, script_role};
 pub use runner::{Progress, Runner};
+pub(crate) use spawn::Launch;
 pub use spawn::{Group, Leader};
 pub use starter::Starter;
 pub use stderr::STDERR_MODE;
 pub use systemd::{SYSTEMD_ROLE, release_units, systemd_role};
+pub(crate) use tasks::{TaskEvent, Tasks};
 #[cfg(test)]
 pub(crate) use test_support::{own_account, write_executable};
 pub use vrrpd_host::{AccountError, Identity};

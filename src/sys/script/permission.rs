@@ -18,13 +18,12 @@ pub(super) const SHELL: &str = "/bin/sh";
 /// A script or agent that is allowed to run, with its resolved path and user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScriptPermission {
-    /// The file to execute.
     #[serde(with = "vrrpd_host::any_path")]
     pub program: PathBuf,
     /// The program's `argv[0]`, on which multi-call binaries such as busybox depend.
     #[serde(with = "vrrpd_host::any_path")]
     pub called: PathBuf,
-    /// The user and groups to run as.
+    /// The user and groups that the script runs as.
     pub identity: Identity,
     /// Whether the program is a service or fence agent, which runs in the environment that Pacemaker would
     /// provide.
@@ -45,12 +44,11 @@ impl ScriptPermission {
 /// the workers with the configuration.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ScriptPermissions {
-    /// The `script_user` setting.
+    /// The `script_user` setting: the default account for scripts.
     default_account: Option<Account>,
     /// The user and groups for scripts that configure no user; `None` until such a script is found.
     default: Option<Result<Identity, AccountError>>,
     script_security: bool,
-    /// The `set_supplementary_groups` setting.
     supplementary_groups: bool,
     /// `use_symlink_paths`: execute a script by its configured path instead of the resolved one.
     symlink_paths: bool,
@@ -69,27 +67,31 @@ impl ScriptPermissions {
 
     /// Like [`Self::of`], for virtual servers that are kept outside `model`.
     pub fn with_servers<'m>(model: &'m Model, servers: impl IntoIterator<Item = &'m VirtualServer>) -> Self {
-        let mut made = Self::without_commands(&model.global);
+        let mut permissions = Self::without_commands(&model.global);
         let notify = model.instances.iter().map(|instance| instance.notify.as_ref());
-        let hooks = notify.chain(model.sync_groups.iter().map(|group| group.notify.as_ref())).flat_map(hooks);
+        let scripts = notify
+            .chain(model.sync_groups.iter().map(|group| group.notify.as_ref()))
+            .flat_map(notify_commands);
         let checks = model.scripts.iter().filter_map(|script| executed(&script.test));
         let readers = model.global.fifos.iter().filter_map(|fifo| fifo.reader.as_ref());
         let balancing = servers.into_iter().flat_map(VirtualServer::commands);
-        for command in checks.chain(hooks.chain(readers).chain(balancing).map(Cow::Borrowed)) {
-            if !made.known.contains_key(&*command) {
-                made.resolve_account(command.account.as_ref());
-                let verdict = made.decide(&command);
-                made.known.insert(command.into_owned(), verdict);
+        for command in checks.chain(scripts.chain(readers).chain(balancing).map(Cow::Borrowed)) {
+            if !permissions.known.contains_key(&*command) {
+                permissions.resolve_account(command.account.as_ref());
+                let result = permissions.decide(&command);
+                permissions.known.insert(command.into_owned(), result);
             }
         }
         let process = &model.global.process;
         for TimedCommand { command, .. } in process.startup.iter().chain(&process.shutdown) {
-            made.resolve_account(command.account.as_ref());
-            let verdict = made.decide(command);
-            made.of_daemon.insert(command.clone(), verdict);
+            permissions.resolve_account(command.account.as_ref());
+            let result = permissions.decide(command);
+            permissions.of_daemon.insert(command.clone(), result);
         }
-        model.global.fifos.iter().for_each(|fifo| made.resolve_account(fifo.account.as_ref()));
-        made
+        for fifo in &model.global.fifos {
+            permissions.resolve_account(fifo.account.as_ref());
+        }
+        permissions
     }
 
     /// Resolves an account once, however many commands name it, since each lookup may take seconds.
@@ -150,17 +152,17 @@ impl ScriptPermissions {
 
     /// The disabled scripts with their reasons, in no particular order.
     pub fn refusals(&self) -> impl Iterator<Item = (&Command, &BadProgram)> {
-        self.known.iter().filter_map(|(command, verdict)| Some((command, verdict.as_ref().err()?)))
+        self.known.iter().filter_map(|(command, result)| Some((command, result.as_ref().err()?)))
     }
 
     /// Whether a command runs as root without its file permissions being checked (no
     /// `enable_script_security`).
     pub fn runs_unchecked_as_root(&self) -> bool {
-        let as_root = |(command, verdict): (&Command, &Result<ScriptPermission, BadProgram>)| {
+        let as_root = |(command, result): (&Command, &Result<ScriptPermission, BadProgram>)| {
             // A shell that only opens `/dev/tcp` or `/dev/udp` executes no script file.
             let is_network =
                 command.argv.last().and_then(|name| name.strip_prefix('<')).is_some_and(is_network_path);
-            !is_network && verdict.as_ref().is_ok_and(|permission| permission.identity.uid == 0)
+            !is_network && result.as_ref().is_ok_and(|permission| permission.identity.uid == 0)
         };
         !self.script_security && self.known.iter().any(as_root)
     }
@@ -178,8 +180,8 @@ impl ScriptPermissions {
 
     /// Logs the disabled commands and security warnings, in keepalived's wording where it has one.
     pub fn log(&self) {
-        for (command, refusal) in self.refusals() {
-            warn!("Script {} {refusal} - disabling", command.argv.join(" "));
+        for (command, error) in self.refusals() {
+            warn!("Script {} {error} - disabling", command.argv.join(" "));
         }
         if self.runs_unchecked_as_root() {
             warn!("SECURITY VIOLATION - scripts are being executed but script_security not enabled.");
@@ -192,15 +194,15 @@ impl ScriptPermissions {
     /// # Errors
     /// Why the script is disabled.
     pub fn get(&mut self, command: &Command) -> Result<&ScriptPermission, &BadProgram> {
-        if let Some(verdict) = self.of_daemon.get(command) {
-            return verdict.as_ref();
+        if let Some(result) = self.of_daemon.get(command) {
+            return result.as_ref();
         }
         if !self.known.contains_key(command) {
-            let verdict = self.decide(command);
-            if let Err(refusal) = &verdict {
-                warn!("Script {} {refusal} - disabling", command.argv.join(" "));
+            let result = self.decide(command);
+            if let Err(error) = &result {
+                warn!("Script {} {error} - disabling", command.argv.join(" "));
             }
-            self.known.insert(command.clone(), verdict);
+            self.known.insert(command.clone(), result);
         }
         self.known[command].as_ref()
     }
@@ -238,7 +240,7 @@ fn is_network_path(path: &str) -> bool {
     path.starts_with("/dev/tcp/") || path.starts_with("/dev/udp/")
 }
 
-fn hooks(scripts: &NotifyScripts) -> impl Iterator<Item = &Command> {
+fn notify_commands(scripts: &NotifyScripts) -> impl Iterator<Item = &Command> {
     let NotifyScripts {
         master,
         backup,
@@ -273,7 +275,7 @@ mod tests {
 
     #[test]
     fn decisions_survive_serialization() {
-        let mut made = ScriptPermissions::default();
+        let mut permissions = ScriptPermissions::default();
         let (good, missing) = (command(&["/bin/true"], Some("daemon")), command(&["/nonexistent"], None));
         // A resolved path need not be UTF-8, although the configuration is.
         let directory = tempfile::tempdir().unwrap();
@@ -282,21 +284,21 @@ mod tests {
         fs::copy("/bin/true", &program).unwrap();
         symlink(&program, &link).unwrap();
         let strange = command(&[link.to_str().unwrap()], None);
-        assert_eq!(made.get(&strange).map(|permission| &permission.program), Ok(&program));
-        assert_eq!(made.get(&good).map(|permission| permission.identity.uid), Ok(1));
-        assert!(made.get(&missing).is_err());
-        let sent = postcard::to_stdvec(&made).unwrap();
+        assert_eq!(permissions.get(&strange).map(|permission| &permission.program), Ok(&program));
+        assert_eq!(permissions.get(&good).map(|permission| permission.identity.uid), Ok(1));
+        assert!(permissions.get(&missing).is_err());
+        let sent = postcard::to_stdvec(&permissions).unwrap();
         let mut read: ScriptPermissions = postcard::from_bytes(&sent).unwrap();
-        assert_eq!(read.known, made.known);
-        assert_eq!(read.get(&good), made.get(&good));
+        assert_eq!(read.known, permissions.known);
+        assert_eq!(read.get(&good), permissions.get(&good));
         assert_eq!(read.refusals().map(|(command, _)| command).collect::<Vec<_>>(), [&missing]);
     }
 
     #[test]
     fn an_unknown_account_disables_the_command() {
-        let mut made = ScriptPermissions::default();
-        let refusal = made.get(&command(&["/bin/true"], Some("nobody-of-this-name"))).unwrap_err();
-        assert_eq!(refusal.to_string(), "cannot be run: user `nobody-of-this-name` does not exist");
+        let mut permissions = ScriptPermissions::default();
+        let error = permissions.get(&command(&["/bin/true"], Some("nobody-of-this-name"))).unwrap_err();
+        assert_eq!(error.to_string(), "cannot be run: user `nobody-of-this-name` does not exist");
     }
 
     #[test]
@@ -304,9 +306,9 @@ mod tests {
         let cases = [(false, "root", true), (false, "daemon", false), (true, "root", false)];
         for (script_security, user, want) in cases {
             let global = GlobalDefs { script_security, ..GlobalDefs::default() };
-            let mut made = ScriptPermissions::without_commands(&global);
-            made.get(&command(&["/bin/true"], Some(user))).unwrap();
-            assert_eq!(made.runs_unchecked_as_root(), want, "{script_security} {user}");
+            let mut permissions = ScriptPermissions::without_commands(&global);
+            permissions.get(&command(&["/bin/true"], Some(user))).unwrap();
+            assert_eq!(permissions.runs_unchecked_as_root(), want, "{script_security} {user}");
         }
     }
 }

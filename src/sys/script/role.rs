@@ -36,7 +36,7 @@ const USAGE_ERROR: u8 = 125;
 /// status only if the program did not replace this process: when it cannot be executed, and for the `monitor`
 /// action of an LSB init script.
 pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
-    let Some(Request { identity, inherited, is_agent, command_line: words }) = parse(args) else {
+    let Some(Request { identity, inherited, is_agent, command_line }) = parse(args) else {
         return USAGE_ERROR;
     };
     let report = match (!identity.is_own()).then(take_report_pipe).transpose() {
@@ -51,7 +51,7 @@ pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
         return CANNOT_EXECUTE;
     }
     // `exec` returns only on failure. It also resets SIGPIPE to its default action.
-    let [program, name, args @ ..] = &words[..] else { return USAGE_ERROR };
+    let [program, name, args @ ..] = &command_line[..] else { return USAGE_ERROR };
     if is_agent && args == ["monitor"] && init_script::is_init_script(program.as_ref()) {
         let mut command = Command::new(program);
         agent_environment::prepare(command.arg("status"));
@@ -105,10 +105,10 @@ struct Request {
 pub(super) fn arguments(permission: &ScriptPermission, inherited: Inherited) -> Vec<OsString> {
     let ScriptPermission { program, called: name, identity, .. } = permission;
     let groups: Vec<String> = identity.groups.iter().map(u32::to_string).collect();
-    let words = [SCRIPT_ROLE.into(), identity.uid.to_string(), identity.gid.to_string(), groups.join(",")];
-    let words = words.into_iter().map(OsString::from).chain(inherited.to_args());
-    let words = words.chain(permission.is_agent.then(|| AGENT.into()));
-    words.chain(["--".into(), program.into(), name.into()]).collect()
+    let head = [SCRIPT_ROLE.into(), identity.uid.to_string(), identity.gid.to_string(), groups.join(",")];
+    let args = head.into_iter().map(OsString::from).chain(inherited.to_args());
+    let args = args.chain(permission.is_agent.then(|| AGENT.into()));
+    args.chain(["--".into(), program.into(), name.into()]).collect()
 }
 
 fn parse(args: impl IntoIterator<Item = OsString>) -> Option<Request> {
@@ -121,13 +121,9 @@ fn parse(args: impl IntoIterator<Item = OsString>) -> Option<Request> {
     let mut options: Vec<OsString> = args.by_ref().take_while(|arg| arg != "--").collect();
     let is_agent = options.pop_if(|arg| arg == AGENT).is_some();
     let inherited = Inherited::from_args(&options)?;
-    let words: Vec<OsString> = args.collect();
-    (words.len() > 1).then_some(Request {
-        identity: Identity { uid, gid, groups },
-        inherited,
-        is_agent,
-        command_line: words,
-    })
+    let command_line: Vec<OsString> = args.collect();
+    let identity = Identity { uid, gid, groups };
+    (command_line.len() > 1).then_some(Request { identity, inherited, is_agent, command_line })
 }
 
 fn number(arg: &OsStr) -> Option<u32> {
@@ -160,10 +156,10 @@ mod tests {
             let permission = ScriptPermission { program, called, identity: identity.clone(), is_agent };
             let arguments = arguments(&permission, inherited);
             assert_eq!(arguments[0], SCRIPT_ROLE);
-            let words = vec!["/bin/true".into(), "yes".into()];
+            let command_line = vec!["/bin/true".into(), "yes".into()];
             assert_eq!(
                 parse(arguments.into_iter().skip(1)),
-                Some(Request { identity, inherited, is_agent, command_line: words })
+                Some(Request { identity, inherited, is_agent, command_line })
             );
         }
     }

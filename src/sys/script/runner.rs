@@ -6,12 +6,9 @@ use std::io;
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
-use std::sync::Arc;
 
 use nix::sys::signal::Signal as Number;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::task::JoinSet;
+use tokio::sync::Semaphore;
 use tracing::warn;
 use vrrpd_host::resources::{blocking, shortage};
 use vrrpd_model::config::{Test, VrrpScript};
@@ -19,61 +16,44 @@ use vrrpd_model::units::any_bytes::path_of;
 use vrrpd_proto::engine::ScriptId;
 use vrrpd_proto::track::{Outcome, Signal};
 
+use super::ScriptPermissions;
 use super::permission::executed;
-use super::spawn::Group;
+use super::spawn::{Group, Launch};
 use super::starter::Starter;
 use super::stderr::{FirstLine, StderrCapture, wait_capturing};
-use super::{ScriptPermission, ScriptPermissions};
+use super::tasks::{TaskEvent, Tasks};
+
+/// Limits how many track scripts have the standard error of their first run captured at once. Each capture takes two
+/// extra descriptors.
+static CAPTURE_PERMITS: Semaphore = Semaphore::const_new(64);
 
 /// The progress of one run of a track script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// The track script's process has started.
     Started(ScriptId),
     /// The host lacks the resources to start the script, so the run has no outcome.
     Postponed(ScriptId),
-    /// The track script has finished with this outcome.
     Ended(ScriptId, Outcome),
 }
 
 /// Runs track scripts and reports their outcomes.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Runner {
     permissions: ScriptPermissions,
     /// The process groups of the running track scripts.
     runs: HashMap<ScriptId, Group>,
     starter: Starter,
-    /// Limits how many track scripts have the standard error of their first run captured at once.
-    capture_permits: Arc<Semaphore>,
-    started: (UnboundedSender<ScriptId>, UnboundedReceiver<ScriptId>),
-    ended: JoinSet<(ScriptId, Result<Outcome, NotStarted>)>,
+    /// One task per run of a track script. It reports progress when the process has started.
+    tasks: Tasks<ScriptId, (ScriptId, Result<Outcome, NotStarted>)>,
     /// Scripts whose failure to start has been logged.
     logged: HashSet<ScriptId>,
     ready: VecDeque<(ScriptId, Outcome)>,
 }
 
-impl Default for Runner {
-    fn default() -> Self {
-        Self::new(ScriptPermissions::default())
-    }
-}
-
 impl Runner {
-    /// Maximum number of runs whose standard error is captured at once, at two extra descriptors each.
-    const MAX_CAPTURES: usize = 64;
-
-    /// Creates a runner for the scripts that `permissions` allows.
+    /// Creates a runner for the track scripts that passed validation in `permissions`.
     pub fn new(permissions: ScriptPermissions) -> Self {
-        Self {
-            permissions,
-            runs: HashMap::new(),
-            starter: Starter::default(),
-            capture_permits: Arc::new(Semaphore::new(Self::MAX_CAPTURES)),
-            started: unbounded_channel(),
-            ended: JoinSet::new(),
-            logged: HashSet::new(),
-            ready: VecDeque::new(),
-        }
+        Self { permissions, ..Self::default() }
     }
 
     /// Applies the script permissions of a new configuration. Running track scripts continue.
@@ -99,27 +79,31 @@ impl Runner {
                 self.ready.push_back((id, Outcome::Refused));
                 return;
             };
-            let run = Run {
-                group: group.clone(),
-                permission: permission.clone(),
-                args: command.argv.iter().skip(1).cloned().collect(),
-                name: script.name.clone(),
-                started: (id, self.started.0.clone()),
-            };
-            let starter = self.starter.clone();
-            let permit = first.then(|| self.capture_permits.clone().try_acquire_owned().ok()).flatten();
-            self.ended.spawn(async move {
-                let outcome = if first {
-                    run.execute_capturing(&starter, permit).await
-                } else {
-                    run.execute(&starter).await
+            let mut launch = Launch::new(permission.clone(), command.argv.iter().skip(1).cloned().collect());
+            let (starter, group, name) = (self.starter.clone(), group.clone(), script.name.clone());
+            let report_start = self.tasks.reporter();
+            let permit = first.then(|| CAPTURE_PERMITS.try_acquire().ok()).flatten();
+            self.tasks.spawn(async move {
+                let stderr = permit.as_ref().and_then(|_| StderrCapture::<FirstLine>::open().ok());
+                launch.stderr = stderr.as_ref().and_then(StderrCapture::writer);
+                let mut leader = match starter.start(group, launch).await {
+                    Ok(leader) => leader,
+                    Err(error) => return (id, Err(NotStarted { name, error })),
                 };
-                (id, outcome)
+                report_start(id);
+                let (status, line) = wait_capturing(leader.ended(), stderr).await;
+                let outcome = status.map_or(Outcome::NotStarted, outcome);
+                if first && outcome != Outcome::Exited(0) {
+                    let detail = line
+                        .map_or("it wrote nothing to stderr".to_owned(), |line| format!("stderr: {line}"));
+                    warn!("Track script {name} fails from its first run on: {outcome}; {detail}");
+                }
+                (id, Ok(outcome))
             });
         } else if let Test::Readable(path) = &script.test {
             let (path, name) = (path.clone(), script.name.clone());
             let opened = async { blocking::try_spawn(move || readable(&path))?.await };
-            self.ended.spawn(async move { (id, opened.await.map_err(|error| NotStarted { name, error })) });
+            self.tasks.spawn(async move { (id, opened.await.map_err(|error| NotStarted { name, error })) });
         }
         self.runs.insert(id, group);
     }
@@ -136,13 +120,9 @@ impl Runner {
 
     /// Kills all running track scripts, at shutdown.
     pub fn kill_all(&self) {
-        self.runs.values().for_each(|group| group.end(Number::SIGKILL));
-    }
-
-    /// Whether no track script is running and every result has been reported.
-    #[cfg(test)]
-    pub fn is_idle(&self) -> bool {
-        self.ready.is_empty() && self.runs.is_empty()
+        for group in self.runs.values() {
+            group.end(Number::SIGKILL);
+        }
     }
 
     /// Waits until a track script starts or exits; forever while none is running. Cancel-safe.
@@ -150,23 +130,16 @@ impl Runner {
         if let Some((id, outcome)) = self.ready.pop_front() {
             return Progress::Ended(id, outcome);
         }
-        loop {
-            tokio::select! {
-                biased;
-                Some(id) = self.started.1.recv() => return Progress::Started(id),
-                Some(ended) = self.ended.join_next() => {
-                    // These tasks neither panic nor get cancelled.
-                    let Ok((id, ended)) = ended else { continue };
-                    self.runs.remove(&id);
-                    return self.progress_of(id, ended);
-                }
-            }
+        match self.tasks.next().await {
+            TaskEvent::Progress(id) => Progress::Started(id),
+            TaskEvent::Finished((id, result)) => self.progress_of(id, result),
         }
     }
 
     /// Converts the result of a track script to an event. Logs why a script cannot be started, but not for
     /// every attempt.
     fn progress_of(&mut self, id: ScriptId, ended: Result<Outcome, NotStarted>) -> Progress {
+        self.runs.remove(&id);
         match ended {
             Ok(outcome) => {
                 self.logged.remove(&id);
@@ -190,62 +163,10 @@ impl Runner {
 }
 
 /// A track script whose process could not be started.
+#[derive(Debug)]
 struct NotStarted {
     name: String,
     error: io::Error,
-}
-
-/// One run of a track script that executes a program.
-struct Run {
-    group: Group,
-    permission: ScriptPermission,
-    args: Vec<String>,
-    name: String,
-    /// The script's ID, and the channel on which the start of its process is reported.
-    started: (ScriptId, UnboundedSender<ScriptId>),
-}
-
-impl Run {
-    async fn execute(self, starter: &Starter) -> Result<Outcome, NotStarted> {
-        let name = self.name;
-        match starter.start(self.group, self.permission, self.args, None).await {
-            Ok(mut leader) => {
-                report_start(&self.started);
-                Ok(leader.ended().await.map_or(Outcome::NotStarted, outcome))
-            }
-            Err(error) => Err(NotStarted { name, error }),
-        }
-    }
-
-    /// Runs the script with its standard error captured, and logs a failure.
-    async fn execute_capturing(
-        self,
-        starter: &Starter,
-        permit: Option<OwnedSemaphorePermit>,
-    ) -> Result<Outcome, NotStarted> {
-        let name = self.name;
-        let stderr = permit.as_ref().and_then(|_| StderrCapture::<FirstLine>::open().ok());
-        let errors = stderr.as_ref().and_then(StderrCapture::writer);
-        let started = starter.start(self.group, self.permission, self.args, errors).await;
-        let mut leader = match started {
-            Ok(leader) => leader,
-            Err(error) => return Err(NotStarted { name, error }),
-        };
-        report_start(&self.started);
-        let (status, line) = wait_capturing(leader.ended(), stderr).await;
-        let outcome = status.map_or(Outcome::NotStarted, outcome);
-        if outcome != Outcome::Exited(0) {
-            let detail = line
-                .map_or_else(|| "it wrote nothing to stderr".to_owned(), |line| format!("stderr: {line}"));
-            warn!("Track script {name} fails from its first run on: {outcome}; {detail}");
-        }
-        Ok(outcome)
-    }
-}
-
-/// Reports that a track script has started. A send error means that the runner has been dropped.
-fn report_start((id, runner): &(ScriptId, UnboundedSender<ScriptId>)) {
-    let _ = runner.send(*id);
 }
 
 pub(super) fn outcome(status: ExitStatus) -> Outcome {

@@ -31,6 +31,11 @@ impl Fixture {
         Self { directory: tempfile::tempdir().unwrap(), runner: Runner::default() }
     }
 
+    /// Whether no track script is running and every result has been reported.
+    fn is_idle(&self) -> bool {
+        self.runner.ready.is_empty() && self.runner.runs.is_empty()
+    }
+
     fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join(name)
     }
@@ -82,12 +87,12 @@ fn check(test: Test) -> VrrpScript {
 
 /// Polls for the effect of another process, for which there is no event.
 async fn until<T>(mut found: impl FnMut() -> Option<T>) -> T {
-    let begun = Instant::now();
+    let started = Instant::now();
     loop {
         if let Some(found) = found() {
             return found;
         }
-        assert!(begun.elapsed() < LIMIT, "in time");
+        assert!(started.elapsed() < LIMIT, "in time");
         sleep(Duration::from_millis(2)).await;
     }
 }
@@ -104,7 +109,7 @@ async fn exit_statuses_and_fatal_signals_are_reported() {
     assert_eq!(lab.outcome_of("#!/bin/sh\nexit 0\n").await, Outcome::Exited(0));
     assert_eq!(lab.outcome_of("#!/bin/sh\nexit 3\n").await, Outcome::Exited(3));
     assert_eq!(lab.outcome_of("#!/bin/sh\nkill -9 $$\n").await, Outcome::Killed(9));
-    assert!(lab.runner.is_idle());
+    assert!(lab.is_idle());
 }
 
 #[tokio::test]
@@ -120,7 +125,7 @@ async fn start_failure_is_reported() {
     let argv = vec!["/nonexistent".to_owned()];
     lab.runner.run(A, &check(Test::Run(Command { argv, account: None })), true);
     assert_eq!(lab.ended().await, (A, Outcome::Refused));
-    assert!(lab.runner.is_idle());
+    assert!(lab.is_idle());
 }
 
 #[tokio::test]
@@ -190,7 +195,7 @@ async fn a_second_run_waits_for_its_turn_and_other_checks_do_not() {
     open_gate(&gate).await;
     assert_eq!(lab.ended().await, (A, Outcome::Exited(0)));
     assert_eq!(fs::read_to_string(lab.path("runs")).unwrap(), "x\n", "one run");
-    assert!(lab.runner.is_idle());
+    assert!(lab.is_idle());
 }
 
 async fn open_gate(gate: &Path) {

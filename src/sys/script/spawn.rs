@@ -1,10 +1,7 @@
 //! Spawns a child in its own process group, and signals and awaits it.
 
-use std::borrow::Cow;
-use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io;
-use std::path::Path;
 use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
@@ -26,6 +23,64 @@ pub(super) const OWN_EXECUTABLE: &str = "/proc/self/exe";
 /// Environment variables that could subvert the shell or loader of another user's program.
 const DANGEROUS: [&str; 3] = ["IFS", "LD_PRELOAD", "LD_LIBRARY_PATH"];
 
+/// Everything that is needed to start a script or agent. Streams that are not given go to `/dev/null`.
+pub(crate) struct Launch {
+    pub(crate) permission: ScriptPermission,
+    pub(crate) args: Vec<String>,
+    /// Environment variables that the program gets in addition to the daemon's environment.
+    pub(crate) variables: Vec<(String, String)>,
+    pub(crate) stdin: Option<File>,
+    pub(crate) stderr: Option<File>,
+}
+
+impl Launch {
+    pub(crate) fn new(permission: ScriptPermission, args: Vec<String>) -> Self {
+        Self { permission, args, variables: Vec::new(), stdin: None, stderr: None }
+    }
+
+    /// Spawns the program as the leader of `group`. Blocks until the child has called `exec`.
+    pub(super) fn spawn(&self, group: Group) -> io::Result<Leader> {
+        let child = self.spawn_child()?;
+        let id = child.id().and_then(|id| i32::try_from(id).ok());
+        let id = id.ok_or_else(|| io::Error::other("the child has no number"))?;
+        group.begin(id);
+        reset_oom_score(&id);
+        Ok(Leader { child, group })
+    }
+
+    fn spawn_child(&self) -> io::Result<Child> {
+        let permission = &self.permission;
+        let inherited = Inherited::of_children();
+        let differs = inherited != Inherited::default();
+        // `posix_spawn` cannot set an agent's umask. The executable of the unit tests does not implement `__script`.
+        let needs_environment = permission.is_agent && !cfg!(test);
+        if !permission.identity.is_own() || blocks_signals() || differs || needs_environment {
+            let stdout = if permission.identity.is_own() { Stdio::null() } else { Stdio::piped() };
+            return self
+                .run(Command::new(OWN_EXECUTABLE).args(role::arguments(permission, inherited)), stdout);
+        }
+        match self.run(Command::new(&permission.program).arg0(&permission.called), Stdio::null()) {
+            Err(error) if error.raw_os_error() == Some(libc::ENOEXEC) => {
+                self.run(Command::new(SHELL).arg(&permission.program), Stdio::null())
+            }
+            started => started,
+        }
+    }
+
+    /// Completes and spawns `command`, with only the options that `posix_spawn` supports: a fork would copy our page
+    /// tables and delay adverts.
+    fn run(&self, command: &mut Command, stdout: Stdio) -> io::Result<Child> {
+        let stream =
+            |file: Option<&File>| file.map_or(Ok(Stdio::null()), |file| file.try_clone().map(Stdio::from));
+        command.args(self.args.iter().map(|arg| word_of(arg))).process_group(0);
+        command.stdin(stream(self.stdin.as_ref())?).stdout(stdout).stderr(stream(self.stderr.as_ref())?);
+        for name in DANGEROUS {
+            command.env_remove(name);
+        }
+        command.envs(self.variables.iter().map(|(name, value)| (name, value))).spawn()
+    }
+}
+
 /// A child process that leads its own process group.
 #[derive(Debug)]
 pub struct Leader {
@@ -44,7 +99,8 @@ pub struct Group {
 struct GroupState {
     /// The process group ID; 0 until the leader has started.
     id: AtomicI32,
-    /// The last termination signal requested, or 0. If set, processes that outlive the leader are killed.
+    /// The last termination signal requested for the process group, or 0. If set, processes that outlive the
+    /// group's leader are killed.
     end_signal: AtomicI32,
     /// The leader has exited, so the group ID may have been reused.
     has_exited: AtomicBool,
@@ -105,22 +161,17 @@ fn blocks_signals() -> bool {
 }
 
 impl Leader {
-    /// Starts the permitted program with `args` and with its standard streams on `/dev/null`. Retries for as long as the host
-    /// lacks the resources.
+    /// Starts a validated script with `args` and with its standard streams on `/dev/null`. Retries for as
+    /// long as the host lacks the resources.
     ///
     /// # Errors
-    /// The program cannot be started for another reason.
+    /// The script cannot be started for another reason.
     pub async fn start(permission: &ScriptPermission, args: &[String]) -> io::Result<Self> {
+        let launch = Launch::new(permission.clone(), args.to_vec());
         loop {
-            let args = args.iter().map(String::as_str);
-            let start = async {
-                Self::start_in(Group::default(), permission, args, &[], [None, None])?.executed().await
-            };
+            let start = async { launch.spawn(Group::default())?.executed().await };
             match start.await {
-                Err(error) if shortage::is_shortage(&error) => {
-                    let script = permission.called.display();
-                    shortage::report(format_args!("Cannot start script {script}, retrying"), &error);
-                }
+                Err(error) if shortage::is_shortage(&error) => report_retry(permission, &error),
                 started => return started,
             }
             sleep(shortage::RETRY_INTERVAL).await;
@@ -139,92 +190,10 @@ impl Leader {
         Err(io::Error::from_raw_os_error(errno))
     }
 
-    /// Spawns the program as the leader of `group`, with extra environment `variables`. `files` are its
-    /// standard input and standard error.
-    pub(super) fn start_in<'a>(
-        group: Group,
-        permission: &ScriptPermission,
-        args: impl IntoIterator<Item = &'a str>,
-        variables: &[(String, String)],
-        files: [Option<&File>; 2],
-    ) -> io::Result<Self> {
-        let args: Vec<Cow<'_, OsStr>> = args.into_iter().map(word_of).collect();
-        let args: Vec<&OsStr> = args.iter().map(|arg| &**arg).collect();
-        let child = Self::spawn_permitted(permission, &args, variables, files)?;
-        let id = child.id().and_then(|id| i32::try_from(id).ok());
-        let id = id.ok_or_else(|| io::Error::other("the child has no number"))?;
-        group.begin(id);
-        reset_oom_score(&id);
-        Ok(Self { child, group })
-    }
-
-    fn spawn_permitted(
-        permission: &ScriptPermission,
-        args: &[&OsStr],
-        variables: &[(String, String)],
-        files: [Option<&File>; 2],
-    ) -> io::Result<Child> {
-        let inherited = Inherited::of_children();
-        let differs = inherited != Inherited::default();
-        // `posix_spawn` cannot set an agent's umask. The executable of the unit tests does not implement
-        // `__script`.
-        let needs_environment = permission.is_agent && !cfg!(test);
-        if !permission.identity.is_own() || blocks_signals() || differs || needs_environment {
-            let argv = role::arguments(permission, inherited);
-            let argv: Vec<&OsStr> =
-                argv.iter().map(OsString::as_os_str).chain(args.iter().copied()).collect();
-            let output = if permission.identity.is_own() { Stdio::null() } else { Stdio::piped() };
-            return Self::spawn(Path::new(OWN_EXECUTABLE), None, &argv, variables, files, output);
-        }
-        match Self::spawn(
-            &permission.program,
-            Some(&permission.called),
-            args,
-            variables,
-            files,
-            Stdio::null(),
-        ) {
-            Err(error) if error.raw_os_error() == Some(libc::ENOEXEC) => {
-                let program = permission.program.as_os_str();
-                let argv: Vec<&OsStr> = [program].into_iter().chain(args.iter().copied()).collect();
-                Self::spawn(Path::new(SHELL), None, &argv, variables, files, Stdio::null())
-            }
-            started => started,
-        }
-    }
-
-    /// Spawns a program with only the options that `posix_spawn` supports: a fork would copy our page tables
-    /// and delay adverts.
-    fn spawn(
-        program: &Path,
-        name: Option<&Path>,
-        args: &[&OsStr],
-        variables: &[(String, String)],
-        files: [Option<&File>; 2],
-        output: Stdio,
-    ) -> io::Result<Child> {
-        let mut command = Command::new(program);
-        if let Some(name) = name {
-            command.arg0(name);
-        }
-        command.args(args).process_group(0);
-        let [input, errors] = files.map(|file| file.map(File::try_clone).transpose());
-        command
-            .stdin(input?.map_or_else(Stdio::null, Stdio::from))
-            .stdout(output)
-            .stderr(errors?.map_or_else(Stdio::null, Stdio::from));
-        for name in DANGEROUS {
-            command.env_remove(name);
-        }
-        command.envs(variables.iter().map(|(name, value)| (name, value)));
-        command.spawn()
-    }
-
     pub(super) fn pid(&self) -> i32 {
         self.group.state.id.load(Ordering::SeqCst)
     }
 
-    /// A handle to the child's process group.
     pub fn group(&self) -> Group {
         self.group.clone()
     }
@@ -235,4 +204,9 @@ impl Leader {
         self.group.leader_exited();
         status
     }
+}
+
+/// Logs that a resource shortage has prevented the start of a script, which will be retried.
+pub(super) fn report_retry(permission: &ScriptPermission, error: &io::Error) {
+    shortage::report(format_args!("Cannot start script {}, retrying", permission.called.display()), error);
 }

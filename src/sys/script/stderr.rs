@@ -17,18 +17,18 @@ use tokio::time::sleep;
 /// File mode of the standard error pipe. Other pipes have 0600, so a later worker process can identify this
 /// pipe among the descriptors of a running agent.
 pub const STDERR_MODE: u32 = 0o666;
-/// Maximum number of characters shown from a line.
+/// Maximum number of characters that are logged from a line of a child's standard error.
 const SHOWN: usize = 200;
 /// The capacity of a pipe in bytes.
 const PIPE: usize = 65_536;
 /// Pause after a full pipe was read, so that a flood of output cannot use up the CPU and delay adverts.
 const PAUSE: Duration = Duration::from_millis(1);
 
-/// Selects one line from output of any length.
+/// Selects one line for the log from a child's standard error of any length.
 pub(super) trait Excerpt: Default {
     /// Feeds in the next bytes of the child's output.
     fn push(&mut self, bytes: &[u8]);
-    /// The selected line, made [`printable`].
+    /// The selected line of the child's output, truncated and with control characters escaped.
     fn into_line(self) -> Option<String>;
 }
 
@@ -62,21 +62,18 @@ impl<E: Excerpt> StderrCapture<E> {
     pub(super) fn open() -> io::Result<Self> {
         let (reader, writer) = io::pipe()?;
         fchmod(writer.as_fd(), Mode::from_bits_truncate(STDERR_MODE))?;
-        let theirs = format!("/proc/self/fd/{}", writer.as_raw_fd());
-        let theirs = File::options().read(true).write(true).open(theirs)?;
-        Ok(Self {
-            reader: Receiver::from_owned_fd(OwnedFd::from(reader))?,
-            child_end: theirs,
-            excerpt: E::default(),
-        })
+        let child_end = format!("/proc/self/fd/{}", writer.as_raw_fd());
+        let child_end = File::options().read(true).write(true).open(child_end)?;
+        let reader = Receiver::from_owned_fd(OwnedFd::from(reader))?;
+        Ok(Self { reader, child_end, excerpt: E::default() })
     }
 
     /// Resumes reading a pipe that a previous worker created, given the child's end. Needs the runtime.
-    pub(super) fn adopt(theirs: File) -> io::Result<Self> {
+    pub(super) fn adopt(child_end: File) -> io::Result<Self> {
         // A separate open file description, because the child's end must keep blocking.
-        let path = format!("/proc/self/fd/{}", theirs.as_raw_fd());
+        let path = format!("/proc/self/fd/{}", child_end.as_raw_fd());
         let reader = File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path)?;
-        Ok(Self { reader: Receiver::from_file(reader)?, child_end: theirs, excerpt: E::default() })
+        Ok(Self { reader: Receiver::from_file(reader)?, child_end, excerpt: E::default() })
     }
 
     /// A copy of the child's end of the pipe.
@@ -84,7 +81,8 @@ impl<E: Excerpt> StderrCapture<E> {
         self.child_end.try_clone().ok()
     }
 
-    /// Reads the pipe until `exit` completes. Returns its result and the selected line.
+    /// Reads a child's standard error until `exit` completes. Returns the result of `exit` and the line
+    /// selected for the log.
     pub(super) async fn read_until<T>(mut self, exit: impl Future<Output = T>) -> (T, Option<String>) {
         let mut exit = std::pin::pin!(exit);
         let result = tokio::select! {
@@ -166,7 +164,7 @@ mod tests {
     use vrrpd_model::config::Command;
 
     use super::*;
-    use crate::script::spawn::Group;
+    use crate::script::spawn::{Group, Launch};
     use crate::script::starter::Starter;
     use crate::script::{ScriptPermissions, write_executable};
 
@@ -182,7 +180,8 @@ mod tests {
         let permission = permissions.get(&Command { argv, account: None }).unwrap().clone();
         let args = vec![directory.to_str().unwrap().to_owned()];
         let stderr = StderrCapture::<FirstLine>::open().unwrap();
-        let leader = Starter::default().start(Group::default(), permission, args, stderr.writer()).await;
+        let launch = Launch { stderr: stderr.writer(), ..Launch::new(permission, args) };
+        let leader = Starter::default().start(Group::default(), launch).await;
         let mut leader = leader.unwrap();
         let ended = timeout(LIMIT, stderr.read_until(leader.ended())).await;
         let (status, line) = ended.expect("it ends in time");
@@ -200,14 +199,17 @@ mod tests {
     #[tokio::test]
     async fn background_process_neither_blocks_nor_gets_sigpipe() {
         let directory = TempDir::new().unwrap();
-        let gate = directory.path().join("gate");
-        nix::unistd::mkfifo(&gate, Mode::S_IRWXU).unwrap();
-        let text = "#!/bin/sh\n(read x <$1/gate; head -c 200000 /dev/zero >&2; echo x >&2; echo lives >$1/gate) &\n\
+        // With one FIFO for both directions, this test could read its own line back.
+        let [gate, reply] = ["gate", "reply"].map(|name| directory.path().join(name));
+        for fifo in [&gate, &reply] {
+            nix::unistd::mkfifo(fifo, Mode::S_IRWXU).unwrap();
+        }
+        let text = "#!/bin/sh\n(read x <$1/gate; head -c 200000 /dev/zero >&2; echo x >&2; echo lives >$1/reply) &\n\
                     echo left >&2\nexit 1\n";
         assert_eq!(run(directory.path(), text).await, (Some(1), Some("left".to_owned())));
         let rest = tokio::task::spawn_blocking(move || {
             fs::write(&gate, "go\n").unwrap();
-            fs::read_to_string(&gate).unwrap()
+            fs::read_to_string(&reply).unwrap()
         });
         assert_eq!(timeout(LIMIT, rest).await.expect("it does not wait").unwrap(), "lives\n");
     }

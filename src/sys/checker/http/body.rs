@@ -7,14 +7,14 @@ use super::head::Framing;
 /// Limit for a chunk size line with its extensions, in bytes.
 const MAX_SIZE_LINE: usize = 256;
 
-/// The decoder's position in the body.
+/// The state of the decoder for an HTTP response body.
 #[derive(Debug)]
 pub(super) enum Body {
     /// This many bytes of a body with `Content-Length` remain.
     Length(u64),
     /// Between two chunks, with the part of the size line that has been received.
     ChunkSize(Vec<u8>),
-    /// This many bytes of a chunk remain.
+    /// This many bytes of the current HTTP chunk remain.
     Chunk(u64),
     /// Everything up to the end of the connection is content. Also used for the rest of a body with malformed chunks,
     /// because keepalived does not reject those.
@@ -30,7 +30,6 @@ impl Body {
         }
     }
 
-    /// Whether all content has been received.
     pub(super) fn is_complete(&self) -> bool {
         matches!(self, Self::Length(0))
     }

@@ -5,7 +5,7 @@ use md5::{Digest as _, Md5};
 use super::body::take;
 use super::head::{self, Framing, KEEPALIVED_MAX_HEAD};
 
-/// The MD5 of a body up to its declared length.
+/// The MD5 digest of an HTTP response body, up to its declared length.
 #[derive(Debug)]
 pub(super) struct Digest {
     md5: Md5,
@@ -33,7 +33,6 @@ impl Digest {
         self.remaining == 0
     }
 
-    /// The number of bytes hashed so far.
     pub(super) fn length(&self) -> u64 {
         self.length
     }

@@ -20,22 +20,22 @@ pub(super) struct Head {
 /// How the end of the body is marked (RFC 9112, 6.3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Framing {
-    /// The body has this many bytes.
     Length(u64),
     Chunked,
     /// The body ends when the connection is closed.
     Close,
 }
 
-/// Fails as soon as `bytes` cannot be the start of a response, so that a server with another protocol causes no timeout.
+/// Fails as soon as `bytes` cannot be the start of an HTTP response, so that a check of a server with another
+/// protocol fails without waiting for the timeout.
 pub(super) fn check_start(bytes: &[u8]) -> Result<(), ProbeError> {
     if bytes.contains(&b'\r') { status(bytes).map(drop) } else { Ok(()) }
 }
 
-/// The offset after the empty line that ends an HTTP header section. The first `known` bytes contain no such
+/// The offset after the empty line that ends an HTTP header section. The first `scanned` bytes contain no such
 /// line.
-pub(super) fn end(bytes: &[u8], known: usize) -> Option<usize> {
-    let start = memchr::memchr(b' ', bytes)?.max(known);
+pub(super) fn end(bytes: &[u8], scanned: usize) -> Option<usize> {
+    let start = memchr::memchr(b' ', bytes)?.max(scanned);
     (start..bytes.len()).find_map(|at| match bytes.get(at..)? {
         [b'\n', b'\n', ..] => Some(at + 2),
         [b'\n', b'\r', b'\n', ..] => Some(at + 3),
@@ -77,7 +77,8 @@ impl Head {
         Ok(Self { status, framing })
     }
 
-    /// Whether the final response is still to come (RFC 9110, 15.2). No HTTP follows 101 Switching Protocols.
+    /// Whether this HTTP response is interim (1xx), so that the final one is still to come (RFC 9110, 15.2).
+    /// Status 101, Switching Protocols, counts as final.
     pub(super) fn is_interim(self) -> bool {
         matches!(self.status, 100 | 102..=199)
     }

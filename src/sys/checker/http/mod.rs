@@ -5,18 +5,21 @@ mod digest;
 mod head;
 mod page;
 mod pattern;
-mod request;
+
+use std::net::SocketAddr;
 
 use head::Head;
 use page::Page;
+use pattern::Matcher;
 pub use pattern::pattern_error;
 use tokio::net::TcpStream;
-use vrrpd_model::config::virtual_server::Url;
+use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
+use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_proto::balancer::{HttpProbe, Target};
 
 use super::client::Client;
-use super::conversation::{Dialogue, Step, converse, converse_on};
 use super::deadline::Deadline;
+use super::dialogue::{Dialogue, Step, run_dialogue, run_dialogue_on};
 use super::error::{ProbeError, quoted};
 use super::tls::Tls;
 
@@ -32,14 +35,16 @@ pub(super) async fn check(target: &Target, probe: &HttpProbe, client: &Client) -
         let context = Deadline::after(target.timeout).limit(client.context()).await;
         let context =
             context.unwrap_or_else(|| Err(ProbeError::Host("files for TLS take too long".to_owned())))?;
-        converse(target, &mut Tls::new(&context, &mut http, probe.sni.as_deref(), sends_close_notify)?).await
+        run_dialogue(target, &mut Tls::new(&context, &mut http, probe.sni.as_deref(), sends_close_notify)?)
+            .await
     } else {
-        converse(target, &mut http).await
+        run_dialogue(target, &mut http).await
     };
     result.map_err(|error| http.mismatch.unwrap_or(error))
 }
 
-/// The MD5 of the final response's body, whatever its status is, and the start of what the server sent.
+/// Fetches a page for `--genhash`. Returns the MD5 digest of the response body, whatever the HTTP status, and
+/// the first bytes of the raw response.
 pub(super) async fn digest(
     stream: TcpStream,
     target: &Target,
@@ -51,14 +56,15 @@ pub(super) async fn digest(
     let mut recorder = Recorder { http: Http::new(&probe, target), received: Vec::new() };
     let result = async {
         if !probe.tls {
-            return converse_on(stream, target.timeout, &mut recorder).await;
+            return run_dialogue_on(stream, target.timeout, &mut recorder).await;
         }
         let context = Client::default().context().await?;
         let mut tls = Tls::new(&context, &mut recorder, probe.sni.as_deref(), false)?;
-        converse_on(stream, target.timeout, &mut tls).await
+        run_dialogue_on(stream, target.timeout, &mut tls).await
     };
-    let found = result.await.and_then(|()| recorder.digest().ok_or_else(|| ProbeError::server("no page")));
-    (found, recorder.received)
+    let result = result.await;
+    let digest = recorder.http.page.as_ref().and_then(Page::digest);
+    (result.and_then(|()| digest.ok_or_else(|| ProbeError::server("no page"))), recorder.received)
 }
 
 /// Splits a complete HTTP response into its status code and body.
@@ -77,12 +83,6 @@ pub(super) fn parts(response: &[u8]) -> (&[u8], &[u8]) {
 struct Recorder<'p> {
     http: Http<'p>,
     received: Vec<u8>,
-}
-
-impl Recorder<'_> {
-    fn digest(&self) -> Option<String> {
-        self.http.page.as_ref()?.digest()
-    }
 }
 
 impl Dialogue for Recorder<'_> {
@@ -114,10 +114,10 @@ struct Http<'p> {
     target: &'p Target,
     /// The received part of an incomplete header section.
     head: Vec<u8>,
-    /// The final response, once its status has been accepted.
+    /// The final HTTP response, once its status code has been accepted.
     page: Option<Page<'p>>,
-    /// Why the body failed the check at its declared end. keepalived also checks data after that end, so
-    /// reading continues until the connection is closed.
+    /// Why the HTTP body failed the health check at its declared length. keepalived also checks data beyond
+    /// that length, so reading continues until the connection is closed.
     mismatch: Option<ProbeError>,
 }
 
@@ -130,21 +130,22 @@ impl<'p> Http<'p> {
     fn read_head(&mut self, bytes: &[u8]) -> Result<Option<Vec<u8>>, ProbeError> {
         let url = &self.probe.url;
         // The empty line may be split across two reads.
-        let mut known = self.head.len().saturating_sub(3);
+        let mut scanned = self.head.len().saturating_sub(3);
         self.head.extend(bytes);
-        while let Some(end) = head::end(&self.head, known) {
+        while let Some(end) = head::end(&self.head, scanned) {
             let rest = self.head.split_off(end);
             let head = Head::read(&self.head)?;
             match head.check_status(url) {
                 // An interim status that `status_code` lists is final, as in keepalived.
                 Ok(()) => {
-                    let has_body = !rest.is_empty();
-                    self.page = Some(Page::new(url, &self.head, head.framing, has_body, self.target.timeout));
+                    let matcher =
+                        Matcher::new(url, &self.head, head.framing, !rest.is_empty(), self.target.timeout);
+                    self.page = Some(Page::new(url, &self.head, head.framing, matcher));
                     return Ok(Some(rest));
                 }
                 Err(_) if head.is_interim() => {
                     self.head = rest;
-                    known = 0;
+                    scanned = 0;
                 }
                 Err(error) => return Err(error),
             }
@@ -169,7 +170,7 @@ impl<'p> Http<'p> {
 
 impl Dialogue for Http<'_> {
     fn begin(&mut self) -> Result<Vec<u8>, ProbeError> {
-        Ok(request::request(self.probe, self.target))
+        Ok(request(self.probe, self.target))
     }
 
     async fn receive(&mut self, bytes: &[u8]) -> Result<Step, ProbeError> {
@@ -183,16 +184,13 @@ impl Dialogue for Http<'_> {
     }
 
     async fn closed(&mut self) -> Result<(), ProbeError> {
-        match &mut self.page {
-            Some(page) => page.evaluate().await,
-            None if self.head.is_empty() => {
-                Err(ProbeError::server("closed the connection without an answer"))
-            }
-            None => Err(ProbeError::Server(format!(
-                "closed the connection within the header: {}",
-                quoted(&self.head)
-            ))),
+        if let Some(page) = &mut self.page {
+            return page.evaluate().await;
         }
+        if self.head.is_empty() {
+            return Err(ProbeError::server("closed the connection without an answer"));
+        }
+        Err(ProbeError::Server(format!("closed the connection within the header: {}", quoted(&self.head))))
     }
 
     fn missing(&self) -> &'static str {
@@ -202,6 +200,19 @@ impl Dialogue for Http<'_> {
             None => "end of the header",
         }
     }
+}
+
+/// Builds the HTTP request, which is byte for byte the same as keepalived's.
+fn request(probe: &HttpProbe, target: &Target) -> Vec<u8> {
+    let (version, close) = match probe.protocol {
+        HttpProtocol::V1_0 => ("1.0", ""),
+        HttpProtocol::V1_0Close => ("1.0", "Connection: close\r\n"),
+        HttpProtocol::V1_1 => ("1.1", "Connection: close\r\n"),
+    };
+    let authority = SocketAddr::new(target.address, target.port).to_string();
+    let host = probe.virtualhost.as_deref().unwrap_or(&authority);
+    let between = format!(" HTTP/{version}\r\nUser-Agent: KeepAliveClient\r\n{close}Host: ");
+    [b"GET ", &*bytes_of(&probe.url.path), between.as_bytes(), &bytes_of(host), b"\r\n\r\n"].concat()
 }
 
 #[cfg(test)]

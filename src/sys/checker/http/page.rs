@@ -1,7 +1,5 @@
 //! Checks the final response against `digest` and `regex` while its body is being received.
 
-use std::time::Duration;
-
 use vrrpd_model::config::virtual_server::Url;
 
 use super::body::Body;
@@ -20,21 +18,13 @@ pub(super) struct Page<'u> {
 }
 
 impl<'u> Page<'u> {
-    /// Starts checking a response body. `head` is the header section, and `has_body` is whether body bytes
-    /// arrived in the same read as the end of `head`. `timeout` limits each regex search.
-    pub(super) fn new(
-        url: &'u Url,
-        head: &[u8],
-        framing: Framing,
-        has_body: bool,
-        timeout: Duration,
-    ) -> Self {
+    /// Starts checking an HTTP response body. `head` is the header section.
+    pub(super) fn new(url: &'u Url, head: &[u8], framing: Framing, matcher: Option<Matcher<'u>>) -> Self {
         let digests = url.digest.is_some().then(|| {
             let mut keepalived = KeepalivedDigest::Head(Vec::new());
             keepalived.update(head);
             (Digest::new(framing), keepalived)
         });
-        let matcher = Matcher::new(url, head, framing, has_body, timeout);
         Self { url, body: Body::new(framing), digests, matcher }
     }
 
@@ -43,7 +33,8 @@ impl<'u> Page<'u> {
         self.body.is_complete()
     }
 
-    /// Whether more data would not change [`Self::digest`].
+    /// Whether the HTTP body has been hashed up to its declared length, so that more data would not change
+    /// the digest.
     pub(super) fn is_digest_complete(&self) -> bool {
         self.digests.as_ref().is_some_and(|(digest, _)| digest.is_complete())
     }

@@ -51,10 +51,11 @@ const MATCH_INVALID_UTF: u32 = 0x400_0000;
 
 /// Searches one HTTP response for the configured `regex`.
 ///
-/// keepalived searches the undecoded body. It includes the header, also for `^` and the offsets, only if the
-/// first read of the body contains the end of the header. So that every server that passes keepalived's check
-/// passes this one, a required pattern may match with or without the header, and a forbidden pattern is
-/// searched in the header only when keepalived would do so.
+/// keepalived searches the undecoded body. It also searches the header, but only if the end of the header and
+/// the start of the body arrive in one read; `^` and the offsets then refer to the header.
+///
+/// Every server that passes keepalived's check must pass vrrpd's. A required pattern may therefore match with
+/// or without the header, and a forbidden pattern is searched in the header only when keepalived would do so.
 #[derive(Debug)]
 pub(super) struct Matcher<'u> {
     url: &'u Url,
@@ -66,7 +67,7 @@ pub(super) struct Matcher<'u> {
 /// One variant of the response text for the regex search: with or without the header, raw or decoded.
 #[derive(Debug)]
 struct Subject {
-    /// Whether the body is appended without its framing.
+    /// Whether the HTTP body is searched after chunked encoding has been removed.
     decoded: bool,
     /// The part of the response that is buffered for the next search.
     text: Vec<u8>,
@@ -157,7 +158,7 @@ pub fn pattern_error(url: &Url) -> Option<String> {
     let pattern = url.regex.as_deref().filter(|_| is_pcre2_available())?;
     let options = match options(&url.regex_options) {
         Ok(options) => options,
-        Err(ProbeError::Host(why) | ProbeError::Server(why) | ProbeError::NoSource(why)) => return Some(why),
+        Err(error) => return Some(error.to_string()),
     };
     let (text, first, last, kibibytes) = (Vec::new(), 0, None, MEMORY);
     let until = Instant::now() + Duration::from_secs(1);
@@ -172,8 +173,8 @@ pub fn pattern_error(url: &Url) -> Option<String> {
 fn options(names: &[String]) -> Result<u32, ProbeError> {
     let mut bits = 0;
     for name in names {
-        let known = OPTIONS.iter().find(|(known, _)| known == name);
-        bits |= known.ok_or_else(|| ProbeError::Host(format!("`{name}` is no option of a regex")))?.1;
+        let option = OPTIONS.iter().find(|(option, _)| option == name);
+        bits |= option.ok_or_else(|| ProbeError::Host(format!("`{name}` is no option of a regex")))?.1;
     }
     Ok(if bits & UTF == 0 { bits } else { bits | MATCH_INVALID_UTF })
 }

@@ -40,7 +40,7 @@ async fn outcome_of(url: &Url, response: &[u8], size: usize) -> Outcome {
         match http.receive(piece).await {
             Ok(Step::Read) => {}
             Ok(Step::Done(text)) if text.is_empty() => return PASSED,
-            Ok(turn) => panic!("{turn:?}"),
+            Ok(step) => panic!("{step:?}"),
             Err(error) => return error.into(),
         }
     }
@@ -78,7 +78,7 @@ fn the_request_is_keepalived_s() {
     for (protocol, virtualhost, endpoint, want) in cases {
         let virtualhost = virtualhost.map(str::to_owned);
         let probe = HttpProbe { protocol, virtualhost, ..probe(Url::default()) };
-        let request = request::request(&probe, &target(endpoint.parse().unwrap()));
+        let request = request(&probe, &target(endpoint.parse().unwrap()));
         assert_eq!(String::from_utf8(request).unwrap(), want);
     }
 }
@@ -349,15 +349,15 @@ async fn an_endless_header_fails() {
 
 #[tokio::test]
 async fn dropped_probe_closes_its_connection() {
-    let (asked, was_asked) = oneshot::channel();
+    let (requested, was_requested) = oneshot::channel();
     let (endpoint, task) = server(|stream| async {
         let mut stream = read_request(stream).await;
-        asked.send(()).unwrap();
+        requested.send(()).unwrap();
         assert_eq!(stream.read(&mut [0]).await.unwrap(), 0);
     })
     .await;
     let probe_task = tokio::spawn(async move { check_url(&endpoint, Url::default()).await });
-    was_asked.await.unwrap();
+    was_requested.await.unwrap();
     probe_task.abort();
     task.await.unwrap();
 }

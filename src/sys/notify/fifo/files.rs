@@ -6,14 +6,14 @@
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsFd;
-use std::os::unix::fs::{FileTypeExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{FileTypeExt, MetadataExt, OpenOptionsExt, fchown};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::sys::stat::{Mode, fchmod};
-use nix::unistd::{Gid, Uid, fchown, mkfifo};
+use nix::unistd::mkfifo;
 use tokio::task::JoinHandle;
 use tracing::{error, info};
 use vrrpd_model::config::Fifo;
@@ -25,10 +25,8 @@ use crate::script::{AccountError, Identity, ScriptPermissions};
 /// Why a FIFO is not used.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FifoError {
-    /// The FIFO could not be created.
     #[error("Unable to create notify fifo {0}: {1}")]
     NotMade(String, io::Error),
-    /// The FIFO could not be opened.
     #[error("Unable to open notify fifo {0}: {1}")]
     NotOpened(String, io::Error),
     /// The path is not a FIFO, or belongs to another user.
@@ -54,12 +52,13 @@ pub struct FifoFiles {
 #[derive(Debug)]
 struct Held {
     fifo: Fifo,
-    /// Held open, so that no line is lost while no other process has the FIFO open.
+    /// The notify FIFO, held open so that no line is lost while no other process has it open.
     file: File,
     /// vrrpd created the FIFO and therefore removes it.
     made: bool,
     reader: Option<Reader>,
-    /// The FIFO belongs to the configuration that was prepared last.
+    /// The notify FIFO belongs to the newest configuration. Other FIFOs are removed when that configuration
+    /// is committed.
     wanted: bool,
 }
 
@@ -97,7 +96,9 @@ impl FifoFiles {
     ///
     /// The FIFOs of the previous configuration stay until [`Self::commit`].
     pub fn prepare(&mut self, fifos: &[Fifo], permissions: &ScriptPermissions) -> Vec<String> {
-        self.held.iter_mut().for_each(|held| held.wanted = false);
+        for held in &mut self.held {
+            held.wanted = false;
+        }
         let mut usable = Vec::new();
         for fifo in fifos {
             match self.hold(fifo, permissions) {
@@ -115,7 +116,7 @@ impl FifoFiles {
         let same = |held: &&mut Held| held.fifo.path == fifo.path && held.is_in_place();
         if let Some(held) = self.held.iter_mut().find(same) {
             if held.made {
-                set_owner(&held.file, &owner)
+                fchown(&held.file, Some(owner.uid), Some(owner.gid))
                     .map_err(|error| FifoError::NotOpened(fifo.path.clone(), error))?;
             }
             held.fifo = fifo.clone();
@@ -146,7 +147,7 @@ impl FifoFiles {
             return Err(FifoError::NotOurs(path.clone()));
         }
         if made {
-            set_owner(&file, owner).map_err(not_opened)?;
+            fchown(&file, Some(owner.uid), Some(owner.gid)).map_err(not_opened)?;
             let mode = Mode::from_bits_truncate(Self::MODE & !self.umask);
             fchmod(file.as_fd(), mode).map_err(|error| not_opened(error.into()))?;
         }
@@ -223,17 +224,10 @@ impl Held {
     }
 }
 
-fn set_owner(file: &File, owner: &Identity) -> io::Result<()> {
-    Ok(fchown(file, Some(Uid::from_raw(owner.uid)), Some(Gid::from_raw(owner.gid)))?)
-}
-
 /// Opens a FIFO without waiting for a reader and without following a symlink.
 fn open(path: &str) -> io::Result<File> {
-    File::options()
-        .read(true)
-        .write(true)
-        .custom_flags(libc::O_NONBLOCK | libc::O_NOFOLLOW)
-        .open(path_of(path))
+    let flags = libc::O_NONBLOCK | libc::O_NOFOLLOW;
+    File::options().read(true).write(true).custom_flags(flags).open(path_of(path))
 }
 
 #[cfg(test)]

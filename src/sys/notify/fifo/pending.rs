@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 #[derive(Debug, Default)]
 pub(super) struct Pending {
     lines: VecDeque<Vec<u8>>,
-    /// Bytes of the first line that have been written.
+    /// Number of bytes of the first queued line that have been written to the FIFO.
     written: usize,
     bytes: usize,
     lost: u64,
@@ -16,7 +16,8 @@ impl Pending {
     /// Capacity in bytes, in addition to the kernel's 64 KiB: two state changes of 10,000 instances.
     pub(super) const MAX_BYTES: usize = 1 << 20;
 
-    /// Appends a line. Returns whether this caused the first loss since the last [`Self::take_lost`].
+    /// Queues a line for a full FIFO, and drops the oldest lines if the queue overflows. Returns whether
+    /// these are the first dropped lines since [`Self::take_lost`].
     pub(super) fn push(&mut self, line: Vec<u8>) -> bool {
         let before = self.lost;
         self.bytes += line.len();
@@ -34,12 +35,12 @@ impl Pending {
         true
     }
 
-    /// The bytes to be written next.
+    /// The unwritten part of the first line that is queued for the FIFO.
     pub(super) fn first(&self) -> Option<&[u8]> {
         self.lines.front().and_then(|line| line.get(self.written..))
     }
 
-    /// Consumes `count` bytes of [`Self::first`].
+    /// Records that `count` bytes of the first queued line have been written to the FIFO.
     pub(super) fn wrote(&mut self, count: usize) {
         self.written += count;
         if let Some(line) = self.lines.front().filter(|line| self.written >= line.len()) {
@@ -53,7 +54,6 @@ impl Pending {
         self.lines.is_empty()
     }
 
-    /// The number of queued lines.
     pub(super) fn len(&self) -> usize {
         self.lines.len()
     }

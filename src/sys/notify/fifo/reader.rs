@@ -25,8 +25,8 @@ impl Reader {
     /// The time between SIGTERM and SIGKILL.
     const GRACE: Duration = Duration::from_secs(1);
 
-    /// Starts `command` with `path` as its last argument. An unrequested exit is logged unless `stops` is
-    /// set. Needs a tokio runtime.
+    /// Starts the script that reads a notify FIFO, with the FIFO's `path` as its last argument. If the script
+    /// exits by itself, that is logged unless the shutdown flag `stops` is set. Needs a tokio runtime.
     pub(super) fn start(
         command: &Command,
         path: &str,

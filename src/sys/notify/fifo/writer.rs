@@ -1,6 +1,5 @@
 //! The workers' write ends of the notify FIFOs. Each line is one non-blocking write.
 
-use std::future::pending;
 use std::io;
 use std::time::Duration;
 
@@ -10,6 +9,7 @@ use tracing::{info, warn};
 use vrrpd_model::units::any_bytes::{bytes_of, path_of};
 
 use super::pending::Pending;
+use crate::kernel::or_pending;
 
 /// The writers for all notify FIFOs of a configuration. Every line goes to each of them.
 #[derive(Debug, Default)]
@@ -38,7 +38,9 @@ impl FifoWriters {
 
     /// Writes `line` to every FIFO, or queues it for those that are full.
     pub fn write(&mut self, line: &str) {
-        self.writers.iter_mut().for_each(|writer| writer.write(line));
+        for writer in &mut self.writers {
+            writer.write(line);
+        }
     }
 
     /// Writes as many queued lines as fit.
@@ -46,19 +48,20 @@ impl FifoWriters {
         self.writers.iter_mut().for_each(Writer::flush);
     }
 
-    /// Whether any lines are queued.
     pub fn has_pending(&self) -> bool {
         self.writers.iter().any(|writer| !writer.pending.is_empty())
     }
 
-    /// Waits until [`Self::flush`] can make progress; forever if no lines are queued. The first line after
-    /// [`Self::reopen`] is always queued.
+    /// Waits until a notify FIFO with queued lines becomes writable; forever if no lines are queued. The
+    /// first line after [`Self::reopen`] is always queued.
     pub async fn writable(&self) {
-        let mut waiting = self.writers.iter().filter(|writer| !writer.pending.is_empty());
-        let (first, second) = (waiting.next(), waiting.next());
+        let waiting = self.writers.iter().filter(|writer| !writer.pending.is_empty());
+        let mut writable = waiting.map(|writer| writer.pipe.writable());
+        let (first, second) = (writable.next(), writable.next());
+        // The next write reports any error.
         tokio::select! {
-            () = writable(first) => {}
-            () = writable(second) => {}
+            _ = or_pending(first) => {}
+            _ = or_pending(second) => {}
         }
     }
 
@@ -71,22 +74,10 @@ impl FifoWriters {
             }
         };
         if timeout(limit, read).await.is_err() {
-            self.give_up();
+            for writer in self.writers.drain(..).filter(|writer| !writer.pending.is_empty()) {
+                warn!("notify fifo {}: the last {} lines were not read", writer.path, writer.pending.len());
+            }
         }
-    }
-
-    fn give_up(&mut self) {
-        for writer in self.writers.drain(..).filter(|writer| !writer.pending.is_empty()) {
-            warn!("notify fifo {}: the last {} lines were not read", writer.path, writer.pending.len());
-        }
-    }
-}
-
-async fn writable(writer: Option<&Writer>) {
-    match writer {
-        // The next write reports any error.
-        Some(writer) => drop(writer.pipe.writable().await),
-        None => pending().await,
     }
 }
 

@@ -9,7 +9,7 @@ use vrrpd_proto::vrrp::{Notice, NoticeKind, State, Subject};
 pub struct Alert {
     /// The subject, without the `router_id` prefix.
     pub subject: String,
-    /// The body, a single line.
+    /// The body of the email, a single line.
     pub body: String,
 }
 

@@ -40,8 +40,8 @@ impl Alerts {
             NoticeKind::Entered(State::Fault) if !self.faults => false,
             NoticeKind::Entered(state) => self.reported.insert(id, state) != Some(state),
             NoticeKind::Deleted => {
-                let told = self.reported.remove(&id);
-                notice.scripts.reports_deleted || (self.faults && told != Some(State::Fault))
+                let reported = self.reported.remove(&id);
+                notice.scripts.reports_deleted || (self.faults && reported != Some(State::Fault))
             }
             NoticeKind::Stopped | NoticeKind::Conflict { .. } | NoticeKind::Trouble { .. } => true,
             NoticeKind::HeardLowerPriority | NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => false,

@@ -1,7 +1,5 @@
 //! The SMTP client state machine (RFC 5321), with keepalived's command sequence and without I/O.
 
-use std::fmt;
-
 use super::envelope::Mail;
 
 /// The SMTP command whose reply is expected next.
@@ -16,17 +14,17 @@ pub(super) enum Step {
     Body,
 }
 
-/// keepalived's names of the commands, for the log.
-impl fmt::Display for Step {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
+impl Step {
+    /// keepalived's name of the SMTP command, for the log.
+    fn name(self) -> &'static str {
+        match self {
             Self::Greeting => "(E)SMTP",
             Self::Helo => "HELO",
             Self::From => "MAIL",
             Self::Recipient(_) => "RCPT",
             Self::Data => "DATA",
             Self::Body => "BODY",
-        })
+        }
     }
 }
 
@@ -45,7 +43,7 @@ pub(super) enum Next {
 
 /// An unexpected SMTP reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("Error processing {step} cmd. SMTP status code = {code}")]
+#[error("Error processing {} cmd. SMTP status code = {code}", step.name())]
 pub(super) struct Rejection {
     pub(super) step: Step,
     pub(super) code: u16,
@@ -75,14 +73,8 @@ pub(super) struct Dialogue<'m> {
 
 impl<'m> Dialogue<'m> {
     pub(super) fn new(mail: &'m Mail) -> Self {
-        Self {
-            mail,
-            step: Step::Greeting,
-            accepted: 0,
-            deferred: Vec::new(),
-            deferral: None,
-            refused: Vec::new(),
-        }
+        let (deferred, refused) = (Vec::new(), Vec::new());
+        Self { mail, step: Step::Greeting, accepted: 0, deferred, deferral: None, refused }
     }
 
     /// Handles the code of a complete reply.
@@ -100,7 +92,8 @@ impl<'m> Dialogue<'m> {
         }
     }
 
-    /// The recipients for the next attempt. `taken` is whether the server accepted the mail.
+    /// The recipients for the next delivery attempt. `taken` is whether the SMTP server accepted the mail in
+    /// this attempt.
     pub(super) fn left_over(self, taken: bool) -> Vec<String> {
         if taken {
             return self.deferred;

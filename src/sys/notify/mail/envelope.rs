@@ -11,7 +11,7 @@ use super::Alert;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Envelope {
     settings: model::Mail,
-    /// The prefix of each subject.
+    /// The `router_id`, which prefixes the subject of each email alert.
     router_id: String,
     /// This host's name, the default for the sender's domain and for `HELO`.
     host: String,
@@ -19,7 +19,6 @@ pub struct Envelope {
     from: String,
 }
 
-/// A mail that is ready to be sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Mail {
     pub(super) helo: String,
@@ -50,7 +49,6 @@ impl Envelope {
         Some((server, self.settings.timeout))
     }
 
-    /// The mail for an alert, dated `at`.
     pub(super) fn mail(&self, alert: &Alert, at: DateTime<Local>) -> Mail {
         let recipients = &self.settings.recipients;
         let text = format!(

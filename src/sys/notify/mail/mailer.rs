@@ -7,7 +7,7 @@ use std::time::Duration;
 use chrono::Local;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 use vrrpd_model::config::MailServer;
 use vrrpd_model::units::{self, Backoff, LogLimit};
@@ -46,11 +46,11 @@ impl Mailer {
     /// How long the shutdown waits for queued alerts, including those about the shutdown.
     pub const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-    /// Starts the task, which runs on the current tokio runtime until [`Self::finish`].
+    /// Starts the task that sends email alerts. It runs on the current tokio runtime until [`Self::finish`].
     pub fn start(envelope: Envelope) -> Self {
         let (queue, waiting) = mpsc::channel(Self::MAX_WAITING);
         let (stopping, stops) = watch::channel(false);
-        let task = tokio::spawn(Delivery { waiting, stops }.run());
+        let task = tokio::spawn(deliver_all(waiting, stops));
         let (full, started) = (LogLimit::new(Self::FULL_LOG_INTERVAL), Instant::now());
         Self { envelope: Arc::new(envelope), queue, stopping, task, full, started }
     }
@@ -80,68 +80,48 @@ impl Mailer {
         let _ = stopping.send(true);
         if timeout(Self::STOP_TIMEOUT, &mut task).await.is_err() {
             task.abort();
-            warn!(
-                "SMTP alerts were not taken within {} s of the stop and are lost",
-                Self::STOP_TIMEOUT.as_secs()
-            );
+            let seconds = Self::STOP_TIMEOUT.as_secs();
+            warn!("SMTP alerts were not taken within {seconds} s of the stop and are lost");
         }
     }
 }
 
-struct Delivery {
-    waiting: mpsc::Receiver<Waiting>,
-    stops: watch::Receiver<bool>,
+async fn deliver_all(mut queue: mpsc::Receiver<Waiting>, mut stops: watch::Receiver<bool>) {
+    while let Some(waiting) = queue.recv().await
+        && deliver(waiting, &mut stops).await
+    {}
+    if !queue.is_empty() {
+        warn!("{} more SMTP alerts are lost", queue.len());
+    }
 }
 
-impl Delivery {
-    async fn run(mut self) {
-        while let Some(waiting) = self.waiting.recv().await {
-            if !self.deliver(waiting).await {
-                let left = self.waiting.len();
-                if left > 0 {
-                    warn!("{left} more SMTP alerts are lost");
-                }
-                return;
-            }
-        }
-    }
-
-    /// Retries one email alert until it is accepted or abandoned. Returns whether to continue with the next
-    /// alert.
-    async fn deliver(&mut self, waiting: Waiting) -> bool {
-        let Waiting { mut mail, server, step_timeout, since } = waiting;
-        let mut backoff = Backoff::RETRY;
-        loop {
-            let error = match send(&server, step_timeout, &mut mail).await {
-                Ok(()) => {
-                    info!("SMTP alert successfully sent.");
-                    return true;
-                }
-                Err(error) => error,
-            };
-            let (host, port, stopping) = (&server.host, server.port, *self.stops.borrow());
-            if !error.is_temporary() {
-                warn!("SMTP alert is lost, [{host}]:{port} does not take it: {error}");
+/// Retries one email alert until it is accepted or abandoned. Returns whether to continue with the next
+/// alert.
+async fn deliver(waiting: Waiting, stops: &mut watch::Receiver<bool>) -> bool {
+    let Waiting { mut mail, server, step_timeout, since } = waiting;
+    let mut backoff = Backoff::RETRY;
+    loop {
+        let error = match send(&server, step_timeout, &mut mail).await {
+            Ok(()) => {
+                info!("SMTP alert successfully sent.");
                 return true;
             }
-            if stopping || since.elapsed() > Mailer::MAX_AGE {
-                warn!("SMTP alert is lost: [{host}]:{port}: {error}");
-                return !stopping;
-            }
-            if backoff.is_fresh() {
-                warn!("SMTP alert waits for [{host}]:{port}: {error}");
-            }
-            self.back_off(backoff.next_pause()).await;
+            Err(error) => error,
+        };
+        let (host, port, stopping) = (&server.host, server.port, *stops.borrow());
+        if !error.is_temporary() {
+            warn!("SMTP alert is lost, [{host}]:{port} does not take it: {error}");
+            return true;
         }
-    }
-
-    /// Sleeps for `pause`, or until the shutdown begins.
-    async fn back_off(&mut self, pause: Duration) {
-        tokio::select! {
-            () = sleep(pause) => {}
-            // An error means that the mailer has been dropped, which also ends the wait.
-            _ = self.stops.wait_for(|stops| *stops) => {}
+        if stopping || since.elapsed() > Mailer::MAX_AGE {
+            warn!("SMTP alert is lost: [{host}]:{port}: {error}");
+            return !stopping;
         }
+        if backoff.is_fresh() {
+            warn!("SMTP alert waits for [{host}]:{port}: {error}");
+        }
+        // The shutdown ends the pause early, and so does dropping the mailer.
+        drop(timeout(backoff.next_pause(), stops.wait_for(|stops| *stops)).await);
     }
 }
 

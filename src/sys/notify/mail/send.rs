@@ -25,10 +25,9 @@ pub(super) enum SendError {
     /// The server is unreachable, or the connection failed.
     #[error("{0}")]
     Io(#[from] io::Error),
-    /// A step timed out.
+    /// Connecting to the SMTP server, sending a command or reading a reply timed out.
     #[error("no answer within {} s", .0.as_secs())]
     Timeout(Duration),
-    /// The server rejected a command.
     #[error("{0}")]
     Rejected(#[from] Rejection),
 }
@@ -80,8 +79,7 @@ pub(super) async fn send(
         };
         within(step_timeout, stream.write_all(&bytes_of(&line))).await?;
     };
-    let left_over = dialogue.left_over(taken);
-    mail.recipients = left_over;
+    mail.recipients = dialogue.left_over(taken);
     // The result is decided, so errors during `QUIT` are ignored.
     if within(step_timeout, stream.write_all(b"QUIT\r\n")).await.is_ok() {
         drop(within(step_timeout, reply(&mut stream)).await);
@@ -89,14 +87,8 @@ pub(super) async fn send(
     outcome
 }
 
-async fn within<T>(
-    step_timeout: Duration,
-    step: impl Future<Output = io::Result<T>>,
-) -> Result<T, SendError> {
-    match timeout(step_timeout, step).await {
-        Ok(done) => Ok(done?),
-        Err(_) => Err(SendError::Timeout(step_timeout)),
-    }
+async fn within<T>(limit: Duration, step: impl Future<Output = io::Result<T>>) -> Result<T, SendError> {
+    Ok(timeout(limit, step).await.map_err(|_| SendError::Timeout(limit))??)
 }
 
 /// Reads a reply of one or more lines and returns its code (RFC 5321 §4.2).

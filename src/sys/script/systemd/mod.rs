@@ -20,7 +20,7 @@ use vrrpd_proto::takeover::services::{Task, ocf};
 use self::error::Error;
 use self::systemctl::{Job, State};
 use super::ScriptPermission;
-use super::spawn::{Group, OWN_EXECUTABLE};
+use super::spawn::{Group, Launch, OWN_EXECUTABLE};
 use super::starter::Starter;
 
 /// The first argument that makes vrrpd act as the resource agent for a systemd unit.
@@ -51,11 +51,9 @@ pub fn release_units(before: &[VrrpTakeover], after: &[VrrpTakeover]) {
         {
             let args = [SYSTEMD_ROLE, "release", unit].map(str::to_owned).into();
             tokio::spawn(async move {
-                let permission = ScriptPermission::for_agent(OWN_EXECUTABLE.into());
+                let launch = Launch::new(ScriptPermission::for_agent(OWN_EXECUTABLE.into()), args);
                 // A drop-in that is left behind only delays the stop of its unit at shutdown.
-                if let Ok(mut agent) =
-                    Starter::default().start(Group::default(), permission, args, None).await
-                {
+                if let Ok(mut agent) = Starter::default().start(Group::default(), launch).await {
                     let _ = agent.ended().await;
                 }
             });

@@ -80,7 +80,7 @@ pub(super) fn daemon_reload() -> Result<(), Error> {
 /// A `systemctl` process that waits for a start or stop job.
 pub(super) struct Job(Child);
 
-/// How a [`Job`] ended.
+/// The result of a systemd start or stop job.
 pub(super) struct JobResult {
     pub(super) succeeded: bool,
     pub(super) message: String,

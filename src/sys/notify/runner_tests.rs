@@ -22,17 +22,17 @@ const BACKUP: NoticeKind = NoticeKind::Entered(State::Backup);
 /// A temporary directory with scripts that write to `log`, and a virtual clock.
 struct Fixture {
     directory: TempDir,
-    hooks: Hooks,
+    runner: Hooks,
     now: Instant,
 }
 
 impl Fixture {
     fn new() -> Self {
-        Self { directory: tempfile::tempdir().unwrap(), hooks: Hooks::default(), now: Instant::ZERO }
+        Self { directory: tempfile::tempdir().unwrap(), runner: Hooks::default(), now: Instant::ZERO }
     }
 
     /// A script that runs `text`, in which `$L` is the log file.
-    fn hook(&self, name: &str, text: &str) -> Option<Box<Command>> {
+    fn script(&self, name: &str, text: &str) -> Option<Box<Command>> {
         let path = self.directory.path().join(name);
         write_executable(&path, &format!("#!/bin/sh\nL={}\n{text}\n", self.path("log").display()));
         let account = Some(own_account());
@@ -52,29 +52,29 @@ impl Fixture {
             scripts,
             reason: Reason::Start,
         };
-        self.hooks.notice(self.now, A, &notice, None);
+        self.runner.notice(self.now, A, &notice, None);
         self.drive();
     }
 
     /// Starts the scripts that are due, as the worker's event loop does.
     fn drive(&mut self) {
-        while self.hooks.deadline().is_some_and(|due| due <= self.now) {
-            self.hooks.due(self.now, |_| {});
+        while self.runner.deadline().is_some_and(|due| due <= self.now) {
+            self.runner.due(self.now, |_| {});
         }
     }
 
     async fn one_ends(&mut self) {
         let mut has_ended = false;
         while !has_ended {
-            let event = timeout(LIMIT, self.hooks.next()).await.expect("a hook ends in time");
-            has_ended = matches!(event, HookEvent(EventKind::Ended(_)));
-            self.hooks.ended(self.now, event);
+            let event = timeout(LIMIT, self.runner.next()).await.expect("a script ends in time");
+            has_ended = matches!(event, HookEvent(TaskEvent::Finished(_)));
+            self.runner.ended(self.now, event);
             self.drive();
         }
     }
 
     async fn all_end(&mut self) {
-        while !self.hooks.is_idle() {
+        while !self.runner.queue.is_empty() {
             self.one_ends().await;
         }
     }
@@ -85,17 +85,18 @@ impl Fixture {
 }
 
 #[tokio::test]
+//=> scripts_of_successive_states_run_in_order_with_keepaliveds_arguments
 async fn hooks_of_successive_states_run_in_order_with_keepaliveds_arguments() {
     let mut lab = Fixture::new();
     let scripts = Arc::new(NotifyScripts {
-        master: lab.hook("master", "sleep 0.1; echo \"master $#:$*\" >>$L"),
-        backup: lab.hook("backup", "echo \"backup $#:$*\" >>$L"),
+        master: lab.script("master", "sleep 0.1; echo \"master $#:$*\" >>$L"),
+        backup: lab.script("backup", "echo \"backup $#:$*\" >>$L"),
         ..NotifyScripts::default()
     });
     lab.notify(MASTER, &scripts);
     lab.notify(BACKUP, &scripts);
     let generic = NotifyScripts {
-        every: lab.hook("every", "echo \"$#:$1:$2:$3:$4:$5\" >>$L"),
+        every: lab.script("every", "echo \"$#:$1:$2:$3:$4:$5\" >>$L"),
         ..NotifyScripts::default()
     };
     lab.notify(NoticeKind::Entered(State::Fault), &Arc::new(generic));
@@ -104,33 +105,34 @@ async fn hooks_of_successive_states_run_in_order_with_keepaliveds_arguments() {
 }
 
 #[tokio::test]
+//=> a_script_that_never_ends_is_left_running_until_the_end_of_the_stop
 async fn a_hook_that_never_ends_is_left_running_until_the_end_of_the_stop() {
     let mut lab = Fixture::new();
     let scripts = Arc::new(NotifyScripts {
-        master: lab.hook("master", "echo started >>$L; sleep 600 & wait"),
-        backup: lab.hook("backup", "echo backup >>$L"),
-        stop: lab.hook("stop", "echo stop >>$L"),
+        master: lab.script("master", "echo started >>$L; sleep 600 & wait"),
+        backup: lab.script("backup", "echo backup >>$L"),
+        stop: lab.script("stop", "echo stop >>$L"),
         ..NotifyScripts::default()
     });
     lab.notify(MASTER, &scripts);
     lab.notify(BACKUP, &scripts);
-    assert_eq!(lab.hooks.deadline(), Some(lab.now + Duration::from_secs(10)));
+    assert_eq!(lab.runner.deadline(), Some(lab.now + Duration::from_secs(10)));
     lab.now = lab.now + Duration::from_secs(10);
     lab.drive();
     lab.one_ends().await;
-    assert!(!lab.hooks.is_idle(), "the first still runs");
+    assert!(!lab.runner.queue.is_empty(), "the first still runs");
     lab.notify(NoticeKind::Stopped, &scripts);
-    assert!(lab.hooks.is_stopping());
+    assert!(lab.runner.is_stopping());
     lab.now = lab.now + Duration::from_secs(1);
     lab.drive();
-    while lab.hooks.is_stopping() {
+    while lab.runner.is_stopping() {
         let event =
-            timeout(LIMIT, lab.hooks.next()).await.expect("the stop does not wait for the endless script");
-        lab.hooks.ended(lab.now, event);
+            timeout(LIMIT, lab.runner.next()).await.expect("the stop does not wait for the endless script");
+        lab.runner.ended(lab.now, event);
         lab.drive();
     }
-    assert!(!lab.hooks.is_idle());
-    lab.hooks.kill_all();
+    assert!(!lab.runner.queue.is_empty());
+    lab.runner.kill_all();
     lab.all_end().await;
     // The endless script may have written its first line at any time.
     let log = lab.log();
@@ -139,14 +141,15 @@ async fn a_hook_that_never_ends_is_left_running_until_the_end_of_the_stop() {
 }
 
 #[tokio::test]
+//=> a_script_that_cannot_be_started_holds_nothing_up
 async fn a_hook_that_cannot_be_started_holds_nothing_up() {
     let mut lab = Fixture::new();
-    let broken = lab.hook("broken", "");
+    let broken = lab.script("broken", "");
     write_executable(&lab.path("broken"), "#!/nonexistent/interpreter\n");
     let missing = Some(Box::new(Command { argv: vec!["/nonexistent".to_owned()], account: None }));
     let scripts = Arc::new(NotifyScripts {
         master: broken,
-        backup: lab.hook("backup", "echo \"$#:$3\" >>$L"),
+        backup: lab.script("backup", "echo \"$#:$3\" >>$L"),
         every: missing,
         ..NotifyScripts::default()
     });
@@ -157,10 +160,11 @@ async fn a_hook_that_cannot_be_started_holds_nothing_up() {
 }
 
 #[tokio::test]
+//=> a_hundred_instances_start_a_few_scripts_at_a_time
 async fn a_hundred_instances_start_a_few_hooks_at_a_time() {
     let mut lab = Fixture::new();
     let scripts =
-        Arc::new(NotifyScripts { master: lab.hook("master", "exit 0"), ..NotifyScripts::default() });
+        Arc::new(NotifyScripts { master: lab.script("master", "exit 0"), ..NotifyScripts::default() });
     for number in 0..100 {
         let notice = Notice {
             name: "VI".into(),
@@ -169,16 +173,16 @@ async fn a_hundred_instances_start_a_few_hooks_at_a_time() {
             scripts: Arc::clone(&scripts),
             reason: Reason::Start,
         };
-        lab.hooks.notice(lab.now, InstanceId(number), &notice, None);
+        lab.runner.notice(lab.now, InstanceId(number), &notice, None);
     }
     let mut reported = Vec::new();
-    lab.hooks.due(lab.now, |instance| reported.push(instance));
-    assert_eq!(lab.hooks.groups.len(), Hooks::BURST);
+    lab.runner.due(lab.now, |instance| reported.push(instance));
+    assert_eq!(lab.runner.groups.len(), Hooks::BURST);
     assert_eq!(reported, [InstanceId(0), InstanceId(1)], "the next worker need not repeat these");
-    assert_eq!(lab.hooks.deadline(), Some(lab.now), "the others are ready");
+    assert_eq!(lab.runner.deadline(), Some(lab.now), "the others are ready");
     lab.drive();
-    let begun = (lab.hooks.groups.len(), lab.hooks.deadline());
-    assert_eq!(begun, (Hooks::MAX_STARTING, None), "until one of these has ended or waits");
+    let started = (lab.runner.groups.len(), lab.runner.deadline());
+    assert_eq!(started, (Hooks::MAX_STARTING, None), "until one of these has ended or waits");
     lab.all_end().await;
 }
 
@@ -186,16 +190,16 @@ async fn a_hundred_instances_start_a_few_hooks_at_a_time() {
 async fn a_script_that_waits_at_shutdown_still_gets_the_whole_child_wait_time() {
     let mut lab = Fixture::new();
     let scripts = Arc::new(NotifyScripts {
-        master: lab.hook("master", "true"),
-        backup: lab.hook("backup", "true"),
+        master: lab.script("master", "true"),
+        backup: lab.script("backup", "true"),
         ..NotifyScripts::default()
     });
     lab.notify(MASTER, &scripts);
-    assert!(lab.hooks.is_stopping(), "the process must not exit before the script is spawned");
+    assert!(lab.runner.is_stopping(), "the process must not exit before the script is spawned");
     lab.notify(BACKUP, &scripts);
     for (child_wait_time, total) in [(0, 2), (1, 2), (5, 6)] {
-        assert_eq!(lab.hooks.stop(lab.now, Duration::from_secs(child_wait_time)).as_secs(), total);
+        assert_eq!(lab.runner.stop(lab.now, Duration::from_secs(child_wait_time)).as_secs(), total);
     }
     lab.all_end().await;
-    assert_eq!(lab.hooks.stop(lab.now, Duration::from_secs(5)).as_secs(), 5);
+    assert_eq!(lab.runner.stop(lab.now, Duration::from_secs(5)).as_secs(), 5);
 }

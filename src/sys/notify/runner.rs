@@ -6,8 +6,6 @@ use std::pin::pin;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tracing::warn;
 use vrrpd_model::units::Instant;
@@ -16,51 +14,39 @@ use vrrpd_proto::notify::{Call, calls};
 use vrrpd_proto::vrrp::{Notice, NoticeKind};
 
 use super::instance_queue::{InstanceQueue, StartReason};
-use super::queue::{HookId, Queue, Step};
-use crate::script::{Group, ScriptPermissions, Starter};
+use super::queue::{Queue, RunId, Step};
+use crate::script::{Group, ScriptPermissions, Starter, TaskEvent, Tasks};
 
 /// Runs the notify scripts of all instances.
 ///
 /// A script is never killed for running long; only [`Self::kill_all`] ends it.
-#[derive(Debug)]
+#[derive(Debug, Default)]
+//=> NotifyRunner
 pub struct Hooks {
     permissions: ScriptPermissions,
     queue: Queue<Call>,
-    steps: Vec<Step<Call>>,
     /// Notify scripts that are ready to start, each with the time at which it became ready.
-    ready: VecDeque<(Instant, HookId, Call)>,
+    ready: VecDeque<(Instant, RunId, InstanceId, Call)>,
     /// The number of scripts in `ready` for each instance.
     ready_of: HashMap<InstanceId, usize>,
-    groups: HashMap<HookId, (Group, Call)>,
+    groups: HashMap<RunId, (Group, Call)>,
     starter: Starter,
-    /// Scripts that started a moment ago and may still be using the CPU.
-    starting: HashSet<HookId>,
-    settled: (UnboundedSender<HookId>, UnboundedReceiver<HookId>),
-    ended: JoinSet<HookId>,
+    /// The notify scripts that have just been started and may still be using the CPU.
+    starting: HashSet<RunId>,
+    /// One task per notify script. It reports progress once the script is assumed to no longer use the CPU.
+    tasks: Tasks<RunId, RunId>,
 }
 
-/// Event that a notify script has exited, or has run long enough for another to start. Pass it to
-/// [`Hooks::ended`].
+/// Reports that a notify script has exited, or has run long enough for another to start. Pass it to
+/// [`NotifyRunner::ended`].
 #[derive(Debug)]
-pub struct HookEvent(EventKind);
-
-#[derive(Debug)]
-enum EventKind {
-    /// The script is still running, but is assumed to be waiting rather than using the CPU.
-    Settled(HookId),
-    Ended(HookId),
-}
-
-impl Default for Hooks {
-    fn default() -> Self {
-        Self::new(ScriptPermissions::default())
-    }
-}
+//=> NotifyRunEvent
+pub struct HookEvent(TaskEvent<RunId, RunId>);
 
 impl Hooks {
-    /// Maximum number of notify scripts that are starting at once, so that a thousand instances that become
-    /// MASTER still have the CPU time to send adverts. The limit also bounds the scripts lost in a worker
-    /// crash, since the next worker assumes that they ran.
+    /// Maximum number of notify scripts that are starting at once, so that adverts stay on time when a
+    /// thousand instances become MASTER. It also limits how many scripts a worker crash can lose, since the
+    /// next worker assumes that they ran.
     const MAX_STARTING: usize = 4;
     /// A notify script that runs longer than this is assumed to be blocked rather than using the CPU, so
     /// another may start.
@@ -73,20 +59,9 @@ impl Hooks {
     /// `child_wait_time 0`.
     pub const MIN_TIME_AT_STOP: Duration = Duration::from_secs(1);
 
-    /// Creates a runner for the scripts that `permissions` allows.
+    /// Creates a runner for the notify scripts that passed validation in `permissions`.
     pub fn new(permissions: ScriptPermissions) -> Self {
-        Self {
-            permissions,
-            queue: Queue::default(),
-            steps: Vec::new(),
-            ready: VecDeque::new(),
-            ready_of: HashMap::new(),
-            groups: HashMap::new(),
-            starter: Starter::default(),
-            starting: HashSet::new(),
-            settled: unbounded_channel(),
-            ended: JoinSet::new(),
-        }
+        Self { permissions, ..Self::default() }
     }
 
     /// Applies the script permissions of a new configuration. Running scripts continue.
@@ -94,7 +69,7 @@ impl Hooks {
         self.permissions = permissions;
     }
 
-    /// Queues the notify scripts for an event of an instance, with `variable` in their environment. They
+    /// Queues the notify scripts for an event of an instance, with the optional environment `variable`. They
     /// start in a later call of [`Self::due`].
     pub fn notice(
         &mut self,
@@ -104,20 +79,20 @@ impl Hooks {
         variable: Option<(String, String)>,
     ) {
         let mut calls = calls(notice);
-        calls.iter_mut().for_each(|call| call.variables.extend(variable.clone()));
+        for call in &mut calls {
+            call.variables.extend(variable.clone());
+        }
         calls.retain(|call| self.permissions.get(&call.command).is_ok());
         match notice.kind {
-            NoticeKind::Entered(_) | NoticeKind::Deleted => {
-                self.queue.state(now, instance, calls, &mut self.steps);
-            }
-            NoticeKind::Stopped => self.queue.stop(now, instance, calls, &mut self.steps),
+            NoticeKind::Entered(_) | NoticeKind::Deleted => self.queue.state(now, instance, calls),
+            NoticeKind::Stopped => self.queue.stop(now, instance, calls),
             NoticeKind::HeardLowerPriority => {
                 if let Some(call) = calls.pop() {
-                    self.queue.lower_priority_advert(instance, call, &mut self.steps);
+                    self.queue.lower_priority_advert(instance, call);
                 }
             }
             NoticeKind::Conflict { .. } | NoticeKind::Trouble { .. } => {
-                self.queue.state(now, alerts_of(instance), calls, &mut self.steps);
+                self.queue.state(now, alerts_of(instance), calls);
             }
             NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => {}
         }
@@ -129,7 +104,7 @@ impl Hooks {
         self.queue.has_scripts(instance)
     }
 
-    /// When to call [`Self::due`]; in the past while scripts are ready to start.
+    /// When notify scripts are next due to be started by [`Self::due`]; in the past while some are ready.
     pub fn deadline(&self) -> Option<Instant> {
         let ready = self.ready.front().map(|(since, ..)| *since).filter(|_| self.has_room());
         ready.or_else(|| self.queue.deadline())
@@ -140,22 +115,19 @@ impl Hooks {
     ///
     /// Must be called within a tokio runtime.
     pub fn due(&mut self, now: Instant, mut on_last: impl FnMut(InstanceId)) {
-        self.queue.due(now, &mut self.steps);
+        self.queue.due(now);
         self.take_steps(now, "");
         for _ in 0..Self::BURST {
             if !self.has_room() {
                 return;
             }
-            let Some((_, id, call)) = self.ready.pop_front() else { return };
-            if let Some(instance) = self.queue.instance(id) {
-                self.decrement_ready(instance);
-            }
-            if let Some(instance) = self.queue.instance(id).filter(|instance| !self.has_unstarted(*instance))
-            {
+            let Some((_, id, instance, call)) = self.ready.pop_front() else { return };
+            self.decrement_ready(instance);
+            if !self.has_unstarted(instance) {
                 on_last(instance);
             }
             if !self.start(id, call) {
-                self.ended(now, HookEvent(EventKind::Ended(id)));
+                self.ended(now, HookEvent(TaskEvent::Finished(id)));
             }
         }
     }
@@ -167,32 +139,18 @@ impl Hooks {
     /// Waits until a notify script exits, or has run long enough for another to start; forever while none
     /// runs. Cancel-safe.
     pub async fn next(&mut self) -> HookEvent {
-        loop {
-            tokio::select! {
-                biased;
-                Some(id) = self.settled.1.recv() => return HookEvent(EventKind::Settled(id)),
-                Some(ended) = self.ended.join_next() => {
-                    // These tasks neither panic nor get cancelled.
-                    let Ok(id) = ended else { continue };
-                    return HookEvent(EventKind::Ended(id));
-                }
-            }
-        }
+        HookEvent(self.tasks.next().await)
     }
 
     /// Handles an event from [`Self::next`], which may make queued scripts ready.
     pub fn ended(&mut self, now: Instant, ended: HookEvent) {
-        let id = match ended.0 {
-            EventKind::Settled(id) => {
-                self.starting.remove(&id);
-                return;
-            }
-            EventKind::Ended(id) => id,
-        };
+        let (TaskEvent::Progress(id) | TaskEvent::Finished(id)) = ended.0;
         self.starting.remove(&id);
-        self.groups.remove(&id);
-        self.queue.ended(now, id, &mut self.steps);
-        self.take_steps(now, "");
+        if let TaskEvent::Finished(_) = ended.0 {
+            self.groups.remove(&id);
+            self.queue.ended(now, id);
+            self.take_steps(now, "");
+        }
     }
 
     /// The longest shutdown wait that [`Self::stop`] can return.
@@ -203,7 +161,7 @@ impl Hooks {
     /// Begins the shutdown. Returns how long to wait for notify scripts, so that a script that starts late
     /// also gets `child_wait_time`.
     pub fn stop(&mut self, now: Instant, child_wait_time: Duration) -> Duration {
-        self.queue.stop_all(now, &mut self.steps);
+        self.queue.stop_all(now);
         self.take_steps(now, "");
         if self.queue.has_waiting() {
             Self::longest_stop(child_wait_time)
@@ -218,15 +176,8 @@ impl Hooks {
         self.queue.is_stopping() || !self.ready.is_empty() || !self.starting.is_empty()
     }
 
-    /// Whether scripts of an instance have yet to be started.
     pub fn has_unstarted(&self, instance: InstanceId) -> bool {
         self.queue.has_queued(instance) || self.ready_of.contains_key(&instance)
-    }
-
-    /// Whether no script is queued or running.
-    #[cfg(test)]
-    pub fn is_idle(&self) -> bool {
-        self.queue.is_empty()
     }
 
     /// Kills every running script with its children, and logs each script that is killed or was never started.
@@ -248,20 +199,18 @@ impl Hooks {
     /// Processes the output of the script queue: marks scripts as ready, and logs dropped state changes under
     /// the instance name `name`.
     fn take_steps(&mut self, now: Instant, name: &str) {
-        for step in self.steps.drain(..) {
+        for step in self.queue.take_steps() {
             match step {
-                Step::Start(id, turn, call) => {
-                    if turn == StartReason::Overlapping {
+                Step::Start(id, instance, reason, call) => {
+                    if reason == StartReason::Overlapping {
                         let script = call.command.argv.join(" ");
                         warn!(
                             instance = &*call.instance,
                             "Script {script} starts beside hooks that still run"
                         );
                     }
-                    if let Some(instance) = self.queue.instance(id) {
-                        *self.ready_of.entry(instance).or_default() += 1;
-                    }
-                    self.ready.push_back((now, id, call));
+                    *self.ready_of.entry(instance).or_default() += 1;
+                    self.ready.push_back((now, id, instance, call));
                 }
                 Step::Dropped(states) => warn!(
                     instance = name,
@@ -281,7 +230,7 @@ impl Hooks {
     }
 
     /// Spawns a script in the background. Returns `false` if it is not permitted to run.
-    fn start(&mut self, id: HookId, call: Call) -> bool {
+    fn start(&mut self, id: RunId, call: Call) -> bool {
         let Ok(permission) = self.permissions.get(&call.command) else { return false };
         let configured = call.command.argv.iter().skip(1);
         let args = configured.chain(&call.appended).cloned().collect();
@@ -290,24 +239,20 @@ impl Hooks {
             (call.command.argv.join(" "), call.instance.clone(), call.variables.clone());
         self.groups.insert(id, (group.clone(), call));
         self.starting.insert(id);
-        let settled = self.settled.0.clone();
-        self.ended.spawn(async move {
-            // An error means that the receiver has been dropped.
-            let settle = || {
-                let _ = settled.send(id);
-            };
+        let settle = self.tasks.reporter();
+        self.tasks.spawn(async move {
             let mut starts = pin!(starter.start_retrying(group, permission, args, variables));
             let started = match timeout(Self::SPAWN_TIMEOUT, &mut starts).await {
                 Ok(started) => started,
                 Err(_) => {
-                    settle();
+                    settle(id);
                     starts.await
                 }
             };
             match started {
                 Ok(mut leader) => {
                     if timeout(Self::BUSY_TIME, leader.ended()).await.is_err() {
-                        settle();
+                        settle(id);
                         // The exit status of a notify script is ignored.
                         drop(leader.ended().await);
                     }
@@ -320,12 +265,13 @@ impl Hooks {
     }
 }
 
-/// The queue ID for the alert scripts of an instance, so that they wait for each other but never delay the
-/// scripts for state changes. Real instance IDs count up from 0.
+/// The ID under which the alert scripts of an instance are queued. A separate queue makes alert scripts wait
+/// for each other without delaying the scripts for state changes. The ID is the complement of the instance's
+/// ID; those count up from 0, so they do not collide.
 fn alerts_of(instance: InstanceId) -> InstanceId {
     InstanceId(!instance.0)
 }
 
 #[cfg(test)]
-#[path = "hooks_tests.rs"]
+#[path = "runner_tests.rs"]
 mod tests;
