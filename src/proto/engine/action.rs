@@ -19,11 +19,11 @@ pub struct ScriptId(pub u32);
 /// [`super::Event`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
-    /// Open this receive socket.
+    /// Open a socket for receiving adverts.
     Listen(Listen),
-    /// Close this receive socket, which no instance uses any more.
+    /// Close an advert socket that no instance uses any more.
     Unlisten(Listen),
-    /// Set the buffer of this receive socket to this many bytes.
+    /// Set the receive buffer size (`SO_RCVBUF`) of an advert socket, in bytes.
     ReceiveBuffer(Listen, u32),
     /// Log which program may be responsible for the repeated removal of VIPs from the given interface.
     ReportRemover(IfIndex),
@@ -33,9 +33,9 @@ pub enum Action {
     RemoveInterface(Arc<OwnInterface>),
     /// An action of one instance or sync group.
     Vrrp(InstanceId, vrrp::Action),
-    /// Add these static addresses, then the routes and rules. An entry that already exists is adopted.
+    /// Add the given static addresses, then the routes and rules. An entry that already exists is adopted.
     AddStatics(HeldResources),
-    /// Remove these static rules and routes, then the addresses. A missing entry is not an error.
+    /// Remove the given static rules and routes, then the addresses. A missing entry is not an error.
     RemoveStatics(HeldResources),
     /// Start or abort a call of a service agent. The result comes back as [`super::Event::AgentFinished`].
     Service(takeover::ServiceCommand),
@@ -44,14 +44,15 @@ pub enum Action {
     /// Send a request to etcd; the response comes back as [`super::Event::EtcdResponse`]. A request that
     /// releases a lease must wait until all earlier actions are complete.
     QueryEtcd(EtcdQuery),
-    /// Make the kernel remove the instance's VIPs shortly before this time, even if the daemon hangs or dies;
-    /// `None` cancels that. It applies to the VIPs that are added after the first such action.
+    /// Limit the kernel lifetime of an instance's VIPs, so that they disappear shortly before the given time
+    /// even if the daemon hangs or dies. `None` removes the limit. Only VIPs that are added after the
+    /// instance's first `Expire` action are affected.
     Expire(InstanceId, Option<Instant>),
-    /// Signal to peers on the link that all services behind this VIP have started. Skipped if the kernel does
-    /// not have the VIP.
+    /// Signal to the peers on the link, by ARP or neighbour discovery, that all services behind a VIP have
+    /// started. Skipped if the kernel does not have the VIP.
     AnnounceReady(Announcement),
-    /// Rebuild the filter for ARP and neighbour advertisements from other hosts: [`super::Engine::defended`]
-    /// has changed although no address was added or removed.
+    /// Rebuild the socket filter that selects other hosts' ARP packets and neighbour advertisements. The set
+    /// of watched VIPs ([`super::Engine::defended`]) has changed although no address was added or removed.
     RefreshClaimFilter,
     /// Start or terminate a `vrrp_script`.
     Script(ScriptId, Arc<VrrpScript>, ScriptAction),
@@ -60,13 +61,11 @@ pub enum Action {
 /// Identifies a receive socket. All instances with an equal value share one socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Listen {
-    /// The address family of the socket.
     pub family: Family,
     /// Whether the socket receives IPsec AH (IP protocol 51) instead of plain VRRP (112).
     pub sealed: bool,
     /// The interface to receive on; `None` for any (unicast without `interface`).
     pub interface: Option<IfIndex>,
-    /// The destination addresses to receive.
     pub to: ListenTo,
 }
 
@@ -83,9 +82,7 @@ pub enum ListenTo {
 /// A VMAC or ipvlan interface to create, or to correct if it exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InterfaceRequest {
-    /// The configuration of the interface.
     pub interface: Arc<OwnInterface>,
-    /// The index of the parent interface.
     pub parent: IfIndex,
     /// The VRF of the parent, which the new interface must join too.
     pub vrf: Option<IfIndex>,

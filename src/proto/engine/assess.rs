@@ -19,7 +19,6 @@ use crate::vrrp::{
 /// The amount that one tracked object adds to an instance's priority.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contribution {
-    /// The tracked object.
     pub tracked: Tracked,
     /// The amount added to the priority; never 0.
     pub weight: i64,
@@ -29,15 +28,10 @@ pub struct Contribution {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Tracked {
-    /// An entry of `track_interface`.
     Interface(String),
-    /// An entry of `track_script`.
     Script(String),
-    /// An entry of `track_file`.
     File(String),
-    /// An entry of `track_process`.
     Process(String),
-    /// An entry of `track_bfd`.
     Bfd(String),
 }
 
@@ -103,9 +97,9 @@ pub(super) fn contributions(settings: &VrrpInstance, host: &HostView<'_>) -> Vec
     assessment.contributions
 }
 
-/// Returns the interface for a final priority 0 advert, whatever else has failed. The interface used so far
-/// is preferred, even if it was renamed; otherwise a configured interface is used. The parent of a deleted
-/// VMAC still works.
+/// Returns an interface on which a failing master can still send its priority 0 advert. Prefers the interface
+/// used so far, even if it was renamed, and falls back to a configured interface. If a VMAC was deleted, its
+/// parent is used.
 fn release_path(settings: &VrrpInstance, host: &HostView<'_>) -> Option<ReleasePath> {
     let named = [settings.advert_interface(), settings.interface.as_ref()];
     if named == [None, None] {

@@ -15,12 +15,12 @@ use crate::track::ScriptMonitor;
 pub(super) struct CheckQueue {
     /// When each idle check is due to start.
     schedule: Schedule,
-    /// When each running check times out. A timeout does not wait in the queue.
+    /// When each running script times out. Timeouts are not subject to the concurrency limit.
     running: Schedule,
-    /// The running scripts that count towards [`Self::MAX_RECENT`], each with the time at which it stops
-    /// counting.
+    /// The recently started scripts, which count towards the concurrency limit. Each has the time at which it
+    /// stops counting.
     recent: Vec<(Instant, ScriptId)>,
-    /// The time since which the concurrency limit has allowed another script to start.
+    /// When the number of recently started scripts last fell below the concurrency limit.
     free_since: Instant,
     /// The number of checks whose first run had to wait in the queue.
     waited: u32,
@@ -48,10 +48,11 @@ impl CheckQueue {
     const WARNING_INTERVAL: Duration = Duration::from_secs(3_600);
     /// Maximum number of scripts that may need the CPU at the same time.
     const MAX_RECENT: usize = 8;
-    /// A script that has run for longer than this is assumed to be waiting for I/O.
+    /// How long a started script counts towards the concurrency limit. After that it is assumed to be waiting
+    /// for I/O.
     const CPU_TIME: Duration = Duration::from_millis(5);
-    /// How long a script whose spawn hangs, for example on a dead file server, counts towards
-    /// [`Self::MAX_RECENT`].
+    /// How long a script counts towards the concurrency limit if spawning it hangs, for example on a dead
+    /// file server.
     const SPAWN_TIMEOUT: Duration = Duration::from_secs(1);
 
     /// Resizes the queue for `checks` checks, none of which is due. Running scripts still count towards the
@@ -61,7 +62,7 @@ impl CheckQueue {
         self.running = Schedule::with_slots(checks);
     }
 
-    /// Sets the deadline of the check in `slot` (`None` for never), and whether its script is running.
+    /// Sets the deadline of the check at index `slot` (`None` for never), and whether its script is running.
     pub(super) fn set(&mut self, slot: usize, deadline: Option<Instant>, is_running: bool) {
         self.schedule.set(slot, deadline.filter(|_| !is_running));
         self.running.set(slot, deadline.filter(|_| is_running));
@@ -124,10 +125,11 @@ impl CheckQueue {
         }
     }
 
-    /// Returns the fraction of its interval, at least one half, that a delayed check waits before its second
-    /// run. This spreads out the checks that were first due together.
+    /// Returns a factor between 0.5 and 1 for the first interval of a track script whose first run was
+    /// delayed. Different factors spread out the scripts that were first due at the same time.
     pub(super) fn next_spread(&mut self) -> f64 {
-        /// Multiples of this ratio fill an interval evenly, however many there are.
+        /// The fractional parts of successive multiples of the golden ratio are evenly distributed, however
+        /// many there are.
         const GOLDEN_RATIO: f64 = 0.618_033_988_749_895;
         self.waited = self.waited.wrapping_add(1);
         0.5 + (f64::from(self.waited) * GOLDEN_RATIO).fract() / 2.0
@@ -151,13 +153,13 @@ mod tests {
     }
 
     fn begin(queue: &mut CheckQueue, now: Instant) -> usize {
-        let mut begun = 0;
+        let mut started = 0;
         while let Some((slot, _)) = queue.next(now) {
             queue.record_spawn(now, ScriptId(u32::try_from(slot).unwrap()));
             queue.set(slot, None, false);
-            begun += 1;
+            started += 1;
         }
-        begun
+        started
     }
 
     #[test]
@@ -176,13 +178,13 @@ mod tests {
     fn slow_scripts_do_not_delay_other_checks() {
         let mut queue = crowd();
         let mut each = |millisecond| {
-            let begun = begin(&mut queue, at(millisecond));
+            let started = begin(&mut queue, at(millisecond));
             (0..100).for_each(|id| {
-                if begun > 0 {
+                if started > 0 {
                     queue.record_start(at(millisecond), ScriptId(id))
                 }
             });
-            begun
+            started
         };
         assert_eq!((0..100).map(&mut each).sum::<usize>(), 100);
         assert_eq!(queue.deadline(), None);
@@ -211,8 +213,8 @@ mod tests {
     #[test]
     fn spread_fills_the_interval_evenly() {
         let mut queue = CheckQueue::default();
-        let mut places: Vec<f64> = (0..1_000).map(|_| queue.next_spread()).collect();
-        places.sort_unstable_by(f64::total_cmp);
-        assert!(places[0] >= 0.5 && places.windows(2).all(|pair| pair[1] - pair[0] < 0.002));
+        let mut positions: Vec<f64> = (0..1_000).map(|_| queue.next_spread()).collect();
+        positions.sort_unstable_by(f64::total_cmp);
+        assert!(positions[0] >= 0.5 && positions.windows(2).all(|pair| pair[1] - pair[0] < 0.002));
     }
 }

@@ -46,8 +46,8 @@ use crate::vrrp::{
     InterfaceAddress, NoticeKind, ResumeState, Routing, State, StepDown,
 };
 
-/// The smallest change of the wall clock that counts as a jump. A smaller change may be slewing, which moves
-/// the clock by up to a tenth of the time between two readings (at most 2 s).
+/// The smallest change of the wall clock that counts as a jump. A smaller change may be NTP slewing, which
+/// adjusts the clock by up to 10 %; the clock is read at least every 2 s.
 const MIN_CLOCK_JUMP: Duration = Duration::from_millis(500);
 
 /// Minimum time between two log messages about clock jumps, or about restored VIPs on one interface.
@@ -86,9 +86,11 @@ pub struct Engine {
     quiet_until: Instant,
     /// The wall clock at [`Instant::ZERO`], since the Unix epoch.
     unix_at_zero: Duration,
-    /// The earliest deadline of everything except the instances. Cached for the fast paths, which cannot change it.
+    /// The earliest of all engine timers except those of the instances. It is cached because periodic
+    /// adverts, sent or received, cannot change it.
     other_deadline: Option<Instant>,
-    /// Whether the current event is a packet that has changed nothing but the timer of an instance.
+    /// Whether the event being handled is a received packet whose only effect so far was to restart an
+    /// instance's timer.
     is_timer_only: bool,
     clock_log: LogLimit<()>,
     restore_log: LogLimit<IfName>,
@@ -168,7 +170,6 @@ impl Engine {
         !self.reload.is_empty()
     }
 
-    /// Returns the running configuration.
     pub fn model(&self) -> &Model {
         &self.model
     }
@@ -216,14 +217,15 @@ impl Engine {
         self.instances().flat_map(Instance::announced)
     }
 
-    /// Returns the VIPs for which another host's announcement must be reported as [`Event::Claimed`]: those that a master
-    /// defends, and those that a switchover is moving to a peer.
+    /// Returns the VIPs to watch for other hosts' ARP and neighbour advertisements, which are reported as
+    /// [`Event::Claimed`]. These are the VIPs that this node defends as MASTER, and those that a switchover
+    /// is moving to a peer.
     pub fn defended(&self) -> impl Iterator<Item = &Announcement> {
         self.instances().flat_map(Instance::defended).chain(self.moving_vips())
     }
 
-    /// Returns the VIPs of all switchovers with services. The peer confirms such a switchover by announcing
-    /// these VIPs.
+    /// Returns the VIPs that a switchover is moving to a peer together with their services. The peer confirms
+    /// that the services have started by sending gratuitous ARP for these VIPs.
     pub fn moving_vips(&self) -> impl Iterator<Item = &Announcement> {
         self.commands.moving_vips(&self.instances)
     }
@@ -233,7 +235,8 @@ impl Engine {
         self.takeovers.entries().iter().filter(|entry| entry.needs_lease()).map(TakeoverEntry::name)
     }
 
-    /// Returns why the instance in `slot` does not get its lease although it won the election, and since when.
+    /// Returns why the instance at index `slot` cannot acquire its etcd lease although it won the election,
+    /// and since when.
     pub fn lease_blocker(&self, slot: usize) -> Option<(Instant, &BlockedBy)> {
         self.takeovers.of_member(slot)?.lease_blocker()
     }
@@ -272,7 +275,8 @@ impl Engine {
         }
     }
 
-    /// Returns the name, status and priority adjustments of up to `limit` instances, beginning with slot `first`.
+    /// Returns the name, status and priority adjustments of up to `limit` instances, beginning at index
+    /// `first`.
     pub fn statuses(&self, first: usize, limit: usize) -> Vec<(Arc<str>, InstanceStatus, Vec<Contribution>)> {
         let status = |slot| {
             let instance = &self.instances[slot];
@@ -303,7 +307,7 @@ impl Engine {
     }
 }
 
-/// Replies, and the state that a restarted worker needs.
+/// Replies to operator commands, and the state that a restarted VRRP process needs.
 impl Engine {
     /// Whether [`Self::take_proven`], [`Self::take_replies`], [`Self::take_admin_states`] or [`Self::take_unmanaged`] has
     /// anything to return.
@@ -314,8 +318,9 @@ impl Engine {
             || self.service_commands.has_changed()
     }
 
-    /// Returns the tracked scripts that were ignored until their first success, and have succeeded since the
-    /// last call.
+    /// Returns the track scripts that have succeeded for the first time since the last call. Until its first
+    /// success, such a script did not affect its instances.
+    //=> take_first_successes
     pub fn take_proven(&mut self) -> Vec<Test> {
         self.tracking.take_first_successes()
     }
@@ -336,9 +341,10 @@ impl Engine {
         self.service_commands.take_changed()
     }
 
-    /// Returns [`Self::services`] if the state of a `vrrp_takeover` block has changed since the last call.
+    /// Returns the name and state of every service, if any `vrrp_takeover` block has changed since the last
+    /// call.
     pub fn take_services(&mut self) -> Option<Vec<(String, Condition)>> {
-        // Before `Event::Start`, only the state that the previous worker saved is valid.
+        // Before `Event::Start`, only the state that the previous VRRP process saved is valid.
         (self.stage != Stage::Gathering && self.takeovers.take_dirty()).then(|| self.services().collect())
     }
 
@@ -355,20 +361,20 @@ impl Engine {
         entries.flat_map(|entry| entry.services().left_running().map(|service| (entry.name(), service)))
     }
 
-    /// Returns the etcd leases to save, which a restarted worker receives as [`Event::Leases`].
+    /// Returns the etcd leases to save, which a restarted VRRP process receives as [`Event::Leases`].
     pub fn leases(&self) -> impl Iterator<Item = SavedLease> {
         self.takeovers.saved_leases()
     }
 
     /// Returns the state of the `vrrp_takeover` blocks to save for [`Event::Takeovers`]. Returns `None`
-    /// before [`Event::Start`], while the state that the previous worker saved is still valid.
+    /// before [`Event::Start`], while the state that the previous VRRP process saved is still valid.
     pub fn saved_takeovers(&self) -> Option<Vec<SavedTakeover>> {
         let (instances, admin, commands) = (&self.instances, &self.admin, &self.commands);
         let view = TakeoverView { instances, admin, commands, unix_time: self.unix_at_zero };
         (self.stage != Stage::Gathering).then(|| self.takeovers.save(&view))
     }
 
-    /// Returns the instance states to save, which a restarted worker receives in [`Event::Start`].
+    /// Returns the instance states to save, which a restarted VRRP process receives in [`Event::Start`].
     pub fn resume_states(&self) -> Vec<ResumeState> {
         let state = |instance: &Instance| ResumeState {
             key: instance.settings().key(),
@@ -418,8 +424,8 @@ impl Engine {
         is_repeat
     }
 
-    /// Whether `vrrp_takeover` blocks or switchovers must be advanced after each event, which rules out the
-    /// fast paths.
+    /// Whether `vrrp_takeover` blocks or switchovers must be advanced after each event. If so, periodic
+    /// adverts cannot take the fast path.
     fn needs_every_event(&self) -> bool {
         self.has_takeovers() || self.commands.is_active()
     }
@@ -519,7 +525,7 @@ impl Engine {
         ]);
     }
 
-    /// Runs the expired timers, each after the timers whose results can affect it.
+    /// Runs all expired timers. A timer whose result can affect another timer runs first.
     fn run_timers(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.own_interfaces.deadline().is_some_and(|at| at <= now) {
             self.own_interfaces.ensure_all(now, &self.interfaces, out);
@@ -591,7 +597,7 @@ impl Engine {
         }
     }
 
-    /// Starts every instance, in the state that the previous worker left if there was one.
+    /// Starts every instance, in the state that the previous VRRP process left if there was one.
     fn start(&mut self, now: Instant, saved: &[ResumeState], out: &mut Vec<Action>) {
         self.stage = Stage::Running;
         self.own_interfaces.ensure_all(now, &self.interfaces, out);
@@ -604,7 +610,7 @@ impl Engine {
             .instances()
             .map(|instance| by_key.get_mut(&instance.settings().key())?.pop_front())
             .collect();
-        let was_master = |slot: usize| previous[slot].is_some_and(|past| past.state == State::Master);
+        let was_master = |slot: usize| previous[slot].is_some_and(|saved| saved.state == State::Master);
 
         let model = self.model.clone();
         self.run_coordinator(now, out, |takeovers, cx| takeovers.start(&model, &previous, cx));
@@ -616,7 +622,7 @@ impl Engine {
             }
         }
         self.assess_groups();
-        self.groups.assume_notified(|slot| previous[slot].map(|past| past.state));
+        self.groups.assume_notified(|slot| previous[slot].map(|saved| saved.state));
 
         let first = out.len();
         // Masters resume before the other instances remove the VIPs of an earlier run, which may be the same ones.
@@ -715,10 +721,12 @@ impl Engine {
         self.run_instance(now, slot, out, |instance, out| instance.retire(&next, out));
     }
 
-    /// Runs `update` for an instance that the reload keeps, restores its missing routes, and repeats an unchanged state to
-    /// the FIFOs if the configuration asks for that.
+    /// Applies a reload to an instance that both configurations have: calls `update`, and restores missing
+    /// routes. With `fifo_write_vrrp_states_on_reload`, it also writes an unchanged state to the notify
+    /// FIFOs.
     ///
-    /// As in keepalived, a deleted `no_track` address or rule is not restored: the address may have moved to another host.
+    /// As in keepalived, a deleted `no_track` address or rule is not restored: the address may have moved to
+    /// another host.
     fn keep_instance(
         &mut self,
         now: Instant,
@@ -770,9 +778,10 @@ impl Engine {
     }
 }
 
-/// Running instances, alone and with their sync groups.
+/// Passing events to instances and their sync groups.
 impl Engine {
-    /// Calls `act` on the instance in `slot` and forwards its actions. The caller must update the sync group.
+    /// Calls `act` on the instance at index `slot`, and appends the instance's actions to `out`. The caller
+    /// must update the instance's sync group.
     fn run_instance(
         &mut self,
         now: Instant,
@@ -820,8 +829,8 @@ impl Engine {
         }
     }
 
-    /// Like [`Self::run_instance`]. If the instance leaves MASTER, the other members of its sync group step
-    /// down in the way given by `how`.
+    /// Calls `act` on an instance and keeps its sync group consistent: if the instance leaves MASTER, the
+    /// other members step down as `how` specifies.
     fn run_member(
         &mut self,
         now: Instant,
@@ -855,7 +864,8 @@ impl Engine {
         }
     }
 
-    /// Handles the deadline of an instance. It becomes MASTER only when its whole group is ready and it has its lease.
+    /// Handles an expired timer of an instance. A backup becomes MASTER only when its whole sync group is
+    /// ready and it has its etcd lease.
     fn run_instance_timer(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
         let instance = &self.instances[slot];
         // An instance that waits for a lease still has other timers.
@@ -917,7 +927,7 @@ impl Engine {
 
 /// Assessment: how the state of the host becomes the priority and faults of each instance.
 impl Engine {
-    /// Reassesses the instances in `slots`. Does nothing before the start.
+    /// Recomputes the priority and faults of the given instances. Does nothing before [`Event::Start`].
     fn reassess_all(&mut self, now: Instant, slots: impl IntoIterator<Item = usize>, out: &mut Vec<Action>) {
         if self.is_running() {
             for slot in slots {
@@ -963,7 +973,7 @@ impl Engine {
 
     /// Recomputes the priority and faults of one instance without updating its sync group. Used for changes
     /// that the caller applies to all members, so that each member sends its own priority 0 advert.
-    fn reassess_alone(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
+    fn reassess_without_group(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
         let conditions = self.assess(slot);
         self.run_instance(now, slot, out, |instance, out| instance.update(now, conditions, out));
     }
@@ -978,13 +988,15 @@ impl Engine {
         }
     }
 
-    /// Returns an instance's election inputs, including the restrictions that [`Self::restrict`] adds.
+    /// Returns an instance's priority, faults and advert interface, with its sync group, administrative state
+    /// and `vrrp_takeover` block taken into account.
     fn assess(&self, slot: usize) -> InstanceConditions {
         self.restrict(slot, self.assess_own(slot))
     }
 
-    /// Returns the priority, faults and advert interface that follow from the host alone. They are based on
-    /// the running configuration, which a reload may not have passed to the instance yet.
+    /// Returns an instance's priority, faults and advert interface as determined by the host's interfaces and
+    /// tracked objects. Uses the newest configuration, even if a reload in progress has not reached the
+    /// instance yet.
     fn assess_own(&self, slot: usize) -> InstanceConditions {
         let settings = &self.model.instances[slot];
         let has_socket_failed = self.instances.socket_retry_at(slot).is_some();
@@ -1017,9 +1029,10 @@ impl Engine {
         conditions
     }
 
-    /// Whether the instance in `slot` has virtual servers and none of them works. One working virtual server
-    /// anywhere in its sync group makes this false, because FAULT releases every VIP of the group, usually on
-    /// all nodes.
+    /// Whether an instance's VIPs belong to virtual servers, and IPVS has rejected all of those. Returns
+    /// `false` if any virtual server of the instance's sync group works, because FAULT would release every
+    /// VIP of the group, usually on all nodes.
+    //=> has_only_failed_servers
     fn is_unserved(&self, slot: usize, unserved: &Unserved) -> bool {
         // The index is checked too, because no checker process updates `unserved` once the last virtual server is removed.
         let Some(failed) = &unserved.addresses else {
@@ -1092,8 +1105,9 @@ impl Engine {
         self.reassess_all(now, affected, out);
     }
 
-    /// Handles an added or removed address. A VIP matters only to instances with `track_src_ip`; otherwise a new master
-    /// with thousands of VIPs would be reassessed once for each, at quadratic cost.
+    /// Handles an added or removed interface address. If the address is a VIP, only instances with
+    /// `track_src_ip` are reassessed. Otherwise a new master with thousands of VIPs would be reassessed once
+    /// for each VIP, at quadratic cost.
     fn on_address_change(&mut self, now: Instant, name: &IfName, address: IpAddr, out: &mut Vec<Action>) {
         if !self.index.is_vip(address) {
             self.on_interface_change(now, name, out);
@@ -1147,7 +1161,8 @@ impl Engine {
         self.on_address_change(now, &name, address, out);
     }
 
-    /// Handles a route or rule that another program deleted. Its instance leaves MASTER; a static one is restored.
+    /// Handles a route or rule that another program deleted. The instance that added it leaves MASTER. A
+    /// static route or rule is restored.
     fn on_routing_deleted(&mut self, now: Instant, deleted: &Routing, out: &mut Vec<Action>) {
         for slot in 0..self.instances.len() {
             if self.instances[slot].held_routing().contains(deleted) {
@@ -1185,7 +1200,7 @@ impl Engine {
         self.instances.close_if_unused(listen, out);
     }
 
-    /// Returns the receive socket that the instance would use if it could be opened.
+    /// Returns the socket on which an instance would receive adverts if that socket could be opened.
     fn wanted_socket(&self, slot: usize) -> Option<Listen> {
         Some(self.instances.socket_for(slot, &self.assess(slot).path?))
     }
@@ -1331,7 +1346,7 @@ impl Engine {
             TakeoverEffect::SetLease { slot, is_valid, is_without_etcd } => {
                 let instance = &mut self.instances[slot];
                 instance.set_lease_valid(is_valid);
-                instance.set_store_lost(is_without_etcd);
+                instance.set_etcd_lost(is_without_etcd);
                 self.instances.reschedule(slot);
             }
             TakeoverEffect::ClearLease(slot) => {
@@ -1354,7 +1369,7 @@ impl Engine {
                     MemberCommand::Alert { alert, is_over } => instance.notify_alert(alert, is_over, out),
                 });
             }
-            TakeoverEffect::Reassess(slot) => self.reassess_alone(now, slot, out),
+            TakeoverEffect::Reassess(slot) => self.reassess_without_group(now, slot, out),
             TakeoverEffect::NotifyGroup(slot) => self.groups.notify(slot, &self.instances, out),
             TakeoverEffect::NotifyAllGroups => self.groups.notify_all(&self.instances, out),
             TakeoverEffect::FenceConfirmed(number, results) => {
@@ -1447,7 +1462,8 @@ impl Engine {
         (commands, CommandView { model, instances, groups, admin, takeovers })
     }
 
-    /// Calls `act` on the commands with a view of the engine, then applies the effects that it returned.
+    /// Calls `act` on the operator commands in progress, with read access to the engine, then applies the
+    /// changes that `act` requested.
     fn run_commands<T>(
         &mut self,
         now: Instant,
@@ -1489,14 +1505,15 @@ impl Engine {
         }
     }
 
-    /// Makes the instances in `slots` and their sync groups act on changed administrative states.
+    /// Applies changed administrative states (maintenance or switchover) to the given instances and their
+    /// sync groups.
     fn apply_admin_states(&mut self, now: Instant, slots: &[usize], out: &mut Vec<Action>) {
         let siblings = slots.iter().flat_map(|slot| self.groups.siblings(*slot));
         let mut affected: Vec<usize> = slots.iter().copied().chain(siblings).collect();
         affected.sort_unstable();
         affected.dedup();
         for slot in &affected {
-            self.reassess_alone(now, *slot, out);
+            self.reassess_without_group(now, *slot, out);
         }
         for slot in affected {
             self.groups.notify(slot, &self.instances, out);

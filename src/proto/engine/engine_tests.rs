@@ -15,7 +15,7 @@ use super::*;
 use crate::engine::ListenTo;
 use crate::packet::Datagram;
 use crate::track::{Link, LinkAddress};
-use crate::vrrp::{Action as Order, State};
+use crate::vrrp::{Action as VrrpAction, State};
 
 fn ip(text: &str) -> IpAddr {
     text.parse().unwrap()
@@ -106,24 +106,25 @@ fn addresses(actions: &[Action]) -> Vec<String> {
     let mut changes = Vec::new();
     for action in actions {
         let (sign, list) = match action {
-            Action::Vrrp(_, Order::AddAddresses(list)) => ('+', list),
-            Action::Vrrp(_, Order::RemoveAddresses(list)) => ('-', list),
+            Action::Vrrp(_, VrrpAction::AddAddresses(list)) => ('+', list),
+            Action::Vrrp(_, VrrpAction::RemoveAddresses(list)) => ('-', list),
             _ => continue,
         };
-        changes.extend(list.iter().map(|placed| format!("{sign}{}", placed.address.prefix.address())));
+        changes.extend(list.iter().map(|held| format!("{sign}{}", held.address.prefix.address())));
     }
     changes
 }
 
 fn releases(actions: &[Action]) -> usize {
     let is_release = |action: &&Action| match action {
-        Action::Vrrp(_, Order::Send(sent)) => sent.advert.priority.byte() == 0,
+        Action::Vrrp(_, VrrpAction::Send(sent)) => sent.advert.priority.byte() == 0,
         _ => false,
     };
     actions.iter().filter(is_release).count()
 }
 
 #[test]
+//=> interface_tracking_added_by_a_reload_takes_effect
 fn an_interface_tracked_since_a_reload_counts() {
     let mut engine = started([multicast(51, &["10.0.0.100"])]);
     reload(&mut engine, [tracking("eth1", multicast(51, &["10.0.0.100"]))]);
@@ -163,6 +164,7 @@ fn receive_buffer_is_the_sum_over_the_instances_of_a_socket() {
 }
 
 #[test]
+//=> wall_clock_applies_to_instances_added_by_a_reload
 fn a_clock_that_is_set_counts_for_instances_of_a_later_reload_too() {
     let hmac = vrrpd_model::config::Hmac {
         keys: vec![vrrpd_model::config::HmacKey { id: 1, secret: vec![1; 32] }],
@@ -176,7 +178,7 @@ fn a_clock_that_is_set_counts_for_instances_of_a_later_reload_too() {
     handle(&mut engine, 0, Event::Clock(Duration::from_secs(5_000)));
     let actions = reload(&mut engine, [signing]);
     let sent = actions.iter().find_map(|action| match action {
-        Action::Vrrp(_, Order::Send(sent)) => Some(&sent.authentication),
+        Action::Vrrp(_, VrrpAction::Send(sent)) => Some(&sent.authentication),
         _ => None,
     });
     let Some(crate::packet::Authentication::Trailer(_, stamp)) = sent else { panic!("{actions:?}") };
@@ -230,7 +232,7 @@ fn an_address_made_virtual_by_a_reload_is_no_source_any_more() {
     let mut engine = started([multicast(51, &["10.0.0.100"])]);
     let actions = reload(&mut engine, [multicast(51, &["10.0.0.100", "10.0.0.9"])]);
     let sources = actions.iter().filter_map(|action| match action {
-        Action::Vrrp(_, Order::Send(sent)) => Some(sent.source),
+        Action::Vrrp(_, VrrpAction::Send(sent)) => Some(sent.source),
         _ => None,
     });
     assert_eq!(sources.collect::<Vec<_>>(), [ip("10.0.0.1")]);
@@ -254,15 +256,16 @@ fn unicast_instances_of_one_key_are_each_kept_and_each_ended() {
 #[test]
 fn instances_with_one_key_each_resume_after_a_restart() {
     let both = || [unicast(51, "10.0.0.2", "10.0.0.100"), unicast(51, "10.0.0.3", "10.0.0.101")];
-    let past = started(both()).resume_states();
+    let saved = started(both()).resume_states();
     let mut successor = Engine::new(model(both()), at(500));
     handle(&mut successor, 500, Event::Link(link(2, "eth0", true)));
     handle(&mut successor, 500, Event::Address(on_eth0("10.0.0.9")));
-    let actions = handle(&mut successor, 500, Event::Start(&past));
+    let actions = handle(&mut successor, 500, Event::Start(&saved));
     assert_eq!(addresses(&actions), ["+10.0.0.100", "+10.0.0.101"], "adopted, not removed");
 }
 
 #[test]
+//=> vip_moved_between_instances_is_removed_once_before_it_is_added
 fn an_address_that_moves_between_instances_is_given_up_once_and_first() {
     let before = [multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101", "10.0.0.102"])];
     let mut engine = started(before);
@@ -336,14 +339,15 @@ fn stopped_engine_ignores_events_and_has_no_deadline() {
 }
 
 #[test]
+//=> shutdown_sends_priority_0_first_and_removes_vips_in_reverse_order
 fn at_a_stop_all_send_release_first_and_addresses_go_in_the_order_that_costs_the_kernel_least() {
     let mut engine = started([multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101"])]);
     let actions = handle(&mut engine, 100, Event::Stop);
-    let is_release = |action: &Action| matches!(action, Action::Vrrp(_, Order::Send(_)));
+    let is_release = |action: &Action| matches!(action, Action::Vrrp(_, VrrpAction::Send(_)));
     assert!(actions[..2].iter().all(is_release));
     assert_eq!(addresses(&actions), ["-10.0.0.101", "-10.0.0.100"]);
     let notified = actions.iter().filter_map(|action| match action {
-        Action::Vrrp(id, Order::Notify(_)) => Some(id.0),
+        Action::Vrrp(id, VrrpAction::Notify(_)) => Some(id.0),
         _ => None,
     });
     assert!(notified.is_sorted());
@@ -352,7 +356,7 @@ fn at_a_stop_all_send_release_first_and_addresses_go_in_the_order_that_costs_the
 /// Returns the interface and source address of each priority 0 advert.
 fn releases_by(actions: &[Action]) -> Vec<(Option<u32>, String)> {
     let release = |action: &Action| match action {
-        Action::Vrrp(_, Order::Send(sent)) if sent.advert.priority.byte() == 0 => {
+        Action::Vrrp(_, VrrpAction::Send(sent)) if sent.advert.priority.byte() == 0 => {
             Some((sent.interface.map(IfIndex::get), sent.source.to_string()))
         }
         _ => None,
@@ -363,14 +367,14 @@ fn releases_by(actions: &[Action]) -> Vec<(Option<u32>, String)> {
 #[test]
 fn a_master_sends_a_release_while_its_link_carries_it_whatever_the_fault() {
     let no_multicast = Link { multicast: false, ..link(2, "eth0", true) };
-    let known = (Some(2), "10.0.0.9".to_owned());
+    let usual = (Some(2), "10.0.0.9".to_owned());
     let cases: Vec<(&str, Vec<Event<'_>>, Vec<_>)> = vec![
-        ("no multicast", vec![Event::Link(no_multicast)], vec![known.clone()]),
-        ("another name", vec![Event::Link(link(2, "lan0", true))], vec![known.clone()]),
+        ("no multicast", vec![Event::Link(no_multicast)], vec![usual.clone()]),
+        ("another name", vec![Event::Link(link(2, "lan0", true))], vec![usual.clone()]),
         ("no carrier", vec![Event::Link(link(2, "eth0", false))], vec![]),
         ("no link", vec![Event::LinkGone(IfIndex::new(2).unwrap())], vec![]),
-        ("a tracked link", vec![Event::Link(link(3, "eth1", false))], vec![known.clone()]),
-        ("no address", vec![Event::AddressGone(on_eth0("10.0.0.9"))], vec![known]),
+        ("a tracked link", vec![Event::Link(link(3, "eth1", false))], vec![usual.clone()]),
+        ("no address", vec![Event::AddressGone(on_eth0("10.0.0.9"))], vec![usual]),
     ];
     for (what, events, expected) in cases {
         let mut engine = started([tracking("eth1", multicast(51, &["10.0.0.100"]))]);
@@ -388,11 +392,15 @@ fn instances_that_are_due_together_act_in_one_wake_up() {
     let due = engine.deadline().unwrap();
     let mut out = Vec::new();
     engine.handle(due, Event::Due, &mut out);
-    assert_eq!(out.iter().filter(|action| matches!(action, Action::Vrrp(_, Order::Send(_)))).count(), 50);
+    assert_eq!(
+        out.iter().filter(|action| matches!(action, Action::Vrrp(_, VrrpAction::Send(_)))).count(),
+        50
+    );
     assert_eq!(engine.deadline(), Some(due + Duration::from_secs(1)));
 }
 
 #[test]
+//=> masters_started_together_advertise_in_batches_and_on_time
 fn masters_that_began_together_advertise_in_groups_and_none_of_them_late() {
     let mut engine =
         started((1..=255).map(|vrid| multicast(vrid, &[&format!("10.0.1.{vrid}")])).collect::<Vec<_>>());
@@ -426,7 +434,7 @@ fn after_a_fault_the_unicast_source_is_announced_only_if_this_host_has_it() {
         handle(&mut engine, 1, Event::Address(on_eth1));
         handle(&mut engine, 2, eth0(false));
         let actions = handle(&mut engine, 3, eth0(true));
-        let announces = |action: &Action| matches!(action, Action::Vrrp(_, Order::Announce { .. }));
+        let announces = |action: &Action| matches!(action, Action::Vrrp(_, VrrpAction::Announce { .. }));
         assert_eq!(actions.iter().any(announces), is_announced, "{source}");
     }
 }

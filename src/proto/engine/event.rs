@@ -19,27 +19,30 @@ use crate::vrrp::{ResumeState, Routing};
 /// An input to the engine. The time at which it happened is passed with it.
 #[derive(Debug)]
 pub enum Event<'a> {
-    /// Create these VMAC and ipvlan interfaces now, so that they exist at the following [`Event::Start`] or
-    /// [`Event::Reload`].
+    /// Create the given VMAC and ipvlan interfaces now, so that they exist at the following [`Event::Start`]
+    /// or [`Event::Reload`].
     Prepare(&'a [OwnInterface]),
     /// The saved administrative states of the instances; must precede [`Event::Start`].
     AdminStates(Vec<(InstanceKey, AdminOverride)>),
-    /// The services that were unmanaged before this process began; must precede [`Event::Start`].
+    /// The services that `vrrpd service unmanage` had excluded from monitoring before this process started;
+    /// must precede [`Event::Start`].
     Unmanaged(Unmanaged),
-    /// The last known state of each service in the previous worker, by name; must precede [`Event::Start`].
+    /// The last known state of each service in the previous VRRP process, by name; must precede
+    /// [`Event::Start`].
     Services(Vec<(String, Condition)>),
-    /// The services that a reload removed and the previous worker could not stop, each as the name of its
-    /// `vrrp_takeover` block and a number that identifies the service.
+    /// The services that a reload removed and the previous VRRP process could not stop, each as the name of
+    /// its `vrrp_takeover` block and a number that identifies the service.
     LeftRunning(Vec<(String, u64)>),
-    /// The state of the `vrrp_takeover` blocks that the previous worker saved; must precede [`Event::Start`].
+    /// The state of the `vrrp_takeover` blocks that the previous VRRP process saved; must precede
+    /// [`Event::Start`].
     Takeovers(Vec<SavedTakeover>),
-    /// The previous worker died during a shutdown, so no service may be started; must precede
+    /// The previous VRRP process died during a shutdown, so no service may be started; must precede
     /// [`Event::Start`].
     ShuttingDown,
-    /// The etcd leases of the previous worker; must precede [`Event::Start`].
+    /// The etcd leases of the previous VRRP process; must precede [`Event::Start`].
     Leases(Vec<SavedLease>),
-    /// Start the instances, in the given states of the previous worker if there was one. All existing links
-    /// and addresses must have been reported.
+    /// Start the instances, in the given states of the previous VRRP process if there was one. All existing
+    /// links and addresses must have been reported.
     Start(&'a [ResumeState]),
     /// The engine's deadline has passed.
     Due,
@@ -79,27 +82,24 @@ pub enum Event<'a> {
     },
     /// The process count for a `vrrp_track_process` block. For a new block, this event must precede the
     /// reload that adds it.
-    Processes {
-        /// The `vrrp_track_process` block.
-        of: Arc<TrackProcess>,
-        /// The number of matching processes.
-        count: u32,
-    },
+    Processes { of: Arc<TrackProcess>, count: u32 },
     /// The state of a `bfd_instance`. A session that has never been reported counts as down.
     Bfd(bfd::SessionUpdate),
     /// A receive socket was opened.
     Listening(Listen),
     /// A receive socket could not be opened, or has failed.
     ListenFailed(Listen),
-    /// The process woke up this much later than planned. Must follow all packets that arrived meanwhile.
+    /// The process woke up late, by the given time. All packets that arrived meanwhile must be passed to the
+    /// engine first.
     WokeLate(Duration),
-    /// The machine was suspended for this long, which the monotonic clock leaves out. [`Event::Clock`]
-    /// follows.
+    /// The machine was suspended for the given time, during which the monotonic clock stood still.
+    /// [`Event::Clock`] follows.
     Suspended(Duration),
     /// The wall clock was set. The value is the Unix time that corresponds to zero on the monotonic clock.
     Clock(Duration),
     /// The state of the IPVS table. An instance must not attract traffic for virtual servers that IPVS does
     /// not provide.
+    //=> Ipvs
     Balanced(IpvsStatus),
     /// Reload: switch to the given configuration.
     Reload(Box<Model>),
@@ -118,7 +118,7 @@ pub enum IpvsStatus {
     NotYet,
     /// No virtual server is known to have failed.
     All,
-    /// IPVS has rejected these virtual servers.
+    /// IPVS has rejected some or all of the virtual servers.
     Except(Unserved),
 }
 
@@ -130,8 +130,9 @@ impl From<Option<Unserved>> for IpvsStatus {
 
 /// The virtual servers that IPVS does not provide.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> FailedVirtualServers
 pub struct Unserved {
-    /// The error text for the log.
+    /// The IPVS error message, for the log.
     pub reason: Arc<str>,
     /// The addresses of the failed virtual servers; `None` means all virtual servers, for example when they
     /// match by firewall mark.

@@ -14,11 +14,11 @@ use super::action::Action;
 use super::instances::Instances;
 use crate::vrrp::{self, Fault, InstanceConditions, InstanceId, Notice, NoticeKind, Reason, State, Subject};
 
-/// All `vrrp_sync_group` blocks. A `slot` is the index of an instance.
+/// All `vrrp_sync_group` blocks. Members are identified by `slot`, their index in the configuration.
 #[derive(Debug, Default)]
 pub(super) struct SyncGroups {
     groups: Vec<Group>,
-    /// The sync group and health of each instance, indexed by slot; empty if there are no groups.
+    /// The sync group and health of each instance, in configuration order; empty if there are no groups.
     members: Vec<Member>,
 }
 
@@ -26,12 +26,12 @@ pub(super) struct SyncGroups {
 struct Group {
     id: InstanceId,
     name: Arc<str>,
-    /// The slots of the group's members, in the order in which the group lists them.
+    /// The indexes of the group's members, in the order in which the group lists them.
     members: Vec<usize>,
     scripts: Arc<NotifyScripts>,
     /// The state that was last reported to the group's notify scripts.
     notified: Option<State>,
-    /// The combined health of the members.
+    /// The combined health of the sync group's members.
     health: Health,
 }
 
@@ -41,7 +41,8 @@ struct Member {
     health: Health,
 }
 
-/// The part of an instance's health that affects its whole sync group.
+/// Whether an instance has a fault or still waits for a track script. Either condition affects its whole sync
+/// group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Health {
     has_fault: bool,
@@ -100,7 +101,7 @@ impl SyncGroups {
         self.index_of(slot).map(|group| self.groups[group].name.clone())
     }
 
-    /// Returns the slots of the members of the group `name`, if there is such a group.
+    /// Returns the indexes of the members of the group `name`, if there is such a group.
     pub(super) fn members_of(&self, name: &str) -> Option<&[usize]> {
         self.groups.iter().find(|group| *group.name == *name).map(|group| group.members.as_slice())
     }
@@ -129,7 +130,8 @@ impl SyncGroups {
         std::mem::replace(&mut group.health, combined) != combined
     }
 
-    /// Adds a fault or pending result of the instance's sync group to `conditions`.
+    /// Passes the health of a sync group on to one member's `conditions`: the member enters FAULT if another
+    /// member has a fault, and waits while another member waits for a track script.
     pub(super) fn restrict(&self, slot: usize, conditions: &mut InstanceConditions) {
         let Some(group) = self.index_of(slot).map(|group| &self.groups[group]) else { return };
         conditions.waiting |= group.health.is_waiting;
@@ -138,8 +140,8 @@ impl SyncGroups {
         }
     }
 
-    /// Assumes that the previous worker ran the notify scripts of each sync group whose members were all in
-    /// the same state.
+    /// Assumes that the previous VRRP process ran the notify scripts of each sync group whose members were
+    /// all in the same state.
     pub(super) fn assume_notified(&mut self, previous_state: impl Fn(usize) -> Option<State>) {
         for group in &mut self.groups {
             let mut states = group.members.iter().map(|slot| previous_state(*slot));
@@ -156,13 +158,14 @@ impl SyncGroups {
         }
     }
 
-    /// Like [`Self::notify`], for every group.
+    /// Emits a notification for each sync group whose members have all reached a state that has not been
+    /// reported yet.
     pub(super) fn notify_all(&mut self, instances: &Instances, out: &mut Vec<Action>) {
         out.extend(self.groups.iter_mut().filter_map(|group| group.notify_change(instances)));
     }
 
-    /// Emits the initial notification of every sync group. Groups in BACKUP are reported before their
-    /// members, whose actions begin at `out[first]`.
+    /// Emits the initial notification of every sync group. Groups in BACKUP are notified before their
+    /// members, so their actions are inserted into `out` at index `first`.
     pub(super) fn notify_start(&mut self, first: usize, instances: &Instances, out: &mut Vec<Action>) {
         let backups =
             self.groups.iter_mut().filter(|group| group.common_state(instances) == Some(State::Backup));

@@ -110,9 +110,9 @@ impl Host {
         host
     }
 
-    fn started_with(model: Model, past: &[ResumeState]) -> (Self, Vec<String>) {
+    fn started_with(model: Model, saved: &[ResumeState]) -> (Self, Vec<String>) {
         let mut host = Self::gathering(model);
-        let trace = host.handle(0, Event::Start(past));
+        let trace = host.handle(0, Event::Start(saved));
         (host, trace)
     }
 
@@ -130,8 +130,8 @@ impl Host {
     fn describe(&self, action: &Action) -> Option<String> {
         let Action::Vrrp(id, vrrp_action) = action else { return None };
         let name = || {
-            let known = self.engine.states().find(|(known, ..)| known == id);
-            known.map_or("gone".to_owned(), |(_, name, _)| name.to_string())
+            let found = self.engine.states().find(|(other, ..)| other == id);
+            found.map_or("gone".to_owned(), |(_, name, _)| name.to_string())
         };
         Some(match vrrp_action {
             vrrp::Action::Send(sent) => format!("{} sends {}", name(), sent.advert.priority.byte()),
@@ -161,7 +161,7 @@ impl Host {
                 self.engine.handle(due, Event::ScriptEnded(ScriptId(0), self.script), &mut out);
             }
             trace.extend(
-                out.iter().filter_map(|action| self.describe(action)).map(|word| (due.since(at(0)), word)),
+                out.iter().filter_map(|action| self.describe(action)).map(|line| (due.since(at(0)), line)),
             );
         }
         trace
@@ -224,7 +224,7 @@ fn the_first_to_time_out_waits_and_the_last_goes_first() {
     let trace = host.run_until(3_700);
     let due = Duration::from_nanos(3_609_375_000);
     assert!(trace.iter().all(|(when, _)| *when == due), "{trace:?}");
-    let lines: Vec<&str> = trace.iter().map(|(_, word)| word.as_str()).collect();
+    let lines: Vec<&str> = trace.iter().map(|(_, line)| line.as_str()).collect();
     let wanted = ["V2 sends 100", "V2 adds", "V2 MASTER", "V1 sends 150", "V1 adds", "V1 MASTER", "G MASTER"];
     assert_eq!(lines, wanted);
 }
@@ -267,7 +267,7 @@ fn higher_priority_on_one_link_moves_all_members_to_backup_silently() {
 fn a_fault_of_one_is_a_fault_of_all_and_each_sends_one_release_in_the_same_turn() {
     let mut host = Host::started(with_script(grouped(members(&[150, 150]))));
     let lines = |trace: Vec<(Duration, String)>| -> Vec<String> {
-        trace.into_iter().map(|(_, word)| word).filter(|word| !word.ends_with("sends 150")).collect()
+        trace.into_iter().map(|(_, line)| line).filter(|line| !line.ends_with("sends 150")).collect()
     };
     assert_eq!(lines(host.run_until(3_400)), ["V2 BACKUP", "V1 BACKUP", "G BACKUP"]);
     host.run_until(3_900);
@@ -280,6 +280,7 @@ fn a_fault_of_one_is_a_fault_of_all_and_each_sends_one_release_in_the_same_turn(
 }
 
 #[test]
+//=> member_without_a_link_sends_nothing_and_the_others_send_priority_0
 fn a_lost_link_silences_its_member_and_the_others_send_release() {
     let mut host = master_group();
     let trace = host.handle(4_000, Event::Link(link(1, false)));
@@ -295,7 +296,7 @@ fn a_group_recovers_only_when_no_member_is_at_fault() {
     assert_eq!(host.states(), ALL_FAULT);
     let trace = host.handle(4_300, Event::Link(link(2, true)));
     assert_eq!(trace, ["V2 BACKUP", "V1 BACKUP", "G BACKUP"]);
-    let back = host.run_until(8_000).into_iter().find(|(_, word)| word == "G MASTER");
+    let back = host.run_until(8_000).into_iter().find(|(_, line)| line == "G MASTER");
     assert_eq!(back.map(|(when, _)| when), Some(Duration::from_nanos(4_300_000_000 + 3_414_062_500)));
 }
 
@@ -374,21 +375,21 @@ fn owners_in_a_group_claim_together_after_one_interval() {
 
 #[test]
 fn restarted_worker_resumes_a_group_without_notifications() {
-    let past = master_group().engine.resume_states();
-    let (mut host, trace) = Host::started_with(grouped(members(&[150, 150])), &past);
+    let saved = master_group().engine.resume_states();
+    let (mut host, trace) = Host::started_with(grouped(members(&[150, 150])), &saved);
     assert_eq!(host.states(), ALL_MASTER);
-    assert!(!trace.iter().any(|word| word.contains("MASTER")), "{trace:?}");
+    assert!(!trace.iter().any(|line| line.contains("MASTER")), "{trace:?}");
     assert_eq!(host.handle(10, Event::Link(link(1, false))).last().map(String::as_str), Some("G FAULT"));
 }
 
 #[test]
 fn restarted_worker_with_a_faulty_member_releases_the_whole_group() {
-    let past = master_group().engine.resume_states();
+    let saved = master_group().engine.resume_states();
     let mut model = grouped(members(&[150, 150]));
     let name = IfName::new("eth9").unwrap();
     let tracked = vrrpd_model::config::TrackInterface { name, weight: Weight::FAULT, reverse: false };
     Arc::make_mut(&mut model.instances[1]).track_interfaces.push(tracked);
-    let (host, trace) = Host::started_with(model, &past);
+    let (host, trace) = Host::started_with(model, &saved);
     assert_eq!(host.states(), ALL_FAULT);
     let wanted = ["V1 sends 0", "V1 removes", "V1 FAULT", "V2 sends 0", "V2 removes", "V2 FAULT", "G FAULT"];
     assert_eq!(trace, wanted);
@@ -402,14 +403,15 @@ fn a_reload_that_changes_nothing_changes_nothing() {
 }
 
 #[test]
+//=> member_added_by_a_reload_runs_its_own_election_while_the_others_stay_master
 fn a_member_added_by_a_reload_joins_after_its_own_election_and_the_others_serve_on() {
     let mut host = master_group();
     let trace = host.handle(4_000, Event::Reload(Box::new(grouped(members(&[150, 150, 150])))));
     assert_eq!(trace, ["V3 removes", "V3 BACKUP"]);
     let trace = host.run_until(4_000 + 3_414);
-    assert!(trace.iter().all(|(_, word)| word.contains("sends 150")), "{trace:?}");
-    let trace = host.run_until(4_000 + 3_415).into_iter().map(|(_, word)| word);
-    let joined: Vec<String> = trace.filter(|word| word.starts_with("V3")).collect();
+    assert!(trace.iter().all(|(_, line)| line.contains("sends 150")), "{trace:?}");
+    let trace = host.run_until(4_000 + 3_415).into_iter().map(|(_, line)| line);
+    let joined: Vec<String> = trace.filter(|line| line.starts_with("V3")).collect();
     assert_eq!(joined, ["V3 sends 150", "V3 adds", "V3 MASTER"]);
 }
 
@@ -422,6 +424,7 @@ fn added_member_that_finds_a_master_moves_the_group_to_backup() {
 }
 
 #[test]
+//=> members_are_independent_after_a_reload_removes_their_group
 fn a_reload_that_ends_a_group_sets_its_members_free() {
     let mut host = master_group();
     let free = Model { instances: members(&[150, 150]), ..Model::default() };
@@ -443,12 +446,13 @@ fn group_added_by_a_reload_is_notified() {
 }
 
 #[test]
+//=> pending_track_script_keeps_the_whole_group_in_init
 fn a_run_of_a_script_that_is_pending_keeps_the_whole_group_undecided() {
     let (mut host, trace) = Host::started_with(with_script(grouped(members(&[150, 150]))), &[]);
     assert_eq!(trace, ["V1 removes", "V2 removes"]);
     assert_eq!(host.states(), [State::Init, State::Init]);
     host.script = BAD;
-    let trace: Vec<String> = host.run_until(1).into_iter().map(|(_, word)| word).collect();
+    let trace: Vec<String> = host.run_until(1).into_iter().map(|(_, line)| line).collect();
     assert_eq!(trace, ["V2 FAULT", "V1 FAULT", "G FAULT"]);
 }
 

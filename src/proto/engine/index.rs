@@ -7,14 +7,15 @@ use vrrpd_model::config::virtual_server::{GroupEntry, Service};
 use vrrpd_model::config::{Model, Route, VrrpInstance};
 use vrrpd_model::units::{IfName, Vrid};
 
-/// The lookup tables of one configuration. A `usize` is the slot of an instance.
+/// Maps VRIDs, interfaces and addresses to the affected instances, which are identified by their index in the
+/// configuration.
 #[derive(Debug, Default)]
 pub(super) struct Index {
     by_vrid: FxHashMap<Vrid, Vec<usize>>,
     by_interface: FxHashMap<IfName, Vec<usize>>,
     /// The instances with `track_src_ip`, which an address on any interface may affect.
     tracking_source: Vec<usize>,
-    /// Maps each VIP to the slot of one instance that has it.
+    /// Maps each VIP to the index of one instance that has it.
     vips: FxHashMap<IpAddr, usize>,
     /// The addresses of virtual servers.
     balanced: FxHashSet<IpAddr>,

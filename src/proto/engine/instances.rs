@@ -18,15 +18,15 @@ use crate::packet::Datagram;
 use crate::track::Interfaces;
 use crate::vrrp::{Instance, InstanceId, Path};
 
-/// Masters that started together advertise in batches of this size. In a single batch of thousands, the last
-/// advert would accumulate the jitter of all others and no packet would be read meanwhile; without batches
-/// each advert would cost a wake-up.
+/// Maximum number of adverts sent in one wake-up by masters that started together. In a single batch of
+/// thousands, the last advert would accumulate the jitter of all others, and no packet would be read
+/// meanwhile. Without batches, each advert would cost a wake-up.
 const ADVERT_BATCH: usize = 64;
 
 /// Delay before another attempt to open a receive socket.
 const LISTEN_RETRY: Duration = Duration::from_secs(1);
 
-/// All instances, by slot.
+/// All VRRP instances in configuration order, with their timers and receive sockets.
 #[derive(Debug, Default)]
 pub(super) struct Instances {
     list: Vec<Entry>,
@@ -49,8 +49,8 @@ struct Entry {
     pending: Option<PendingChange>,
 }
 
-/// The change that a reload in progress has yet to apply to an instance. Until then its priority and faults
-/// are not recomputed.
+/// The change that a reload in progress has not applied to an instance yet. Until the change is applied, the
+/// instance's priority and faults are not recomputed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PendingChange {
     Start,
@@ -60,7 +60,7 @@ pub(super) enum PendingChange {
 /// The instance that a received packet is for.
 pub(super) enum Recipient {
     Slot(usize),
-    /// Another socket has received the packet too, for an instance that matches it better.
+    /// The packet belongs to an instance on another socket, which has received its own copy.
     OtherSocket,
     None,
 }
@@ -68,9 +68,9 @@ pub(super) enum Recipient {
 /// How well a unicast packet matches an instance, in ascending order. The best match receives the packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Match {
-    /// The packet came from an on-link router, possibly a peer with an unexpected source address, and is not
-    /// addressed to the instance's source address. Accepting it is no risk, because any host on the link
-    /// could send to that address too.
+    /// The packet came from an on-link router that is not a configured peer, and is not addressed to the
+    /// instance's source address. The sender may be a peer with an unexpected source address. Accepting the
+    /// packet adds no risk, because any on-link host could also send to the instance's source address.
     Neighbour,
     /// The packet came from a configured peer, but is not addressed to the instance's source address.
     Peer,
@@ -103,7 +103,8 @@ impl Instances {
         self.list.iter().map(|entry| entry.id)
     }
 
-    /// Returns the sorted slots of those `ids` that are still configured.
+    /// Returns the indexes of the instances with the given IDs, in ascending order. Instances that a reload
+    /// has removed are skipped.
     pub(super) fn slots_of(&self, ids: &[InstanceId]) -> Vec<usize> {
         (0..self.len()).filter(|slot| ids.contains(&self.id(*slot))).collect()
     }
@@ -139,8 +140,8 @@ impl Instances {
         InstanceId(self.next_id - 1)
     }
 
-    /// Moves each instance to its slot in `wanted`, creates the new instances, and returns the instances that
-    /// are no longer wanted.
+    /// Reorders the instances to match the configuration `wanted`, creates new instances, and returns those
+    /// that are no longer configured.
     ///
     /// The list is sorted in place, because a second list would take megabytes.
     pub(super) fn configure(
@@ -196,7 +197,7 @@ impl Instances {
         self.timers.first().map(|(_, at)| at)
     }
 
-    /// Returns the slot with the earliest deadline, if that deadline has passed.
+    /// Returns the index of the earliest timer, if that timer has expired.
     pub(super) fn due(&self, now: Instant) -> Option<usize> {
         self.timers.due(now)
     }

@@ -31,7 +31,8 @@ pub(super) struct OwnInterfaces {
 struct Wanted {
     interface: Arc<OwnInterface>,
     requested: Option<(InterfaceRequest, Instant)>,
-    /// Whether the interface has ever been up. If so and it is down now, an administrator has set it down.
+    /// Whether the VMAC or ipvlan interface has ever been up. If it has and is down now, an administrator has
+    /// set it down.
     was_up: bool,
 }
 
@@ -77,7 +78,8 @@ impl OwnInterfaces {
         self.ensure_each(0..self.wanted.len(), now, interfaces, out);
     }
 
-    /// Like [`Self::ensure_all`], for the interfaces that are called `name` or have it as their parent.
+    /// Requests the creation of the missing or misconfigured VMAC and ipvlan interfaces that are called
+    /// `name` or have `name` as their parent.
     pub(super) fn ensure(
         &mut self,
         name: &IfName,
@@ -148,9 +150,9 @@ fn missing(own: &Arc<OwnInterface>, interfaces: &Interfaces, may_be_down: bool) 
     Some(InterfaceRequest { interface: own.clone(), parent: parent.index, vrf: parent.vrf, link_local })
 }
 
-/// Returns an announcement of the parent's link-local address after a VMAC has lost its IPv6 VIPs. The VMAC
-/// has a copy of that address and solicits neighbours from it, so they may have mapped it to the virtual MAC
-/// address.
+/// Returns a neighbour advertisement for the parent interface's link-local address, to send after a VMAC has
+/// lost its IPv6 VIPs. The VMAC sends neighbour solicitations from a copy of that address, so neighbours may
+/// have mapped the address to the virtual MAC address.
 pub(super) fn parent_announcement(
     gone: &[InterfaceAddress],
     interfaces: &Interfaces,

@@ -26,7 +26,6 @@ pub(super) struct Pacing {
 /// The interfaces that share one rate limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Scope {
-    /// A single interface.
     Interface(IfIndex),
     /// The interfaces of the `garp_group` with this index.
     Group(usize),
@@ -38,7 +37,7 @@ struct Queue {
     gap: Duration,
     /// The earliest time for the next announcement.
     free_at: Instant,
-    order: VecDeque<Address>,
+    fifo: VecDeque<Address>,
     waiting: HashMap<Address, Waiting>,
 }
 
@@ -66,7 +65,7 @@ impl Pacing {
         }
         self.limits = limits.clone();
         for queue in std::mem::take(&mut self.queues).into_values() {
-            for address in &queue.order {
+            for address in &queue.fifo {
                 if let Some(waiting) = queue.waiting.get(address) {
                     let announcement = announcement(*address, *waiting);
                     self.announce(now, address.0, Arc::new([announcement]), waiting.rounds, interfaces, out);
@@ -77,7 +76,7 @@ impl Pacing {
 
     /// Returns when to call [`Self::due`]; `None` means never.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.queues.values().filter(|queue| !queue.order.is_empty()).map(|queue| queue.free_at).min()
+        self.queues.values().filter(|queue| !queue.fifo.is_empty()).map(|queue| queue.free_at).min()
     }
 
     /// Emits the announcements that the rate limit allows now, and queues the rest.
@@ -99,7 +98,7 @@ impl Pacing {
         for announcement in addresses.iter() {
             match self.queue_for(now, announcement, interfaces) {
                 None => unlimited.push(*announcement),
-                Some(queue) if queue.order.is_empty() && queue.free_at <= now => {
+                Some(queue) if queue.fifo.is_empty() && queue.free_at <= now => {
                     queue.free_at = now + queue.gap;
                     first.push(*announcement);
                 }
@@ -116,8 +115,8 @@ impl Pacing {
         out.extend((!unlimited.is_empty()).then(|| action(unlimited.into(), repeat)));
     }
 
-    /// Emits the queued announcements that are due. Those of a stalled instance are dropped, because it
-    /// announces everything again when it resumes.
+    /// Emits the queued gratuitous ARP and neighbour advertisements that are due. Those of a stalled master
+    /// are dropped, because that master announces all its VIPs again when it resumes.
     pub(super) fn due(
         &mut self,
         now: Instant,
@@ -132,7 +131,7 @@ impl Pacing {
                 out.push(Action::Vrrp(address.0, vrrp::Action::Announce { addresses, repeat: 1 }));
             }
         }
-        self.queues.retain(|_, queue| !queue.order.is_empty() || queue.free_at > now);
+        self.queues.retain(|_, queue| !queue.fifo.is_empty() || queue.free_at > now);
     }
 
     /// Drops the queued announcements for VIPs that the instance has removed.
@@ -181,7 +180,7 @@ impl Pacing {
 
 impl Queue {
     fn new(gap: Duration, free_at: Instant) -> Self {
-        Self { gap, free_at, order: VecDeque::new(), waiting: HashMap::new() }
+        Self { gap, free_at, fifo: VecDeque::new(), waiting: HashMap::new() }
     }
 
     /// Queues `rounds` announcements of an address. If it is already queued, it keeps its position and the
@@ -190,7 +189,7 @@ impl Queue {
         let Announcement { interface, mac, address } = *announcement;
         let address = (id, interface, address);
         let waiting = self.waiting.entry(address).or_insert_with(|| {
-            self.order.push_back(address);
+            self.fifo.push_back(address);
             Waiting { mac, rounds }
         });
         *waiting = Waiting { mac, rounds: waiting.rounds.max(rounds) };
@@ -198,12 +197,12 @@ impl Queue {
 
     /// Takes the first queued address, and moves it to the back if it must be announced again.
     fn next(&mut self) -> Option<(Address, Waiting)> {
-        let address = self.order.pop_front()?;
+        let address = self.fifo.pop_front()?;
         let waiting = self.waiting.get_mut(&address)?;
         waiting.rounds = waiting.rounds.saturating_sub(1);
         let left = *waiting;
         if left.rounds > 0 {
-            self.order.push_back(address);
+            self.fifo.push_back(address);
         } else {
             self.waiting.remove(&address);
         }
@@ -214,7 +213,7 @@ impl Queue {
         let before = self.waiting.len();
         self.waiting.retain(|address, _| !gone(address));
         if self.waiting.len() < before {
-            self.order.retain(|address| self.waiting.contains_key(address));
+            self.fifo.retain(|address| self.waiting.contains_key(address));
         }
     }
 }

@@ -81,7 +81,7 @@ impl Recorder {
         for action in out {
             let Action::Vrrp(_, vrrp::Action::Announce { addresses, repeat }) = action else { panic!() };
             for _ in 0..repeat {
-                self.sent.extend(addresses.iter().map(|said| (at, said.address.to_string())));
+                self.sent.extend(addresses.iter().map(|announced| (at, announced.address.to_string())));
             }
         }
     }
@@ -91,20 +91,20 @@ impl Recorder {
     }
 }
 
-fn alone(arp: u64, na: u64) -> AnnounceLimits {
+fn global(arp: u64, na: u64) -> AnnounceLimits {
     AnnounceLimits { alone: Gaps { arp: ms(arp), na: ms(na) }, groups: Vec::new() }
 }
 
 fn grouped(arp: u64, na: u64, members: &[u32]) -> AnnounceLimits {
     let gaps = Gaps { arp: ms(arp), na: ms(na) };
     let interfaces = members.iter().map(|&n| name(n)).collect();
-    AnnounceLimits { groups: vec![GarpGroup { gaps, interfaces }], ..alone(100, 100) }
+    AnnounceLimits { groups: vec![GarpGroup { gaps, interfaces }], ..global(100, 100) }
 }
 
 /// The expected times were observed with keepalived.
 #[test]
 fn addresses_take_turns_on_an_interface_over_all_its_instances() {
-    let mut recorder = Recorder::new(&alone(200, 0));
+    let mut recorder = Recorder::new(&global(200, 0));
     recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12", "fd00::1"]), 2);
     recorder.announce(B, burst(1, &["10.0.0.21"]), 3);
     recorder.run_until(ms(9_000));
@@ -124,7 +124,7 @@ fn addresses_take_turns_on_an_interface_over_all_its_instances() {
 
 #[test]
 fn interfaces_do_not_wait_for_each_other() {
-    let mut recorder = Recorder::new(&alone(200, 0));
+    let mut recorder = Recorder::new(&global(200, 0));
     recorder.announce(A, [burst(1, &["10.0.0.11"]), burst(2, &["10.1.0.13"])].concat(), 2);
     recorder.run_until(ms(9_000));
     let expected = [(0, "10.0.0.11"), (0, "10.1.0.13"), (200, "10.0.0.11"), (200, "10.1.0.13")];
@@ -133,7 +133,7 @@ fn interfaces_do_not_wait_for_each_other() {
 
 #[test]
 fn vmac_shares_the_limit_of_its_parent() {
-    let mut recorder = Recorder::new(&alone(200, 0));
+    let mut recorder = Recorder::new(&global(200, 0));
     recorder.announce(A, [burst(1, &["10.0.0.11"]), burst(3, &["10.0.0.13"])].concat(), 1);
     recorder.run_until(ms(9_000));
     assert_eq!(recorder.sent(), [(0, "10.0.0.11"), (200, "10.0.0.13")]);
@@ -157,12 +157,12 @@ fn interfaces_of_a_group_share_its_intervals_instead_of_the_global_ones() {
 
 #[test]
 fn new_burst_replaces_the_queued_rounds() {
-    let mut recorder = Recorder::new(&alone(100, 0));
+    let mut recorder = Recorder::new(&global(100, 0));
     recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 3);
     recorder.run_until(ms(250));
     recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 3);
     recorder.run_until(ms(9_000));
-    let times = |address: &str| recorder.sent().iter().filter(|(_, said)| *said == address).count();
+    let times = |address: &str| recorder.sent().iter().filter(|(_, announced)| *announced == address).count();
     assert_eq!((times("10.0.0.11"), times("10.0.0.12")), (2 + 3, 1 + 3));
     let gaps: Vec<_> = recorder.sent().windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
     assert_eq!(gaps, [100; 8]);
@@ -171,7 +171,7 @@ fn new_burst_replaces_the_queued_rounds() {
 #[test]
 fn removed_address_is_no_longer_announced() {
     use vrrpd_model::config::{Prefix, VirtualAddress};
-    let mut recorder = Recorder::new(&alone(100, 0));
+    let mut recorder = Recorder::new(&global(100, 0));
     recorder.announce(A, burst(1, &["10.0.0.11"]), 3);
     recorder.announce(B, burst(1, &["10.0.0.11"]), 1);
     let address = VirtualAddress::plain(Prefix::host("10.0.0.11".parse().unwrap()));
@@ -185,7 +185,7 @@ fn removed_address_is_no_longer_announced() {
 
 #[test]
 fn stalled_instance_loses_its_queued_announcements() {
-    let mut recorder = Recorder::new(&alone(100, 0));
+    let mut recorder = Recorder::new(&global(100, 0));
     recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 3);
     let mut out = Vec::new();
     recorder.pacing.due(Instant::ZERO + ms(5_000), |_| false, &mut out);
@@ -194,11 +194,11 @@ fn stalled_instance_loses_its_queued_announcements() {
 
 #[test]
 fn queued_announcements_follow_changed_intervals() {
-    let mut recorder = Recorder::new(&alone(10_000, 0));
+    let mut recorder = Recorder::new(&global(10_000, 0));
     recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 2);
     let mut out = Vec::new();
     recorder.now = Instant::ZERO + ms(50);
-    recorder.pacing.set(recorder.now, &alone(0, 0), &recorder.interfaces, &mut out);
+    recorder.pacing.set(recorder.now, &global(0, 0), &recorder.interfaces, &mut out);
     recorder.record(out);
     recorder.run_until(ms(9_000));
     let expected = [(0, "10.0.0.11"), (50, "10.0.0.12"), (50, "10.0.0.12"), (50, "10.0.0.11")];

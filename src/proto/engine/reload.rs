@@ -8,7 +8,7 @@ use vrrpd_model::config::{Model, OwnInterface};
 
 use super::instances::{Instances, PendingChange, Removed};
 
-/// One step of a reload. A `usize` is the slot of an instance.
+/// One step of a reload. A `usize` is the index of an instance in the new configuration.
 #[derive(Debug)]
 pub(super) enum ReloadStep {
     /// Stop an instance that is no longer configured.

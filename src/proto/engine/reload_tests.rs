@@ -148,8 +148,8 @@ fn instances_keep_their_ids_when_a_reload_reorders_them() {
         engine.finish_reload(at(0), &mut out);
         apply(&mut kernel, &out);
         assert_eq!(kernel, after.iter().map(|vrid| IpAddr::from([10, 0, 1, *vrid])).collect(), "{after:?}");
-        let places: Vec<_> = engine.ids().map(|id| before.iter().position(|known| *known == id)).collect();
+        let positions: Vec<_> = engine.ids().map(|id| before.iter().position(|other| *other == id)).collect();
         let want: Vec<_> = after.iter().map(|vrid| (*vrid <= 5).then(|| usize::from(*vrid) - 1)).collect();
-        assert_eq!(places, want, "{after:?}");
+        assert_eq!(positions, want, "{after:?}");
     }
 }

@@ -1,22 +1,22 @@
-//! A timer queue with one deadline per slot.
+//! A queue for a fixed number of timers. Each timer is identified by its index, called its slot.
 
 use std::collections::VecDeque;
 
 use vrrpd_model::units::Instant;
 
-/// A sorted queue of deadlines for slots that are numbered from 0. It never allocates after construction, and
-/// moving the first slot to the end, as a periodic advert does, needs no search.
+/// A sorted queue of timers that are identified by their index. The queue never allocates after construction.
+/// Moving the first timer to the end, as a periodic advert does, needs no search.
 #[derive(Debug, Default)]
 pub(super) struct Schedule {
-    /// Deadlines with their slots, sorted by time and then by slot, so that instances run in configuration
-    /// order. Slots without a deadline are absent.
+    /// The running timers as (deadline, index). Equal deadlines are sorted by index, so that instances run in
+    /// configuration order.
     queue: VecDeque<(Instant, usize)>,
-    /// The deadline of each slot; [`Instant::MAX`] means none.
+    /// The deadline of each timer; [`Instant::MAX`] for a stopped timer.
     deadlines: Vec<Instant>,
 }
 
 impl Schedule {
-    /// Creates a queue with one slot for each of `deadlines`; `None` means never.
+    /// Creates a queue with one timer for each of `deadlines`; `None` is a stopped timer.
     pub(super) fn new(deadlines: impl Iterator<Item = Option<Instant>>) -> Self {
         let deadlines: Vec<Instant> = deadlines.map(|at| at.unwrap_or(Instant::MAX)).collect();
         let mut entries = Vec::with_capacity(deadlines.len());
@@ -25,12 +25,12 @@ impl Schedule {
         Self { queue: entries.into(), deadlines }
     }
 
-    /// Creates a queue with this many slots and no deadlines.
+    /// Creates a queue with the given number of timers, all stopped.
     pub(super) fn with_slots(slots: usize) -> Self {
         Self::new((0..slots).map(|_| None))
     }
 
-    /// Sets when `slot` is due; `None` is never.
+    /// Sets the deadline of the timer at index `slot`; `None` stops the timer.
     pub(super) fn set(&mut self, slot: usize, deadline: Option<Instant>) {
         let at = deadline.unwrap_or(Instant::MAX);
         let before = std::mem::replace(&mut self.deadlines[slot], at);
@@ -50,12 +50,13 @@ impl Schedule {
         }
     }
 
-    /// Returns the slot with the earliest deadline, and that deadline.
+    /// Returns the index and deadline of the earliest timer.
     pub(super) fn first(&self) -> Option<(usize, Instant)> {
         self.queue.front().map(|&(at, slot)| (slot, at))
     }
 
-    /// Returns how many full batches of `size` other slots have exactly the same deadline as the first slot.
+    /// Counts the other timers that have exactly the same deadline as the earliest timer, in whole batches of
+    /// `size`.
     #[inline]
     pub(super) fn batches_behind_first(&self, size: usize) -> usize {
         match (self.queue.get(size), self.queue.front()) {
@@ -66,7 +67,7 @@ impl Schedule {
         }
     }
 
-    /// Returns the slot with the earliest deadline, if that deadline has passed.
+    /// Returns the index of the earliest timer, if that timer has expired.
     pub(super) fn due(&self, now: Instant) -> Option<usize> {
         self.first().filter(|(_, at)| *at <= now).map(|(slot, _)| slot)
     }

@@ -22,7 +22,6 @@ use crate::vrrp::{AdminState, Conflict, Counters, Fault, Instance, Reason, State
 /// A copy of the engine's state, which another thread may read while the engine continues.
 #[derive(Clone, Debug, Default)]
 pub struct Snapshot {
-    /// The running configuration.
     pub model: Arc<Model>,
     /// Wall clock, since the Unix epoch, at [`Instant::ZERO`].
     pub unix_at_zero: Duration,
@@ -33,19 +32,17 @@ pub struct Snapshot {
     /// The state of each `vrrp_track_process`, in the order of [`Model::track_processes`].
     pub quorums: Vec<Quorum>,
     /// The value of each tracked file that has been read, by path.
+    //=> file_values
     pub numbers: FxHashMap<Box<str>, i32>,
     /// Whether each `bfd_instance` that has reported is up, by name.
     pub sessions: FxHashMap<String, bool>,
-    /// Interfaces and their addresses.
     pub interfaces: Interfaces,
 }
 
 /// The configuration and status of one instance.
 #[derive(Clone, Debug)]
 pub struct InstanceSnapshot {
-    /// The instance's configuration.
     pub settings: Arc<VrrpInstance>,
-    /// The instance's status.
     pub status: InstanceStatus,
 }
 
@@ -60,7 +57,6 @@ pub struct InstanceStatus {
     pub since: Instant,
     /// When the instance's next timer expires.
     pub deadline: Option<Instant>,
-    /// Effective priority.
     pub priority: Priority,
     /// The source address of adverts.
     pub source: Option<IpAddr>,
@@ -74,30 +70,35 @@ pub struct InstanceStatus {
     pub master_interval: AdvertInterval,
     /// When the instance last advertised, if it is MASTER.
     pub last_advert: Option<Instant>,
-    /// The packet and transition counters.
     pub counters: Counters,
-    /// The administrative state, unless it is the default.
+    /// The maintenance or switchover command in effect for the instance, if any.
+    //=> admin_override
     pub ordered: Option<AdminOverride>,
     /// The conflicts with other hosts, each with its start time.
     pub conflicts: Vec<(Instant, Conflict)>,
-    /// The service that the instance's `vrrp_takeover` block is waiting for.
+    /// The service whose start or stop the instance's `vrrp_takeover` block is waiting for.
     pub pending: Option<Pending>,
     /// The status of the services in the instance's `vrrp_takeover` block.
     pub takeover: Option<Box<TakeoverStatus>>,
     /// Whether the instance may be MASTER only while it holds an etcd lease.
     pub needs_lease: bool,
-    /// Since when and why the instance does not get its lease although it won the election.
+    /// Since when and why the instance cannot acquire its etcd lease although it won the election.
+    //=> lease_blocker
     pub lacks: Option<(Instant, BlockedBy)>,
     /// Whether the instance is waiting for a lower-priority master to give up the etcd lease.
     pub is_preempting: bool,
-    /// Why etcd does not, or would not, grant the lease, and since when.
+    /// The etcd error that prevents this node from acquiring the lease, and since when. Also reported on a
+    /// backup, which does not need the lease yet.
+    //=> etcd_error
     pub store_fault: Option<(Instant, String)>,
     /// The node that must be fenced before the services may start on this node.
     pub waits_for_fence: Option<FenceProblem>,
     /// Why peers may be unable to fence this node.
+    //=> fence_error
     pub fence_fault: Option<FenceProblem>,
     /// Whether notify scripts of the instance are queued or running. Set by the engine's caller, which runs
     /// the scripts.
+    //=> is_notifying
     pub has_hooks: bool,
 }
 

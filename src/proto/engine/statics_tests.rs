@@ -48,14 +48,13 @@ fn handle(engine: &mut Engine, event: Event<'_>) -> Vec<String> {
 }
 
 fn describe(action: &Action) -> Vec<String> {
-    let (sign, places) = match action {
-        Action::AddStatics(places) => ('+', places),
-        Action::RemoveStatics(places) => ('-', places),
+    let (sign, statics) = match action {
+        Action::AddStatics(statics) => ('+', statics),
+        Action::RemoveStatics(statics) => ('-', statics),
         other => panic!("{other:?}"),
     };
-    let addresses =
-        places.addresses.iter().map(|placed| format!("{sign}{}", placed.address.prefix.address()));
-    addresses.chain(places.routing.iter().map(|routing| format!("{sign}{routing}"))).collect()
+    let addresses = statics.addresses.iter().map(|held| format!("{sign}{}", held.address.prefix.address()));
+    addresses.chain(statics.routing.iter().map(|routing| format!("{sign}{routing}"))).collect()
 }
 
 fn started() -> Engine {

@@ -12,15 +12,18 @@ use crate::takeover::services::{ServiceState, ServiceStatus, Takeover};
 /// The status of a `vrrp_takeover` block that has services.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TakeoverStatus {
-    /// Name of the `vrrp_takeover` block.
     pub name: String,
-    /// The services in start order, each with the `unmanage` command in force for it.
+    /// The services in start order. An unmanaged service comes with the author and reason of its
+    /// `vrrpd service unmanage` command.
     pub services: Vec<(ServiceStatus, Option<Arc<CommandInfo>>)>,
     /// The service failure for which this node currently has a lowered priority, if any.
+    //=> demoted_by
     pub gave_up: Option<GaveUp>,
-    /// Whether the node stays out of the election because of a backoff or an unmanaged service.
+    /// Whether the node stays out of the election, because it is backing off after a service failure or has
+    /// an unmanaged service.
     pub abstains: bool,
-    /// The service that keeps the VIPs down although this node won the election.
+    /// The failed or unmanaged service that prevents this node from adding the VIPs although it won the
+    /// election.
     pub vip_blocked_by: Option<String>,
     /// Whether a service that a reload removed or changed could not be stopped.
     pub removed_service_may_run: bool,

@@ -18,6 +18,7 @@ fn priorities(host: &Host) -> Vec<u8> {
 }
 
 #[test]
+//=> tracked_file_changes_the_priority_or_causes_a_fault
 fn a_number_in_a_file_moves_a_priority_and_may_be_a_fault() {
     let mut model = Model { instances: members(&[100, 100]), ..Model::default() };
     let (name, path) = ("f".to_owned(), "/run/number".to_owned());
@@ -74,26 +75,27 @@ fn one_working_virtual_server_keeps_an_instance_and_its_sync_group_out_of_fault(
 
 #[test]
 fn owner_of_a_balanced_vip_waits_for_the_ipvs_table() {
-    let begun = |past: &[ResumeState]| {
+    let started = |saved: &[ResumeState]| {
         let service = Service::Address { address: ip("10.0.2.100"), port: 80 };
         let (instances, virtual_servers) = (members(&[255, 255]), vec![VirtualServer::of(service)]);
         let mut host = Host::gathering(Model { instances, virtual_servers, ..Model::default() });
         host.handle(0, Event::Balanced(IpvsStatus::NotYet));
-        let trace = host.handle(0, Event::Start(past));
+        let trace = host.handle(0, Event::Start(saved));
         (host, trace.into_iter().filter(|line| line.contains("sends")).collect::<Vec<_>>())
     };
-    let (mut host, trace) = begun(&[]);
+    let (mut host, trace) = started(&[]);
     assert_eq!(trace, ["V1 sends 255"]);
     assert_eq!(host.handle(1, Event::Balanced(IpvsStatus::All))[0], "V2 sends 255");
     let unserved = Unserved { reason: "no IPVS".into(), addresses: None };
-    assert_eq!(begun(&[]).0.handle(1, Event::Balanced(IpvsStatus::Except(unserved))), ["V2 FAULT"]);
+    assert_eq!(started(&[]).0.handle(1, Event::Balanced(IpvsStatus::Except(unserved))), ["V2 FAULT"]);
     // The IPVS table of a killed daemon is still in the kernel, so its master resumes.
     let (key, memory) = (member(2, 255).key(), Default::default());
-    let past = ResumeState { key, state: State::Master, last_advert: at(0), hooks_wait: false, memory };
-    assert_eq!(begun(&[past]).1, ["V2 sends 255", "V1 sends 255"]);
+    let saved = ResumeState { key, state: State::Master, last_advert: at(0), hooks_wait: false, memory };
+    assert_eq!(started(&[saved]).1, ["V2 sends 255", "V1 sends 255"]);
 }
 
 #[test]
+//=> process_quorum_applies_at_once_and_later_changes_after_their_delays
 fn a_quorum_of_processes_counts_at_once_and_then_after_its_delays() {
     let block = TrackProcess {
         name: "p".into(),

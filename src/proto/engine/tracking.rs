@@ -1,6 +1,7 @@
 //! The state of tracked scripts, files, processes and BFD sessions, and the instances that track them.
 //!
-//! A method that records a change returns the slots of the instances that must be reassessed.
+//! A method that records a change returns the indexes of the instances whose priority and faults must be
+//! recomputed.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -37,7 +38,7 @@ pub(super) struct Tracks {
 /// All tracked objects except interfaces.
 #[derive(Debug, Default)]
 pub(super) struct Tracking {
-    /// The objects that each instance tracks, indexed by slot.
+    /// The objects that each instance tracks, in configuration order.
     tracks: Vec<Tracks>,
     trackers: Trackers,
     /// The `vrrp_script` blocks in configuration order.
@@ -45,7 +46,8 @@ pub(super) struct Tracking {
     check_indexes: FxHashMap<ScriptId, usize>,
     check_queue: CheckQueue,
     next_script: u32,
-    /// The scripts that were ignored until their first success, and now affect their instances.
+    /// The track scripts that have just succeeded for the first time. Until then they did not affect their
+    /// instances.
     first_successes: Vec<Test>,
     /// The `vrrp_track_process` blocks in configuration order.
     quorums: Vec<Quorum>,
@@ -58,7 +60,7 @@ pub(super) struct Tracking {
     sessions: FxHashMap<String, bool>,
 }
 
-/// The slots of the instances that track each object.
+/// The indexes of the instances that track each object.
 #[derive(Debug, Default)]
 struct Trackers {
     by_check: Vec<Vec<usize>>,
@@ -116,7 +118,7 @@ impl Tracking {
         self.quorum_timers = Schedule::new(self.quorums.iter().map(Quorum::deadline));
     }
 
-    /// Returns what the instance in `slot` tracks.
+    /// Returns what the instance at index `slot` tracks.
     pub(super) fn tracks(&self, slot: usize) -> &Tracks {
         &self.tracks[slot]
     }
@@ -163,7 +165,8 @@ impl Tracking {
         Instant::earliest(&[self.quorum_timers.first().map(|(_, at)| at), self.check_queue.deadline()])
     }
 
-    /// Assumes that the scripts of the instance in `slot` cause no fault, because it was MASTER in the previous worker.
+    /// Assumes that an instance's track scripts cause no fault until they have run again, because the
+    /// instance was MASTER in the previous VRRP process.
     pub(super) fn assume_no_faults(&mut self, slot: usize) {
         for script in &self.tracks[slot].scripts {
             let is_fault_when_up = script.weight.is_fault() && script.reverse;

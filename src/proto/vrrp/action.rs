@@ -15,17 +15,17 @@ use crate::packet::{Advert, Authentication, ChecksumForm};
 pub enum Action {
     /// Send an advert to one destination.
     Send(Transmission),
-    /// Drop packets to and from these addresses, except ARP and neighbour discovery.
+    /// Drop packets to and from the given addresses, except ARP and neighbour discovery.
     BlockPackets(Arc<[InterfaceAddress]>),
     /// Remove the packet block for these addresses. An address that is not blocked is not an error.
     UnblockPackets(Arc<[InterfaceAddress]>),
-    /// Add these addresses to their interfaces. An address that already exists is adopted.
+    /// Add the given addresses to their interfaces. An address that already exists is adopted.
     AddAddresses(Arc<[InterfaceAddress]>),
-    /// Remove these addresses. A missing address is not an error.
+    /// Remove the given addresses. A missing address is not an error.
     RemoveAddresses(Arc<[InterfaceAddress]>),
-    /// Add these routes and rules in order. An entry that already exists is adopted.
+    /// Add the given routes and rules in order. An entry that already exists is adopted.
     AddRouting(Arc<[Routing]>),
-    /// Remove these routes and rules in reverse order. A missing entry is not an error.
+    /// Remove the given routes and rules in reverse order. A missing entry is not an error.
     RemoveRouting(Arc<[Routing]>),
     /// Announce addresses by gratuitous ARP or unsolicited neighbour advertisement.
     Announce {
@@ -36,8 +36,8 @@ pub enum Action {
     },
     /// Run the notify scripts and write to the notify FIFOs.
     Notify(Notice),
-    /// Save an instance's replay-protection state for a restarted worker. The fields are the instance's name
-    /// and its VRRP state.
+    /// Save an instance's replay-protection state for a restarted VRRP process. The fields are the instance's
+    /// name and its VRRP state.
     SaveReplayState(Arc<str>, State),
     /// Report a dropped packet to SNMP managers.
     Reject(Rejection),
@@ -46,7 +46,6 @@ pub enum Action {
 /// An advert with its addressing and authentication.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Transmission {
-    /// The contents of the advert.
     pub advert: Advert,
     /// The password, authentication header or HMAC trailer to send.
     pub authentication: Authentication,
@@ -68,9 +67,7 @@ pub struct Transmission {
 /// One address to announce by gratuitous ARP or neighbour advertisement on one link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Announcement {
-    /// Index of the interface to send on.
     pub interface: IfIndex,
-    /// The MAC address of the interface.
     pub mac: MacAddr,
     /// The IP address to map to `mac`.
     pub address: IpAddr,
@@ -81,7 +78,6 @@ pub struct Announcement {
 pub struct Notice {
     /// Name of the instance or sync group.
     pub name: Arc<str>,
-    /// The kind of event.
     pub kind: NoticeKind,
     /// Whether the event concerns an instance or a sync group.
     pub subject: Subject,
@@ -96,7 +92,6 @@ pub struct Notice {
 pub enum Subject {
     /// An instance, with its effective priority.
     Instance(Priority),
-    /// A sync group.
     Group,
 }
 
@@ -120,17 +115,15 @@ pub enum NoticeKind {
     Conflict {
         /// The other host and the kind of conflict.
         what: Conflict,
-        /// State of the instance.
         state: State,
         /// True when the conflict ends, false when it begins.
         is_over: bool,
     },
     /// A lasting lease, fencing or service failure in the instance's `vrrp_takeover` block has begun or ended
     /// (`notify_alert`).
+    //=> Alert
     Trouble {
-        /// The kind of failure.
         what: TakeoverAlert,
-        /// State of the instance.
         state: State,
         /// True when the failure ends, false when it begins.
         is_over: bool,

@@ -7,8 +7,8 @@ use vrrpd_model::units::{AdvertInterval, Priority};
 
 use crate::packet::Datagram;
 
-/// The last advert, if its only effect was to restart the master-down timer. Boxed, because a master never
-/// needs it.
+/// The last advert that a backup received, if that advert only restarted the master-down timer. Boxed,
+/// because a master never needs the cache.
 #[derive(Debug, Default)]
 pub(super) struct AdvertCache(Option<Box<CachedAdvert>>);
 
@@ -19,7 +19,8 @@ struct CachedAdvert {
     payload: Vec<u8>,
 }
 
-/// Everything besides the payload that determines the effect of an advert.
+/// The packet headers and instance state that, together with the payload, determine the effect of a received
+/// advert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct CacheKey {
     source: IpAddr,
@@ -33,8 +34,8 @@ struct CacheKey {
 impl AdvertCache {
     /// Invalidates the cache, because the same advert may have another effect from now on.
     pub(super) fn invalidate(&mut self) {
-        if let Some(known) = &mut self.0 {
-            known.key = None;
+        if let Some(cached) = &mut self.0 {
+            cached.key = None;
         }
     }
 
@@ -47,9 +48,9 @@ impl AdvertCache {
         master: Option<(IpAddr, Priority)>,
         interval: AdvertInterval,
     ) -> bool {
-        self.0.as_ref().is_some_and(|known| {
-            known.key == Some(CacheKey::new(datagram, master, interval))
-                && datagram.payload == known.payload
+        self.0.as_ref().is_some_and(|cached| {
+            cached.key == Some(CacheKey::new(datagram, master, interval))
+                && datagram.payload == cached.payload
                 && datagram.sealed.is_none()
         })
     }
@@ -61,10 +62,10 @@ impl AdvertCache {
         master: Option<(IpAddr, Priority)>,
         interval: AdvertInterval,
     ) {
-        let known = self.0.get_or_insert_default();
-        known.key = Some(CacheKey::new(datagram, master, interval));
-        known.payload.clear();
-        known.payload.extend_from_slice(datagram.payload);
+        let cached = self.0.get_or_insert_default();
+        cached.key = Some(CacheKey::new(datagram, master, interval));
+        cached.payload.clear();
+        cached.payload.extend_from_slice(datagram.payload);
     }
 }
 

@@ -47,12 +47,13 @@ fn packet() -> impl Strategy<Value = Packet> {
 
 fn step() -> impl Strategy<Value = Step> {
     let priority = prop::sample::select(vec![1, 100, 200]);
-    let duty = prop::sample::select(vec![AdminState::Ordinary, AdminState::Hold, AdminState::Maintenance]);
-    let conditions = (priority, duty, prop::bool::weighted(0.2));
+    let admin_state =
+        prop::sample::select(vec![AdminState::Ordinary, AdminState::Hold, AdminState::Maintenance]);
+    let conditions = (priority, admin_state, prop::bool::weighted(0.2));
     prop_oneof![
         8 => packet().prop_map(Step::Receive),
         1 => Just(Step::Due),
-        1 => conditions.prop_map(|(priority, duty, is_faulty)| Step::Conditions(priority, duty, is_faulty)),
+        1 => conditions.prop_map(|(priority, admin_state, is_faulty)| Step::Conditions(priority, admin_state, is_faulty)),
     ]
 }
 
@@ -61,14 +62,14 @@ fn apply(instance: &mut Instance, step: &Step, now: Instant, use_cache: bool, ou
     let settings = instance.settings().clone();
     match step {
         Step::Due => instance.due(now, out),
-        Step::Conditions(priority, duty, is_faulty) => {
+        Step::Conditions(priority, admin_state, is_faulty) => {
             let down = Fault::InterfaceDown(IfName::new("eth0").unwrap());
             let faults = is_faulty.then_some(down).into_iter().collect();
             let priority = Priority::new(*priority).unwrap();
             let conditions = healthy(&settings);
             instance.update(
                 now,
-                InstanceConditions { priority, admin_state: *duty, faults, ..conditions },
+                InstanceConditions { priority, admin_state: *admin_state, faults, ..conditions },
                 out,
             );
         }
@@ -143,18 +144,18 @@ fn repeated_advert_hits_the_cache() {
     let mut backup = instance(Preemption::Immediate);
     let master =
         Packet { priority: 150, from: 6, centiseconds: 100, is_listed: true, hop_limit: 255, waited: 0 };
-    let mut hear = |packet, at| {
+    let mut receive = |packet, at| {
         apply(&mut backup, &Step::Receive(packet), Instant::from_nanos(at), true, &mut Vec::new())
     };
-    assert!(!hear(master, 1), "in INIT");
+    assert!(!receive(master, 1), "in INIT");
     let begin = Step::Conditions(100, AdminState::Ordinary, false);
     apply(&mut backup, &begin, Instant::from_nanos(2), true, &mut Vec::new());
-    let mut hear = |packet, at| {
+    let mut receive = |packet, at| {
         apply(&mut backup, &Step::Receive(packet), Instant::from_nanos(at), true, &mut Vec::new())
     };
-    let known = [master, master, Packet { priority: 160, ..master }, master, master];
+    let packets = [master, master, Packet { priority: 160, ..master }, master, master];
     assert_eq!(
-        (3..).zip(known).map(|(at, packet)| hear(packet, at)).collect::<Vec<_>>(),
+        (3..).zip(packets).map(|(at, packet)| receive(packet, at)).collect::<Vec<_>>(),
         [false, true, false, false, true]
     );
 }

@@ -8,9 +8,10 @@ use serde::{Deserialize, Serialize};
 /// A kind of failure in a `vrrp_takeover` block that raises an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TakeoverAlert {
-    /// etcd does not respond, or would not grant the lease.
+    /// etcd does not respond, or rejects requests for the lease.
+    //=> Etcd
     Store,
-    /// Another node holds the lease, but its adverts do not reach this node.
+    /// Another node holds the etcd lease, but its adverts do not reach this node.
     Path,
     /// Another node is MASTER although no node holds the lease.
     Unguarded,
@@ -22,7 +23,6 @@ pub enum TakeoverAlert {
 }
 
 impl TakeoverAlert {
-    /// Every kind of alert.
     pub const ALL: [Self; 5] = [Self::Store, Self::Path, Self::Unguarded, Self::Fence, Self::Unclean];
 
     /// Returns the code used in JSON output and notify scripts.

@@ -8,8 +8,8 @@ use vrrpd_model::units::Instant;
 
 use super::defence::Defence;
 
-/// The pending gratuitous ARP and neighbour advertisement bursts of a master. They are dropped when it leaves
-/// MASTER.
+/// The scheduled gratuitous ARP and neighbour advertisements of a master. They are cancelled when the
+/// instance leaves MASTER.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Bursts {
     second: Option<Instant>,
@@ -24,7 +24,8 @@ pub(super) struct Bursts {
 }
 
 impl Bursts {
-    /// Returns the announcement schedule that follows a first burst at `now`.
+    /// Returns the schedule of repeated gratuitous ARP and neighbour advertisements for a master that sent
+    /// the first ones at `now`.
     pub(super) fn after_first(now: Instant, schedule: &AnnounceSchedule) -> Self {
         let refreshes = !schedule.refresh.is_zero() && schedule.refresh_repeat > 0;
         Self {

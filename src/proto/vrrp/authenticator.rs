@@ -16,15 +16,15 @@ use vrrpd_model::units::Instant;
 use super::last_stamps::LastStamps;
 use crate::packet::{Authentication, Freshness, HeaderSeal, Proof, Stamp, TrailerKey, TrailerProof};
 
-/// The number of AH sequence numbers that a restarted worker skips, so that it repeats none that the previous
-/// worker may have sent.
+/// The number of AH sequence numbers that a restarted VRRP process skips, so that it repeats none that the
+/// previous VRRP process may have sent.
 const SEQUENCE_RESERVE: u32 = 1024;
 /// The number of AH sequence numbers after which a backup saves its replay state again.
 const SAVE_AFTER_SEQUENCES: u32 = 64;
-/// Interval at which the HMAC timestamps are saved for a restarted worker.
+/// Interval at which the HMAC timestamps are saved for a restarted VRRP process.
 const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The replay-protection state of an instance, saved for a restarted worker.
+/// The replay-protection state of an instance, saved for a restarted VRRP process.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplayState {
     /// An upper bound for the AH sequence numbers sent so far.
@@ -43,7 +43,7 @@ pub(super) struct Authenticator {
     kind: Kind,
     /// Wall-clock time, since the Unix epoch, at [`Instant::ZERO`].
     unix_at_zero: Duration,
-    /// The `sent_at_most` and `last_at_least` that were last saved.
+    /// The upper and lower bound of the AH sequence number that were last saved for a restarted VRRP process.
     saved: (u32, u32),
     saved_at: Instant,
 }
@@ -60,7 +60,7 @@ enum Kind {
 #[derive(Clone, Copy, Debug)]
 struct Header {
     seal: HeaderSeal,
-    /// The highest AH sequence number that a previous worker may have used.
+    /// The highest AH sequence number that a previous VRRP process may have used.
     skip_to: u32,
     /// Whether no advert has been sent or received yet, so that the sequence number of an earlier run is
     /// unknown.
@@ -88,7 +88,7 @@ impl Authenticator {
         }
     }
 
-    /// Restores the state that a previous worker saved.
+    /// Restores the state that a previous VRRP process saved.
     pub(super) fn restore(&mut self, replay: &ReplayState) {
         match &mut self.kind {
             Kind::Plain(_) => {}
@@ -215,7 +215,7 @@ impl Authenticator {
         is_due
     }
 
-    /// Returns the state to save for a restarted worker.
+    /// Returns the state to save for a restarted VRRP process.
     pub(super) fn replay_state(&self) -> ReplayState {
         match &self.kind {
             Kind::Plain(_) => ReplayState::default(),
@@ -256,14 +256,15 @@ impl Kind {
 }
 
 impl Header {
-    /// Returns the initial AH sequence number: the Unix time in seconds. It exceeds any number that an
-    /// earlier run reached, so peers that remember that run accept the adverts. keepalived starts at 1.
+    /// Returns the initial AH sequence number: the Unix time in seconds. That exceeds any number that an
+    /// earlier run of the daemon reached, so peers do not reject the adverts as replays. keepalived starts at
+    /// 1.
     fn initial_sequence(&self, unix: Duration, is_clock_known: bool) -> u32 {
         let seconds = u32::try_from(unix.as_secs()).unwrap_or(0);
         if self.is_fresh && is_clock_known { seconds } else { 0 }
     }
 
-    /// Returns the `sent_at_most` and `last_at_least` to save.
+    /// Returns the upper and lower bound of the AH sequence number to save for a restarted VRRP process.
     fn bounds(&self) -> (u32, u32) {
         let last = self.seal.sequence;
         (last.max(self.skip_to).saturating_add(SEQUENCE_RESERVE), last)

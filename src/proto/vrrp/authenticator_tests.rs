@@ -36,8 +36,8 @@ fn stamp(authentication: &Authentication) -> Stamp {
     }
 }
 
-fn after(authenticity: &Authenticator) -> u32 {
-    match authenticity.proof(at(1), PEER.into(), None) {
+fn after(authenticator: &Authenticator) -> u32 {
+    match authenticator.proof(at(1), PEER.into(), None) {
         Proof::Header { after, .. } => after,
         other => panic!("{other:?}"),
     }
@@ -45,39 +45,39 @@ fn after(authenticity: &Authenticator) -> u32 {
 
 #[test]
 fn sent_and_received_adverts_share_one_sequence_number() {
-    let mut authenticity = Authenticator::new(&ah());
-    assert_eq!((sequence(&authenticity.next(at(1))), sequence(&authenticity.next(at(2)))), (1, 2));
-    authenticity.record_received(PEER.into(), Freshness::Sequence(70));
-    assert_eq!(after(&authenticity), 70);
-    assert_eq!(sequence(&authenticity.next(at(3))), 71);
-    assert_eq!(after(&authenticity), 71, "sent numbers count too");
+    let mut authenticator = Authenticator::new(&ah());
+    assert_eq!((sequence(&authenticator.next(at(1))), sequence(&authenticator.next(at(2)))), (1, 2));
+    authenticator.record_received(PEER.into(), Freshness::Sequence(70));
+    assert_eq!(after(&authenticator), 70);
+    assert_eq!(sequence(&authenticator.next(at(3))), 71);
+    assert_eq!(after(&authenticator), 71, "sent numbers count too");
 }
 
 #[test]
 fn reload_keeps_sequence_numbers_and_timestamps() {
-    let mut authenticity = Authenticator::new(&ah());
-    authenticity.record_received(PEER.into(), Freshness::Sequence(70));
-    authenticity.reconfigure(&ah());
-    assert_eq!((after(&authenticity), sequence(&authenticity.next(at(3)))), (70, 71));
+    let mut authenticator = Authenticator::new(&ah());
+    authenticator.record_received(PEER.into(), Freshness::Sequence(70));
+    authenticator.reconfigure(&ah());
+    assert_eq!((after(&authenticator), sequence(&authenticator.next(at(3)))), (70, 71));
 
     let settings = hmac(HmacMode::Enforce, Some(5));
-    let mut authenticity = Authenticator::new(&settings);
-    let (sent, heard) = (stamp(&authenticity.next(at(100))), Stamp::at(Duration::from_secs(99)));
-    authenticity.record_received(PEER.into(), Freshness::Stamp(heard));
-    authenticity.reconfigure(&settings);
-    let Proof::Trailer(proof) = authenticity.proof(at(100), PEER.into(), None) else { panic!() };
-    assert_eq!(proof.after, Some(heard));
-    assert!(stamp(&authenticity.next(at(100))).is_after(sent));
+    let mut authenticator = Authenticator::new(&settings);
+    let (sent, received) = (stamp(&authenticator.next(at(100))), Stamp::at(Duration::from_secs(99)));
+    authenticator.record_received(PEER.into(), Freshness::Stamp(received));
+    authenticator.reconfigure(&settings);
+    let Proof::Trailer(proof) = authenticator.proof(at(100), PEER.into(), None) else { panic!() };
+    assert_eq!(proof.after, Some(received));
+    assert!(stamp(&authenticator.next(at(100))).is_after(sent));
 }
 
 #[test]
 fn restarted_worker_repeats_no_sequence_number_and_rejects_no_master() {
-    let mut authenticity = Authenticator::new(&ah());
+    let mut authenticator = Authenticator::new(&ah());
     let mut saved = None;
     for second in 1..=5_000 {
-        let sent = sequence(&authenticity.next(at(second)));
-        if authenticity.take_save_due(at(second)) {
-            saved = Some(authenticity.replay_state());
+        let sent = sequence(&authenticator.next(at(second)));
+        if authenticator.take_save_due(at(second)) {
+            saved = Some(authenticator.replay_state());
         }
         let mut successor = Authenticator::new(&ah());
         successor.restore(saved.as_ref().expect("saved after the first advert"));
@@ -87,39 +87,39 @@ fn restarted_worker_repeats_no_sequence_number_and_rejects_no_master() {
     }
     let mut reports = 0;
     for second in 0..640 {
-        authenticity.record_received(PEER.into(), Freshness::Sequence(100_000 + second));
-        reports += u32::from(authenticity.take_save_due(at(6_000)));
+        authenticator.record_received(PEER.into(), Freshness::Sequence(100_000 + second));
+        reports += u32::from(authenticator.take_save_due(at(6_000)));
     }
     assert!((9..=11).contains(&reports), "{reports} reports for 640 received adverts");
 }
 
 #[test]
 fn fresh_start_takes_its_sequence_number_from_the_clock() {
-    let mut authenticity = Authenticator::new(&ah());
-    authenticity.set_clock(Duration::from_secs(1_700_000_000));
-    assert_eq!(after(&authenticity), 0, "any first sequence number is accepted");
-    authenticity.reconfigure(&ah());
-    let mut second = authenticity.clone();
+    let mut authenticator = Authenticator::new(&ah());
+    authenticator.set_clock(Duration::from_secs(1_700_000_000));
+    assert_eq!(after(&authenticator), 0, "any first sequence number is accepted");
+    authenticator.reconfigure(&ah());
+    let mut second = authenticator.clone();
     second.record_received(PEER.into(), Freshness::Sequence(70));
     assert_eq!(sequence(&second.next(at(3))), 71, "continues from the received number");
-    assert_eq!(sequence(&authenticity.next(at(3))), 1_700_000_004);
-    authenticity.set_clock(Duration::from_secs(1_800_000_000));
-    assert_eq!(sequence(&authenticity.next(at(4))), 1_700_000_005, "only at the start");
+    assert_eq!(sequence(&authenticator.next(at(3))), 1_700_000_004);
+    authenticator.set_clock(Duration::from_secs(1_800_000_000));
+    assert_eq!(sequence(&authenticator.next(at(4))), 1_700_000_005, "only at the start");
 }
 
 #[test]
 fn stamps_follow_the_clock_and_never_repeat() {
-    let mut authenticity = Authenticator::new(&hmac(HmacMode::Enforce, Some(5)));
-    authenticity.set_clock(Duration::from_secs(1_000));
-    let first = stamp(&authenticity.next(at(10)));
+    let mut authenticator = Authenticator::new(&hmac(HmacMode::Enforce, Some(5)));
+    authenticator.set_clock(Duration::from_secs(1_000));
+    let first = stamp(&authenticator.next(at(10)));
     assert_eq!(first, Stamp::at(Duration::from_secs(1_010)));
-    assert_eq!(stamp(&authenticity.next(at(10))), first.next());
-    assert_eq!(stamp(&authenticity.next(at(11))), Stamp::at(Duration::from_secs(1_011)));
-    authenticity.set_clock(Duration::from_secs(998));
-    let ahead = stamp(&authenticity.next(at(11)));
+    assert_eq!(stamp(&authenticator.next(at(10))), first.next());
+    assert_eq!(stamp(&authenticator.next(at(11))), Stamp::at(Duration::from_secs(1_011)));
+    authenticator.set_clock(Duration::from_secs(998));
+    let ahead = stamp(&authenticator.next(at(11)));
     assert_eq!(ahead, Stamp::at(Duration::from_secs(1_011)).next(), "put back a little: counts on");
-    authenticity.set_clock(Duration::from_secs(500));
-    assert_eq!(stamp(&authenticity.next(at(11))), Stamp::at(Duration::from_secs(511)), "put back far");
+    authenticator.set_clock(Duration::from_secs(500));
+    assert_eq!(stamp(&authenticator.next(at(11))), Stamp::at(Duration::from_secs(511)), "put back far");
     let mut monotonic = Authenticator::new(&hmac(HmacMode::Enforce, None));
     monotonic.set_clock(Duration::from_secs(1_000));
     let before = stamp(&monotonic.next(at(1)));
@@ -129,26 +129,26 @@ fn stamps_follow_the_clock_and_never_repeat() {
 
 #[test]
 fn receive_only_mode_does_not_sign() {
-    let mut authenticity = Authenticator::new(&hmac(HmacMode::ReceiveOnly, Some(5)));
-    assert_eq!(authenticity.next(at(1)), Authentication::None);
-    let Proof::Trailer(proof) = authenticity.proof(at(1), PEER.into(), None) else { panic!() };
+    let mut authenticator = Authenticator::new(&hmac(HmacMode::ReceiveOnly, Some(5)));
+    assert_eq!(authenticator.next(at(1)), Authentication::None);
+    let Proof::Trailer(proof) = authenticator.proof(at(1), PEER.into(), None) else { panic!() };
     assert!(proof.may_be_missing && proof.keys.len() == 2);
 }
 
 #[test]
 fn own_advert_that_comes_back_is_a_replay() {
-    let mut authenticity = Authenticator::new(&hmac(HmacMode::Enforce, Some(5)));
-    let sent = stamp(&authenticity.next(at(100)));
+    let mut authenticator = Authenticator::new(&hmac(HmacMode::Enforce, Some(5)));
+    let sent = stamp(&authenticator.next(at(100)));
     let own = IpAddr::from([10, 0, 0, 5]);
-    let Proof::Trailer(proof) = authenticity.proof(at(100), own, Some(own)) else { panic!() };
+    let Proof::Trailer(proof) = authenticator.proof(at(100), own, Some(own)) else { panic!() };
     assert_eq!(proof.after, Some(sent));
 }
 
 #[test]
 fn clock_skew_above_half_the_window_is_detected() {
-    let authenticity = Authenticator::new(&hmac(HmacMode::Enforce, Some(10)));
+    let authenticator = Authenticator::new(&hmac(HmacMode::Enforce, Some(10)));
     for (second, skewed) in [(100, false), (105, false), (95, false), (106, true), (94, true)] {
         let freshness = Freshness::Stamp(Stamp::at(Duration::from_secs(second)));
-        assert_eq!(authenticity.is_skewed(at(100), freshness), skewed, "{second}");
+        assert_eq!(authenticator.is_skewed(at(100), freshness), skewed, "{second}");
     }
 }

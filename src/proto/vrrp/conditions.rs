@@ -16,8 +16,8 @@ pub struct InstanceConditions {
     pub path: Option<Path>,
     /// The reasons for the instance to be in FAULT; empty if there are none.
     pub faults: Vec<Fault>,
-    /// Whether a master has a fault, but keeps advertising until its services have stopped. `faults` is empty
-    /// meanwhile.
+    /// Whether the instance is a master that has a fault but keeps advertising until its services have
+    /// stopped. The fault is not listed in `faults` until then.
     pub defers_fault: bool,
     /// Whether the instance must stay out of the election for now, because it could not run its services.
     pub abstains: bool,
@@ -40,7 +40,7 @@ impl InstanceConditions {
 
     /// Whether adverts can still be exchanged, whatever else has failed.
     pub fn can_advertise(&self) -> bool {
-        let is_link_up = |(path, way): (&Path, ReleasePath)| path.interface == way.interface;
+        let is_link_up = |(path, release): (&Path, ReleasePath)| path.interface == release.interface;
         let prevents_adverts = |fault: &Fault| {
             matches!(
                 fault,
@@ -52,7 +52,8 @@ impl InstanceConditions {
     }
 }
 
-/// The route for a final priority 0 advert, which is sent from the source address that the peers know.
+/// The interface on which a failing master sends its priority 0 advert. The advert keeps the usual source
+/// address, so that peers recognize the sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReleasePath {
     /// The outgoing interface; `None` lets the routing table choose.
@@ -76,19 +77,17 @@ pub struct Path {
     pub defended: Arc<[Announcement]>,
     /// The announcements for `garp_extra_if`, one address for each interface.
     pub extra_announcements: Arc<[Announcement]>,
-    /// The announcement of the source address for unicast peers after a fault; `None` if this host does not
-    /// have that address.
+    /// The gratuitous ARP or neighbour advertisement for the advert source address, which refreshes the
+    /// unicast peers' caches after a fault. `None` if this host does not have that address.
     pub own_announcement: Option<Announcement>,
 }
 
 /// A reason for an instance to be in FAULT.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fault {
-    /// The interface does not exist.
     InterfaceMissing(IfName),
     /// The interface is not up and running.
     InterfaceDown(IfName),
-    /// The interface does not support multicast.
     NoMulticast(IfName),
     /// The instance has no source address for its adverts.
     NoSource,
@@ -96,6 +95,7 @@ pub enum Fault {
     NoPeers,
     /// The receive socket could not be opened. An instance that cannot receive adverts must not become
     /// MASTER.
+    //=> SocketFailed
     Deaf,
     /// A tracked script with weight 0 failed.
     Script(String),
@@ -105,9 +105,7 @@ pub enum Fault {
     Process(String),
     /// A tracked `bfd_instance` with weight 0 is down or, with `reverse`, up.
     Bfd {
-        /// Name of the `bfd_instance`.
         name: String,
-        /// Whether the BFD session is up.
         up: bool,
     },
     /// A VIP belongs to a virtual server that IPVS cannot provide. The field is the reason.

@@ -40,7 +40,6 @@ pub enum Conflict {
 /// The setting in which two routers with the same VRID differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Difference {
-    /// The VRRP version.
     Version,
     /// The authentication type, password or key.
     Authentication,

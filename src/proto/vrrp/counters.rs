@@ -11,13 +11,9 @@ pub struct Counters {
     pub received: u64,
     /// Adverts sent. The unicast copies of one advert count once.
     pub sent: u64,
-    /// Transitions to MASTER.
     pub became_master: u64,
-    /// Transitions from MASTER.
     pub released_master: u64,
-    /// Adverts of priority 0 received.
     pub release_received: u64,
-    /// Adverts of priority 0 sent.
     pub release_sent: u64,
     /// Packets whose length contradicts the VRRP header or the IP header.
     pub length_errors: u64,
@@ -31,11 +27,9 @@ pub struct Counters {
     pub address_list_errors: u64,
     /// Packets of another VRRP version.
     pub version_errors: u64,
-    /// Packets with a wrong checksum.
     pub checksum_errors: u64,
     /// Packets whose source is not a configured unicast peer.
     pub source_errors: u64,
-    /// Packets with an unknown authentication type.
     pub auth_type_errors: u64,
     /// Packets whose authentication type differs from the configured one.
     pub auth_mismatches: u64,
@@ -43,7 +37,6 @@ pub struct Counters {
     pub auth_failures: u64,
     /// Packets without the `auth_hmac` trailer.
     pub hmac_missing: u64,
-    /// Packets with a malformed HMAC trailer.
     pub hmac_malformed: u64,
     /// Packets whose HMAC trailer names an unknown key.
     pub hmac_unknown_keys: u64,

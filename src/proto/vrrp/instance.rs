@@ -35,12 +35,12 @@ const ANSWER_GAP: Duration = Duration::from_millis(10);
 /// than the protocol allows, and this node would already be MASTER again.
 const MIN_HANDOVER_TIME: Duration = Duration::from_millis(250);
 
-/// The priority from which a node computes its skew time after the peer that took over from it has failed.
-/// Healthy backups then become MASTER before this node, and backups at priority 1 (failed services) after it.
+/// The priority that sets a node's skew time after a switchover whose new master has failed. With this value,
+/// healthy backups take over before this node, and backups with failed services (priority 1) after it.
 const DEFERRED_PRIORITY: i64 = 5;
 
-/// If another master keeps advertising for this long while this node holds the etcd lease, it is assumed not
-/// to use etcd, and the ordinary election decides.
+/// How long the holder of the etcd lease ignores another master's adverts. After that the other master is
+/// assumed not to use etcd, and the ordinary election decides.
 const LEASELESS_MASTER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The time that a peer may need to acquire the lease, in addition to the time for the election.
@@ -77,7 +77,8 @@ pub struct Instance {
     quiet_until: Instant,
     /// The state that was last reported to the notify scripts.
     notified: Option<State>,
-    /// Whether the previous worker died before it started the notify scripts for the `notified` state.
+    /// Whether the notify scripts for the current state must still run, because the previous VRRP process
+    /// died before it started them.
     must_renotify: bool,
     /// Whether the instance is in a sync group, which decides when it may become MASTER.
     grouped: bool,
@@ -138,7 +139,6 @@ impl Instance {
         }
     }
 
-    /// Returns the instance's configuration.
     pub fn settings(&self) -> &Arc<VrrpInstance> {
         &self.settings
     }
@@ -158,22 +158,18 @@ impl Instance {
         matches!(self.phase, Phase::Master(_))
     }
 
-    /// Returns the reason for the last state change.
     pub fn reason(&self) -> Reason {
         self.reason
     }
 
-    /// Returns the effective priority.
     pub fn priority(&self) -> Priority {
         self.conditions.priority
     }
 
-    /// Returns the packet and transition counters.
     pub fn counters(&self) -> Counters {
         self.counters.counters()
     }
 
-    /// Resets all counters to 0.
     pub fn clear_counters(&mut self) {
         self.counters = CompactCounters::default();
     }
@@ -205,7 +201,7 @@ impl Instance {
         self.master_interval
     }
 
-    /// Returns the replay-protection state for a restarted worker.
+    /// Returns the replay-protection state for a restarted VRRP process.
     pub fn replay_state(&self) -> ReplayState {
         self.authenticator.replay_state()
     }
@@ -395,7 +391,7 @@ impl Instance {
     }
 
     /// Leaves INIT (RFC 9568 §6.4.1). An address owner becomes MASTER at once, unless it has `state BACKUP`
-    /// or had yielded before a restart of the worker. All other instances enter BACKUP.
+    /// or had yielded before a restart of the VRRP process. All other instances enter BACKUP.
     fn leave_init(&mut self, now: Instant, out: &mut Vec<Action>) {
         let is_new = matches!(self.notified, None | Some(State::Init));
         let is_owner = self.settings.priority.is_owner();
@@ -514,39 +510,40 @@ impl Instance {
     }
 }
 
-/// Starting, and resuming after a restart of the worker.
+/// Starting, and resuming after a restart of the VRRP process.
 impl Instance {
-    /// Starts the instance: removes the VIPs, routes and rules that an earlier run left, or resumes from
-    /// `past`, its state in a VRRP process that has just died.
+    /// Starts the instance. If `saved` is its state in a VRRP process that has just died, a master resumes
+    /// without interruption. Otherwise the VIPs, routes and rules of an earlier run are removed.
     ///
-    /// `resources` is what the instance would hold on the existing interfaces, whether or not it can
-    /// advertise. `was_elected` is set if it advertised as MASTER, even if `past` has another state because
-    /// its VIPs waited for services.
+    /// `resources` lists those VIPs, routes and rules, even if the instance cannot advertise. `was_elected`
+    /// is set if the instance was advertising while its VIPs waited for services; `saved` does not show
+    /// MASTER then.
     pub fn start(
         &mut self,
         now: Instant,
         conditions: InstanceConditions,
         resources: HeldResources,
-        past: Option<&ResumeState>,
+        saved: Option<&ResumeState>,
         was_elected: bool,
         out: &mut Vec<Action>,
     ) {
-        let was_master = past.is_some_and(|past| was_elected || past.state == State::Master);
-        if was_elected && past.is_some_and(|past| past.state != State::Master) {
+        let was_master = saved.is_some_and(|saved| was_elected || saved.state == State::Master);
+        if was_elected && saved.is_some_and(|saved| saved.state != State::Master) {
             // The previous VRRP process may have died while it was removing the VIPs.
             remove_resources(&resources.routing, &resources.addresses, out);
         }
-        if let Some(past) = past {
-            // `vrrp_startup_delay` applies to the start of the daemon, not to the restart of a worker.
+        if let Some(saved) = saved {
+            // `vrrp_startup_delay` applies to the start of the daemon, not to the restart of the VRRP
+            // process.
             self.quiet_until = now;
-            self.authenticator.restore(&past.memory);
+            self.authenticator.restore(&saved.memory);
         }
-        self.notified = past.map(|past| past.state);
-        self.must_renotify = past.is_some_and(|past| past.hooks_wait);
+        self.notified = saved.map(|saved| saved.state);
+        self.must_renotify = saved.is_some_and(|saved| saved.hooks_wait);
         let is_eligible = conditions.faults.is_empty() && conditions.admin_state != AdminState::Maintenance;
-        if let Some(past) = past.filter(|_| was_master && is_eligible && !self.lacks_lease()) {
+        if let Some(saved) = saved.filter(|_| was_master && is_eligible && !self.lacks_lease()) {
             self.conditions = conditions;
-            return self.resume(now, past.last_advert, out);
+            return self.resume(now, saved.last_advert, out);
         }
         if was_master {
             // The instance cannot continue as MASTER, and the previous process did not send priority 0.
@@ -557,7 +554,7 @@ impl Instance {
         self.update(now, conditions, out);
     }
 
-    /// Continues as MASTER after a restart of the worker.
+    /// Continues as MASTER after a restart of the VRRP process.
     fn resume(&mut self, now: Instant, last_advert: Instant, out: &mut Vec<Action>) {
         if self.is_withheld {
             info!(instance = %self.name, "Resuming the adverts of a predecessor; the VIPs wait for services");
@@ -924,9 +921,9 @@ impl Instance {
         }
     }
 
-    /// Rate-limits the answers to lower-priority and priority 0 adverts, so that a flood does not cause a
-    /// flood of answers. Returns whether an answer may be sent now. If not, and `by_advert` is set, schedules
-    /// a single advert for the end of `gap`.
+    /// Returns whether a master may respond now to a lower-priority or priority 0 advert. Responses are at
+    /// least `gap` apart, so that a flood does not cause another flood. If it is too early and `by_advert` is
+    /// set, one advert is scheduled for the end of the gap.
     fn take_answer_slot(&mut self, now: Instant, gap: Duration, by_advert: bool) -> bool {
         let Phase::Master(master) = &mut self.phase else { return false };
         match master.answered {
@@ -966,10 +963,10 @@ impl Instance {
 /// Sending adverts and notifications.
 impl Instance {
     /// The fast path of a master: sends the periodic advert and returns the next deadline. Returns `None`,
-    /// and does nothing, if [`Self::due`] has more to do.
+    /// and does nothing, if anything besides the advert is due.
     ///
-    /// `ahead` is the number of batches of other instances that are due at the same time. The next advert is
-    /// scheduled before theirs, so it is early once and never late.
+    /// `ahead` is the number of batches of other instances that are due at the same time. The following
+    /// advert is scheduled slightly early to get ahead of those batches, so that no advert is late.
     #[inline]
     pub fn advertise_fast(&mut self, now: Instant, ahead: usize, out: impl FnMut(Action)) -> Option<Instant> {
         let Phase::Master(master) = &self.phase else { return None };
@@ -1081,8 +1078,8 @@ impl Instance {
         self.save_replay_state(now, out);
     }
 
-    /// Saves the replay-protection state if a save is due. A restarted worker tolerates a slightly outdated
-    /// state.
+    /// Saves the replay-protection state if a save is due. A restarted VRRP process tolerates a slightly
+    /// outdated state.
     #[inline]
     fn save_replay_state(&mut self, now: Instant, out: impl FnOnce(Action)) {
         if self.authenticator.take_save_due(now) {
@@ -1116,7 +1113,7 @@ impl Instance {
             && self.notified.replace(state) == Some(state)
             && !std::mem::take(&mut self.must_renotify)
         {
-            // This happens only after a restart: the previous worker has already run the scripts.
+            // This happens only after a restart: the previous VRRP process has already run the scripts.
             return;
         }
         out.push(Action::Notify(Notice {
@@ -1130,7 +1127,7 @@ impl Instance {
 
     /// Raises or clears a lease, fencing or service alert (`notify_alert`).
     pub fn notify_alert(&mut self, what: TakeoverAlert, is_over: bool, out: &mut Vec<Action>) {
-        self.alerts.retain(|known| *known != what);
+        self.alerts.retain(|alert| *alert != what);
         self.alerts.extend((!is_over).then_some(what));
         self.notify(NoticeKind::Trouble { what, state: self.reported_state(), is_over }, out);
     }
@@ -1162,7 +1159,8 @@ impl Instance {
         add_routing(&lost.cloned().collect(), out);
     }
 
-    /// Adds `routes` again unless the instance has released its routes meanwhile; those that exist are left alone.
+    /// Adds a master's `routes` again after a reload, unless the instance has left MASTER meanwhile. Routes
+    /// that still exist are not changed.
     pub fn restore_routes(&self, routes: &Arc<[Routing]>, out: &mut Vec<Action>) {
         if !self.held_routing().is_empty() {
             add_routing(routes, out);
@@ -1186,7 +1184,8 @@ impl Instance {
         }
     }
 
-    /// First step of [`Self::reconfigure`]: removes the VIPs, routes and rules that are not in `later`.
+    /// Removes the VIPs, routes and rules that a master holds and that the new configuration `later` lacks. A
+    /// reload calls this before [`Self::reconfigure`].
     pub fn retire(&mut self, later: &InstanceConditions, out: &mut Vec<Action>) {
         let Some(path) = self.held_path() else { return };
         let later = later.path.as_ref();
@@ -1472,11 +1471,12 @@ impl Instance {
         self.detect_stall(now);
     }
 
-    /// Handles a wake-up that was delayed by `late`. Returns whether the master-down timer was extended.
+    /// Handles a wake-up of the process that was delayed by `late`. Returns whether the master-down timer was
+    /// extended.
     ///
-    /// A backup whose timer has expired, or nearly, waits two more intervals, once: often the whole physical
-    /// machine was paused, and the master with it. The timeout of a lower-priority master that it would
-    /// preempt is extended likewise.
+    /// If a backup's timer has expired or is about to, the backup waits two more advert intervals. The cause
+    /// is often a pause of the hypervisor, which paused the master too. The timer is extended only once. The
+    /// same applies to the timeout for a lower-priority master that the backup is preempting.
     pub fn handle_late_wakeup(&mut self, now: Instant, late: Duration) -> bool {
         let interval = self.master_interval.duration();
         let threshold = if is_short(interval) { interval / 20 } else { interval };
@@ -1522,10 +1522,10 @@ impl Instance {
         let stalls_after = self.stall_threshold();
         let Phase::Master(master) = &mut self.phase else { return false };
         let interval = self.settings.advert_interval.duration();
-        if !master.listening && master.silence(now) > stalls_after {
+        if !master.listening && master.since_last_advert(now) > stalls_after {
             warn!(
                 instance = %self.name,
-                silent_ms = master.silence(now).as_millis(),
+                silent_ms = master.since_last_advert(now).as_millis(),
                 "was stalled; listening for another master before advertising again"
             );
             master.listening = true;
@@ -1538,12 +1538,12 @@ impl Instance {
     /// announces its VIPs.
     pub fn is_stalled(&self, now: Instant) -> bool {
         let Phase::Master(master) = &self.phase else { return false };
-        master.listening || master.silence(now) > self.stall_threshold()
+        master.listening || master.since_last_advert(now) > self.stall_threshold()
     }
 
     /// Returns how long a master may go without advertising before it counts as stalled. Short advert
-    /// intervals get two extra intervals, because the peers may extend their timers by that much, and an
-    /// immediate advert then keeps the VIPs on this node.
+    /// intervals get two extra intervals, because peers that woke up late wait that much longer. An immediate
+    /// advert then still prevents a failover.
     fn stall_threshold(&self) -> Duration {
         let interval = self.settings.advert_interval.duration();
         self.min_peer_timeout() + if is_short(interval) { interval * 2 } else { Duration::ZERO }
@@ -1563,7 +1563,7 @@ impl Instance {
             return;
         };
         let timeout = master_down(best, self.settings.advert_interval, self.settings.down_timer_adverts);
-        let silent = master.silence(now);
+        let silent = master.since_last_advert(now);
         if silent >= timeout {
             warn!(
                 instance = %self.name,
@@ -1707,8 +1707,8 @@ impl Instance {
             || !self.may_be_master()
     }
 
-    /// Whether the master has dropped to the lowest priority to hand the VIPs back to this instance, which is
-    /// in [`AdminState::Hold`]. A master that has always had that priority does not count.
+    /// Whether the master has just lowered its priority to 1 in a switchover, to hand the VIPs back to this
+    /// instance. Applies only in [`AdminState::Hold`], and not to a master that has always had priority 1.
     fn is_offered(&self, from: IpAddr, priority: Priority) -> bool {
         let lowest = Priority::clamped(1);
         self.conditions.admin_state == AdminState::Hold
@@ -1735,15 +1735,15 @@ impl Instance {
     pub fn set_lease_valid(&mut self, is_valid: bool) {
         self.lease = match self.lease {
             LeaseStatus::Valid { .. } if is_valid => return,
-            _ if is_valid => LeaseStatus::Valid { is_doubted: false, is_alone: false },
+            _ if is_valid => LeaseStatus::Valid { is_doubted: false, is_without_etcd: false },
             _ => LeaseStatus::Lacking,
         };
     }
 
     /// Sets whether the instance runs without etcd, as `on_store_loss` permits.
-    pub fn set_store_lost(&mut self, is_lost: bool) {
-        if let LeaseStatus::Valid { is_alone, .. } = &mut self.lease {
-            *is_alone = is_lost;
+    pub fn set_etcd_lost(&mut self, is_lost: bool) {
+        if let LeaseStatus::Valid { is_without_etcd, .. } = &mut self.lease {
+            *is_without_etcd = is_lost;
         }
     }
 
@@ -1814,7 +1814,7 @@ impl Instance {
     /// Returns whether this master stays MASTER despite a higher-priority advert, because it holds the etcd
     /// lease. The sender may have been paused, and may not have checked its own lease yet.
     fn stays_by_lease(&mut self, now: Instant, (from, priority): Peer, out: &mut Vec<Action>) -> bool {
-        if !matches!(self.lease, LeaseStatus::Valid { is_alone: false, .. })
+        if !matches!(self.lease, LeaseStatus::Valid { is_without_etcd: false, .. })
             || self.conditions.admin_state == AdminState::Yielding
         {
             return false;
@@ -1858,8 +1858,8 @@ fn is_short(interval: Duration) -> bool {
     interval <= Duration::from_millis(100)
 }
 
-/// Returns how much earlier to send an advert so that it precedes `groups` batches of other instances'
-/// adverts. The result is less than half of the interval.
+/// Returns how much earlier an instance sends its next advert in order to precede `groups` batches of other
+/// instances' adverts. The result is less than half of the advert interval.
 fn lead(groups: usize, interval: Duration) -> Duration {
     /// The time between two batches of adverts, if the advert interval is long enough.
     const BATCH_GAP: Duration = Duration::from_millis(2);

@@ -63,8 +63,8 @@ fn resources() -> HeldResources {
 
 fn faulty(settings: &VrrpInstance, fault: Fault) -> InstanceConditions {
     let well = healthy(settings);
-    let way_out = well.release_path.filter(|_| !matches!(fault, Fault::InterfaceDown(_)));
-    InstanceConditions { faults: vec![fault], release_path: way_out, ..well }
+    let release_path = well.release_path.filter(|_| !matches!(fault, Fault::InterfaceDown(_)));
+    InstanceConditions { faults: vec![fault], release_path, ..well }
 }
 
 fn at(milliseconds: u64) -> Instant {
@@ -345,6 +345,7 @@ fn packets_are_blocked_before_the_addresses_come_and_until_they_are_gone() {
 }
 
 #[test]
+//=> reload_that_changes_accept_mode_blocks_or_unblocks_the_vips
 fn a_master_blocks_what_it_holds_when_a_reload_asks_for_it_and_unblocks_it_again() {
     let closed = || VrrpInstance { accept: false, ..settings() };
     for (before, after, expected) in [
@@ -365,7 +366,7 @@ fn a_master_blocks_what_it_holds_when_a_reload_asks_for_it_and_unblocks_it_again
 fn resumed_master_that_must_listen_first_blocks_packets_at_once() {
     let closed = VrrpInstance { accept: false, ..settings() };
     let last_advert = at(0) - Duration::from_secs(10);
-    let past = ResumeState {
+    let saved = ResumeState {
         key: closed.key(),
         state: State::Master,
         last_advert,
@@ -374,7 +375,7 @@ fn resumed_master_that_must_listen_first_blocks_packets_at_once() {
     };
     let mut instance = Instance::new(Arc::new(closed.clone()), at(0));
     let mut out = Vec::new();
-    instance.start(at(0), healthy(&closed), resources(), Some(&past), false, &mut out);
+    instance.start(at(0), healthy(&closed), resources(), Some(&saved), false, &mut out);
     assert_eq!(out.iter().map(describe).collect::<Vec<_>>(), ["block"]);
 }
 
@@ -434,6 +435,7 @@ fn refreshes_of_an_earlier_mastership_are_gone() {
 }
 
 #[test]
+//=> routes_and_rules_are_added_after_the_vips_and_removed_before_them
 fn routes_and_rules_are_taken_after_the_addresses_and_given_up_before_them() {
     let owner = Arc::new(VrrpInstance { priority: Priority::OWNER, ..settings() });
     let mut conditions = healthy(&owner);

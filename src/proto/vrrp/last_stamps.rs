@@ -17,7 +17,6 @@ pub(super) struct LastStamps {
 }
 
 impl LastStamps {
-    /// Returns a timestamp table sized for a multicast group.
     pub(super) fn for_multicast() -> Self {
         Self::for_peers(MULTICAST_SENDERS)
     }
@@ -28,7 +27,6 @@ impl LastStamps {
         Self { entries: Vec::with_capacity(capacity), capacity }
     }
 
-    /// Returns the last timestamp of `sender`.
     pub(super) fn get(&self, sender: IpAddr) -> Option<Stamp> {
         self.entries.iter().find(|(other, _)| *other == sender).map(|(_, stamp)| *stamp)
     }

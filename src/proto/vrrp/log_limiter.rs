@@ -9,7 +9,6 @@ use crate::packet::{DecodeError, TrailerError};
 
 /// Maximum number of log messages about received packets in one [`WINDOW`].
 const MAX_MESSAGES: u32 = 10;
-/// Length of the rate-limit window.
 const WINDOW: Duration = Duration::from_secs(10);
 /// Interval at which a message is repeated while its cause persists.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(3600);
@@ -33,13 +32,12 @@ pub(super) enum PacketMessage {
     OwnerIgnores,
     /// Another host advertises from this instance's source address.
     OwnAddress,
-    /// The advert has a lower priority.
+    /// The advert has a lower priority than the receiving instance.
     Discarded,
     /// Two routers are configured as the address owner.
     TwoOwners,
     /// An advert without an HMAC trailer was accepted.
     Unsigned,
-    /// The sender's clock is skewed.
     Skewed,
     /// Another host sent ARP or a neighbour advertisement for a VIP.
     Claimed,
@@ -65,8 +63,8 @@ impl Kind {
     }
 }
 
-/// Rate-limits an instance's log messages about received packets. It remembers those logged within the last
-/// hour, until the state or the master changes.
+/// Rate-limits an instance's log messages about received packets. Each kind of message is logged once an
+/// hour, or again after the state or the master has changed.
 #[derive(Debug, Default)]
 pub(super) struct PacketLogLimiter {
     /// The limiter's state. Allocated on first use, because most instances never log a message about a

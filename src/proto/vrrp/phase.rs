@@ -7,7 +7,8 @@ use vrrpd_model::units::{Instant, Priority};
 
 use super::announce::Bursts;
 
-/// The state of an instance with its own data, so that a timer of another state cannot fire.
+/// The VRRP state of an instance, with the timers that exist only in that state. A timer of another state
+/// therefore cannot fire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
     Init,
@@ -49,7 +50,8 @@ impl Backup {
     }
 }
 
-/// The kind of a backup's timer. Its length is always computed from the current priority and interval.
+/// What a backup waits for before it becomes MASTER. The length of the wait is always computed from the
+/// current priority and advert interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wait {
     /// Active_Down_Interval (RFC 9568 §6.1).
@@ -76,17 +78,18 @@ pub(super) struct Master {
     pub(super) asleep: Duration,
     /// When to send the next advert or, after a stall, when to stop listening for another master.
     pub(super) next_advert: Instant,
-    /// Whether the master was stalled and is listening for a peer that may have taken over. It does so for
-    /// one interval before it advertises again.
+    /// Whether the master was stalled, and now listens for one advert interval in case a peer has taken over.
+    /// It sends no adverts meanwhile.
     pub(super) listening: bool,
     pub(super) bursts: Bursts,
-    /// When the master last answered a lower-priority or priority 0 advert, or when it is scheduled to.
+    /// When the master last responded to a lower-priority or priority 0 advert. A time in the future means
+    /// that a response is scheduled.
     pub(super) answered: Option<Instant>,
 }
 
 impl Master {
     /// Returns the time since the master's last advert, including any system suspend.
-    pub(super) fn silence(&self, now: Instant) -> Duration {
+    pub(super) fn since_last_advert(&self, now: Instant) -> Duration {
         now.since(self.last_advert) + self.asleep
     }
 }
@@ -98,11 +101,11 @@ pub(super) enum LeaseStatus {
     #[default]
     Unneeded,
     Lacking,
-    /// The instance has the lease. `is_doubted` is set after an advert from another master, which may have it
-    /// too.
+    /// The instance holds the etcd lease. `is_doubted` is set after an advert from another master, until etcd
+    /// confirms the lease.
     Valid {
         is_doubted: bool,
         /// etcd is unreachable, and `on_store_loss` lets the election decide.
-        is_alone: bool,
+        is_without_etcd: bool,
     },
 }

@@ -13,15 +13,16 @@ pub enum Reason {
     /// The instance started, with the daemon or in a reload.
     #[default]
     Start,
-    /// The instance was shut down.
     Stop,
     /// No advert was accepted for the given time. The address is that of the last master, if there was one.
+    //=> MasterDown
     Silence(Duration, Option<IpAddr>),
     /// The instance preempted a lower-priority master. The fields are that master's address and priority.
     Preempted(IpAddr, Priority),
     /// The master with the given address sent a priority 0 advert.
     Release(IpAddr),
     /// Another router won the election. The fields are its address and priority.
+    //=> HigherPriority
     BetterMaster(IpAddr, Priority),
     /// An interface or a tracked object failed.
     Fault,

@@ -13,18 +13,15 @@ use crate::packet::{DecodeError, HeaderError};
 /// A dropped packet to report by SNMP. Reports have the same rate limit as the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rejection {
-    /// Name of the instance.
     pub name: Arc<str>,
-    /// The source address of the packet.
     pub from: IpAddr,
-    /// Why the packet was dropped.
+    //=> reason
     pub mistake: RejectReason,
 }
 
 /// The packet errors that the VRRP MIBs distinguish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RejectReason {
-    /// The authentication type is unknown.
     AuthenticationType,
     /// The authentication type differs from the configured one.
     AuthenticationMismatch,
@@ -34,7 +31,6 @@ pub enum RejectReason {
     HopLimit,
     /// The VRRP version differs from the configured one.
     Version,
-    /// The checksum is wrong.
     Checksum,
 }
 
@@ -65,11 +61,10 @@ impl RejectReason {
 
 /// Formats the log message for a dropped packet.
 pub(super) struct Rejected {
-    /// The source address of the packet.
     pub(super) from: IpAddr,
     /// The first error that was found.
+    //=> error
     pub(super) why: DecodeError,
-    /// The VRRP version of the instance.
     pub(super) ours: Version,
 }
 

@@ -10,7 +10,6 @@ use vrrpd_model::units::IfIndex;
 /// The addresses, routes and rules of an instance, or the static ones, on the interfaces that exist.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HeldResources {
-    /// The addresses with their interfaces.
     pub addresses: Arc<[InterfaceAddress]>,
     /// The routes, followed by the rules.
     pub routing: Arc<[Routing]>,
@@ -57,7 +56,6 @@ pub enum Routing {
 }
 
 impl Routing {
-    /// Whether this is a route rather than a rule.
     pub fn is_route(&self) -> bool {
         matches!(self, Self::Route(_))
     }
@@ -96,7 +94,6 @@ impl fmt::Display for Routing {
 /// A route with the indexes of the interfaces that it names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InterfaceRoute {
-    /// The route with its options.
     pub route: Route,
     /// The index of the route's `dev`.
     pub interface: Option<IfIndex>,

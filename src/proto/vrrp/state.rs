@@ -67,17 +67,17 @@ impl fmt::Display for AdminState {
     }
 }
 
-/// The last state of an instance in the previous VRRP worker, from which a restarted worker resumes.
+/// The last state of an instance in the previous VRRP process, from which a restarted VRRP process resumes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResumeState {
-    /// Identifies the instance.
     pub key: InstanceKey,
     /// The state that was last reported to the notify scripts.
     pub state: State,
     /// A lower bound for the time of the last advert.
     pub last_advert: Instant,
     /// Whether the notify scripts for `state` had not been started yet.
+    //=> is_notify_pending
     pub hooks_wait: bool,
-    /// The replay-protection state.
+    //=> replay
     pub memory: ReplayState,
 }

@@ -6,9 +6,9 @@ use vrrpd_model::config::{BfdInstance, Model};
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::bfd::{LENGTH, Scope};
 
-/// Maps the name of each BFD session to its peer's host number and session name, or to `None` if a reload has
-/// removed the peer's session. Sessions that are not listed lead to an external router, and are up unless
-/// their path is set down.
+/// Maps the name of each BFD session to the host number and session name of its other end. The value is
+/// `None` if a reload has removed the other end. An unlisted session leads to an external router, and is up
+/// unless a fault is injected.
 pub(super) type BfdPeers = BTreeMap<String, Option<(usize, String)>>;
 
 /// A BFD packet in transit, with the receiver's name for the session.
@@ -46,8 +46,8 @@ pub(super) fn pair_sessions(hosts: &[&Model], before: &[BfdPeers]) -> Vec<BfdPee
     all
 }
 
-/// Whether the neighbor of BFD session `one` can be the host that has the configuration `model` and the
-/// session `other`. An address that a host lists as a neighbor cannot be its own.
+/// Whether BFD session `one` can lead to the session `other` on the host with configuration `model`. It
+/// cannot if that host lists the same neighbor address, which is then not the host's own.
 fn leads_to(one: &BfdInstance, model: &Model, other: &BfdInstance) -> bool {
     let watches = model.bfd_instances.iter().any(|session| session.neighbor == one.neighbor);
     !watches && other.source.is_none_or(|source| source == one.neighbor)

@@ -19,7 +19,6 @@ pub struct History {
     entries: VecDeque<HistoryEntry>,
 }
 
-/// One event in a [`History`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryEntry {
     /// Simulation time of the event.
@@ -37,13 +36,10 @@ pub enum HostEvent {
     Stopped,
     /// The host sent an advert. With unicast there is one entry per peer.
     SentAdvert {
-        /// Destination address of the advert.
         to: IpAddr,
         priority: WirePriority,
     },
-    /// The host added an address.
     AddedAddress(IpAddr),
-    /// The host removed an address.
     RemovedAddress(IpAddr),
     /// The host announced an address by gratuitous ARP or unsolicited neighbour advertisement.
     Announced(IpAddr),
@@ -51,7 +47,6 @@ pub enum HostEvent {
     Notified(Arc<str>, NoticeKind),
     /// A run of a track script ended.
     Checked {
-        /// Name of the `vrrp_script`.
         name: String,
         passed: bool,
     },
@@ -63,7 +58,6 @@ impl History {
         self.entries.iter()
     }
 
-    /// Removes all recorded events.
     pub fn clear(&mut self) {
         self.entries.clear();
     }

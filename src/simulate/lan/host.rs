@@ -98,7 +98,6 @@ pub(super) struct FenceCall {
     pub(super) task: fence::AgentAction,
 }
 
-/// A simulated host.
 #[derive(Debug, Default)]
 pub struct Host {
     pub(super) model: Model,
@@ -114,13 +113,15 @@ pub struct Host {
     pub(super) queued_inputs: VecDeque<Input>,
     /// The instance states from which a restarted VRRP process resumes.
     pub(super) resume_states: Vec<ResumeState>,
-    /// Switchovers and maintenance in effect, as the supervisor stores them.
+    /// The administrative states that `vrrpd switchover` and `vrrpd maintenance` have set, as the supervisor
+    /// stores them.
     pub(super) admin_states: Vec<(InstanceKey, AdminOverride)>,
     /// The unmanaged services, which the supervisor keeps on disk.
     pub(super) unmanaged: Unmanaged,
     /// Replies to operator commands, each with the ID of its command.
     pub(super) replies: Vec<(u32, OperatorReply)>,
-    /// The engine's deadline, and the slightly later time at which the daemon will wake for it.
+    /// The engine's next deadline, and the slightly later time at which the simulated daemon wakes up to
+    /// handle it.
     pub(super) wake: Option<(Instant, Instant)>,
     /// Names of the track scripts that fail.
     pub(super) failing: BTreeSet<String>,
@@ -175,18 +176,20 @@ impl Host {
         &self.model
     }
 
-    /// Returns the switchovers and maintenance in effect.
+    /// Returns the administrative states that `vrrpd switchover` and `vrrpd maintenance` have set on the
+    /// host.
+    //=> admin_states
     pub fn duties(&self) -> &[(InstanceKey, AdminOverride)] {
         &self.admin_states
     }
 
-    /// Returns the replies to operator commands that [`Lan::answers`](super::Lan::answers) has not removed
+    /// Returns the replies to operator commands that [`Lan::take_replies`](super::Lan::take_replies) has not removed
     /// yet, each with the ID of its command.
+    //=> replies
     pub fn answers(&self) -> &[(u32, OperatorReply)] {
         &self.replies
     }
 
-    /// Returns the run state of the host.
     pub fn state(&self) -> HostState {
         self.state
     }
@@ -260,7 +263,6 @@ impl Host {
         &self.listens
     }
 
-    /// Returns the state of each interface.
     pub fn links(&self) -> impl Iterator<Item = &Link> {
         self.ports.iter().map(|port| &port.link)
     }
@@ -275,7 +277,7 @@ impl Host {
         self.ports.iter().flat_map(Port::link_addresses).chain(held).collect()
     }
 
-    /// Ends a suspend at `now`, and returns its duration.
+    /// Ends the suspend of a simulated host at `now`, and returns how long the suspend lasted.
     pub(super) fn end_suspend(&mut self, now: Instant) -> Duration {
         let duration = self.suspended_at.take().map_or(Duration::ZERO, |at| now.since(at));
         self.clock_lag += duration;

@@ -6,7 +6,6 @@ pub enum HostState {
     /// The host is powered off and holds no addresses.
     #[default]
     Off,
-    /// The daemon runs normally.
     Running,
     /// The daemon is paused, as by SIGSTOP, while the kernel and the clock continue.
     Paused,

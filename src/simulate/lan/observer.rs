@@ -9,7 +9,6 @@ use vrrpd_proto::track::Link;
 
 use super::{Host, Network, Packet};
 
-/// Observes a simulation.
 pub trait Observer {
     /// Called after a host has handled an event and its actions have been executed.
     fn observe(&mut self, step: &Step<'_>);
@@ -40,13 +39,11 @@ pub enum Cause<'a> {
     /// The VRRP process reads kernel state or saved state, before it starts its instances or applies a new
     /// configuration.
     Setup,
-    /// The daemon starts.
     Start,
     /// A restarted VRRP process resumes from the state of its predecessor.
     Resume,
     /// The engine's deadline has passed.
     Due,
-    /// An advert was received.
     Packet {
         /// The socket that received the packet.
         listen: Listen,
@@ -56,27 +53,23 @@ pub enum Cause<'a> {
     },
     /// An interface was added or changed.
     Link(&'a Link),
-    /// An interface was deleted.
     LinkGone,
-    /// An address was added.
     Address(IpAddr),
     /// Another program or the kernel removed an address.
     AddressGone(IpAddr),
     /// Another program removed a route or a rule.
     RoutingGone,
     /// The machine woke from suspend.
+    //=> Suspend
     Slept,
     /// A run of a track script ended.
     Check {
-        /// Name of the `vrrp_script`.
         name: &'a str,
         passed: bool,
     },
-    /// A tracked file has changed.
     File,
     /// The state of a BFD session was reported, whether or not it has changed.
     Session {
-        /// Name of the `bfd_instance`.
         name: &'a str,
         up: bool,
     },
@@ -85,10 +78,9 @@ pub enum Cause<'a> {
     /// A peer announced a VIP that a switchover is moving.
     Announcement,
     /// A response from etcd arrived.
+    //=> Etcd
     Store,
-    /// An operator sent a command.
     Command,
-    /// The configuration was reloaded.
     Reload,
     /// The daemon received a stop request.
     Stop,

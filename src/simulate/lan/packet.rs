@@ -15,11 +15,9 @@ const DEFAULT_HOP_LIMIT: u8 = 64;
 pub struct Packet {
     /// The advert that the sender encoded, for observers.
     pub advert: Advert,
-    /// When the packet was sent.
     pub sent: Instant,
     pub source: IpAddr,
     pub destination: IpAddr,
-    /// TTL or hop limit.
     pub hop_limit: Option<u8>,
     /// The encoded VRRP message.
     pub payload: Vec<u8>,

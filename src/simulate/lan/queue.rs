@@ -12,9 +12,9 @@ use super::Packet;
 use super::bfd::BfdPacket;
 use super::host::Input;
 
-/// An event that will happen to a host.
+/// A future event for one simulated host.
 pub(super) enum Scheduled {
-    /// An advert arrives on this interface.
+    /// An advert arrives on the given interface.
     Packet(IfIndex, Rc<Packet>),
     Session(BfdPacket),
     Input(Input),

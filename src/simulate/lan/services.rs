@@ -32,10 +32,11 @@ pub enum AgentBehavior {
     Sluggish,
     /// The agent performs the action in the given time.
     Slow(Duration),
-    /// The agent waits for another daemon, which performs the action after the given time even if the agent
-    /// has been killed. Until then, other calls see no sign of the action.
+    /// The agent delegates the action to another daemon, such as systemd. The action completes after the
+    /// given time even if the agent has been killed, and is invisible to other agent calls until then.
     Delegates(Duration),
-    /// Like [`Self::Works`], but exits with status 1 if the service is not running, as the `Route` agent does for `stop`.
+    /// The agent exits with status 1 if the service is not running, as the OCF `Route` agent does for `stop`.
+    /// Otherwise it works.
     FailsIfStopped,
 }
 
@@ -73,7 +74,6 @@ struct Job {
     is_status_lost: bool,
 }
 
-/// The services of a host.
 #[derive(Debug, Default)]
 pub(super) struct Services {
     active: BTreeMap<String, Activity>,

@@ -40,7 +40,7 @@ pub struct Lan<W = History> {
     pub lateness: Duration,
     /// The observer, which is called after every event of every host.
     pub observer: W,
-    /// The simulated etcd.
+    //=> etcd
     pub store: Store,
     /// How all fence agents behave.
     pub fence_agents: AgentBehavior,
@@ -50,8 +50,9 @@ pub struct Lan<W = History> {
     now: Instant,
     /// When a VRRP state or an address last changed, or a fault was last injected.
     changed: Instant,
-    /// Addresses that the current event has added. The next field has those it has removed.
+    /// The addresses that the event being simulated has added to its host.
     added: Vec<IpAddr>,
+    /// The addresses that the event being simulated has removed from its host.
     removed: Vec<IpAddr>,
     /// For each host, the other ends of its BFD sessions.
     bfd_peers: Vec<BfdPeers>,
@@ -60,10 +61,10 @@ pub struct Lan<W = History> {
     actions: Vec<Action>,
 }
 
-/// A host that holds an address.
+/// A simulated host that holds a given IP address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> AddressHolder
 pub struct Holder {
-    /// Number of the host.
     pub host: usize,
     /// When the host added the address.
     pub since: Instant,
@@ -108,7 +109,6 @@ impl<W: Observer> Lan<W> {
         })
     }
 
-    /// Returns the current simulation time.
     pub fn now(&self) -> Instant {
         self.now
     }

@@ -12,6 +12,7 @@ const CHALLENGE_TTL: Duration = Duration::from_secs(4);
 
 /// The simulated etcd cluster that all hosts share.
 #[derive(Debug, Default)]
+//=> Etcd
 pub struct Store {
     /// Probability, per thousand, of each of these faults: a delayed request, a lost request and a lost
     /// response.

@@ -67,8 +67,8 @@ fn interface_of(instance: &VrrpInstance) -> Option<IfName> {
     named.cloned().or_else(|| IfName::new("eth0"))
 }
 
-/// Returns the network segment for the interface `name`: that on which an earlier host runs the same virtual
-/// router, or else has an interface of the same name.
+/// Returns the network segment for the interface `name`. Prefers a segment on which an earlier host runs the
+/// same virtual router, then one on which an earlier host has an interface of the same name.
 fn segment_of(name: &IfName, model: &Model, before: &[Machine]) -> Option<usize> {
     let on = |name: &IfName, model: &Model| -> Vec<_> {
         let there = model.instances.iter().filter(|instance| interface_of(instance).as_ref() == Some(name));
@@ -111,8 +111,8 @@ fn own_addresses(name: &IfName, number: usize, models: &[Model], host: u8) -> Ve
     addresses.iter().filter_map(|address| Prefix::new(*address, length(address))).collect()
 }
 
-/// Infers a host's own address: the unicast peer that all other hosts list for this virtual router and this
-/// host does not.
+/// Infers a host's own address from `unicast_peer` lists: the address that all other hosts list for the
+/// virtual router, and that this host does not list.
 fn address_in_peer_lists(instance: &VrrpInstance, number: usize, models: &[Model]) -> Option<IpAddr> {
     let own = peers(instance)?;
     let others = models.iter().enumerate().filter(|(other, _)| *other != number);

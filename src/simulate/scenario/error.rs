@@ -74,9 +74,9 @@ impl ArgumentError {
         Self::Syntax(form.to_owned())
     }
 
-    /// Returns the error for a real server that is not among `known`, with a suggestion if one is similar.
-    pub(super) fn unknown_real_server(address: SocketAddr, known: &BTreeSet<SocketAddr>) -> Self {
-        let names: Vec<String> = known.iter().map(ToString::to_string).collect();
+    /// Returns the error for a real server that is not among `reals`, with a suggestion if one is similar.
+    pub(super) fn unknown_real_server(address: SocketAddr, reals: &BTreeSet<SocketAddr>) -> Self {
+        let names: Vec<String> = reals.iter().map(ToString::to_string).collect();
         match nearest(&address.to_string(), names.iter().map(String::as_str)) {
             Some(suggestion) => Self::MisspeltRealServer { address, suggestion: suggestion.to_owned() },
             None => Self::UnknownRealServer(address),

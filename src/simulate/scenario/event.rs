@@ -81,7 +81,6 @@ pub(super) enum Effect {
     },
 }
 
-/// A parsed scenario event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Event {
     pub(super) effect: Effect,

@@ -9,7 +9,6 @@ use serde::Serialize;
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
     pub(super) schema: u8,
-    /// Length of the scenario.
     pub(super) seconds: Time,
     pub(super) nodes: Vec<String>,
     pub(super) events: Vec<Event>,
@@ -23,7 +22,8 @@ pub struct Report {
     /// Number of state changes and notify scripts that were omitted because there were too many.
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) left_out: usize,
-    /// Always empty. Schema 1 has this field for features that the simulation ignores.
+    /// Always empty. Version 1 of the JSON schema lists here the features that the simulation ignores, and
+    /// there are none.
     pub(super) notes: [String; 0],
 }
 

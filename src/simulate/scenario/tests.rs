@@ -24,9 +24,9 @@ fn pair(more: &str) -> Vec<Node> {
 
 fn plan(events: &[(Kind, &str)], expectations: &[&str]) -> Plan {
     Plan {
-        events: events.iter().map(|(kind, words)| (*kind, (*words).to_owned())).collect(),
+        events: events.iter().map(|(kind, argument)| (*kind, (*argument).to_owned())).collect(),
         length: Some("40s".to_owned()),
-        expectations: expectations.iter().map(|words| (*words).to_owned()).collect(),
+        expectations: expectations.iter().map(|argument| (*argument).to_owned()).collect(),
     }
 }
 
@@ -48,7 +48,7 @@ fn a_pair_fails_over_and_back_and_expectations_are_evaluated() {
         ("web.backup=b@39s", true),
         ("web.master=b@39s", false),
     ];
-    assert_eq!(met(&kill, &expected.map(|(words, _)| words)), expected.map(|(_, is_met)| is_met));
+    assert_eq!(met(&kill, &expected.map(|(argument, _)| argument)), expected.map(|(_, is_met)| is_met));
 }
 
 #[test]
@@ -162,7 +162,7 @@ fn traffic_goes_to_healthy_real_servers() {
         ("traffic=10.0.1.2:80@39s", false),
         ("no-server<1s", true),
     ];
-    let report = run_scenario(nodes(), &plan(&events, &expected.map(|(words, _)| words))).unwrap();
+    let report = run_scenario(nodes(), &plan(&events, &expected.map(|(argument, _)| argument))).unwrap();
     let met: Vec<_> = report.expectations.iter().map(|one| (one.expected.as_str(), one.met)).collect();
     assert_eq!(met, expected, "{}", report.text());
     assert!(report.text().contains("a to 10.0.1.1:80, 10.0.1.2:80 for"), "{}", report.text());
@@ -198,14 +198,15 @@ fn bfd_pair(sessions: [&str; 2], tracked: &str) -> Vec<Node> {
 
 #[test]
 fn a_path_that_is_lost_moves_the_address_after_its_detection_time() {
-    let judged = |tracked, events: &[_], expected: &[(&str, bool)]| {
-        let words: Vec<&str> = expected.iter().map(|(words, _)| *words).collect();
-        let report = run_scenario(bfd_pair(["multiplier 3", ""], tracked), &plan(events, &words)).unwrap();
+    let check = |tracked, events: &[_], expected: &[(&str, bool)]| {
+        let arguments: Vec<&str> = expected.iter().map(|(argument, _)| *argument).collect();
+        let report =
+            run_scenario(bfd_pair(["multiplier 3", ""], tracked), &plan(events, &arguments)).unwrap();
         let met: Vec<_> = report.expectations.iter().map(|one| (one.expected.as_str(), one.met)).collect();
         assert_eq!(met, expected, "{}", report.text());
     };
     // The session to an external router is up until an event sets it down.
-    judged(
+    check(
         "wan",
         &[(Kind::Bfd, "wan=down@a@20s+10s")],
         &[
@@ -218,12 +219,12 @@ fn a_path_that_is_lost_moves_the_address_after_its_detection_time() {
         ],
     );
     // When one node dies, the survivor loses its tracked session and enters FAULT too.
-    judged(
+    check(
         "peer",
         &[(Kind::Kill, "b@20s+10s")],
         &[("master=a@19s", true), ("fault=a@20.1s", true), ("fault=a@30s", true), ("master=a@39s", true)],
     );
-    judged(
+    check(
         "peer weight 100",
         &[(Kind::Cut, "a-b@20s+5s"), (Kind::Bfd, "wan=down@b@1s")],
         &[("master=a@19s", true), ("master=b@24s", true), ("one-owner", false), ("backup=b@39s", true)],

@@ -71,7 +71,7 @@ impl AdminStates {
         }
     }
 
-    /// Resets the administrative states whose time limit has passed, and returns the slots of their
+    /// Resets the administrative states whose time limit has passed, and returns the indexes of their
     /// instances.
     pub(crate) fn expire(&mut self, unix_time: Duration, model: &Model, instances: &Instances) -> Vec<usize> {
         let mut expired = Vec::new();
@@ -92,7 +92,7 @@ impl AdminStates {
         expired
     }
 
-    /// Applies the administrative states that the previous worker saved.
+    /// Applies the administrative states that the previous VRRP process saved.
     pub(crate) fn restore(&mut self, saved: &[(InstanceKey, AdminOverride)], instances: &Instances) {
         let mut saved: HashMap<_, _> = saved.iter().map(|(key, state)| (key, state)).collect();
         for (id, instance) in instances.ids().zip(instances.iter()) {
@@ -107,8 +107,8 @@ impl AdminStates {
         self.update_first_expiry(instances);
     }
 
-    /// Returns the administrative states to save across worker restarts, if any has changed since the last
-    /// call.
+    /// Returns the administrative states to save across restarts of the VRRP process, if any has changed
+    /// since the last call.
     pub(crate) fn take_changed(
         &mut self,
         instances: &Instances,

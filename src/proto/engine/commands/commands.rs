@@ -35,10 +35,12 @@ pub(in crate::engine) struct Target {
     slots: Vec<usize>,
 }
 
-/// The result of [`Commands::begin`]. Some outcomes can be determined only after the effects have been applied.
+/// How far an operator command has got for one instance or sync group. Some outcomes are known only after the
+/// engine has applied the requested changes.
 #[derive(Debug)]
 pub(in crate::engine) enum Progress {
-    /// The target is left out of the reply, or added to it when its switchover ends.
+    /// The instance or sync group has no outcome yet. A switchover adds its outcome to the reply when it
+    /// ends.
     NoOutcome,
     Ended(TargetOutcome),
     EnteredMaintenance,
@@ -90,8 +92,8 @@ impl Commands {
         }
     }
 
-    /// Returns the VIPs of all switchovers with services. The peer confirms such a switchover by announcing
-    /// these VIPs.
+    /// Returns the VIPs that a switchover is moving to a peer together with their services. The peer confirms
+    /// that the services have started by sending gratuitous ARP for these VIPs.
     pub(crate) fn moving_vips<'a>(&self, instances: &'a Instances) -> impl Iterator<Item = &'a Announcement> {
         let moves = self.switchovers.iter().filter(|switchover| switchover.has_services());
         moves
@@ -111,7 +113,8 @@ impl Commands {
         }
     }
 
-    /// Defers `command` if it would give up a lease, and returns the slots whose leases must be probed first.
+    /// Defers an operator command that would give up an etcd lease, until a probe shows whether a peer could
+    /// acquire that lease. Returns the indexes of the instances to probe.
     ///
     /// A command with an unknown name or a busy instance is not deferred, so that it is rejected at once.
     pub(crate) fn defer(&mut self, command: &OperatorCommand, view: CommandView<'_>) -> Option<Vec<usize>> {
@@ -169,14 +172,15 @@ impl Commands {
         Ok(targets)
     }
 
-    /// Whether an earlier command for the instance `id` blocks a new command. With `cancels_wait`, a command
-    /// that only waits for the peer's services does not block.
+    /// Whether an earlier operator command for the instance `id` blocks a new command. If `cancels_wait` is
+    /// set, a switchover that only waits for the peer's services to start does not block it.
     fn is_busy(&self, id: InstanceId, cancels_wait: bool) -> bool {
         self.switchovers_of(id).any(|switchover| !(cancels_wait && switchover.awaits_peer()))
             || self.deferred.iter().any(|(_, ids)| ids.contains(&id))
     }
 
-    /// Begins `command` for one target. [`Self::conclude`] must follow when the effects have been applied.
+    /// Begins an operator command for one instance or sync group. Call [`Self::conclude`] after the engine
+    /// has applied the changes in `out`.
     pub(crate) fn begin(
         &mut self,
         now: Instant,
@@ -297,11 +301,11 @@ impl Commands {
         }
     }
 
-    /// Removes the first switchover at or after index `start` that must be advanced, and returns it with its
+    /// Removes and returns the first switchover at or after index `start` that must be advanced, with its
     /// index.
     ///
-    /// The caller passes it to [`Self::put_back`] or [`Self::finish`]. While it is out of the list, its own
-    /// effects cannot mark it as due again.
+    /// The caller passes the switchover to [`Self::put_back`] or [`Self::finish`]. It is removed meanwhile so
+    /// that the state changes that it causes do not mark it as due again.
     pub(crate) fn take_due(&mut self, now: Instant, start: usize) -> Option<(usize, Switchover)> {
         let index = (start..self.switchovers.len()).find(|index| self.switchovers[*index].take_due(now))?;
         Some((index, self.switchovers.remove(index)))
@@ -311,7 +315,7 @@ impl Commands {
         self.switchovers.insert(index, switchover);
     }
 
-    /// Reports the outcome of a switchover that is no longer in the list of those in progress.
+    /// Adds the outcome of a finished switchover to the reply for its operator command.
     pub(crate) fn finish(
         &mut self,
         switchover: Switchover,
@@ -331,7 +335,8 @@ fn cancels_wait(command: &OperatorCommand) -> bool {
     matches!(command.task, OperatorAction::Return | OperatorAction::LeaveMaintenance)
 }
 
-/// Returns the sorted slots of the named instances and sync groups, or of all instances if there are no names.
+/// Returns the sorted indexes of the named instances and sync group members, or of all instances if there are
+/// no names.
 fn named_slots(names: &[String], view: CommandView<'_>) -> Result<Vec<usize>, OperatorReply> {
     if names.is_empty() {
         return Ok((0..view.instances.len()).collect());

@@ -18,12 +18,14 @@ use crate::vrrp::{AdminState, State};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperatorCommand {
     /// The ID that matches the reply to this command; 0 if no reply is awaited.
+    //=> id
     pub number: u32,
     /// Names of instances and sync groups. An empty list means all instances.
     pub names: Vec<String>,
-    /// The operation to perform.
+    //=> action
     pub task: OperatorAction,
     /// The command's author, reason and time limit.
+    //=> info
     pub remark: Arc<CommandInfo>,
 }
 
@@ -62,7 +64,7 @@ pub enum OperatorAction {
         /// Remove the VIPs before a peer has become MASTER. A peer with `nopreempt` does not take over otherwise.
         release: bool,
     },
-    /// Like [`Self::SwitchOver`], but proceed even if a service fails to stop.
+    /// Move the VIPs to a peer even if a service fails to stop on this node (`switchover --force`).
     ForceSwitchOver {
         /// Remove the VIPs before a peer has become MASTER.
         release: bool,
@@ -87,9 +89,10 @@ pub enum OperatorAction {
 /// The reply to an operator command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OperatorReply {
-    /// No instance or sync group has this name. The second field is a similar name that exists.
+    /// The command names an instance or sync group that does not exist. The fields are that name, and a
+    /// similar name that exists.
     Unknown(String, Option<String>),
-    /// An earlier command for this instance or sync group is still in progress, so nothing was changed.
+    /// An earlier command for the named instance or sync group is still in progress, so nothing was changed.
     Busy(Arc<str>),
     /// The outcome for each instance or sync group, by name.
     Ended(Vec<(Arc<str>, TargetOutcome)>),
@@ -103,7 +106,6 @@ pub type CurrentMaster = Option<(IpAddr, Priority)>;
 /// The outcome of an operator command for one instance or sync group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TargetOutcome {
-    /// The VIPs were announced.
     Announced,
     /// The VIPs were not announced, because the last `announce` was less than a second ago.
     TooSoon,
@@ -116,19 +118,21 @@ pub enum TargetOutcome {
     Unconfirmed {
         /// The source address of the peer's adverts.
         peer: IpAddr,
-        /// Whether a failed service start would have made the peer release the VIP by now; false with
-        /// `on_fail retry`.
+        /// Whether the peer would have released the VIP by now if a service had failed to start. It would not
+        /// with `on_fail retry`.
         is_conclusive: bool,
         /// The command that moves the VIP back to this node.
+        //=> failback
         way_back: WayBack,
     },
     /// The command was rolled back for the given reason. The flag is set if this node has the VIP and all
     /// services again.
+    //=> RolledBack
     Undone(Abort, bool),
     /// `maintenance --force` is in effect although no peer completed the takeover.
     ForcedOut(Abort),
-    /// A warning that precedes the final outcome: the switchover continued after a service failed to stop, so
-    /// the service may still run on this node.
+    /// The switchover continued after a service failed to stop, so the service may still run on this node.
+    /// This warning precedes the switchover's final outcome.
     LeftRunning {
         /// The service that failed to stop; `None` if a reload has removed it from the configuration.
         error: Option<FailedService>,
@@ -146,8 +150,10 @@ pub enum TargetOutcome {
     /// the VIPs meanwhile.
     NoPeerTookOver(Duration, bool),
     /// A peer could not take over because etcd is unreachable, so nothing was changed.
+    //=> EtcdUnreachable
     NoStore,
     /// Nothing was changed, because etcd would not grant a peer the lease. The field is the reason.
+    //=> LeaseUnavailable
     NoGrant(String),
     /// Nothing was changed, because the named service is unmanaged.
     Unmanaged(String),
@@ -156,7 +162,6 @@ pub enum TargetOutcome {
     /// The instance takes part in the election again. The fields are its priority, whether it preempts, and
     /// the current master.
     Rejoined(Priority, bool, CurrentMaster),
-    /// The instance is MASTER.
     IsMaster,
     /// The instance stays BACKUP: there was no switchover to undo, or it did not preempt the master in time.
     /// The fields are its priority and the current master.
@@ -166,6 +171,7 @@ pub enum TargetOutcome {
     /// No `vrrp_takeover` block has fencing configured.
     NoFence,
     /// A reload removed the instance or sync group while the command was in progress.
+    //=> Removed
     Gone,
 }
 
@@ -186,6 +192,7 @@ pub enum Abort {
 
 /// The command that lets this node hold the VIP again after a handover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> Failback
 pub enum WayBack {
     /// `maintenance off` on this node.
     MaintenanceOff,
@@ -199,9 +206,12 @@ pub enum WayBack {
 /// The administrative state of an instance, with the command that set it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdminOverride {
-    /// The administrative state.
+    #[serde(rename = "duty")]
+    //=> state
     pub duty: AdminState,
     /// The author, reason and time limit of the command.
+    #[serde(rename = "remark")]
+    //=> info
     pub remark: Arc<CommandInfo>,
 }
 
@@ -230,10 +240,8 @@ pub enum ServiceAction {
 }
 
 impl ServiceAction {
-    /// All subcommands of `vrrpd service`.
     pub const ALL: [Self; 4] = [Self::Cleanup, Self::Restart, Self::Unmanage, Self::Manage];
 
-    /// Returns the subcommand name.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Cleanup => "cleanup",
@@ -252,12 +260,10 @@ impl fmt::Display for ServiceAction {
 
 /// The result of a command for one service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> ServiceReply
 pub struct ServiceAnswer {
-    /// The service that the command named.
     pub service: String,
-    /// The subcommand that was run.
     pub action: ServiceAction,
-    /// How the command ended.
     pub outcome: ServiceOutcome,
 }
 
@@ -277,7 +283,7 @@ pub enum ServiceOutcome {
     Restarted(Vec<String>),
     /// `unmanage` has suspended the monitoring of the service.
     Unmanaged {
-        /// Whether this node is the one that should currently run the services.
+        /// Whether the services should currently run on this node.
         is_active: bool,
     },
     /// `manage` has resumed the monitoring of the service.

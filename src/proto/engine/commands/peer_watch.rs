@@ -10,7 +10,8 @@ use crate::vrrp::InstanceId;
 /// alternate, as in a split brain.
 const MAX_ATTEMPTS: u32 = 8;
 
-/// Tracks the advertising peer and the announcements received since it began to advertise.
+/// Tracks which peer is MASTER after a switchover, and the gratuitous ARP and neighbour advertisements
+/// received from that peer.
 #[derive(Debug, Default)]
 pub(super) struct PeerWatch {
     current: Option<IpAddr>,

@@ -40,13 +40,13 @@ enum Phase {
 }
 
 impl ServiceMove {
-    /// Begins to move the services of `unit`, which is MASTER, to a peer.
+    /// Begins to move the services of an instance or sync group from this node, which is MASTER, to a peer.
     pub(super) fn away(now: Instant, unit: Unit<'_>, final_state: AdminOverride, force: bool) -> Self {
         let until = now + unit.takeovers().time_to_stop() + unit.election_timeout();
         Self { phase: Phase::Stopping, since: now, until, final_state, force }
     }
 
-    /// Begins to wait for the services of `unit`, which is MASTER, to start.
+    /// Begins to wait for the services of an instance or sync group to start on this node, which is MASTER.
     pub(super) fn starting(now: Instant, unit: Unit<'_>) -> Self {
         let until = now + unit.takeovers().time_to_restart() + unit.takeovers().time_to_fence();
         let final_state = AdminOverride::default();
@@ -183,7 +183,7 @@ impl ServiceMove {
             return Some(TargetOutcome::Undone(Abort::PeerStalled(peer), false));
         }
         out.push(unit.set_state(self.final_state.clone()));
-        let way_back = unit.way_back(self.final_state.duty);
+        let way_back = unit.failback(self.final_state.duty);
         Some(if is_stalled {
             TargetOutcome::ForcedOut(Abort::PeerStalled(peer))
         } else if is_confirmed {
@@ -214,7 +214,8 @@ impl ServiceMove {
     }
 }
 
-/// Whether the peer has confirmed that it started the services of every `vrrp_takeover` block of `unit`.
+/// Whether the peer has confirmed, by gratuitous ARP or neighbour advertisement, that it has started all
+/// services that the switchover moves.
 fn is_confirmed(watch: &PeerWatch, unit: Unit<'_>) -> bool {
     unit.takeovers().with_services().all(|takeover| {
         let vip_is_last = !needs_readiness_announcement(takeover.services().settings());
@@ -222,8 +223,8 @@ fn is_confirmed(watch: &PeerWatch, unit: Unit<'_>) -> bool {
     })
 }
 
-/// Whether a peer's gratuitous ARP or neighbour advertisement for `unit` is expected to reach this node. It
-/// is not with unicast VRRP, which is common on networks without broadcast.
+/// Whether the new master's gratuitous ARP or neighbour advertisements are expected to reach this node. They
+/// are not expected with unicast VRRP, which is common on networks without broadcast.
 fn expects_announcement(unit: Unit<'_>) -> bool {
     unit.instances().any(|instance| {
         matches!(instance.settings().transport, Transport::Multicast { .. })

@@ -34,7 +34,7 @@ struct Waiting {
     action: ServiceAction,
     /// The services whose result the command waits for.
     affected: Vec<String>,
-    /// The last failure of each service when the command was accepted.
+    /// The last failure of each service at the time of the command, to tell new failures from earlier ones.
     old_failures: Vec<(String, Failure)>,
     since: Instant,
     time_limit: Duration,
@@ -55,7 +55,7 @@ impl ServiceCommands {
         std::mem::take(&mut self.has_changed).then(|| self.unmanaged.clone())
     }
 
-    /// Restores the unmanaged services of an earlier worker. [`Self::apply_unmanaged`] must follow.
+    /// Restores the unmanaged services of an earlier VRRP process. [`Self::apply_unmanaged`] must follow.
     pub(crate) fn restore(&mut self, unmanaged: Unmanaged) {
         self.unmanaged = unmanaged;
     }
@@ -251,8 +251,8 @@ fn restart(now: Instant, takeover: &mut Takeover, name: &str) -> Result<Vec<Stri
     Ok(affected)
 }
 
-/// Returns the outcome if `service` blocks a restart: an unmanaged service is neither restarted nor started
-/// for the services that depend on it.
+/// Returns why a restart is rejected, if `service` is unmanaged and the restart would have to stop or start
+/// it.
 fn blocks_restart(service: ServiceStatus, is_affected: impl Fn(&str) -> bool) -> Option<ServiceOutcome> {
     let is_needed = !matches!(service.state, ServiceState::Running | ServiceState::Retrying);
     let blocks = !service.is_managed && (is_needed || is_affected(&service.name));

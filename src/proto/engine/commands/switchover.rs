@@ -64,7 +64,8 @@ enum Stage {
 }
 
 impl Switchover {
-    /// Creates the switchover of `unit` for `command`. Either [`Self::away`] or [`Self::back`] must follow.
+    /// Creates a switchover for one instance or sync group. Either [`Self::away`] or [`Self::back`] must
+    /// follow.
     pub(super) fn new(now: Instant, command: &OperatorCommand, name: Arc<str>, unit: Unit<'_>) -> Self {
         Self {
             number: command.number,
@@ -80,7 +81,8 @@ impl Switchover {
         }
     }
 
-    /// Begins to move the VIPs of `unit`, which is MASTER, to a peer. Returns the outcome if the command ends at once.
+    /// Begins to move the VIPs from this node, which is MASTER, to a peer. Returns the command's outcome as
+    /// the error if it ends at once.
     pub(super) fn away(
         mut self,
         unit: Unit<'_>,
@@ -123,8 +125,8 @@ impl Switchover {
         Ok(self)
     }
 
-    /// Begins to wait for `unit` to become MASTER after `switchover --back`. Returns the outcome if the
-    /// command ends at once.
+    /// Begins to wait for this node to become MASTER after `vrrpd switchover --back`. Returns the command's
+    /// outcome as the error if it ends at once.
     pub(super) fn back(mut self, unit: Unit<'_>) -> Result<Self, TargetOutcome> {
         if unit.is_fully_up() {
             return Err(TargetOutcome::IsMaster);
@@ -147,7 +149,7 @@ impl Switchover {
         self.members.contains(&id)
     }
 
-    /// Returns the slots of the switchover's instances that are still configured.
+    /// Returns the indexes of the switchover's instances that are still configured.
     pub(super) fn slots(&self, instances: &Instances) -> Vec<usize> {
         instances.slots_of(&self.members)
     }
@@ -188,7 +190,8 @@ impl Switchover {
         self.is_touched |= self.includes(id);
     }
 
-    /// Returns whether the switchover must be advanced, and clears the flag that [`Self::touch`] sets.
+    /// Returns whether the switchover must be advanced, because an instance may have changed state or a
+    /// deadline has passed. Clears the record of the state change.
     pub(super) fn take_due(&mut self, now: Instant) -> bool {
         // A switchover with services is always due, because their progress does not call `touch`.
         std::mem::take(&mut self.is_touched) || now >= self.deadline() || self.has_services()
@@ -212,8 +215,8 @@ impl Switchover {
         }
     }
 
-    /// Enters the switchover's next stage if the current stage is complete. The effects must be applied
-    /// before [`Self::advance`] is called.
+    /// Enters the switchover's next stage if the current stage is complete. The engine must apply the changes
+    /// in `out` before [`Self::advance`] is called.
     pub(crate) fn next_stage(&mut self, now: Instant, view: CommandView<'_>, out: &mut Vec<CommandEffect>) {
         let slots = self.slots(view.instances);
         let unit = Unit::new(view, &slots);
@@ -276,7 +279,7 @@ impl Switchover {
         let is_late = now >= self.until;
         let elapsed = now.since(self.since);
         let handed_over =
-            |outage| TargetOutcome::HandedOver(master, outage, unit.way_back(self.final_state.duty));
+            |outage| TargetOutcome::HandedOver(master, outage, unit.failback(self.final_state.duty));
         match self.stage {
             Stage::Services(_) => None,
             Stage::Stopping | Stage::Yielding if is_master => {
@@ -298,12 +301,12 @@ impl Switchover {
         }
     }
 
-    /// Recomputes the command that `outcome` suggests for moving the VIPs back. Must follow the final
-    /// administrative state, because only that restores the priority of a node that was yielding.
+    /// Updates the failback command that a switchover's `outcome` suggests to the operator. Call this after
+    /// the final administrative state has been set, because until then the node may still have priority 1.
     pub(crate) fn update_failback(&self, outcome: &mut TargetOutcome, view: CommandView<'_>) {
         if let TargetOutcome::HandedOver(.., way_back) | TargetOutcome::Unconfirmed { way_back, .. } = outcome
         {
-            *way_back = Unit::new(view, &self.slots(view.instances)).way_back(self.final_state.duty);
+            *way_back = Unit::new(view, &self.slots(view.instances)).failback(self.final_state.duty);
         }
     }
 

@@ -12,7 +12,8 @@ use crate::engine::instances::Instances;
 use crate::takeover::coordinator::{Coordinator, Selection, TakeoverEntry};
 use crate::vrrp::{AdminState, Instance, InstanceId, State};
 
-/// A change that the engine must make on behalf of a command. A `usize` is the slot of an instance.
+/// A change that an operator command requests from the engine. A `usize` is the index of an instance in the
+/// configuration.
 #[derive(Debug)]
 pub(in crate::engine) enum CommandEffect {
     /// Set the administrative state of the instances.
@@ -23,7 +24,8 @@ pub(in crate::engine) enum CommandEffect {
     Announce(usize),
     /// Let other backups become MASTER before the instance does.
     DeferToBackups(usize),
-    /// Rebuild the filter for peers' announcements, because the set of VIPs to watch has changed.
+    /// Rebuild the socket filter for peers' gratuitous ARP and neighbour advertisements, because the set of
+    /// VIPs to watch has changed.
     RefreshClaimFilter,
 }
 
@@ -69,55 +71,56 @@ impl<'a> Unit<'a> {
         self.view.takeovers.select(self.slots)
     }
 
-    /// Returns the effect that sets the administrative state of all members.
+    /// Returns the effect that sets the administrative state of the command's instances.
     pub(super) fn set_state(self, state: AdminOverride) -> CommandEffect {
         CommandEffect::SetState(self.slots.to_vec(), state)
     }
 
-    /// Returns the effects that set the administrative state of all members and then release their VIPs.
+    /// Returns the effects that set the administrative state of the command's instances and then release
+    /// their VIPs.
     pub(super) fn hand_over(self, state: AdminOverride) -> [CommandEffect; 2] {
         [self.set_state(state), CommandEffect::HandOver(self.slots.to_vec())]
     }
 
-    /// Whether any member is MASTER.
+    /// Whether the instance, or any member of its sync group, is MASTER.
     pub(super) fn is_master(self) -> bool {
         self.instances().any(|member| member.is_master())
     }
 
-    /// Whether the members hold their VIPs and all their services have started.
+    /// Whether the command's instances hold their VIPs and all their services have started.
     pub(super) fn is_fully_up(self) -> bool {
         self.instances().any(|member| member.reported_state() == State::Master)
             && self.takeovers().is_started()
     }
 
-    /// Returns the most restrictive administrative state of the members.
+    /// Returns the most restrictive administrative state of the command's instances.
     pub(super) fn admin_state(self) -> AdminState {
         self.ids().map(|id| self.view.admin.state(id)).max().unwrap_or_default()
     }
 
-    /// Returns the current master, as seen by a member that accepts it or is about to preempt it.
+    /// Returns the peer that is MASTER, whether this node accepts that peer or is about to preempt it.
     pub(super) fn current_master(self) -> CurrentMaster {
         self.instances()
             .find_map(Instance::master)
             .or_else(|| self.instances().find_map(Instance::preempted_master))
     }
 
-    /// Returns the lowest effective priority of the members.
+    /// Returns the lowest effective priority of the command's instances.
     pub(super) fn priority(self) -> Priority {
         self.instances().map(Instance::priority).min().unwrap_or(Priority::clamped(1))
     }
 
-    /// Whether no member has `nopreempt`.
+    /// Whether all instances that the command moves use preemption.
     pub(super) fn preempts(self) -> bool {
         self.settings().all(|settings| settings.preemption != Preemption::Never)
     }
 
-    /// Whether a member is the address owner.
+    /// Whether any instance that the command moves is the address owner (priority 255).
     pub(super) fn has_owner(self) -> bool {
         self.settings().any(|settings| settings.priority.is_owner())
     }
 
-    /// Returns for each member whether it needs a lease to be MASTER.
+    /// Returns, for each instance of the sync group, whether it needs an etcd lease to be MASTER.
     pub(super) fn lease_needs(self) -> impl Iterator<Item = bool> {
         let takeovers = self.view.takeovers;
         self.slots.iter().map(|slot| takeovers.of_member(*slot).is_some_and(TakeoverEntry::needs_lease))
@@ -139,7 +142,7 @@ impl<'a> Unit<'a> {
 
     /// Returns the command that moves the VIPs back to this node after a switchover that ended in the
     /// administrative state `state`.
-    pub(super) fn way_back(self, state: AdminState) -> WayBack {
+    pub(super) fn failback(self, state: AdminState) -> WayBack {
         let outranks_peer = self.current_master().is_some_and(|(_, theirs)| theirs < self.priority());
         // Only a lease makes a preempting node wait until the peer has stopped its services.
         let is_orderly =
@@ -151,14 +154,15 @@ impl<'a> Unit<'a> {
         }
     }
 
-    /// Returns the outcome of a command that requires MASTER when the members are in another state.
+    /// Returns the outcome of a command that requires MASTER when the command's instances are in another
+    /// state.
     pub(super) fn not_master(self) -> TargetOutcome {
         let states = self.instances().map(Instance::state);
         let state = states.reduce(|first, next| if first == State::Fault { first } else { next });
         TargetOutcome::NotMaster(state.unwrap_or(State::Init), self.current_master())
     }
 
-    /// Returns the outcome of a `switchover --back` that does not make the members MASTER.
+    /// Returns the outcome of a `switchover --back` that does not make the command's instances MASTER.
     pub(super) fn stays_backup(self) -> TargetOutcome {
         TargetOutcome::StaysBackup(self.priority(), self.current_master())
     }

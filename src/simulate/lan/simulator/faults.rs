@@ -24,7 +24,6 @@ use crate::lan::{AgentBehavior, Cause, Error, Host, HostState, Observer, Packet}
 /// Delay before an etcd client process that has died is restarted.
 const RESPAWN_DELAY: Duration = Duration::from_secs(1);
 
-/// The result of an operation on a host.
 type Done = Result<(), Error>;
 
 impl<W: Observer> Lan<W> {
@@ -104,14 +103,14 @@ impl<W: Observer> Lan<W> {
         let host = &mut self.hosts[host];
         let engine = host.engine.take();
         host.leases = engine.iter().flat_map(Engine::leases).collect();
-        let past = engine.map(|engine| engine.resume_states()).unwrap_or_default();
+        let resumed = engine.map(|engine| engine.resume_states()).unwrap_or_default();
         // INIT is never reported, so the supervisor still has the preceding state.
         let before = std::mem::take(&mut host.resume_states);
-        let last_reported = |past: ResumeState| {
-            let earlier = before.iter().find(|earlier| earlier.key == past.key);
-            earlier.filter(|_| past.state == State::Init).cloned().unwrap_or(past)
+        let last_reported = |resumed: ResumeState| {
+            let earlier = before.iter().find(|earlier| earlier.key == resumed.key);
+            earlier.filter(|_| resumed.state == State::Init).cloned().unwrap_or(resumed)
         };
-        host.resume_states = past.into_iter().map(last_reported).collect();
+        host.resume_states = resumed.into_iter().map(last_reported).collect();
         host.state = HostState::WorkerDead;
         host.wake = None;
         host.listens.clear();
@@ -155,8 +154,8 @@ impl<W: Observer> Lan<W> {
         Ok(())
     }
 
-    /// Ends [`Self::suspend`] without notifying the daemon, as in a frozen virtual machine, where no clock
-    /// reveals the pause.
+    /// Resumes a suspended host without notifying its daemon. This simulates a frozen virtual machine, in
+    /// which no clock reveals the pause.
     pub fn thaw(&mut self, host: usize) -> Done {
         self.require_state(host, &[HostState::Suspended])?;
         let thawed = &mut self.hosts[host];
@@ -195,7 +194,7 @@ impl<W: Observer> Lan<W> {
         Ok(())
     }
 
-    /// Sends an operator command. [`Self::answers`] returns its result.
+    /// Sends an operator command. [`Self::take_replies`] returns its result.
     pub fn send_command(&mut self, host: usize, command: OperatorCommand) -> Done {
         self.require_state(host, &[HostState::Running])?;
         self.changed = self.now;
@@ -205,6 +204,7 @@ impl<W: Observer> Lan<W> {
 
     /// Removes and returns the replies to finished operator commands, each with the ID of its command. A
     /// command gets no reply if the VRRP process died while executing it.
+    //=> take_replies
     pub fn answers(&mut self, host: usize) -> Vec<(u32, OperatorReply)> {
         self.hosts.get_mut(host).map(|host| std::mem::take(&mut host.replies)).unwrap_or_default()
     }
@@ -308,6 +308,7 @@ impl<W: Observer> Lan<W> {
     ///
     /// # Errors
     /// [`Error::NoHost`].
+    //=> kill_etcd_client
     pub fn kill_store_process(&mut self, host: usize) -> Done {
         let now = self.now;
         let host = self.host_mut(host)?;
@@ -374,7 +375,7 @@ impl<W: Observer> Lan<W> {
         let links = booted.links().cloned().map(Event::Link);
         let kernel_state: Vec<_> =
             links.chain(booted.link_addresses().into_iter().map(Event::Address)).collect();
-        let past = booted.resume_states.clone();
+        let resumed = booted.resume_states.clone();
         let model = booted.model.clone();
         booted.engine = Some(Engine::new(model.clone(), self.now - booted.clock_lag));
         booted.worker += 1;
@@ -410,7 +411,7 @@ impl<W: Observer> Lan<W> {
         }
         let leases = std::mem::take(&mut self.hosts[host].leases);
         self.dispatch(host, Cause::Setup, Event::Leases(leases));
-        self.dispatch(host, cause, Event::Start(&past));
+        self.dispatch(host, cause, Event::Start(&resumed));
     }
 
     /// Prepares a host for a configuration, as the daemon does: counts tracked processes, which always meet
